@@ -192,13 +192,18 @@ impl Publisher {
         let mut acknowledged = 0;
         // The clients take turns across batches, so that another one sends what the last one could not.
         let clients = self.recorder.clients.publishing();
+        let one_of_each = clients.len();
         let mut clients = clients.iter().cycle();
+        let mut max_batch = usize::MAX;
         let started = Instant::now();
         let has_time = || started.elapsed() < within;
         while acknowledged < count && has_time() {
             let missing = usize::try_from(count - acknowledged).unwrap_or(usize::MAX);
             // Publishes that have begun are completed, so that their outcome is recorded.
-            let turns = clients.by_ref().take(missing).take_while(|_| has_time());
+            let turns = clients
+                .by_ref()
+                .take(missing.min(max_batch))
+                .take_while(|_| has_time());
             let mut batch = futures_util::stream::iter(turns)
                 .map(|client| self.publish(client))
                 .buffer_unordered(BULK_IN_FLIGHT);
@@ -206,7 +211,10 @@ impl Publisher {
             while let Some(is_acknowledged) = batch.next().await {
                 acknowledged += u64::from(is_acknowledged);
             }
+            max_batch = usize::MAX;
             if acknowledged == before {
+                // A stream without a leader rejects thousands of messages per second, which slows down its election.
+                max_batch = one_of_each;
                 pause_for(RETRY_DELAY).await;
             }
         }
