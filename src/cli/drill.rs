@@ -76,7 +76,7 @@ pub(crate) struct DrillRun {
     pub server: ServerArgs,
     #[command(flatten)]
     pub runtime: RuntimeArgs,
-    /// Number of drills to run in parallel [default: depends on cores and memory]
+    /// Number of drills to run in parallel [default: depends on idle CPU time and free memory]
     #[arg(long, short, value_parser = clap::value_parser!(u8).range(1..=64))]
     pub jobs: Option<u8>,
     /// Number of runs of each drill
@@ -139,7 +139,7 @@ pub(crate) struct DrillExplore {
     /// Seed of all random drills [default: random]
     #[arg(long)]
     pub seed: Option<u64>,
-    /// Number of drills to run in parallel [default: 8 for each core]
+    /// Number of drills to run in parallel [default: depends on idle CPU time and free memory]
     #[arg(long, short, value_parser = clap::value_parser!(u8).range(1..=64))]
     pub jobs: Option<u8>,
     /// Add what explorations in other directories have found, for example those of other machines
@@ -170,7 +170,7 @@ pub(crate) struct DrillMatrix {
     pub offline: bool,
     #[command(flatten)]
     pub runtime: RuntimeArgs,
-    /// Number of drills to run in parallel [default: depends on cores and memory]
+    /// Number of drills to run in parallel [default: depends on idle CPU time and free memory]
     #[arg(long, short, value_parser = clap::value_parser!(u8).range(1..=64))]
     pub jobs: Option<u8>,
     /// Number of runs of each drill and version; cells with different results are marked

@@ -55,7 +55,7 @@ pub(crate) struct NegativeControl {
     pub server: ServerArgs,
     #[command(flatten)]
     pub runtime: RuntimeArgs,
-    /// Number of drills to run in parallel [default: depends on cores and memory]
+    /// Number of drills to run in parallel [default: depends on idle CPU time and free memory]
     #[arg(long, short, value_parser = clap::value_parser!(u8).range(1..=64))]
     pub jobs: Option<u8>,
     /// Directory for the artifacts

@@ -14,8 +14,6 @@ use crate::scenario::Catalog;
 use crate::ui::{self, ExplorationProgress};
 
 const RUNS: &str = "runs";
-/// Random drills wait most of the time, and a failure counts only if it can be repeated.
-const JOBS_PER_CORE: usize = 8;
 
 pub(super) async fn run(options: DrillExplore) -> Outcome {
     let mode: Mode = options
@@ -31,14 +29,11 @@ pub(super) async fn run(options: DrillExplore) -> Outcome {
         session.found.merge(directory)?;
     }
     ui::status(&format!("seed {}", session.found.seed));
-    let cores = std::thread::available_parallelism().map_or(2, usize::from);
-    let jobs = options.jobs.map_or(cores * JOBS_PER_CORE, usize::from);
     let runner = TrialRunner {
         mode,
         artifacts: options.out.join(RUNS),
         offline: options.offline,
-        jobs,
-        pool: ResourcePool::for_jobs(Some(jobs)),
+        pool: ResourcePool::for_random_drills(options.jobs.map(usize::from)),
     };
     let progress = ExplorationProgress::new(ui::can_draw(options.no_progress));
     let extent = Extent {
@@ -50,9 +45,8 @@ pub(super) async fn run(options: DrillExplore) -> Outcome {
     running.await?;
     drop(progress);
     for defect in &session.found.defects {
-        let source = defect.scenario()?;
+        let source = session.save_scenario(defect)?;
         let path = options.out.join(&source.path);
-        fs::write(&path, &source.text)?;
         fs::write(path.with_extension("md"), defect_draft(defect, &source))?;
     }
     ui::print(&exploration_text(&session.found, &options.out))?;

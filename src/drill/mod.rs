@@ -5,6 +5,7 @@ mod create_streams;
 mod final_read;
 mod free_space;
 mod lab;
+mod machine;
 mod placement;
 mod replica_read_api;
 mod run;
@@ -14,4 +15,4 @@ mod task_scope;
 
 pub(crate) use lab::{LabAccess, LabChannels, LabCommand, LabState, StepStatus, run_lab};
 pub(crate) use run::{DrillError, check_requirements, rules, run_drill, run_skipping_steps};
-pub(crate) use scheduler::{ResourceCost, ResourcePool};
+pub(crate) use scheduler::{Permit, ResourceCost, ResourcePool};

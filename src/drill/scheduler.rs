@@ -1,30 +1,57 @@
 //! Decides how many drills run in parallel, by the servers and the memory that each needs.
+//!
+//! Drills spend much of their time waiting for timeouts of the servers, so the limit rises while the CPU is idle.
 
-use std::fs;
-use std::sync::Arc;
-use std::time::Duration;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
 
 use lifeboat_wait::pause_for;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
+use super::machine::{CpuTimes, cores, free_memory_mib};
 use crate::scenario::Scenario;
 
-/// With more servers per core, elections time out. Measured on two cores: with ten servers per core, drills still had
-/// the same results as alone.
-const SERVERS_PER_CORE: usize = 6;
-/// Measured with the workload of a drill: 20 to 80 MiB.
-const MIB_PER_SERVER: usize = 100;
-/// How often drills without priority check whether others wait.
-const IDLE_INTERVAL: Duration = Duration::from_millis(200);
+/// With too many busy servers, elections time out. Measured on two cores: with ten per core, drills still had the same
+/// results as alone.
+const DRILLS: LoadTarget = LoadTarget {
+    min_servers_per_core: 6,
+    max_servers_per_core: 24,
+    idle_percent: 30,
+    // Measured: 20 to 80.
+    mib_per_server: 100,
+};
+/// Random drills publish few messages, and their failures count only if they can be repeated.
+const RANDOM_DRILLS: LoadTarget = LoadTarget {
+    min_servers_per_core: 24,
+    max_servers_per_core: 80,
+    idle_percent: 8,
+    // Measured: 15 on average.
+    mib_per_server: 40,
+};
+/// How often the next drill checks whether it can start.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// How often the limit changes, by one server per core.
+const ADJUST_INTERVAL: Duration = Duration::from_secs(1);
 /// Drills get this part of the free memory.
 const MEMORY_DIVISOR: usize = 2;
+
+/// How busy drills may keep the machine.
+#[derive(Debug, Clone, Copy)]
+struct LoadTarget {
+    /// The limit at the start, on a busy machine, and if the idle time is unknown.
+    min_servers_per_core: usize,
+    /// Idle servers can all become busy at once.
+    max_servers_per_core: usize,
+    /// The limit rises while more than this share of the CPU time is idle, and falls otherwise.
+    idle_percent: u64,
+    mib_per_server: usize,
+}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct ResourceCost {
     /// The most servers that run at once.
     pub servers: usize,
-    /// Memory in MiB: that of the servers, and disks of limited size, which are in memory.
-    pub memory_mib: usize,
+    /// The size in MiB of all disks of limited size, which are in memory.
+    pub disks_mib: usize,
 }
 
 impl ResourceCost {
@@ -37,120 +64,225 @@ impl ResourceCost {
         let disk_mib = disk_mib.unwrap_or(usize::MAX);
         Self {
             servers,
-            memory_mib: servers.saturating_mul(MIB_PER_SERVER.saturating_add(disk_mib)),
+            disks_mib: servers.saturating_mul(disk_mib),
         }
     }
 }
 
-#[derive(Debug, Clone)]
+/// The resources that parallel drills share.
+#[derive(Debug)]
 pub(crate) struct ResourcePool {
-    drills: Limit,
-    servers: Limit,
-    memory_mib: Limit,
+    /// An explicit number of drills. It overrides the limit by cores, not the one by memory.
+    jobs: Option<usize>,
+    memory_mib: usize,
+    usage: Mutex<Usage>,
+    /// Held by the drill that starts next. These locks are fair, so that small drills do not overtake large ones.
+    queue: tokio::sync::Mutex<()>,
+    low_priority_queue: tokio::sync::Mutex<()>,
+}
+
+#[derive(Debug)]
+struct Usage {
+    running: Vec<ResourceCost>,
+    limit: ServerLimit,
+}
+
+/// The number of servers that may run at once.
+#[derive(Debug)]
+struct ServerLimit {
+    target: LoadTarget,
+    cores: usize,
+    per_core: usize,
+    measured_at: Instant,
+    times: Option<CpuTimes>,
+}
+
+impl ServerLimit {
+    fn new(target: LoadTarget, cores: usize) -> Self {
+        Self {
+            target,
+            cores,
+            per_core: target.min_servers_per_core,
+            measured_at: Instant::now(),
+            times: CpuTimes::read(),
+        }
+    }
+
+    /// Returns whether that many servers may run now.
+    fn allows(&mut self, servers: usize) -> bool {
+        if self.measured_at.elapsed() >= ADJUST_INTERVAL {
+            self.measured_at = Instant::now();
+            let earlier = std::mem::replace(&mut self.times, CpuTimes::read());
+            let times = self.times.zip(earlier);
+            self.adjust(times.and_then(|(now, earlier)| now.idle_percent_since(earlier)));
+        }
+        servers <= self.per_core * self.cores
+    }
+
+    fn adjust(&mut self, idle_percent: Option<u64>) {
+        let target = self.target;
+        self.per_core = if idle_percent > Some(target.idle_percent) {
+            (self.per_core + 1).min(target.max_servers_per_core)
+        } else {
+            (self.per_core - 1).max(target.min_servers_per_core)
+        };
+    }
 }
 
 /// Reserves resources until it is dropped.
 #[derive(Debug)]
-pub(crate) struct Permit {
-    _permits: [OwnedSemaphorePermit; 3],
+pub(crate) struct Permit<'a> {
+    pool: &'a ResourcePool,
+    cost: ResourceCost,
 }
 
-#[derive(Debug, Clone)]
-struct Limit {
-    semaphore: Arc<Semaphore>,
-    total: u32,
-}
-
-impl Limit {
-    fn new(total: usize) -> Self {
-        let total = u32::try_from(total.clamp(1, Semaphore::MAX_PERMITS)).unwrap_or(u32::MAX);
-        Self {
-            semaphore: Arc::new(Semaphore::new(total as usize)),
-            total,
+impl Drop for Permit<'_> {
+    fn drop(&mut self) {
+        let running = &mut self.pool.usage().running;
+        if let Some(index) = running.iter().position(|cost| *cost == self.cost) {
+            running.swap_remove(index);
         }
-    }
-
-    /// Waits for permits. A drill that needs more than there are gets all, and runs alone.
-    async fn acquire(&self, wanted: usize) -> Option<OwnedSemaphorePermit> {
-        let wanted = u32::try_from(wanted).unwrap_or(u32::MAX).min(self.total);
-        let semaphore = Arc::clone(&self.semaphore);
-        semaphore.acquire_many_owned(wanted).await.ok()
     }
 }
 
 impl ResourcePool {
-    /// The resources for at most `jobs` drills. Without a number, cores and free memory decide.
+    /// The resources for at most `jobs` drills. Without a number, the idle CPU time and the free memory decide.
     pub(crate) fn for_jobs(jobs: Option<usize>) -> Self {
-        let cores = std::thread::available_parallelism().map_or(2, usize::from);
-        let memory = free_memory_mib().map_or(Semaphore::MAX_PERMITS, |mib| mib / MEMORY_DIVISOR);
-        // An explicit number overrides the limit by cores, not the one by memory.
-        let servers = match jobs {
-            Some(_) => Semaphore::MAX_PERMITS,
-            None => cores.saturating_mul(SERVERS_PER_CORE),
-        };
-        Self {
-            drills: Limit::new(jobs.unwrap_or(Semaphore::MAX_PERMITS)),
-            servers: Limit::new(servers),
-            memory_mib: Limit::new(memory),
-        }
+        Self::new(jobs, ServerLimit::new(DRILLS, cores()))
     }
 
-    /// Waits until no other drill waits for resources.
-    pub(crate) async fn wait_idle(&self) {
-        // The first drill that waits holds all available permits of a limit.
-        let limits = [&self.drills, &self.servers, &self.memory_mib];
-        let is_exhausted = |limit: &&Limit| limit.semaphore.available_permits() == 0;
-        while limits.iter().any(is_exhausted) {
-            pause_for(IDLE_INTERVAL).await;
+    /// Like [`ResourcePool::for_jobs`], but keeps the machine busier.
+    pub(crate) fn for_random_drills(jobs: Option<usize>) -> Self {
+        Self::new(jobs, ServerLimit::new(RANDOM_DRILLS, cores()))
+    }
+
+    fn new(jobs: Option<usize>, limit: ServerLimit) -> Self {
+        let running = Vec::new();
+        Self {
+            jobs,
+            memory_mib: free_memory_mib().map_or(usize::MAX, |mib| mib / MEMORY_DIVISOR),
+            usage: Mutex::new(Usage { running, limit }),
+            queue: tokio::sync::Mutex::default(),
+            low_priority_queue: tokio::sync::Mutex::default(),
         }
     }
 
     /// Waits for the resources of a drill, in the order of the calls.
-    pub(crate) async fn acquire(&self, cost: ResourceCost) -> Option<Permit> {
-        // Always in the same order, so that no deadlock is possible.
-        let drill = self.drills.acquire(1).await?;
-        let servers = self.servers.acquire(cost.servers).await?;
-        let memory = self.memory_mib.acquire(cost.memory_mib).await?;
-        Some(Permit {
-            _permits: [drill, servers, memory],
-        })
+    pub(crate) async fn acquire(&self, cost: ResourceCost) -> Permit<'_> {
+        let _turn = self.queue.lock().await;
+        self.reserve_when(cost, || true).await
     }
-}
 
-/// The memory that is available without swapping. Only Linux reports it.
-fn free_memory_mib() -> Option<usize> {
-    let text = fs::read_to_string("/proc/meminfo").ok()?;
-    let mut lines = text.lines();
-    let line = lines.find(|line| line.starts_with("MemAvailable:"))?;
-    let kib: usize = line.split_whitespace().nth(1)?.parse().ok()?;
-    Some(kib >> 10)
+    /// Like [`ResourcePool::acquire`], whose callers are all served first.
+    pub(crate) async fn acquire_with_low_priority(&self, cost: ResourceCost) -> Permit<'_> {
+        let _turn = self.low_priority_queue.lock().await;
+        let is_queue_empty = || self.queue.try_lock().is_ok();
+        self.reserve_when(cost, is_queue_empty).await
+    }
+
+    async fn reserve_when(&self, cost: ResourceCost, has_turn: impl Fn() -> bool) -> Permit<'_> {
+        while !(has_turn() && self.try_reserve(cost)) {
+            pause_for(POLL_INTERVAL).await;
+        }
+        Permit { pool: self, cost }
+    }
+
+    fn try_reserve(&self, cost: ResourceCost) -> bool {
+        let Usage { running, limit } = &mut *self.usage();
+        let total = |of: fn(&ResourceCost) -> usize| {
+            running
+                .iter()
+                .map(of)
+                .fold(of(&cost), usize::saturating_add)
+        };
+        let servers = total(|one| one.servers);
+        let has_cpu = match self.jobs {
+            Some(jobs) => running.len() < jobs,
+            None => limit.allows(servers),
+        };
+        let servers_mib = servers * limit.target.mib_per_server;
+        let has_memory = total(|one| one.disks_mib).saturating_add(servers_mib) <= self.memory_mib;
+        // A drill that needs more than the machine has runs alone.
+        let fits = running.is_empty() || (has_cpu && has_memory);
+        if fits {
+            running.push(cost);
+        }
+        fits
+    }
+
+    fn usage(&self) -> MutexGuard<'_, Usage> {
+        self.usage.lock().unwrap_or_else(PoisonError::into_inner)
+    }
 }
 
 #[cfg(test)]
 mod tests {
+    use futures_util::{FutureExt as _, poll};
+
     use super::*;
+
+    fn pool_of_eight_servers(jobs: Option<usize>) -> ResourcePool {
+        let target = LoadTarget {
+            min_servers_per_core: 8,
+            max_servers_per_core: 8,
+            mib_per_server: 10,
+            ..DRILLS
+        };
+        ResourcePool {
+            memory_mib: 1000,
+            ..ResourcePool::new(jobs, ServerLimit::new(target, 1))
+        }
+    }
+
+    fn cost(servers: usize, disks_mib: usize) -> ResourceCost {
+        ResourceCost { servers, disks_mib }
+    }
 
     #[tokio::test]
     async fn drills_wait_for_resources() {
-        let pool = ResourcePool {
-            drills: Limit::new(10),
-            servers: Limit::new(8),
-            memory_mib: Limit::new(1000),
-        };
-        let cost = |servers, memory_mib| ResourceCost {
-            servers,
-            memory_mib,
-        };
-        let first = pool.acquire(cost(5, 100)).await.unwrap();
-        let is_free = async |wanted| {
-            let acquiring = std::pin::pin!(pool.acquire(wanted));
-            futures_util::poll!(acquiring).is_ready()
-        };
-        assert!(is_free(cost(3, 100)).await);
-        assert!(!is_free(cost(4, 100)).await);
-        assert!(!is_free(cost(1, 950)).await);
+        let pool = pool_of_eight_servers(None);
+        let first = pool.acquire(cost(5, 100)).await;
+        let is_free = |wanted| pool.acquire(wanted).now_or_never().is_some();
+        assert!(is_free(cost(3, 100)));
+        assert!(!is_free(cost(4, 100)));
+        assert!(!is_free(cost(1, 850)));
         drop(first);
         // More than the machine has: it gets everything.
-        assert!(is_free(cost(100, 5000)).await);
+        assert!(is_free(cost(100, 5000)));
+    }
+
+    #[tokio::test]
+    async fn a_number_of_jobs_overrides_only_the_limit_by_cores() {
+        let pool = pool_of_eight_servers(Some(2));
+        let acquire = |wanted| pool.acquire(wanted).now_or_never();
+        let _first = acquire(cost(7, 100)).unwrap();
+        assert!(acquire(cost(1, 950)).is_none());
+        let _second = acquire(cost(7, 100)).unwrap();
+        assert!(acquire(cost(1, 100)).is_none());
+    }
+
+    #[tokio::test]
+    async fn drills_with_low_priority_wait_for_all_others() {
+        let pool = pool_of_eight_servers(None);
+        let _first = pool.acquire(cost(5, 100)).await;
+        let mut large = Box::pin(pool.acquire(cost(5, 100)));
+        assert!(poll!(&mut large).is_pending());
+        let small = || pool.acquire_with_low_priority(cost(1, 100)).now_or_never();
+        assert!(small().is_none());
+        drop(large);
+        assert!(small().is_some());
+    }
+
+    #[test]
+    fn the_limit_follows_the_idle_time_within_its_bounds() {
+        let mut limit = ServerLimit::new(DRILLS, 2);
+        let mut after = |times, idle_percent| {
+            (0..times).for_each(|_| limit.adjust(idle_percent));
+            limit.per_core
+        };
+        assert_eq!(after(2, Some(90)), DRILLS.min_servers_per_core + 2);
+        assert_eq!(after(100, Some(90)), DRILLS.max_servers_per_core);
+        assert_eq!(after(1, Some(5)), DRILLS.max_servers_per_core - 1);
+        assert_eq!(after(100, None), DRILLS.min_servers_per_core);
     }
 }

@@ -7,9 +7,8 @@ use std::{fs, io};
 use serde::{Deserialize, Serialize};
 
 use super::Mode;
-use super::finding::{ExploredDefect, Failure, faults};
+use super::finding::{ExploredDefect, Failure, Rate, faults};
 use super::known_drills::{known_drill, repeats_drill};
-use super::reduce::Rate;
 use super::schedule::Schedule;
 use crate::artifacts::write_json;
 use crate::scenario::Catalog;
@@ -128,12 +127,10 @@ impl Exploration {
         }
         for mut defect in other.defects {
             let mut known = self.defects.iter_mut();
-            let known = known.find(|known| {
-                known.affects(&defect.failure.server) != Some(false)
-                    && known.may_explain(&defect.failure)
-            });
-            if let Some(known) = known {
+            if let Some(known) = known.find(|known| known.equals(&defect.failure)) {
                 known.seen += defect.seen;
+                known.variants.push(defect.failure);
+                known.variants.extend(defect.variants);
             } else {
                 defect.name = self.name(&defect.failure);
                 self.defects.push(defect);
@@ -171,7 +168,8 @@ impl Exploration {
 
     /// Counts a failure if a known defect explains it, and else keeps it for a reduction. Returns whether it is new.
     pub(super) fn add_failure(&mut self, failure: Failure) -> bool {
-        if let Some(defect) = self.explain(&failure) {
+        let mut defects = self.defects.iter_mut();
+        if let Some(defect) = defects.find(|defect| defect.explains(&failure)) {
             defect.seen += 1;
             return false;
         }
@@ -179,18 +177,11 @@ impl Exploration {
         true
     }
 
-    fn explain(&mut self, failure: &Failure) -> Option<&mut ExploredDefect> {
-        let mut defects = self.defects.iter_mut();
-        defects.find(|defect| {
-            defect.affects(&failure.server) == Some(true) && defect.may_explain(failure)
-        })
-    }
-
     /// Whether a failure may be a variant of a defect that its server is known to have.
     pub(super) fn resembles_known(&self, failure: &Failure) -> bool {
         let mut defects = self.defects.iter();
         defects.any(|defect| {
-            defect.affects(&failure.server) == Some(true) && defect.has_variant(failure)
+            defect.affects(&failure.server) == Some(true) && failure.has_faults_of(&defect.failure)
         })
     }
 
@@ -212,8 +203,9 @@ impl Exploration {
     /// Returns a defect that may explain a failure, but was not measured on its server.
     pub(super) fn unmeasured(&self, failure: &Failure) -> Option<&ExploredDefect> {
         let mut defects = self.defects.iter();
-        defects
-            .find(|defect| defect.affects(&failure.server).is_none() && defect.may_explain(failure))
+        defects.find(|defect| {
+            defect.affects(&failure.server).is_none() && failure.contains(&defect.failure)
+        })
     }
 
     /// Records how often a defect shows on a server, which may explain failures.
@@ -236,22 +228,13 @@ impl Exploration {
     pub(super) fn add_defect(
         &mut self,
         failure: Failure,
-        schedule: Schedule,
         rate: Rate,
         catalog: &Catalog,
     ) -> Option<&ExploredDefect> {
-        let failure = Failure {
-            schedule,
-            ..failure
-        };
         let mut defects = self.defects.iter_mut();
-        let known = defects.find(|defect| {
-            defect.affects(&failure.server) != Some(false) && defect.equals(&failure)
-        });
-        if let Some(known) = known {
+        if let Some(known) = defects.find(|defect| defect.equals(&failure)) {
             known.seen += 1;
-            // It may have been found on another server.
-            known.rates.entry(failure.server).or_insert(rate);
+            known.variants.push(failure);
             self.explain_waiting();
             return None;
         }
@@ -259,6 +242,7 @@ impl Exploration {
             name: self.name(&failure),
             rates: BTreeMap::from([(failure.server.clone(), rate)]),
             failure,
+            variants: Vec::new(),
             first_version: None,
             seen: 1,
             similar_drill: None,
@@ -285,23 +269,45 @@ mod tests {
     use super::*;
     use crate::checker::FindingKind;
 
+    /// A failure in which a stream with this configuration lost messages after a kill.
+    fn lost_after_kill(config: &str) -> Failure {
+        let schedule = serde_json::json!({
+            "nodes": 3,
+            "replicas": 3,
+            "settings": [{ "table": "config", "line": config }],
+            "steps": [{ "name": "kill_all", "value": "{}", "needs": [] }],
+        });
+        let schedule = serde_json::from_value(schedule).unwrap();
+        Failure::example(schedule, "2.15.1", &[FindingKind::LostSuffix])
+    }
+
+    #[test]
+    fn defects_differ_if_they_need_other_settings() {
+        let mut found = Exploration::new(1, Mode::Strict);
+        let catalog = Catalog::built_in().unwrap();
+        let mut add = |config| {
+            let rate = Rate { failed: 4, runs: 4 };
+            let defect = found.add_defect(lost_after_kill(config), rate, &catalog);
+            defect.map(|defect| defect.similar_drill.clone())
+        };
+        let known = String::from("r3-compressed-synced-killed");
+        assert_eq!(add("compression = \"s2\""), Some(Some(known)));
+        assert_eq!(add("max_msgs = 1000"), Some(None), "no drill has it");
+        assert_eq!(add("max_bytes = 1_000_000"), None, "limits are alike");
+        let is_new = found.add_failure(lost_after_kill("max_bytes = 1_000_000"));
+        assert!(!is_new, "a variant is not reduced twice");
+    }
+
     #[test]
     fn defects_explain_failures_only_on_servers_that_have_them() {
         let schedule = Schedule::draw(Rng::with_seed(1), Mode::Strict, None);
-        let failure = |server: &str| Failure {
-            schedule: schedule.clone(),
-            server: server.to_owned(),
-            findings: BTreeSet::from([FindingKind::LostMiddle]),
-            texts: Vec::new(),
-            log: Vec::new(),
-            artifacts: PathBuf::new(),
-        };
+        let failure =
+            |server| Failure::example(schedule.clone(), server, &[FindingKind::LostMiddle]);
         let rate = |failed| Rate { failed, runs: 4 };
         let mut found = Exploration::new(1, Mode::Strict);
         let catalog = Catalog::built_in().unwrap();
         let mut add = || {
-            let defect =
-                found.add_defect(failure("2.12.1"), schedule.clone(), rate(4), &catalog)?;
+            let defect = found.add_defect(failure("2.12.1"), rate(4), &catalog)?;
             Some(defect.name.clone())
         };
         let name = add().unwrap();

@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 
 use semver::Version;
 use serde::{Deserialize, Serialize};
 
-use super::reduce::Rate;
+use super::features::features;
 use super::schedule::Schedule;
 use super::short_timers::original_version;
 use super::trial::Trial;
@@ -50,8 +51,48 @@ const USUAL_WARNINGS: [&str; 4] = [
 /// The number of log lines that are kept as an example.
 const MAX_LOG_LINES: usize = 20;
 
-/// The kinds of faults, and of streams.
-type Signature = (BTreeSet<String>, Vec<(RetentionPolicy, bool)>);
+/// What distinguishes the defect that a scenario shows from others.
+#[derive(PartialEq)]
+struct Signature {
+    faults: BTreeSet<String>,
+    /// The retention of each stream, and whether its messages come from publishers.
+    streams: Vec<(RetentionPolicy, bool)>,
+    features: BTreeSet<String>,
+}
+
+impl Signature {
+    fn new(scenario: &Scenario, faults: &[String]) -> Self {
+        let streams = scenario.setup.streams.iter();
+        let streams = streams.map(|one| (one.retention.policy, one.source.is_published()));
+        Self {
+            faults: essential_faults(faults),
+            streams: streams.collect(),
+            features: features(&scenario.setup),
+        }
+    }
+
+    /// Whether a drill has this signature, and maybe features that its defect does not need.
+    fn matches(&self, drill: &Scenario) -> bool {
+        let other = Self::new(drill, &faults(&drill.steps));
+        self.faults == other.faults
+            && self.streams == other.streams
+            && self.features.is_subset(&other.features)
+    }
+}
+
+/// How often a schedule failed.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Rate {
+    pub(crate) failed: usize,
+    pub(crate) runs: usize,
+}
+
+impl Rate {
+    /// Whether most runs failed.
+    pub(super) fn is_frequent(self) -> bool {
+        4 * self.failed >= 3 * self.runs
+    }
+}
 
 /// A random drill that showed a defect.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -64,8 +105,11 @@ pub(crate) struct Failure {
     pub(super) texts: Vec<String>,
     /// Warnings and errors of the servers.
     pub(super) log: Vec<String>,
-    /// The files of the run.
+    /// The files of the random drill, also after a reduction.
     pub(super) artifacts: PathBuf,
+    /// Cached, because they are parsed from the scenario, and all waiting failures are compared after each run.
+    #[serde(skip)]
+    faults: OnceLock<Vec<String>>,
 }
 
 /// A defect with the simplest scenario that shows it.
@@ -73,9 +117,12 @@ pub(crate) struct Failure {
 pub(crate) struct ExploredDefect {
     /// Name of the scenario.
     pub(crate) name: String,
-    /// The first failure, with the simplified schedule.
+    /// A failure of the simplified schedule.
     #[serde(flatten)]
     pub(super) failure: Failure,
+    /// Other simplified schedules with the same signature.
+    #[serde(default)]
+    pub(super) variants: Vec<Failure>,
     /// How often the scenario fails, by server version.
     pub(crate) rates: BTreeMap<String, Rate>,
     /// The first server version that shows the defect, if it is a new one.
@@ -88,22 +135,51 @@ pub(crate) struct ExploredDefect {
 }
 
 impl Failure {
-    pub(super) fn new(schedule: &Schedule, trial: &Trial) -> Self {
+    pub(super) fn new(schedule: Schedule, trial: &Trial) -> Self {
         let findings = trial.record.report.findings.iter();
         let findings = findings.filter(|finding| trial.defects.contains(&finding.kind));
         Self {
-            schedule: schedule.without_skipped(&trial.skipped),
+            schedule,
             server: original_version(&trial.record.server).to_owned(),
             findings: trial.defects.clone(),
             texts: findings.map(|finding| finding.text.clone()).collect(),
             log: log_excerpt(&trial.record.artifacts.join("nodes")),
             artifacts: trial.record.artifacts.clone(),
+            faults: OnceLock::new(),
         }
+    }
+
+    #[cfg(test)]
+    pub(super) fn example(schedule: Schedule, server: &str, findings: &[FindingKind]) -> Self {
+        Self {
+            schedule,
+            server: server.to_owned(),
+            findings: findings.iter().copied().collect(),
+            texts: Vec::new(),
+            log: Vec::new(),
+            artifacts: PathBuf::new(),
+            faults: OnceLock::new(),
+        }
+    }
+
+    fn faults(&self) -> &[String] {
+        self.faults.get_or_init(|| faults(&self.schedule.steps()))
+    }
+
+    /// Whether it has the faults of a reduced failure, and a finding in common with it.
+    pub(super) fn has_faults_of(&self, reduced: &Self) -> bool {
+        !self.findings.is_disjoint(&reduced.findings)
+            && has_in_order(self.faults(), reduced.faults())
+    }
+
+    /// Like [`Failure::has_faults_of`], and with the settings of the reduced failure.
+    pub(super) fn contains(&self, reduced: &Self) -> bool {
+        self.schedule.has_settings_of(&reduced.schedule) && self.has_faults_of(reduced)
     }
 
     /// The server and the faults, for people.
     pub(crate) fn label(&self) -> String {
-        let faults = faults(&self.schedule.steps()).join(", ");
+        let faults = self.faults().join(", ");
         format!("{}: {faults}", self.server)
     }
 
@@ -112,15 +188,14 @@ impl Failure {
         if self.findings.is_disjoint(&other.findings) {
             return false;
         }
-        let [own, others] = [self, other].map(|one| essential_faults(&one.schedule.steps()));
+        let [own, others] = [self, other].map(|one| essential_faults(one.faults()));
         !own.is_disjoint(&others)
     }
 
     /// What distinguishes its defect from others.
     fn signature(&self) -> Option<Signature> {
         let scenario = self.schedule.source("reduced", "x").ok()?.scenario;
-        let faults = essential_faults(&self.schedule.steps());
-        Some((faults, stream_kinds(&scenario)))
+        Some(Signature::new(&scenario, self.faults()))
     }
 }
 
@@ -140,16 +215,11 @@ impl fmt::Display for ExploredDefect {
 }
 
 impl ExploredDefect {
-    /// Whether a failure contains what causes this defect, and has a finding in common with it.
-    pub(super) fn may_explain(&self, failure: &Failure) -> bool {
-        failure.schedule.has_settings_of(&self.failure.schedule) && self.has_variant(failure)
-    }
-
-    /// Whether a failure contains the faults of this defect, and has a finding in common with it.
-    pub(super) fn has_variant(&self, failure: &Failure) -> bool {
-        // The findings are compared first, because the faults are read from scenarios.
-        !self.failure.findings.is_disjoint(&failure.findings)
-            && has_in_order(&faults(&failure.schedule.steps()), &self.faults())
+    /// Whether a failure contains a schedule that shows this defect on its server.
+    pub(super) fn explains(&self, failure: &Failure) -> bool {
+        let mut variants = self.variants.iter();
+        (self.affects(&failure.server) == Some(true) && failure.contains(&self.failure))
+            || variants.any(|one| one.server == failure.server && failure.contains(one))
     }
 
     /// Whether a schedule with these faults will most likely show this defect, which then hides others.
@@ -158,12 +228,13 @@ impl ExploredDefect {
         let is_frequent = rates.any(|(version, rate)| version == server && rate.is_frequent());
         is_frequent
             && schedule.has_settings_of(&self.failure.schedule)
-            && has_in_order(faults, &self.faults())
+            && has_in_order(faults, self.faults())
     }
 
     /// Whether two reduced failures show the same defect.
     pub(super) fn equals(&self, reduced: &Failure) -> bool {
-        !self.failure.findings.is_disjoint(&reduced.findings)
+        self.affects(&reduced.server) != Some(false)
+            && !self.failure.findings.is_disjoint(&reduced.findings)
             && self.failure.signature() == reduced.signature()
     }
 
@@ -173,8 +244,8 @@ impl ExploredDefect {
     }
 
     /// The steps that cause the defect.
-    pub(crate) fn faults(&self) -> Vec<String> {
-        faults(&self.failure.schedule.steps())
+    pub(crate) fn faults(&self) -> &[String] {
+        self.failure.faults()
     }
 
     pub(crate) fn findings(&self) -> Vec<&'static str> {
@@ -182,7 +253,7 @@ impl ExploredDefect {
         findings.map(|finding| finding.id()).collect()
     }
 
-    /// What the first run showed, in words.
+    /// What a run of the scenario showed, in words.
     pub(crate) fn texts(&self) -> &[String] {
         &self.failure.texts
     }
@@ -212,7 +283,7 @@ impl ExploredDefect {
             let expected = drill.expect.result_for(&server);
             let mut findings = expected.findings.iter();
             expected.result == TestResult::Fail
-                && (essential_faults(&drill.steps), stream_kinds(drill)) == own
+                && own.matches(drill)
                 && findings.any(|finding| self.failure.findings.contains(finding))
         });
         similar.map(|drill| drill.name.clone())
@@ -239,19 +310,12 @@ pub(super) fn has_in_order(faults: &[String], others: &[String]) -> bool {
 }
 
 /// Returns the kinds of faults that distinguish a defect from others. Most of them need a stopped node, too.
-fn essential_faults(steps: &[Step]) -> BTreeSet<String> {
-    let mut faults = BTreeSet::from_iter(faults(steps));
+fn essential_faults(faults: &[String]) -> BTreeSet<String> {
+    let mut faults = BTreeSet::from_iter(faults.iter().cloned());
     if faults.len() > 1 {
         faults.remove(KILL);
     }
     faults
-}
-
-/// The retention of each stream, and whether its messages come from publishers. Defects often concern only one kind.
-fn stream_kinds(scenario: &Scenario) -> Vec<(RetentionPolicy, bool)> {
-    let streams = scenario.setup.streams.iter();
-    let kinds = streams.map(|stream| (stream.retention.policy, stream.source.is_published()));
-    kinds.collect()
 }
 
 /// Returns the last warnings and errors of all servers, with the names of the nodes.

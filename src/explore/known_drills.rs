@@ -2,24 +2,12 @@
 
 use semver::Version;
 
+use super::features::{features, stream_features};
 use super::finding::{Failure, faults, has_in_order};
 use super::schedule::Schedule;
 use crate::model::TestResult;
 use crate::scenario::{Catalog, Scenario};
 use crate::spec::{Setup, StreamSpec};
-
-/// Fields of a stream configuration that do not influence which defects it shows.
-const IRRELEVANT_FIELDS: [&str; 6] = [
-    "name",
-    "subjects",
-    "num_replicas",
-    "placement",
-    "mirror",
-    "sources",
-];
-
-/// Limits that evict messages in the same way. Their kind and amount make no difference.
-const LIMITS: [&str; 3] = ["max_msgs", "max_bytes", "max_msgs_per_subject"];
 
 /// Finds a built-in drill that explains a failure: on this server version, the drill is known to have all of its findings,
 /// and the failure has the settings of the drill, and its faults in the same order.
@@ -62,40 +50,24 @@ fn contains_drill(scenario: &Scenario, drill: &Scenario) -> bool {
 }
 
 fn has_settings_of(setup: &Setup, drill: &Setup) -> bool {
-    let (own, other) = (&drill.cluster, &setup.cluster);
     let mut streams = drill.streams.iter();
-    own.regions.is_empty()
+    drill.cluster.regions.is_empty()
         && drill.recovery_cluster.is_none()
-        && (other.encrypted || !own.encrypted)
-        && (own.sync_interval.is_none() || own.sync_interval == other.sync_interval)
+        && features(drill).is_subset(&features(setup))
         && streams.all(|stream| setup.streams.iter().any(|other| is_like(other, stream)))
 }
 
 /// Whether a stream has the settings of one in a drill.
 fn is_like(stream: &StreamSpec, of_drill: &StreamSpec) -> bool {
-    let fields = of_drill.config.iter();
-    let mut fields = fields.filter(|(field, _)| !IRRELEVANT_FIELDS.contains(&field.as_str()));
     std::mem::discriminant(&stream.source) == std::mem::discriminant(&of_drill.source)
         && (stream.replicas > 1) == (of_drill.replicas > 1)
         && (of_drill.consumer_replicas.is_none()
             || of_drill.consumer_replicas == stream.consumer_replicas)
-        && fields.all(|(field, value)| {
-            if LIMITS.contains(&field.as_str()) {
-                return LIMITS
-                    .iter()
-                    .any(|limit| stream.config.contains_key(*limit));
-            }
-            let other = stream.config.get(field);
-            // The amount of other limits makes no difference either.
-            other.is_some_and(|other| other == value || value.is_number())
-        })
+        && stream_features(of_drill).is_subset(&stream_features(stream))
 }
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
-    use std::path::PathBuf;
-
     use fastrand::Rng;
 
     use super::*;
@@ -112,14 +84,7 @@ mod tests {
                 && !schedule.step_names().contains(&"corrupt")
                 && streams.iter().any(|stream| stream.replicas > 1)
         });
-        Failure {
-            schedule: schedules.next().unwrap(),
-            server: String::from("2.15.1"),
-            findings: BTreeSet::from_iter(findings.iter().copied()),
-            texts: Vec::new(),
-            log: Vec::new(),
-            artifacts: PathBuf::new(),
-        }
+        Failure::example(schedules.next().unwrap(), "2.15.1", findings)
     }
 
     #[test]

@@ -2,6 +2,7 @@
 //! fail. Start with [`Session`].
 
 mod exploration;
+mod features;
 mod finding;
 mod first_version;
 mod known_drills;

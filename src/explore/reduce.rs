@@ -8,6 +8,7 @@ use futures_util::future::try_join_all;
 use futures_util::stream::FuturesUnordered;
 use lifeboat_harness::ServerBinary;
 
+use super::finding::{Failure, Rate};
 use super::schedule::Schedule;
 use super::trial::TrialRunner;
 use crate::checker::FindingKind;
@@ -25,34 +26,23 @@ const MAX_ATTEMPTS: usize = 4;
 /// The most runs of a reduction. It then ends with the simplest schedule so far, so that other failures have their turn.
 const MAX_RUNS: usize = 200;
 
+/// How many adjacent parts are left out together at first. The later runs are then fewer and shorter.
+const FIRST_GROUP_SIZE: usize = 4;
+
 /// Runs that measure how often a defect shows.
 const RATE_RUNS: usize = 4;
 
-/// How often a schedule failed.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub(crate) struct Rate {
-    pub(crate) failed: usize,
-    pub(crate) runs: usize,
-}
-
-impl Rate {
-    /// Whether most runs failed.
-    pub(super) fn is_frequent(self) -> bool {
-        4 * self.failed >= 3 * self.runs
-    }
-
-    /// How many runs without a failure show that a simpler schedule lacks the defect.
-    fn attempts(self) -> usize {
-        let rate = ratio(self.failed, self.runs);
-        let mut passes = 1.0;
-        for attempts in 1..MAX_ATTEMPTS {
-            passes *= 1.0 - rate / 2.0;
-            if passes < DOUBT {
-                return attempts;
-            }
+/// How many runs without a failure show that a simpler schedule lacks a defect with this rate.
+fn attempts(rate: Rate) -> usize {
+    let rate = ratio(rate.failed, rate.runs);
+    let mut passes = 1.0;
+    for attempts in 1..MAX_ATTEMPTS {
+        passes *= 1.0 - rate / 2.0;
+        if passes < DOUBT {
+            return attempts;
         }
-        MAX_ATTEMPTS
     }
+    MAX_ATTEMPTS
 }
 
 fn ratio(part: usize, all: usize) -> f64 {
@@ -60,15 +50,16 @@ fn ratio(part: usize, all: usize) -> f64 {
     number(part) / number(all.max(1))
 }
 
-/// Runs a schedule. Returns whether it shows one of these defects.
-async fn shows(
+/// Runs a schedule. Returns its failure if it shows one of these defects.
+async fn reproduce(
     runner: &TrialRunner,
     schedule: &Schedule,
     server: &ServerBinary,
     defects: &BTreeSet<FindingKind>,
-) -> Result<bool, DrillError> {
+) -> Result<Option<Failure>, DrillError> {
     let trial = runner.repeat(schedule, server).await?;
-    Ok(!trial.defects.is_disjoint(defects))
+    let is_shown = !trial.defects.is_disjoint(defects);
+    Ok(is_shown.then(|| Failure::new(schedule.clone(), &trial)))
 }
 
 /// Counts how often a schedule shows one of these defects.
@@ -78,47 +69,121 @@ pub(super) async fn measure(
     server: &ServerBinary,
     defects: &BTreeSet<FindingKind>,
 ) -> Result<Rate, DrillError> {
-    let trials = (0..RATE_RUNS).map(|_| shows(runner, schedule, server, defects));
-    let shown = try_join_all(trials).await?;
-    let failed = shown.into_iter().filter(|is_shown| *is_shown).count();
-    let runs = RATE_RUNS;
-    Ok(Rate { failed, runs })
+    let run = async |schedule: &Schedule| reproduce(runner, schedule, server, defects).await;
+    Ok(rate_of(&sample(schedule, &run).await?))
 }
 
-/// Returns the simplest schedule that still shows one of these defects, or `None` if they are too rare.
+/// Returns the failures of [`RATE_RUNS`] runs.
+async fn sample<T, E>(
+    schedule: &Schedule,
+    run: &impl AsyncFn(&Schedule) -> Result<Option<T>, E>,
+) -> Result<Vec<T>, E> {
+    let runs = try_join_all((0..RATE_RUNS).map(|_| run(schedule))).await?;
+    Ok(runs.into_iter().flatten().collect())
+}
+
+fn rate_of<T>(sample: &[T]) -> Rate {
+    Rate {
+        failed: sample.len(),
+        runs: RATE_RUNS,
+    }
+}
+
+/// Returns a failure of the simplest schedule that still has one of the findings, and its rate. Returns `None` if the
+/// failure is too rare.
 pub(super) async fn reduce(
     runner: &TrialRunner,
-    schedule: &Schedule,
+    failure: &Failure,
     server: &ServerBinary,
-    defects: &BTreeSet<FindingKind>,
-) -> Result<Option<Schedule>, DrillError> {
+) -> Result<Option<(Failure, Rate)>, DrillError> {
+    let run =
+        async |schedule: &Schedule| reproduce(runner, schedule, server, &failure.findings).await;
+    let failures = minimize(&failure.schedule, &run).await?;
+    let rate = rate_of(&failures);
+    // The removed steps may have caused some of the original findings.
+    let example = failures.into_iter().max_by_key(|one| one.findings.len());
+    Ok(example.map(|mut example| {
+        example.artifacts.clone_from(&failure.artifacts);
+        (example, rate)
+    }))
+}
+
+/// Returns the rate of a schedule, unless it fails too rarely for a reduction.
+async fn confirm<T, E>(
+    schedule: &Schedule,
+    run: &impl AsyncFn(&Schedule) -> Result<Option<T>, E>,
+) -> Result<Option<Rate>, E> {
     // One run after the other: the result is often certain before the last one, and other drills use the time.
     let mut rate = Rate::default();
     while rate.failed < MIN_FAILURES {
         if rate.runs - rate.failed > CONFIRMATIONS - MIN_FAILURES {
             return Ok(None);
         }
-        let is_shown = shows(runner, schedule, server, defects).await?;
-        rate.failed += usize::from(is_shown);
+        rate.failed += usize::from(run(schedule).await?.is_some());
         rate.runs += 1;
     }
+    Ok(Some(rate))
+}
+
+/// Returns a [`sample`] of the simplest schedule that still fails. It is empty if failures are too rare.
+async fn minimize<T, E>(
+    schedule: &Schedule,
+    run: &impl AsyncFn(&Schedule) -> Result<Option<T>, E>,
+) -> Result<Vec<T>, E> {
+    // Many rare failures are races with a message in flight, which a busy workload makes frequent.
+    for schedule in std::iter::once(schedule.clone()).chain(schedule.with_busy_workload()) {
+        if let Some(rate) = confirm(&schedule, run).await? {
+            let simplest = remove_parts(schedule, rate, run).await?;
+            return adjust_workload(&simplest, run).await;
+        }
+    }
+    Ok(Vec::new())
+}
+
+/// Returns a [`sample`] of a schedule: with fewer messages if it always fails then, or with a busy workload if it fails
+/// more often then.
+async fn adjust_workload<T, E>(
+    schedule: &Schedule,
+    run: &impl AsyncFn(&Schedule) -> Result<Option<T>, E>,
+) -> Result<Vec<T>, E> {
+    let failures = sample(schedule, run).await?;
+    let (adjusted, min_failures) = if rate_of(&failures).is_frequent() {
+        (Some(schedule.with_few_messages()), RATE_RUNS)
+    } else {
+        (schedule.with_busy_workload(), failures.len() + 1)
+    };
+    if let Some(adjusted) = adjusted {
+        let failures = sample(&adjusted, run).await?;
+        if failures.len() >= min_failures {
+            return Ok(failures);
+        }
+    }
+    Ok(failures)
+}
+
+/// Simplifies a schedule that fails at this rate, with at most about [`MAX_RUNS`] runs.
+async fn remove_parts<T, E>(
+    schedule: Schedule,
+    rate: Rate,
+    run: &impl AsyncFn(&Schedule) -> Result<Option<T>, E>,
+) -> Result<Schedule, E> {
     let runs = Cell::new(0);
     // The first run that shows a defect ends the others.
     let any_shows = async |simpler: Schedule, attempts: usize| {
         if runs.replace(runs.get() + attempts) > MAX_RUNS {
             return Ok(false);
         }
-        let trials = (0..attempts).map(|_| shows(runner, &simpler, server, defects));
+        let trials = (0..attempts).map(|_| run(&simpler));
         let mut trials: FuturesUnordered<_> = trials.collect();
-        while let Some(is_shown) = trials.try_next().await? {
-            if is_shown {
+        while let Some(failure) = trials.try_next().await? {
+            if failure.is_some() {
                 return Ok(true);
             }
         }
         Ok(false)
     };
-    let simplest = simplify(schedule.clone(), rate.attempts(), any_shows);
-    simplest.await.map(Some)
+    // The first round is an attempt, too.
+    simplify(schedule, attempts(rate) - 1, any_shows).await
 }
 
 /// Leaves out all parts without which a schedule still shows its defect. `shows` runs a schedule up to that many times.
@@ -128,37 +193,49 @@ async fn simplify<E>(
     shows: impl AsyncFn(Schedule, usize) -> Result<bool, E>,
 ) -> Result<Schedule, E> {
     // One attempt finds most parts that are not needed. More attempts confirm that all others are.
-    let mut first_attempts = 1;
-    loop {
-        let mut candidates: Vec<(usize, Schedule)> = Vec::new();
-        for part in 0..schedule.parts() {
-            let simpler = schedule.without_parts(&[part]);
-            // Without one step, others can be impossible, so that several parts lead to the same schedule.
-            let is_new = |simpler: &Schedule| !candidates.iter().any(|(_, one)| one == simpler);
-            let simpler = simpler.filter(|simpler| simpler.has_faults() && is_new(simpler));
-            candidates.extend(simpler.map(|simpler| (part, simpler)));
-        }
-        let shown = candidates.into_iter().map(async |(part, simpler)| {
-            let is_shown = shows(simpler, first_attempts).await?;
-            Ok(is_shown.then_some(part))
-        });
-        let unneeded = try_join_all(shown).await?;
-        let mut unneeded: Vec<_> = unneeded.into_iter().flatten().collect();
-        if unneeded.is_empty() && first_attempts == attempts {
-            return Ok(schedule);
-        }
-        first_attempts = attempts;
-        // Each part can be left out on its own, but maybe not all of them together.
-        while !unneeded.is_empty() {
-            if let Some(simpler) = schedule.without_parts(&unneeded)
-                && (unneeded.len() == 1 || shows(simpler.clone(), 1).await?)
-            {
-                schedule = simpler;
-                break;
-            }
-            unneeded.truncate((unneeded.len() / 2).max(1));
-        }
+    for size in [FIRST_GROUP_SIZE, 1] {
+        let simpler = remove_groups(&schedule, size, 1, &shows).await?;
+        schedule = simpler.unwrap_or(schedule);
     }
+    while let Some(simpler) = remove_groups(&schedule, 1, attempts, &shows).await? {
+        schedule = simpler;
+    }
+    Ok(schedule)
+}
+
+/// Leaves out each group of `size` adjacent parts on its own, and then the unneeded ones together. Returns `None` if all
+/// are needed.
+async fn remove_groups<E>(
+    schedule: &Schedule,
+    size: usize,
+    attempts: usize,
+    shows: &impl AsyncFn(Schedule, usize) -> Result<bool, E>,
+) -> Result<Option<Schedule>, E> {
+    let parts: Vec<_> = (0..schedule.parts()).collect();
+    let without = |parts: &[usize]| schedule.without_parts(parts).filter(Schedule::has_faults);
+    let mut candidates: Vec<(&[usize], Schedule)> = Vec::new();
+    for group in parts.chunks(size) {
+        // Without one step, others can be impossible, so that several groups lead to the same schedule.
+        let is_new = |simpler: &Schedule| !candidates.iter().any(|(_, one)| one == simpler);
+        let simpler = without(group).filter(is_new);
+        candidates.extend(simpler.map(|simpler| (group, simpler)));
+    }
+    let shown = candidates.into_iter().map(async |(group, simpler)| {
+        let is_shown = shows(simpler, attempts).await?;
+        Ok(is_shown.then_some(group))
+    });
+    let unneeded = try_join_all(shown).await?;
+    let mut unneeded: Vec<_> = unneeded.into_iter().flatten().collect();
+    // Each group can be left out on its own, but maybe not all of them together.
+    while !unneeded.is_empty() {
+        if let Some(simpler) = without(&unneeded.concat())
+            && (unneeded.len() == 1 || shows(simpler.clone(), 1).await?)
+        {
+            return Ok(Some(simpler));
+        }
+        unneeded.truncate(unneeded.len() / 2);
+    }
+    Ok(None)
 }
 
 #[cfg(test)]
@@ -190,9 +267,31 @@ mod tests {
         }
     }
 
+    /// Minimizes a schedule with a purge, which fails if its scenario has this text. Returns the resulting scenario.
+    async fn minimized(cause: &str) -> Option<String> {
+        let mut drawn = (0..).map(|seed| Schedule::draw(Rng::with_seed(seed), Mode::Strict, None));
+        let has_purge = |schedule: &Schedule| schedule.step_names().contains(&"purge");
+        let quiet = drawn.find(|one| has_purge(one) && one.with_busy_workload().is_some());
+        let run = async |schedule: &Schedule| {
+            let text = schedule.source("x", "x").unwrap().text;
+            Ok::<_, ()>((has_purge(schedule) && text.contains(cause)).then_some(text))
+        };
+        minimize(&quiet.unwrap(), &run).await.unwrap().pop()
+    }
+
+    #[tokio::test]
+    async fn the_workload_is_as_small_as_the_defect_allows() {
+        let smallest = minimized("purge").await.unwrap();
+        assert!(smallest.contains("messages = 50 "), "{smallest}");
+        assert!(smallest.contains("rate = 5\n"), "{smallest}");
+        assert!(minimized("messages = 500 ").await.is_some());
+        assert!(minimized("rate = 100\n").await.is_some());
+        assert_eq!(minimized("never").await, None);
+    }
+
     #[test]
     fn rare_failures_need_more_attempts() {
-        let attempts = |failed| Rate { failed, runs: 4 }.attempts();
+        let attempts = |failed| attempts(Rate { failed, runs: 4 });
         assert_eq!([4, 3, 2].map(attempts), [3, 4, 4]);
     }
 }

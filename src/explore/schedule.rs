@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Mode;
 use super::finding::SUPPORTING_STEPS;
-use super::settings::{Setting, Table, draw_settings};
+use super::settings::{BUSY_WORKLOAD, Setting, Table, busy_workload, draw_settings};
 use crate::scenario::{Source, load};
 use crate::spec::{ClusterPlan, Diagnostic, PlannedState, PlannedStep};
 use crate::steps::{STEPS, Step, StepKind};
@@ -23,6 +23,8 @@ const STEP_COUNTS: std::ops::RangeInclusive<usize> = 6..=14;
 const RATE: u32 = 5;
 /// Published first, so that faults meet a stream with messages.
 const FIRST_MESSAGES: usize = 500;
+/// Published first if a defect does not need more.
+const FEW_MESSAGES: usize = 50;
 
 /// The steps of a restore, after which messages can be missing.
 const RESTORES: [&str; 3] = ["restore", "begin_restore", "end_restore"];
@@ -36,6 +38,9 @@ pub(crate) struct Schedule {
     /// Settings that differ from the defaults.
     settings: Vec<Setting>,
     steps: Vec<PlannedStep>,
+    /// Whether it begins with [`FEW_MESSAGES`].
+    #[serde(default)]
+    has_few_messages: bool,
 }
 
 impl Schedule {
@@ -96,7 +101,23 @@ impl Schedule {
             replicas,
             settings,
             steps: plan.steps().to_vec(),
+            has_few_messages: false,
         }
+    }
+
+    /// Returns the schedule with fewer messages at its beginning.
+    pub(crate) fn with_few_messages(&self) -> Self {
+        Self {
+            has_few_messages: true,
+            ..self.clone()
+        }
+    }
+
+    /// Returns the schedule with more messages per second, if that is possible.
+    pub(crate) fn with_busy_workload(&self) -> Option<Self> {
+        let mut busy = self.clone();
+        busy.settings.push(busy_workload(&self.settings)?);
+        Some(busy)
     }
 
     /// Whether it has steps that can cause a defect.
@@ -119,9 +140,13 @@ impl Schedule {
         steps
     }
 
-    /// Whether this schedule has all settings of another one, and as many nodes.
+    /// Whether this schedule has all settings of another one, and as many nodes. A busy workload only makes failures more
+    /// frequent.
     pub(crate) fn has_settings_of(&self, other: &Self) -> bool {
-        let mut settings = other.settings.iter();
+        let mut settings = other
+            .settings
+            .iter()
+            .filter(|one| one.line != BUSY_WORKLOAD);
         self.nodes >= other.nodes && settings.all(|setting| self.settings.contains(setting))
     }
 
@@ -255,9 +280,17 @@ impl Schedule {
                 "\n[[stream]]\nname = \"COPY\"\n{origin}\nreplicas = {replicas}"
             ));
         }
-        add(&format!("\n[workload]\nrate = {RATE}"));
+        add("\n[workload]");
+        if !lines(Table::Workload).any(|line| line == BUSY_WORKLOAD) {
+            add(&format!("rate = {RATE}"));
+        }
         lines(Table::Workload).for_each(&mut add);
-        let first = format!("{{ stream = \"{stream}\", messages = {FIRST_MESSAGES} }}");
+        let messages = if self.has_few_messages {
+            FEW_MESSAGES
+        } else {
+            FIRST_MESSAGES
+        };
+        let first = format!("{{ stream = \"{stream}\", messages = {messages} }}");
         let own = self.steps.iter().map(|step| (&*step.name, &*step.value));
         let recovery = self.recovery();
         let recovery = recovery.iter().map(|(name, value)| (*name, &**value));
@@ -331,6 +364,7 @@ mod tests {
             replicas: 3,
             settings: Vec::new(),
             steps,
+            has_few_messages: false,
         }
     }
 

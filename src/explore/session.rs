@@ -13,20 +13,20 @@ use lifeboat_harness::ServerBinary;
 
 use super::Mode;
 use super::exploration::{Exploration, ExplorationError};
-use super::finding::{ExploredDefect, Failure};
+use super::finding::{ExploredDefect, Failure, Rate};
 use super::first_version::first_version;
-use super::reduce::{Rate, measure, reduce};
+use super::reduce::{measure, reduce};
 use super::schedule::Schedule;
 use super::short_timers::ShortTimerServers;
 use super::trial::{Trial, TrialRunner};
-use crate::drill::DrillError;
+use crate::drill::{DrillError, Permit};
 use crate::model::TestResult;
-use crate::scenario::Catalog;
+use crate::scenario::{Catalog, Source};
 
 /// How many failures are reduced at once. Each has several runs at first, and then often waits for a single one.
-const REDUCING: usize = 10;
-/// With that many failures to reduce, random drills pause: more of them would only delay the reductions.
-const MAX_WAITING: usize = 12;
+const REDUCING: usize = 16;
+/// Probable duplicates are reduced only beside fewer reductions than this. New random drills find more in the same time.
+const REDUCING_DUPLICATES: usize = 4;
 /// One in that many drills with faults uses servers with short raft timers.
 const SHORT_TIMER_SHARE: u8 = 8;
 /// How often a drill is drawn again if it would only repeat a known defect. On old servers, most would.
@@ -65,14 +65,16 @@ pub(crate) struct Session {
 }
 
 /// The end of a task.
-enum Finished {
+enum Finished<'a> {
+    /// A random drill has its resources.
+    Admitted(Schedule, &'a ServerBinary, Permit<'a>),
     Explored(Schedule, Box<Trial>),
-    Reduced(Failure, Option<(Schedule, Rate)>),
+    Reduced(Failure, Option<Box<(Failure, Rate)>>),
     /// How often a known defect, with this name, shows on the server of a failure that it may explain.
     Compared(Failure, String, Rate),
 }
 
-type Task<'a> = Pin<Box<dyn Future<Output = Result<Finished, DrillError>> + 'a>>;
+type Task<'a> = Pin<Box<dyn Future<Output = Result<Finished<'a>, DrillError>> + 'a>>;
 
 impl Session {
     /// Opens the exploration in a directory, or starts a new one.
@@ -126,24 +128,21 @@ impl Session {
         let known = Some(catalog).filter(|_| !extent.reduce_known);
         known.inspect(|drills| self.found.count_known_waiting(drills));
         let mut tasks: FuturesUnordered<Task<'_>> = FuturesUnordered::new();
-        let mut exploring = 0;
+        // Only one random drill waits for resources, so that it is drawn with the latest results.
+        let (mut exploring, mut is_admitting) = (0, false);
         let mut reducing: Vec<Failure> = Vec::new();
         loop {
             let has_time = Instant::now() < extent.until;
-            // Failures of other server versions, which were merged, are never reduced here.
-            let is_busy = !reducing.is_empty() && self.found.waiting.len() >= MAX_WAITING;
-            let may_explore = extent.drills.is_some() || !is_busy;
-            while has_time
-                && may_explore
-                && exploring < runner.jobs
-                && !self.has_drawn(extent.drills, exploring)
-            {
+            let has_drawn = self.has_drawn(extent.drills, exploring);
+            if has_time && !has_drawn && !is_admitting {
                 tasks.push(self.draw(runner, servers, &copies, catalog));
-                exploring += 1;
+                is_admitting = true;
             }
-            let may_reduce = extent.drills.is_none() || self.has_drawn(extent.drills, exploring);
+            let may_reduce = extent.drills.is_none() || has_drawn;
             while has_time && may_reduce && reducing.len() < REDUCING {
-                let Some((failure, server)) = self.next_failure(&reducing, servers) else {
+                let with_duplicates = has_drawn || reducing.len() < REDUCING_DUPLICATES;
+                let next = self.next_failure(&reducing, servers, with_duplicates);
+                let Some((failure, server)) = next else {
                     break;
                 };
                 reducing.push(failure.clone());
@@ -162,16 +161,22 @@ impl Session {
                 return self.compare_servers(runner, servers).await;
             };
             match finished? {
+                Finished::Admitted(schedule, server, permit) => {
+                    tasks.push(Box::pin(explore(runner, server, schedule, permit)));
+                    (exploring, is_admitting) = (exploring + 1, false);
+                    continue;
+                }
                 Finished::Explored(schedule, trial) => {
                     exploring -= 1;
                     self.add_trial(&schedule, *trial, known, listener);
                 }
                 Finished::Reduced(failure, reduced) => {
                     reducing.retain(|other| other.schedule != failure.schedule);
-                    match reduced {
-                        Some((schedule, rate)) => {
-                            let added = self.found.add_defect(failure, schedule, rate, catalog);
-                            if let Some(defect) = added {
+                    match reduced.map(|reduced| *reduced) {
+                        Some((reduced, rate)) => {
+                            let added = self.found.add_defect(reduced, rate, catalog);
+                            if let Some(defect) = added.cloned() {
+                                self.save_scenario(&defect)?;
                                 listener.note(&defect.to_string());
                             }
                         }
@@ -187,6 +192,17 @@ impl Session {
             self.found.save(&self.directory, &reducing)?;
             listener.progress(&self.found, &reducing);
         }
+    }
+
+    /// Writes the scenario file of a defect, and returns its content.
+    ///
+    /// # Errors
+    /// If the file can't be written, or the schedule was changed by hand.
+    pub(crate) fn save_scenario(&self, defect: &ExploredDefect) -> Result<Source, ExploreError> {
+        let scenario = defect.scenario().map_err(DrillError::from)?;
+        let path = self.directory.join(&scenario.path);
+        fs::write(&path, &scenario.text).map_err(|source| ExplorationError::Io { path, source })?;
+        Ok(scenario)
     }
 
     /// Whether a number of random drills has run, or is running.
@@ -223,35 +239,35 @@ impl Session {
             schedule = draw();
         }
         Box::pin(async move {
-            let trial = runner.explore(&schedule, server).await?;
-            Ok(Finished::Explored(schedule, Box::new(trial)))
+            let permit = runner.admit(&schedule).await?;
+            Ok(Finished::Admitted(schedule, server, permit))
         })
     }
 
-    /// Takes the simplest failure. All servers get their turn. Failures that resemble others, which are known or being
-    /// reduced, are the last ones.
+    /// Takes the simplest failure of the server with the fewest reductions. Probable duplicates are the last ones: they
+    /// resemble a known defect, or a failure that is being reduced.
     fn next_failure<'a>(
         &mut self,
         reducing: &[Failure],
         servers: &'a [ServerBinary],
+        with_duplicates: bool,
     ) -> Option<(Failure, &'a ServerBinary)> {
-        let of_server = |version: &str| reducing.iter().filter(|one| one.server == version).count();
-        // A version with many failures must not delay the others.
-        let max_of_server = REDUCING.div_ceil(servers.len().max(1));
         let waiting = self.found.waiting.iter().enumerate();
         let possible = waiting.filter_map(|(index, failure)| {
+            // Failures of other server versions, which were merged, are never reduced here.
             let mut servers = servers.iter();
             let server = servers.find(|server| server.version.to_string() == failure.server)?;
-            let has_turn = of_server(&failure.server) < max_of_server;
-            let is_repeated = || reducing.iter().any(|other| failure.resembles(other));
-            let priority = || {
-                (
-                    is_repeated(),
-                    self.found.resembles_known(failure),
-                    failure.schedule.parts(),
-                )
-            };
-            has_turn.then(|| (priority(), index, server))
+            let is_repeated = reducing.iter().any(|other| failure.resembles(other));
+            let is_variant =
+                self.found.resembles_known(failure) && self.found.unmeasured(failure).is_none();
+            let of_server = reducing.iter().filter(|one| one.server == failure.server);
+            let priority = (
+                is_variant,
+                is_repeated,
+                of_server.count(),
+                failure.schedule.parts(),
+            );
+            (with_duplicates || !(is_repeated || is_variant)).then_some((priority, index, server))
         });
         let (_, index, server) = possible.min_by_key(|(priority, ..)| *priority)?;
         Some((self.found.waiting.remove(index)?, server))
@@ -275,7 +291,7 @@ impl Session {
             return;
         }
         tally.failed += 1;
-        let failure = Failure::new(schedule, &trial);
+        let failure = Failure::new(schedule.without_skipped(&trial.skipped), &trial);
         if known.is_some_and(|drills| self.found.count_known(&failure, drills)) {
             return;
         }
@@ -332,28 +348,34 @@ async fn compare_versions(
     Ok(defect)
 }
 
+/// Runs a random drill.
+async fn explore<'a>(
+    runner: &TrialRunner,
+    server: &ServerBinary,
+    schedule: Schedule,
+    permit: Permit<'_>,
+) -> Result<Finished<'a>, DrillError> {
+    let trial = runner.explore(&schedule, server, permit).await?;
+    Ok(Finished::Explored(schedule, Box::new(trial)))
+}
+
 /// Reduces a failure, and measures how often the result fails.
-async fn reduce_failure(
+async fn reduce_failure<'a>(
     runner: &TrialRunner,
     server: &ServerBinary,
     failure: Failure,
-) -> Result<Finished, DrillError> {
-    let reduced = reduce(runner, &failure.schedule, server, &failure.findings).await?;
-    let Some(schedule) = reduced else {
-        return Ok(Finished::Reduced(failure, None));
-    };
-    let rate = measure(runner, &schedule, server, &failure.findings).await?;
-    let reduced = (rate.failed > 0).then_some((schedule, rate));
-    Ok(Finished::Reduced(failure, reduced))
+) -> Result<Finished<'a>, DrillError> {
+    let reduced = reduce(runner, &failure, server).await?;
+    Ok(Finished::Reduced(failure, reduced.map(Box::new)))
 }
 
 /// Measures how often a known defect shows on the server of a failure.
-async fn compare(
+async fn compare<'a>(
     runner: &TrialRunner,
     server: &ServerBinary,
     failure: Failure,
     defect: ExploredDefect,
-) -> Result<Finished, DrillError> {
+) -> Result<Finished<'a>, DrillError> {
     let known = &defect.failure;
     let rate = measure(runner, &known.schedule, server, &known.findings).await?;
     Ok(Finished::Compared(failure, defect.name, rate))

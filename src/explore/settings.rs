@@ -7,6 +7,10 @@ use serde::{Deserialize, Serialize};
 const BUCKET: &str =
     "max_msgs_per_subject = 5, discard = \"new\", allow_rollup_hdrs = true, allow_direct = true";
 
+/// A rate at which most steps meet a message in flight.
+pub(super) const BUSY_WORKLOAD: &str = "rate = 100";
+const LARGE_MESSAGES: &str = "size = \"16KiB\"";
+
 /// A line in a table of a scenario file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Setting {
@@ -37,13 +41,15 @@ pub(super) fn draw_settings(
         let line = line.to_owned();
         settings.push(Setting { table, line });
     };
-    for line in ["sync_interval = \"always\"", "encrypted = true"] {
-        if random.u8(..6) == 0 {
-            add(Table::Cluster, line);
+    // Some defects need two of these settings, so none of them is rare.
+    for (table, line, one_in) in [
+        (Table::Cluster, "sync_interval = \"always\"", 3),
+        (Table::Cluster, "encrypted = true", 5),
+        (Table::Config, "compression = \"s2\"", 3),
+    ] {
+        if random.u8(..one_in) == 0 {
+            add(table, line);
         }
-    }
-    if random.u8(..4) == 0 {
-        add(Table::Config, "compression = \"s2\"");
     }
     // A stream with a size limit has blocks with a quarter of that size. Damages to a single block are repaired more
     // often than those to one of several.
@@ -53,10 +59,10 @@ pub(super) fn draw_settings(
         "",
         small_blocks,
         small_blocks,
-        small_blocks,
         "max_msgs = 1000",
         "max_msgs_per_subject = 5",
         "max_age = 10_000_000_000",
+        "retention = \"interest\"",
         "retention = \"interest\"",
         "retention = \"workqueue\"",
         BUCKET,
@@ -79,7 +85,7 @@ pub(super) fn draw_settings(
         add(Table::Stream, "consumers = [\"billing\"]");
     }
     // A copy can be ahead of a restored stream, and does not continue correctly then.
-    if !is_restored && !retention.contains("workqueue") && random.u8(..4) == 0 {
+    if !is_restored && !retention.contains("workqueue") && random.u8(..3) == 0 {
         let copies = ["sources = [\"ORDERS\"]", "mirror = \"ORDERS\""];
         let possible = if is_consumed {
             &copies[..1]
@@ -88,9 +94,22 @@ pub(super) fn draw_settings(
         };
         add(Table::Copy, random.choice(possible).unwrap_or(&copies[0]));
     }
-    let sizes = ["64B", "16KiB"];
+    let sizes = ["size = \"64B\"", LARGE_MESSAGES];
     if let Some(size) = random.choice(sizes).filter(|_| random.u8(..3) == 0) {
-        add(Table::Workload, &format!("size = \"{size}\""));
+        add(Table::Workload, size);
+    }
+    if random.u8(..10) == 0 {
+        settings.extend(busy_workload(&settings));
     }
     settings
+}
+
+/// Returns the setting for a busy workload, unless these settings have it, or it would fill the disks.
+pub(super) fn busy_workload(settings: &[Setting]) -> Option<Setting> {
+    let mut lines = settings.iter().map(|setting| setting.line.as_str());
+    let is_possible = !lines.any(|line| [BUSY_WORKLOAD, LARGE_MESSAGES].contains(&line));
+    is_possible.then(|| Setting {
+        table: Table::Workload,
+        line: BUSY_WORKLOAD.to_owned(),
+    })
 }

@@ -11,10 +11,11 @@ use super::Mode;
 use super::schedule::Schedule;
 use crate::artifacts::RunDirectory;
 use crate::checker::{FindingKind, RunRecord};
-use crate::drill::{DrillError, ResourceCost, ResourcePool, run_skipping_steps};
+use crate::drill::{DrillError, Permit, ResourceCost, ResourcePool, run_skipping_steps};
 use crate::environment::{ArtifactsError, DrillSettings, LoadCounters, ProgressListener};
 use crate::history::{Event, StepResult};
 use crate::model::{Safety, TestResult};
+use crate::scenario::Source;
 
 /// Findings that also count if any disk can be lost: the remaining replicas agree, and servers do not panic.
 const ALWAYS_DEFECTS: [FindingKind; 4] = [
@@ -35,8 +36,6 @@ pub(crate) struct TrialRunner {
     pub(crate) artifacts: PathBuf,
     /// Whether to search for first versions only among the downloaded ones.
     pub(crate) offline: bool,
-    /// How many drills run at once.
-    pub(crate) jobs: usize,
     pub(crate) pool: ResourcePool,
 }
 
@@ -53,6 +52,15 @@ pub(crate) struct Trial {
 }
 
 impl TrialRunner {
+    /// Waits until a new random drill can start. Reductions go first, because each of their runs waits for an earlier one.
+    ///
+    /// # Errors
+    /// If the schedule is invalid.
+    pub(super) async fn admit(&self, schedule: &Schedule) -> Result<Permit<'_>, DrillError> {
+        let cost = ResourceCost::of(&source(schedule)?.scenario);
+        Ok(self.pool.acquire_with_low_priority(cost).await)
+    }
+
     /// Runs a schedule once. Steps that do not succeed are skipped, or end a run that then proves nothing.
     ///
     /// # Errors
@@ -61,11 +69,10 @@ impl TrialRunner {
         &self,
         schedule: &Schedule,
         server: &ServerBinary,
+        _permit: Permit<'_>,
     ) -> Result<Trial, DrillError> {
-        // Reductions take many runs, one after the other. They must not wait behind random drills.
-        self.pool.wait_idle().await;
         let needs = schedule.needs();
-        let mut trial = self.run(schedule, server, &needs).await?;
+        let mut trial = self.run(&source(schedule)?, server, &needs).await?;
         if trial
             .skipped
             .iter()
@@ -85,7 +92,9 @@ impl TrialRunner {
         schedule: &Schedule,
         server: &ServerBinary,
     ) -> Result<Trial, DrillError> {
-        self.run(schedule, server, &[]).await
+        let source = source(schedule)?;
+        let _permit = self.pool.acquire(ResourceCost::of(&source.scenario)).await;
+        self.run(&source, server, &[]).await
     }
 
     /// Creates a directory that is deleted when it is dropped.
@@ -96,12 +105,10 @@ impl TrialRunner {
 
     async fn run(
         &self,
-        schedule: &Schedule,
+        source: &Source,
         server: &ServerBinary,
         needs: &[Option<BTreeSet<usize>>],
     ) -> Result<Trial, DrillError> {
-        let source = schedule.source("explored", "A random drill.")?;
-        let _permit = self.pool.acquire(ResourceCost::of(&source.scenario)).await;
         // Also deleted if the run is interrupted.
         let artifacts = self.create_directory("trial")?;
         let settings = DrillSettings {
@@ -112,7 +119,7 @@ impl TrialRunner {
             offline: true,
         };
         let listener = Arc::new(Silent);
-        let run = run_skipping_steps(&source, &settings, listener, needs);
+        let run = run_skipping_steps(source, &settings, listener, needs);
         let (record, skipped) = run.await?;
         Ok(Trial {
             defects: defects(&record, self.mode),
@@ -121,6 +128,10 @@ impl TrialRunner {
             skipped,
         })
     }
+}
+
+fn source(schedule: &Schedule) -> Result<Source, DrillError> {
+    Ok(schedule.source("explored", "A random drill.")?)
 }
 
 /// Returns the findings that show a defect of the server.

@@ -35,6 +35,8 @@ impl fmt::Display for DeleteMessages {
 }
 
 impl Action for DeleteMessages {
+    const WEIGHT: usize = 2;
+
     fn check(&self, scope: &mut Scope) -> Result<()> {
         self.every.in_range(1..=MAX_EVERY, "messages")?;
         scope.delete_messages(&self.stream)

@@ -32,6 +32,7 @@ impl fmt::Display for KillAll {
 
 impl Action for KillAll {
     const IS_FAULT: bool = true;
+    const WEIGHT: usize = 2;
 
     fn check(&self, scope: &mut Scope) -> Result<()> {
         let mut region = self.region.iter();

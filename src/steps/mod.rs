@@ -19,7 +19,8 @@ pub(crate) trait Action: fmt::Display {
     const IS_FAULT: bool = false;
     /// What it needs from the runtime.
     const REQUIRES: Option<Capability> = None;
-    /// How often `drill explore` draws it, compared with others. Steps with many variants need more runs.
+    /// How often `drill explore` draws it, compared with others. Steps need more runs if they have many variants, or cause
+    /// defects only together with other steps.
     const WEIGHT: usize = 1;
 
     /// Checks the names that it uses, and adds those that it introduces.

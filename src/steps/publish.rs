@@ -41,6 +41,8 @@ impl fmt::Display for Publish {
 }
 
 impl Action for Publish {
+    const WEIGHT: usize = 2;
+
     fn check(&self, scope: &mut Scope) -> Result<()> {
         let max = if self.again {
             MAX_REPUBLISHED as u64

@@ -25,6 +25,8 @@ impl fmt::Display for Purge {
 }
 
 impl Action for Purge {
+    const WEIGHT: usize = 2;
+
     fn check(&self, scope: &mut Scope) -> Result<()> {
         if let Some(keep) = &self.keep {
             keep.in_range(1..=MAX_KEPT, "messages")?;

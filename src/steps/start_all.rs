@@ -35,6 +35,8 @@ impl fmt::Display for StartAll {
 }
 
 impl Action for StartAll {
+    const WEIGHT: usize = 2;
+
     fn check(&self, scope: &mut Scope) -> Result<()> {
         if let Some(first) = &self.first_cluster {
             scope.first_cluster(first)?;

@@ -43,6 +43,8 @@ impl fmt::Display for Update {
 }
 
 impl Action for Update {
+    const WEIGHT: usize = 3;
+
     fn check(&self, scope: &mut Scope) -> Result<()> {
         scope.stream(&self.stream)?;
         if self.config.is_empty() {

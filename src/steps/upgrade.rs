@@ -26,6 +26,7 @@ impl fmt::Display for Upgrade {
 
 impl Action for Upgrade {
     const REQUIRES: Option<Capability> = Some(Capability::MixedVersions);
+    const WEIGHT: usize = 2;
 
     fn check(&self, scope: &mut Scope) -> Result<()> {
         scope.effects.servers.insert((*self.to).clone());
