@@ -7,9 +7,8 @@ use std::{fs, io};
 use serde::{Deserialize, Serialize};
 
 use super::Mode;
-use super::finding::{ExploredDefect, Failure, Rate, faults};
-use super::known_drills::{known_drill, repeats_drill};
-use super::schedule::Schedule;
+use super::finding::{ExploredDefect, Failure, Rate};
+use super::known_drills::known_drill;
 use crate::artifacts::write_json;
 use crate::scenario::Catalog;
 
@@ -185,21 +184,6 @@ impl Exploration {
         })
     }
 
-    /// Whether a schedule will most likely show a defect that was seen before, which then hides others.
-    pub(super) fn expects_known(
-        &self,
-        schedule: &Schedule,
-        server: &str,
-        catalog: &Catalog,
-    ) -> bool {
-        let faults = faults(&schedule.steps());
-        let mut defects = self.defects.iter();
-        let drills = catalog.all().iter().map(|source| &source.scenario);
-        let drills = drills.filter(|drill| self.known.contains_key(&drill.name));
-        defects.any(|defect| defect.is_expected(schedule, &faults, server))
-            || repeats_drill(schedule, server, drills)
-    }
-
     /// Returns a defect that may explain a failure, but was not measured on its server.
     pub(super) fn unmeasured(&self, failure: &Failure) -> Option<&ExploredDefect> {
         let mut defects = self.defects.iter();
@@ -268,12 +252,13 @@ mod tests {
 
     use super::*;
     use crate::checker::FindingKind;
+    use crate::explore::schedule::Schedule;
 
     /// A failure in which a stream with this configuration lost messages after a kill.
-    fn lost_after_kill(config: &str) -> Failure {
+    fn lost_after_kill(replicas: usize, config: &str) -> Failure {
         let schedule = serde_json::json!({
-            "nodes": 3,
-            "replicas": 3,
+            "nodes": replicas,
+            "replicas": replicas,
             "settings": [{ "table": "config", "line": config }],
             "steps": [{ "name": "kill_all", "value": "{}", "needs": [] }],
         });
@@ -282,19 +267,30 @@ mod tests {
     }
 
     #[test]
+    fn defects_of_single_servers_do_not_explain_failures_of_clusters() {
+        let mut found = Exploration::new(1, Mode::Strict);
+        let catalog = Catalog::built_in().unwrap();
+        let failure = |replicas| lost_after_kill(replicas, "max_msgs = 1000");
+        let rate = Rate { failed: 4, runs: 4 };
+        assert!(found.add_defect(failure(1), rate, &catalog).is_some());
+        assert!(found.add_failure(failure(3)));
+        assert!(found.add_defect(failure(3), rate, &catalog).is_some());
+    }
+
+    #[test]
     fn defects_differ_if_they_need_other_settings() {
         let mut found = Exploration::new(1, Mode::Strict);
         let catalog = Catalog::built_in().unwrap();
         let mut add = |config| {
             let rate = Rate { failed: 4, runs: 4 };
-            let defect = found.add_defect(lost_after_kill(config), rate, &catalog);
+            let defect = found.add_defect(lost_after_kill(3, config), rate, &catalog);
             defect.map(|defect| defect.similar_drill.clone())
         };
         let known = String::from("r3-compressed-synced-killed");
         assert_eq!(add("compression = \"s2\""), Some(Some(known)));
         assert_eq!(add("max_msgs = 1000"), Some(None), "no drill has it");
         assert_eq!(add("max_bytes = 1_000_000"), None, "limits are alike");
-        let is_new = found.add_failure(lost_after_kill("max_bytes = 1_000_000"));
+        let is_new = found.add_failure(lost_after_kill(3, "max_bytes = 1_000_000"));
         assert!(!is_new, "a variant is not reduced twice");
     }
 

@@ -58,6 +58,7 @@ struct Signature {
     /// The retention of each stream, and whether its messages come from publishers.
     streams: Vec<(RetentionPolicy, bool)>,
     features: BTreeSet<String>,
+    is_replicated: bool,
 }
 
 impl Signature {
@@ -68,15 +69,17 @@ impl Signature {
             faults: essential_faults(faults),
             streams: streams.collect(),
             features: features(&scenario.setup),
+            is_replicated: scenario.setup.streams.iter().any(|one| one.replicas > 1),
         }
     }
 
-    /// Whether a drill has this signature, and maybe features that its defect does not need.
+    /// Whether a drill has this signature, and maybe features or replicas that its defect does not need.
     fn matches(&self, drill: &Scenario) -> bool {
         let other = Self::new(drill, &faults(&drill.steps));
         self.faults == other.faults
             && self.streams == other.streams
             && self.features.is_subset(&other.features)
+            && (other.is_replicated || !self.is_replicated)
     }
 }
 
@@ -98,6 +101,9 @@ impl Rate {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Failure {
     pub(super) schedule: Schedule,
+    /// The schedule with the steps that were skipped, if any. A step that timed out can have had an effect.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) with_skipped: Option<Schedule>,
     /// Version of the server.
     pub(super) server: String,
     pub(super) findings: BTreeSet<FindingKind>,
@@ -140,6 +146,7 @@ impl Failure {
         let findings = findings.filter(|finding| trial.defects.contains(&finding.kind));
         Self {
             schedule,
+            with_skipped: None,
             server: original_version(&trial.record.server).to_owned(),
             findings: trial.defects.clone(),
             texts: findings.map(|finding| finding.text.clone()).collect(),
@@ -149,10 +156,20 @@ impl Failure {
         }
     }
 
+    /// Like [`Failure::new`], for a run that may have skipped steps.
+    pub(super) fn of_random_drill(drawn: &Schedule, trial: &Trial) -> Self {
+        let schedule = drawn.without_skipped(&trial.skipped);
+        Self {
+            with_skipped: (schedule != *drawn).then(|| drawn.clone()),
+            ..Self::new(schedule, trial)
+        }
+    }
+
     #[cfg(test)]
     pub(super) fn example(schedule: Schedule, server: &str, findings: &[FindingKind]) -> Self {
         Self {
             schedule,
+            with_skipped: None,
             server: server.to_owned(),
             findings: findings.iter().copied().collect(),
             texts: Vec::new(),
@@ -220,15 +237,6 @@ impl ExploredDefect {
         let mut variants = self.variants.iter();
         (self.affects(&failure.server) == Some(true) && failure.contains(&self.failure))
             || variants.any(|one| one.server == failure.server && failure.contains(one))
-    }
-
-    /// Whether a schedule with these faults will most likely show this defect, which then hides others.
-    pub(super) fn is_expected(&self, schedule: &Schedule, faults: &[String], server: &str) -> bool {
-        let mut rates = self.rates.iter();
-        let is_frequent = rates.any(|(version, rate)| version == server && rate.is_frequent());
-        is_frequent
-            && schedule.has_settings_of(&self.failure.schedule)
-            && has_in_order(faults, self.faults())
     }
 
     /// Whether two reduced failures show the same defect.

@@ -4,7 +4,6 @@ use semver::Version;
 
 use super::features::{features, stream_features};
 use super::finding::{Failure, faults, has_in_order};
-use super::schedule::Schedule;
 use crate::model::TestResult;
 use crate::scenario::{Catalog, Scenario};
 use crate::spec::{Setup, StreamSpec};
@@ -23,24 +22,6 @@ pub(super) fn known_drill(failure: &Failure, catalog: &Catalog) -> Option<String
             && contains_drill(&scenario, drill)
     });
     known.map(|drill| drill.name.clone())
-}
-
-/// Whether a random drill contains one of these built-in drills that always fails on this server version, and would hide
-/// other defects.
-pub(super) fn repeats_drill<'a>(
-    schedule: &Schedule,
-    server: &str,
-    mut drills: impl Iterator<Item = &'a Scenario>,
-) -> bool {
-    let source = schedule.source("drawn", "x");
-    let (Ok(server), Ok(source)) = (server.parse(), source) else {
-        return false;
-    };
-    drills.any(|drill| {
-        let expected = drill.expect.result_for(&server);
-        let is_certain = expected.result == TestResult::Fail && !expected.sometimes;
-        is_certain && contains_drill(&source.scenario, drill)
-    })
 }
 
 /// Whether a random drill has the faults and the settings of a built-in one.
@@ -73,6 +54,7 @@ mod tests {
     use super::*;
     use crate::checker::FindingKind;
     use crate::explore::Mode;
+    use crate::explore::schedule::Schedule;
 
     /// A failure of a random drill with a full disk, on a stream of several replicas.
     fn failure_with(findings: &[FindingKind]) -> Failure {
@@ -95,13 +77,6 @@ mod tests {
         let lagging = [ReplicaIncomplete, ReplicaDivergence];
         let expected = Some(String::from("r3-disk-full"));
         assert_eq!(drill_for(&lagging), expected);
-        let schedule = failure_with(&lagging).schedule;
-        let is_repeated = |drill: &str| {
-            let drill = catalog.find(drill).unwrap();
-            repeats_drill(&schedule, "2.15.1", std::iter::once(&drill.scenario))
-        };
-        assert!(is_repeated("r3-disk-full"));
-        assert!(!is_repeated("r3-configuration-damaged-follower"));
         assert_eq!(drill_for(&[ReplicaIncomplete, Altered]), None);
     }
 }

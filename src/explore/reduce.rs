@@ -98,7 +98,7 @@ pub(super) async fn reduce(
 ) -> Result<Option<(Failure, Rate)>, DrillError> {
     let run =
         async |schedule: &Schedule| reproduce(runner, schedule, server, &failure.findings).await;
-    let failures = minimize(&failure.schedule, &run).await?;
+    let failures = minimize(failure, &run).await?;
     let rate = rate_of(&failures);
     // The removed steps may have caused some of the original findings.
     let example = failures.into_iter().max_by_key(|one| one.findings.len());
@@ -127,11 +127,16 @@ async fn confirm<T, E>(
 
 /// Returns a [`sample`] of the simplest schedule that still fails. It is empty if failures are too rare.
 async fn minimize<T, E>(
-    schedule: &Schedule,
+    failure: &Failure,
     run: &impl AsyncFn(&Schedule) -> Result<Option<T>, E>,
 ) -> Result<Vec<T>, E> {
-    // Many rare failures are races with a message in flight, which a busy workload makes frequent.
-    for schedule in std::iter::once(schedule.clone()).chain(schedule.with_busy_workload()) {
+    let schedules = [
+        Some(failure.schedule.clone()),
+        failure.with_skipped.clone(),
+        // Many rare failures are races with a message in flight, which a busy workload makes frequent.
+        failure.schedule.with_busy_workload(),
+    ];
+    for schedule in schedules.into_iter().flatten() {
         if let Some(rate) = confirm(&schedule, run).await? {
             let simplest = remove_parts(schedule, rate, run).await?;
             return adjust_workload(&simplest, run).await;
@@ -276,7 +281,24 @@ mod tests {
             let text = schedule.source("x", "x").unwrap().text;
             Ok::<_, ()>((has_purge(schedule) && text.contains(cause)).then_some(text))
         };
-        minimize(&quiet.unwrap(), &run).await.unwrap().pop()
+        let failure = Failure::example(quiet.unwrap(), "2.15.1", &[]);
+        minimize(&failure, &run).await.unwrap().pop()
+    }
+
+    #[tokio::test]
+    async fn a_skipped_step_can_be_the_cause() {
+        let mut drawn = (0..).map(|seed| Schedule::draw(Rng::with_seed(seed), Mode::Strict, None));
+        let drawn = drawn
+            .find(|one| one.step_names().contains(&"purge"))
+            .unwrap();
+        let all_steps = (0..=drawn.step_names().len()).collect();
+        let mut failure = Failure::example(drawn.without_skipped(&all_steps), "2.15.1", &[]);
+        failure.with_skipped = Some(drawn);
+        let run = async |schedule: &Schedule| {
+            let names = schedule.step_names();
+            Ok::<_, ()>(names.contains(&"purge").then_some(names.len()))
+        };
+        assert_eq!(minimize(&failure, &run).await, Ok(vec![1; RATE_RUNS]));
     }
 
     #[tokio::test]

@@ -141,13 +141,15 @@ impl Schedule {
     }
 
     /// Whether this schedule has all settings of another one, and as many nodes. A busy workload only makes failures more
-    /// frequent.
+    /// frequent. A single server has defects that replicas prevent.
     pub(crate) fn has_settings_of(&self, other: &Self) -> bool {
         let mut settings = other
             .settings
             .iter()
             .filter(|one| one.line != BUSY_WORKLOAD);
-        self.nodes >= other.nodes && settings.all(|setting| self.settings.contains(setting))
+        self.nodes >= other.nodes
+            && (self.replicas > 1) == (other.replicas > 1)
+            && settings.all(|setting| self.settings.contains(setting))
     }
 
     /// For each step that can be skipped, the earlier ones without which it makes no sense. The steps of the recovery are

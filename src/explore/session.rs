@@ -29,8 +29,6 @@ const REDUCING: usize = 16;
 const REDUCING_DUPLICATES: usize = 4;
 /// One in that many drills with faults uses servers with short raft timers.
 const SHORT_TIMER_SHARE: u8 = 8;
-/// How often a drill is drawn again if it would only repeat a known defect. On old servers, most would.
-const MAX_REDRAWS: usize = 8;
 
 /// Receives the progress of an exploration.
 pub(crate) trait ExploreListener {
@@ -128,14 +126,14 @@ impl Session {
         let known = Some(catalog).filter(|_| !extent.reduce_known);
         known.inspect(|drills| self.found.count_known_waiting(drills));
         let mut tasks: FuturesUnordered<Task<'_>> = FuturesUnordered::new();
-        // Only one random drill waits for resources, so that it is drawn with the latest results.
+        // Only one random drill waits for resources, so that no queue of them remains when the time is over.
         let (mut exploring, mut is_admitting) = (0, false);
         let mut reducing: Vec<Failure> = Vec::new();
         loop {
             let has_time = Instant::now() < extent.until;
             let has_drawn = self.has_drawn(extent.drills, exploring);
             if has_time && !has_drawn && !is_admitting {
-                tasks.push(self.draw(runner, servers, &copies, catalog));
+                tasks.push(self.draw(runner, servers, &copies));
                 is_admitting = true;
             }
             let may_reduce = extent.drills.is_none() || has_drawn;
@@ -216,7 +214,6 @@ impl Session {
         runner: &'a TrialRunner,
         servers: &'a [ServerBinary],
         copies: &'a ShortTimerServers,
-        catalog: &Catalog,
     ) -> Task<'a> {
         let number = self.found.next;
         self.found.next += 1;
@@ -229,15 +226,7 @@ impl Session {
             self.found.mode != Mode::NoFaults && random.u8(..SHORT_TIMER_SHARE) == 0;
         let copy = copies.get(&servers[index]).filter(|_| has_short_timers);
         let server = copy.unwrap_or(&servers[index]);
-        let mut draw = || Schedule::draw(random.fork(), self.found.mode, newer.clone());
-        let mut schedule = draw();
-        let version = servers[index].version.to_string();
-        for _ in 0..MAX_REDRAWS {
-            if !self.found.expects_known(&schedule, &version, catalog) {
-                break;
-            }
-            schedule = draw();
-        }
+        let schedule = Schedule::draw(random.fork(), self.found.mode, newer);
         Box::pin(async move {
             let permit = runner.admit(&schedule).await?;
             Ok(Finished::Admitted(schedule, server, permit))
@@ -257,9 +246,12 @@ impl Session {
             // Failures of other server versions, which were merged, are never reduced here.
             let mut servers = servers.iter();
             let server = servers.find(|server| server.version.to_string() == failure.server)?;
-            let is_repeated = reducing.iter().any(|other| failure.resembles(other));
-            let is_variant =
-                self.found.resembles_known(failure) && self.found.unmeasured(failure).is_none();
+            // A measurement takes few runs, and can explain many failures of its server.
+            let is_measurement = self.found.unmeasured(failure).is_some();
+            let is_repeated = reducing.iter().any(|other| {
+                failure.resembles(other) && (!is_measurement || other.server == failure.server)
+            });
+            let is_variant = !is_measurement && self.found.resembles_known(failure);
             let of_server = reducing.iter().filter(|one| one.server == failure.server);
             let priority = (
                 is_variant,
@@ -291,7 +283,7 @@ impl Session {
             return;
         }
         tally.failed += 1;
-        let failure = Failure::new(schedule.without_skipped(&trial.skipped), &trial);
+        let failure = Failure::of_random_drill(schedule, &trial);
         if known.is_some_and(|drills| self.found.count_known(&failure, drills)) {
             return;
         }
