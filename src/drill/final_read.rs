@@ -21,20 +21,22 @@ use lifeboat_archive::{StreamDirectory, read_stream_directory};
 /// How long replicas may take to become equal at the end, and consumers may make no progress. Elections and catching up take
 /// less, even on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(45);
-/// How long mirrors may take to catch up. After an outage of many minutes, servers wait up to 150 seconds before they ask an
-/// upstream again.
-const MIRROR_PATIENCE: Duration = Duration::from_secs(180);
+/// The most time for mirrors to catch up. Servers ask an upstream less often the longer it is unavailable: after many minutes,
+/// every 150 seconds.
+const MAX_MIRROR_PATIENCE: Duration = Duration::from_secs(180);
 /// How often a consumer that makes progress gets that time again.
 const MAX_ROUNDS: usize = 20;
 const STREAM_NOT_FOUND: u32 = 10059;
 
-/// Waits until consumers have received everything, and records their positions.
-pub(super) async fn drain_consumers(context: &DrillContext<'_>) {
+/// Waits until consumers have received everything, and records their positions. The steps ran for `steps_took`, so no
+/// outage was longer.
+pub(super) async fn drain_consumers(context: &DrillContext<'_>, steps_took: Duration) {
+    let mirror_patience = (PATIENCE + steps_took).min(MAX_MIRROR_PATIENCE);
     // The consumers of mirrors are still missing what the mirrors are missing.
     let streams = &context.setup.streams;
     let mirrors = streams.iter().filter(|one| !one.source.is_published());
     let catching_up = mirrors.map(async |stream| {
-        let caught_up = until(MIRROR_PATIENCE, || is_caught_up(context, stream)).await;
+        let caught_up = until(mirror_patience, || is_caught_up(context, stream)).await;
         if let Err(timed_out) = caught_up {
             context.note(format!("{} did not catch up: {timed_out}", stream.name));
         }

@@ -294,12 +294,13 @@ where
     let mut workload = RunningWorkload::start(recorder, context.setup, &context.publishers);
     let polling = context.poll_continuously();
     let under_workload = async {
+        let started = Instant::now();
         *recorded = script(context).await;
         context.cancel_transfers();
         let listener = &recorder.listener;
         listener.stage("stopping the workload, letting consumers finish");
         workload.stop_publishing(&recorder.history).await;
-        final_read::drain_consumers(context).await;
+        final_read::drain_consumers(context, started.elapsed()).await;
         workload.stop_consuming().await;
         listener.stage("waiting until replicas are equal");
         final_read::settle(context).await
