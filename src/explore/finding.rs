@@ -286,15 +286,16 @@ impl ExploredDefect {
     pub(super) fn find_similar_drill(&self, catalog: &Catalog) -> Option<String> {
         let server: Version = self.failure.server.parse().ok()?;
         let own = self.failure.signature()?;
-        let mut drills = catalog.all().iter().map(|source| &source.scenario);
-        let similar = drills.find(|drill| {
+        let drills = catalog.all().iter().map(|source| &source.scenario);
+        let similar = drills.filter(|drill| {
             let expected = drill.expect.result_for(&server);
             let mut findings = expected.findings.iter();
             expected.result == TestResult::Fail
                 && own.matches(drill)
                 && findings.any(|finding| self.failure.findings.contains(finding))
         });
-        similar.map(|drill| drill.name.clone())
+        let closest = similar.min_by_key(|drill| features(&drill.setup).len());
+        closest.map(|drill| drill.name.clone())
     }
 }
 
