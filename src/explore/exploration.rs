@@ -176,11 +176,13 @@ impl Exploration {
         true
     }
 
-    /// Whether a failure may be a variant of a defect that its server is known to have.
+    /// Whether a failure may be a variant of a defect: it has its faults, and no other findings.
     pub(super) fn resembles_known(&self, failure: &Failure) -> bool {
         let mut defects = self.defects.iter();
         defects.any(|defect| {
-            defect.affects(&failure.server) == Some(true) && failure.has_faults_of(&defect.failure)
+            defect.affects(&failure.server) != Some(false)
+                && failure.findings.is_subset(&defect.failure.findings)
+                && failure.has_faults_of(&defect.failure)
         })
     }
 

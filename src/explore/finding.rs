@@ -113,6 +113,9 @@ pub(crate) struct Failure {
     pub(super) log: Vec<String>,
     /// The files of the random drill, also after a reduction.
     pub(super) artifacts: PathBuf,
+    /// Whether it passed when it was repeated. Its reduction then takes several times as many runs.
+    #[serde(default)]
+    pub(super) is_intermittent: bool,
     /// Cached, because they are parsed from the scenario, and all waiting failures are compared after each run.
     #[serde(skip)]
     faults: OnceLock<Vec<String>>,
@@ -152,6 +155,7 @@ impl Failure {
             texts: findings.map(|finding| finding.text.clone()).collect(),
             log: log_excerpt(&trial.record.artifacts.join("nodes")),
             artifacts: trial.record.artifacts.clone(),
+            is_intermittent: false,
             faults: OnceLock::new(),
         }
     }
@@ -175,6 +179,7 @@ impl Failure {
             texts: Vec::new(),
             log: Vec::new(),
             artifacts: PathBuf::new(),
+            is_intermittent: false,
             faults: OnceLock::new(),
         }
     }

@@ -14,8 +14,8 @@ use super::trial::TrialRunner;
 use crate::checker::FindingKind;
 use crate::drill::DrillError;
 
-/// The most runs of a new failure that decide whether it is reduced.
-const CONFIRMATIONS: usize = 4;
+/// How often an intermittent failure may pass before it counts as too rare.
+const MAX_PASSES: usize = 2;
 /// With fewer failures, the reduction would take hundreds of runs.
 const MIN_FAILURES: usize = 2;
 /// How unlikely it has to be that a simpler schedule shows the defect half as often, and passed all its runs.
@@ -89,34 +89,47 @@ fn rate_of<T>(sample: &[T]) -> Rate {
     }
 }
 
-/// Returns a failure of the simplest schedule that still has one of the findings, and its rate. Returns `None` if the
-/// failure is too rare.
+/// The result of a reduction.
+#[derive(Debug)]
+pub(super) enum Reduction {
+    /// A failure of the simplest schedule that still has one of the findings, and its rate.
+    Simplest(Box<Failure>, Rate),
+    /// The failure does not show in every run, so that others should be reduced first.
+    Intermittent,
+    /// The failure is too rare for a reduction.
+    Rare,
+}
+
+/// Reduces a failure if it shows in every run, or is already known to be intermittent.
 pub(super) async fn reduce(
     runner: &TrialRunner,
     failure: &Failure,
     server: &ServerBinary,
-) -> Result<Option<(Failure, Rate)>, DrillError> {
+) -> Result<Reduction, DrillError> {
     let run =
         async |schedule: &Schedule| reproduce(runner, schedule, server, &failure.findings).await;
-    let failures = minimize(failure, &run).await?;
+    let Some(failures) = minimize(failure, &run).await? else {
+        return Ok(Reduction::Intermittent);
+    };
     let rate = rate_of(&failures);
     // The removed steps may have caused some of the original findings.
     let example = failures.into_iter().max_by_key(|one| one.findings.len());
-    Ok(example.map(|mut example| {
+    Ok(example.map_or(Reduction::Rare, |mut example| {
         example.artifacts.clone_from(&failure.artifacts);
-        (example, rate)
+        Reduction::Simplest(Box::new(example), rate)
     }))
 }
 
-/// Returns the rate of a schedule, unless it fails too rarely for a reduction.
+/// Returns the rate of a schedule, unless it passes more than `max_passes` times.
 async fn confirm<T, E>(
     schedule: &Schedule,
+    max_passes: usize,
     run: &impl AsyncFn(&Schedule) -> Result<Option<T>, E>,
 ) -> Result<Option<Rate>, E> {
     // One run after the other: the result is often certain before the last one, and other drills use the time.
     let mut rate = Rate::default();
     while rate.failed < MIN_FAILURES {
-        if rate.runs - rate.failed > CONFIRMATIONS - MIN_FAILURES {
+        if rate.runs - rate.failed > max_passes {
             return Ok(None);
         }
         rate.failed += usize::from(run(schedule).await?.is_some());
@@ -125,11 +138,17 @@ async fn confirm<T, E>(
     Ok(Some(rate))
 }
 
-/// Returns a [`sample`] of the simplest schedule that still fails. It is empty if failures are too rare.
+/// Returns a [`sample`] of the simplest schedule that still fails. It is empty if failures are too rare. Returns `None` if a
+/// new failure turns out to be intermittent.
 async fn minimize<T, E>(
     failure: &Failure,
     run: &impl AsyncFn(&Schedule) -> Result<Option<T>, E>,
-) -> Result<Vec<T>, E> {
+) -> Result<Option<Vec<T>>, E> {
+    let max_passes = if failure.is_intermittent {
+        MAX_PASSES
+    } else {
+        0
+    };
     let schedules = [
         Some(failure.schedule.clone()),
         failure.with_skipped.clone(),
@@ -137,12 +156,15 @@ async fn minimize<T, E>(
         failure.schedule.with_busy_workload(),
     ];
     for schedule in schedules.into_iter().flatten() {
-        if let Some(rate) = confirm(&schedule, run).await? {
+        if let Some(rate) = confirm(&schedule, max_passes, run).await? {
             let simplest = remove_parts(schedule, rate, run).await?;
-            return adjust_workload(&simplest, run).await;
+            return adjust_workload(&simplest, run).await.map(Some);
+        }
+        if !failure.is_intermittent {
+            return Ok(None);
         }
     }
-    Ok(Vec::new())
+    Ok(Some(Vec::new()))
 }
 
 /// Returns a [`sample`] of a schedule: with fewer messages if it always fails then, or with a busy workload if it fails
@@ -281,8 +303,9 @@ mod tests {
             let text = schedule.source("x", "x").unwrap().text;
             Ok::<_, ()>((has_purge(schedule) && text.contains(cause)).then_some(text))
         };
-        let failure = Failure::example(quiet.unwrap(), "2.15.1", &[]);
-        minimize(&failure, &run).await.unwrap().pop()
+        let mut failure = Failure::example(quiet.unwrap(), "2.15.1", &[]);
+        failure.is_intermittent = true;
+        minimize(&failure, &run).await.unwrap()?.pop()
     }
 
     #[tokio::test]
@@ -298,7 +321,9 @@ mod tests {
             let names = schedule.step_names();
             Ok::<_, ()>(names.contains(&"purge").then_some(names.len()))
         };
-        assert_eq!(minimize(&failure, &run).await, Ok(vec![1; RATE_RUNS]));
+        assert_eq!(minimize(&failure, &run).await, Ok(None), "others go first");
+        failure.is_intermittent = true;
+        assert_eq!(minimize(&failure, &run).await, Ok(Some(vec![1; RATE_RUNS])));
     }
 
     #[tokio::test]

@@ -227,11 +227,36 @@ impl Schedule {
             }
         }
         if parts.contains(&(steps + settings)) {
-            simpler.nodes = self.nodes.min(ClusterPlan::REPLICAS);
-            simpler.replicas = simpler.nodes;
+            simpler.remove_additional_nodes();
         }
         let is_valid = simpler != *self && simpler.source("simpler", "x").is_ok();
         is_valid.then_some(simpler)
+    }
+
+    /// Shrinks the cluster to the usual size. Faults of the removed nodes move to nodes that no step names.
+    fn remove_additional_nodes(&mut self) {
+        let kept = self.nodes.min(ClusterPlan::REPLICAS);
+        // Without the closing quote, so that it also matches the other names of a renamed node.
+        let quoted = |node: usize| format!("\"n{node}");
+        let is_named = |node: &usize| {
+            self.steps
+                .iter()
+                .any(|step| step.value.contains(&quoted(*node)))
+        };
+        let unnamed = (1..=kept).rev().filter(|node| !is_named(node));
+        let moves: Vec<_> = (kept + 1..=self.nodes)
+            .filter(is_named)
+            .zip(unnamed)
+            .collect();
+        for (from, to) in moves {
+            for step in &mut self.steps {
+                step.value = step.value.replace(&quoted(from), &quoted(to));
+                if let Some(change) = step.nodes.remove(&format!("n{from}")) {
+                    step.nodes.insert(format!("n{to}"), change);
+                }
+            }
+        }
+        (self.nodes, self.replicas) = (kept, kept);
     }
 
     /// Returns the scenario with this name and description.
@@ -404,6 +429,21 @@ mod tests {
         ] {
             assert!(drawn.contains(name), "{name} is missing: {drawn:?}");
         }
+    }
+
+    #[test]
+    fn faults_of_additional_nodes_move_to_the_remaining_ones() {
+        let kill = |node: &str| PlannedStep {
+            name: String::from("kill"),
+            value: format!("{{ node = \"{node}\" }}"),
+            ..PlannedStep::default()
+        };
+        let large = Schedule {
+            nodes: 5,
+            ..with_steps(vec![kill("n5"), kill("n3")])
+        };
+        let small = large.without_parts(&[large.parts() - 1]);
+        assert_eq!(small, Some(with_steps(vec![kill("n2"), kill("n3")])));
     }
 
     #[test]

@@ -15,7 +15,7 @@ use super::Mode;
 use super::exploration::{Exploration, ExplorationError};
 use super::finding::{ExploredDefect, Failure, Rate};
 use super::first_version::first_version;
-use super::reduce::{measure, reduce};
+use super::reduce::{Reduction, measure, reduce};
 use super::schedule::Schedule;
 use super::short_timers::ShortTimerServers;
 use super::trial::{Trial, TrialRunner};
@@ -25,8 +25,9 @@ use crate::scenario::{Catalog, Source};
 
 /// How many failures are reduced at once. Each has several runs at first, and then often waits for a single one.
 const REDUCING: usize = 16;
-/// Probable duplicates are reduced only beside fewer reductions than this. New random drills find more in the same time.
-const REDUCING_DUPLICATES: usize = 4;
+/// Intermittent failures and variants of known defects are deferred while that many reductions run. New random drills find
+/// more in the same time.
+const DEFER_FROM: usize = 4;
 /// One in that many drills with faults uses servers with short raft timers.
 const SHORT_TIMER_SHARE: u8 = 8;
 
@@ -67,7 +68,7 @@ enum Finished<'a> {
     /// A random drill has its resources.
     Admitted(Schedule, &'a ServerBinary, Permit<'a>),
     Explored(Schedule, Box<Trial>),
-    Reduced(Failure, Option<Box<(Failure, Rate)>>),
+    Reduced(Failure, Reduction),
     /// How often a known defect, with this name, shows on the server of a failure that it may explain.
     Compared(Failure, String, Rate),
 }
@@ -138,8 +139,8 @@ impl Session {
             }
             let may_reduce = extent.drills.is_none() || has_drawn;
             while has_time && may_reduce && reducing.len() < REDUCING {
-                let with_duplicates = has_drawn || reducing.len() < REDUCING_DUPLICATES;
-                let next = self.next_failure(&reducing, servers, with_duplicates);
+                let with_deferred = has_drawn || reducing.len() < DEFER_FROM;
+                let next = self.next_failure(&reducing, servers, with_deferred);
                 let Some((failure, server)) = next else {
                     break;
                 };
@@ -170,16 +171,7 @@ impl Session {
                 }
                 Finished::Reduced(failure, reduced) => {
                     reducing.retain(|other| other.schedule != failure.schedule);
-                    match reduced.map(|reduced| *reduced) {
-                        Some((reduced, rate)) => {
-                            let added = self.found.add_defect(reduced, rate, catalog);
-                            if let Some(defect) = added.cloned() {
-                                self.save_scenario(&defect)?;
-                                listener.note(&defect.to_string());
-                            }
-                        }
-                        None => self.found.rare.push(failure),
-                    }
+                    self.add_reduction(failure, reduced, catalog, listener)?;
                 }
                 Finished::Compared(failure, defect, rate) => {
                     reducing.retain(|other| other.schedule != failure.schedule);
@@ -190,6 +182,29 @@ impl Session {
             self.found.save(&self.directory, &reducing)?;
             listener.progress(&self.found, &reducing);
         }
+    }
+
+    fn add_reduction(
+        &mut self,
+        mut failure: Failure,
+        reduction: Reduction,
+        catalog: &Catalog,
+        listener: &dyn ExploreListener,
+    ) -> Result<(), ExploreError> {
+        match reduction {
+            Reduction::Simplest(reduced, rate) => {
+                if let Some(defect) = self.found.add_defect(*reduced, rate, catalog).cloned() {
+                    self.save_scenario(&defect)?;
+                    listener.note(&defect.to_string());
+                }
+            }
+            Reduction::Intermittent => {
+                failure.is_intermittent = true;
+                self.found.add_failure(failure);
+            }
+            Reduction::Rare => self.found.rare.push(failure),
+        }
+        Ok(())
     }
 
     /// Writes the scenario file of a defect, and returns its content.
@@ -233,33 +248,27 @@ impl Session {
         })
     }
 
-    /// Takes the simplest failure of the server with the fewest reductions. Probable duplicates are the last ones: they
-    /// resemble a known defect, or a failure that is being reduced.
+    /// Takes the simplest of the failures that differ most from those that are being reduced.
     fn next_failure<'a>(
         &mut self,
         reducing: &[Failure],
         servers: &'a [ServerBinary],
-        with_duplicates: bool,
+        with_deferred: bool,
     ) -> Option<(Failure, &'a ServerBinary)> {
         let waiting = self.found.waiting.iter().enumerate();
         let possible = waiting.filter_map(|(index, failure)| {
             // Failures of other server versions, which were merged, are never reduced here.
             let mut servers = servers.iter();
             let server = servers.find(|server| server.version.to_string() == failure.server)?;
-            // A measurement takes few runs, and can explain many failures of its server.
-            let is_measurement = self.found.unmeasured(failure).is_some();
-            let is_repeated = reducing.iter().any(|other| {
-                failure.resembles(other) && (!is_measurement || other.server == failure.server)
-            });
-            let is_variant = !is_measurement && self.found.resembles_known(failure);
-            let of_server = reducing.iter().filter(|one| one.server == failure.server);
-            let priority = (
-                is_variant,
-                is_repeated,
-                of_server.count(),
-                failure.schedule.parts(),
-            );
-            (with_duplicates || !(is_repeated || is_variant)).then_some((priority, index, server))
+            let similar = || reducing.iter().filter(|other| failure.resembles(other));
+            // One measurement of a known defect can explain many failures of its server.
+            let is_deferred = if self.found.unmeasured(failure).is_some() {
+                similar().any(|other| other.server == failure.server)
+            } else {
+                failure.is_intermittent || self.found.resembles_known(failure)
+            };
+            let priority = (is_deferred, similar().count(), failure.schedule.parts());
+            (with_deferred || !is_deferred).then_some((priority, index, server))
         });
         let (_, index, server) = possible.min_by_key(|(priority, ..)| *priority)?;
         Some((self.found.waiting.remove(index)?, server))
@@ -358,7 +367,7 @@ async fn reduce_failure<'a>(
     failure: Failure,
 ) -> Result<Finished<'a>, DrillError> {
     let reduced = reduce(runner, &failure, server).await?;
-    Ok(Finished::Reduced(failure, reduced.map(Box::new)))
+    Ok(Finished::Reduced(failure, reduced))
 }
 
 /// Measures how often a known defect shows on the server of a failure.
