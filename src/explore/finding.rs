@@ -41,8 +41,9 @@ pub(super) const SUPPORTING_STEPS: [&str; 16] = [
 ];
 /// The name of the most frequent fault.
 const KILL: &str = "kill";
-/// What servers log at every start, or during every election.
-const USUAL_WARNINGS: [&str; 4] = [
+/// What servers log at every start or shutdown, or during every election.
+const USUAL_WARNINGS: [&str; 5] = [
+    "Metalayer blocking snapshot",
     "Plaintext passwords detected",
     "Waiting for routing to be established",
     "JetStream has not established contact with a meta leader",

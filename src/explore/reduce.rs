@@ -329,7 +329,7 @@ mod tests {
     #[tokio::test]
     async fn the_workload_is_as_small_as_the_defect_allows() {
         let smallest = minimized("purge").await.unwrap();
-        assert!(smallest.contains("messages = 50 "), "{smallest}");
+        assert!(smallest.contains("messages = 100 "), "{smallest}");
         assert!(smallest.contains("rate = 5\n"), "{smallest}");
         assert!(minimized("messages = 500 ").await.is_some());
         assert!(minimized("rate = 100\n").await.is_some());

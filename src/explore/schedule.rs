@@ -23,8 +23,8 @@ const STEP_COUNTS: std::ops::RangeInclusive<usize> = 6..=14;
 const RATE: u32 = 5;
 /// Published first, so that faults meet a stream with messages.
 const FIRST_MESSAGES: usize = 500;
-/// Published first if a defect does not need more.
-const FEW_MESSAGES: usize = 50;
+/// Published first if a defect does not need more. With fewer, the drill would be inconclusive on a fixed server.
+const FEW_MESSAGES: usize = 100;
 
 /// The steps of a restore, after which messages can be missing.
 const RESTORES: [&str; 3] = ["restore", "begin_restore", "end_restore"];
@@ -429,6 +429,12 @@ mod tests {
         ] {
             assert!(drawn.contains(name), "{name} is missing: {drawn:?}");
         }
+    }
+
+    #[test]
+    fn few_messages_are_enough_for_a_result() {
+        let source = with_steps(Vec::new()).source("x", "x").unwrap();
+        assert!(FEW_MESSAGES as u64 >= source.scenario.expect.min_acknowledged);
     }
 
     #[test]
