@@ -98,10 +98,15 @@ async fn drain_consumer(
             Ok((position, last)) => return Ok(event(position, 0, Some(last))),
             Err(timed_out) => timed_out,
         };
-        let Ok((position, _, undelivered)) = consumer.position().await else {
-            continue;
-        };
-        if last_floor.replace(position.ack_floor) == Some(position.ack_floor) {
+        let response = consumer.position().await;
+        // A consumer that does not respond twice in a row makes no progress either.
+        let floor = response
+            .as_ref()
+            .ok()
+            .map(|(position, ..)| position.ack_floor);
+        if last_floor.replace(floor) == Some(floor) {
+            let (position, _, undelivered) =
+                response.map_err(|error| format!("its position is unknown: {error}"))?;
             context.note(format!("{name} of {stream} did not finish: {timed_out}"));
             return Ok(event(position, undelivered, None));
         }
