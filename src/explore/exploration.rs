@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::Mode;
 use super::finding::{ExploredDefect, Failure, Rate};
 use super::known_drills::known_drill;
+use super::reduce::Reduction;
 use crate::artifacts::write_json;
 use crate::scenario::Catalog;
 
@@ -51,7 +52,7 @@ pub(crate) struct Exploration {
     #[serde(default)]
     pub(crate) known: BTreeMap<String, usize>,
     /// Failures that are not reduced yet.
-    pub(crate) waiting: VecDeque<Failure>,
+    pub(crate) waiting: VecDeque<Reduction>,
     /// Failures that are too rare to reduce them.
     pub(crate) rare: Vec<Failure>,
     /// The random identifiers of all explorations whose results it contains: its own, and those that were merged.
@@ -85,11 +86,11 @@ impl Exploration {
             .map_err(|source| ExplorationError::Io { path, source })
     }
 
-    /// Saves the exploration. Failures whose reduction is interrupted wait again.
+    /// Saves the exploration. Interrupted reductions continue after their last completed runs.
     pub(super) fn save(
         &self,
         directory: &Path,
-        reducing: &[Failure],
+        reducing: &[Reduction],
     ) -> Result<(), ExplorationError> {
         let mut saved = self.clone();
         saved.waiting.extend(reducing.iter().cloned());
@@ -158,22 +159,45 @@ impl Exploration {
 
     /// Counts the waiting failures that built-in drills explain, for example those of another exploration.
     pub(super) fn count_known_waiting(&mut self, catalog: &Catalog) {
-        for failure in std::mem::take(&mut self.waiting) {
-            if !self.count_known(&failure, catalog) {
-                self.waiting.push_back(failure);
+        for reduction in std::mem::take(&mut self.waiting) {
+            if !self.count_known(&reduction.original, catalog) {
+                self.waiting.push_back(reduction);
             }
         }
     }
 
     /// Counts a failure if a known defect explains it, and else keeps it for a reduction. Returns whether it is new.
     pub(super) fn add_failure(&mut self, failure: Failure) -> bool {
+        self.enqueue(Reduction::new(failure))
+    }
+
+    /// Like [`Exploration::add_failure`], for a reduction that may have begun.
+    pub(super) fn enqueue(&mut self, reduction: Reduction) -> bool {
         let mut defects = self.defects.iter_mut();
-        if let Some(defect) = defects.find(|defect| defect.explains(&failure)) {
+        if let Some(defect) = defects.find(|defect| defect.explains(reduction.simplest())) {
             defect.seen += 1;
             return false;
         }
-        self.waiting.push_back(failure);
+        self.waiting.push_back(reduction);
         true
+    }
+
+    /// Takes a reduction back after some runs. Returns its defect if it is complete, and the defect is new.
+    pub(super) fn add_reduction(
+        &mut self,
+        reduction: Reduction,
+        catalog: &Catalog,
+    ) -> Option<&ExploredDefect> {
+        if !reduction.plan().is_empty() {
+            self.enqueue(reduction);
+        } else if let Some((failure, rate)) = reduction.result() {
+            return self.add_defect(failure, rate, catalog);
+        } else if let Some(failure) = reduction.original.with_skipped_steps() {
+            self.add_failure(failure);
+        } else {
+            self.rare.push(reduction.original);
+        }
+        None
     }
 
     /// Whether a failure may be a variant of a defect: it has its faults, and no other findings.
@@ -204,14 +228,14 @@ impl Exploration {
     }
 
     fn explain_waiting(&mut self) {
-        for failure in std::mem::take(&mut self.waiting) {
-            self.add_failure(failure);
+        for reduction in std::mem::take(&mut self.waiting) {
+            self.enqueue(reduction);
         }
     }
 
     /// Adds the defect that a failure was reduced to, and returns it. Returns `None` if it is known, because another
     /// failure was reduced to the same one in the meantime.
-    pub(super) fn add_defect(
+    fn add_defect(
         &mut self,
         failure: Failure,
         rate: Rate,
@@ -266,6 +290,26 @@ mod tests {
         });
         let schedule = serde_json::from_value(schedule).unwrap();
         Failure::example(schedule, "2.15.1", &[FindingKind::LostSuffix])
+    }
+
+    #[test]
+    fn a_failure_is_repeated_with_its_skipped_steps_before_it_counts_as_rare() {
+        let mut found = Exploration::new(1, Mode::Strict);
+        let catalog = Catalog::built_in().unwrap();
+        let drawn = Schedule::draw(Rng::with_seed(1), Mode::Strict, None);
+        let mut failure = lost_after_kill(3, "max_msgs = 1000");
+        failure.with_skipped = Some(drawn.clone());
+        found.add_failure(failure);
+        let mut schedules = Vec::new();
+        while let Some(mut reduction) = found.waiting.pop_front() {
+            for removed in reduction.plan() {
+                schedules.push(reduction.schedule_without(&removed));
+                reduction.add_run(&removed, None);
+            }
+            assert!(found.add_reduction(reduction, &catalog).is_none());
+        }
+        assert!(schedules.contains(&drawn));
+        assert_eq!(found.rare.len(), 1);
     }
 
     #[test]

@@ -91,13 +91,6 @@ pub(crate) struct Rate {
     pub(crate) runs: usize,
 }
 
-impl Rate {
-    /// Whether most runs failed.
-    pub(super) fn is_frequent(self) -> bool {
-        4 * self.failed >= 3 * self.runs
-    }
-}
-
 /// A random drill that showed a defect.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Failure {
@@ -114,9 +107,6 @@ pub(crate) struct Failure {
     pub(super) log: Vec<String>,
     /// The files of the random drill, also after a reduction.
     pub(super) artifacts: PathBuf,
-    /// Whether it passed when it was repeated. Its reduction then takes several times as many runs.
-    #[serde(default)]
-    pub(super) is_intermittent: bool,
     /// Cached, because they are parsed from the scenario, and all waiting failures are compared after each run.
     #[serde(skip)]
     faults: OnceLock<Vec<String>>,
@@ -156,7 +146,6 @@ impl Failure {
             texts: findings.map(|finding| finding.text.clone()).collect(),
             log: log_excerpt(&trial.record.artifacts.join("nodes")),
             artifacts: trial.record.artifacts.clone(),
-            is_intermittent: false,
             faults: OnceLock::new(),
         }
     }
@@ -170,6 +159,16 @@ impl Failure {
         }
     }
 
+    /// Returns the failure with the steps that its run skipped, if there were any.
+    pub(super) fn with_skipped_steps(&self) -> Option<Self> {
+        Some(Self {
+            schedule: self.with_skipped.clone()?,
+            with_skipped: None,
+            faults: OnceLock::new(),
+            ..self.clone()
+        })
+    }
+
     #[cfg(test)]
     pub(super) fn example(schedule: Schedule, server: &str, findings: &[FindingKind]) -> Self {
         Self {
@@ -180,7 +179,6 @@ impl Failure {
             texts: Vec::new(),
             log: Vec::new(),
             artifacts: PathBuf::new(),
-            is_intermittent: false,
             faults: OnceLock::new(),
         }
     }

@@ -4,7 +4,7 @@ use lifeboat_harness::KNOWN_VERSIONS;
 use semver::Version;
 
 use super::finding::ExploredDefect;
-use super::reduce::measure;
+use super::repeat::measure;
 use super::trial::TrialRunner;
 use crate::drill::DrillError;
 use crate::environment::find_server;
@@ -35,8 +35,7 @@ pub(super) async fn first_version(
             possible.remove(middle);
             continue;
         };
-        let failure = &defect.failure;
-        let rate = measure(runner, &failure.schedule, &server, &failure.findings).await?;
+        let rate = measure(runner, &server, &defect.failure).await?;
         if rate.failed > 0 {
             first = server.version;
             possible.truncate(middle);

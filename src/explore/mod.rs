@@ -6,7 +6,9 @@ mod features;
 mod finding;
 mod first_version;
 mod known_drills;
+mod part_model;
 mod reduce;
+mod repeat;
 mod schedule;
 mod session;
 mod settings;
@@ -14,7 +16,8 @@ mod short_timers;
 mod trial;
 
 pub(crate) use exploration::{Exploration, ExplorationError, FILE};
-pub(crate) use finding::{ExploredDefect, Failure};
+pub(crate) use finding::ExploredDefect;
+pub(crate) use reduce::Reduction;
 pub(crate) use session::{ExploreError, ExploreListener, Extent, Session};
 pub(crate) use trial::TrialRunner;
 

@@ -1,268 +1,217 @@
-//! Reduces a schedule that shows a defect to the fewest steps that still show it.
+//! Reduces a schedule that shows a defect to the fewest parts that still show it.
+//!
+//! A [`Reduction`] only records results and plans the next runs. So it can be saved, and can wait for others.
 
-use std::cell::Cell;
-use std::collections::BTreeSet;
-
-use futures_util::TryStreamExt as _;
-use futures_util::future::try_join_all;
-use futures_util::stream::FuturesUnordered;
-use lifeboat_harness::ServerBinary;
+use serde::{Deserialize, Serialize};
 
 use super::finding::{Failure, Rate};
-use super::schedule::Schedule;
-use super::trial::TrialRunner;
-use crate::checker::FindingKind;
-use crate::drill::DrillError;
-
-/// How often an intermittent failure may pass before it counts as too rare.
-const MAX_PASSES: usize = 2;
-/// With fewer failures, the reduction would take hundreds of runs.
-const MIN_FAILURES: usize = 2;
-/// How unlikely it has to be that a simpler schedule shows the defect half as often, and passed all its runs.
-const DOUBT: f64 = 0.2;
-/// The most runs of a simpler schedule. Rare failures are reduced less far.
-const MAX_ATTEMPTS: usize = 4;
-
-/// The most runs of a reduction. It then ends with the simplest schedule so far, so that other failures have their turn.
-const MAX_RUNS: usize = 200;
-
-/// How many adjacent parts are left out together at first. The later runs are then fewer and shorter.
-const FIRST_GROUP_SIZE: usize = 4;
+use super::part_model::PartModel;
+use super::schedule::{Parts, Schedule};
 
 /// Runs that measure how often a defect shows.
-const RATE_RUNS: usize = 4;
+pub(super) const RATE_RUNS: usize = 4;
+/// With more passes, a schedule fails in less than half of these runs. The reduction then returns to an earlier one.
+const MAX_PASSES: usize = RATE_RUNS / 2;
+/// After that many runs, a reduction ends with the simplest schedule so far.
+const MAX_RUNS: usize = 80;
+/// A schedule is repeated each time that many simpler ones have passed. Its failure may have been a rare one.
+const REPEAT_AFTER: usize = 5;
+/// Another schedule runs in parallel while the earlier ones all pass with at least this probability.
+const PARALLEL_FROM: f64 = 0.45;
 
-/// How many runs without a failure show that a simpler schedule lacks a defect with this rate.
-fn attempts(rate: Rate) -> usize {
-    let rate = ratio(rate.failed, rate.runs);
-    let mut passes = 1.0;
-    for attempts in 1..MAX_ATTEMPTS {
-        passes *= 1.0 - rate / 2.0;
-        if passes < DOUBT {
-            return attempts;
-        }
+/// A failure of a random drill, and the results of its simpler schedules.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Reduction {
+    #[serde(flatten)]
+    pub(super) original: Failure,
+    #[serde(default)]
+    candidates: Vec<Candidate>,
+}
+
+/// The runs of one schedule.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+struct Candidate {
+    /// What it lacks of [`Reduction::complete_schedule`].
+    removed: Parts,
+    failed: usize,
+    passed: usize,
+    example: Option<Failure>,
+}
+
+impl Candidate {
+    /// Without the first failure, for which the schedule was selected.
+    fn rate(&self) -> Rate {
+        let failed = self.failed.saturating_sub(1);
+        let runs = failed + self.passed;
+        Rate { failed, runs }
     }
-    MAX_ATTEMPTS
-}
 
-fn ratio(part: usize, all: usize) -> f64 {
-    let number = |count: usize| f64::from(u32::try_from(count).unwrap_or(u32::MAX));
-    number(part) / number(all.max(1))
-}
-
-/// Runs a schedule. Returns its failure if it shows one of these defects.
-async fn reproduce(
-    runner: &TrialRunner,
-    schedule: &Schedule,
-    server: &ServerBinary,
-    defects: &BTreeSet<FindingKind>,
-) -> Result<Option<Failure>, DrillError> {
-    let trial = runner.repeat(schedule, server).await?;
-    let is_shown = !trial.defects.is_disjoint(defects);
-    Ok(is_shown.then(|| Failure::new(schedule.clone(), &trial)))
-}
-
-/// Counts how often a schedule shows one of these defects.
-pub(super) async fn measure(
-    runner: &TrialRunner,
-    schedule: &Schedule,
-    server: &ServerBinary,
-    defects: &BTreeSet<FindingKind>,
-) -> Result<Rate, DrillError> {
-    let run = async |schedule: &Schedule| reproduce(runner, schedule, server, defects).await;
-    Ok(rate_of(&sample(schedule, &run).await?))
-}
-
-/// Returns the failures of [`RATE_RUNS`] runs.
-async fn sample<T, E>(
-    schedule: &Schedule,
-    run: &impl AsyncFn(&Schedule) -> Result<Option<T>, E>,
-) -> Result<Vec<T>, E> {
-    let runs = try_join_all((0..RATE_RUNS).map(|_| run(schedule))).await?;
-    Ok(runs.into_iter().flatten().collect())
-}
-
-fn rate_of<T>(sample: &[T]) -> Rate {
-    Rate {
-        failed: sample.len(),
-        runs: RATE_RUNS,
+    fn is_accepted(&self) -> bool {
+        self.failed > 0 && self.passed <= MAX_PASSES
     }
 }
 
-/// The result of a reduction.
-#[derive(Debug)]
-pub(super) enum Reduction {
-    /// A failure of the simplest schedule that still has one of the findings, and its rate.
-    Simplest(Box<Failure>, Rate),
-    /// The failure does not show in every run, so that others should be reduced first.
-    Intermittent,
-    /// The failure is too rare for a reduction.
-    Rare,
-}
-
-/// Reduces a failure if it shows in every run, or is already known to be intermittent.
-pub(super) async fn reduce(
-    runner: &TrialRunner,
-    failure: &Failure,
-    server: &ServerBinary,
-) -> Result<Reduction, DrillError> {
-    let run =
-        async |schedule: &Schedule| reproduce(runner, schedule, server, &failure.findings).await;
-    let Some(failures) = minimize(failure, &run).await? else {
-        return Ok(Reduction::Intermittent);
-    };
-    let rate = rate_of(&failures);
-    // The removed steps may have caused some of the original findings.
-    let example = failures.into_iter().max_by_key(|one| one.findings.len());
-    Ok(example.map_or(Reduction::Rare, |mut example| {
-        example.artifacts.clone_from(&failure.artifacts);
-        Reduction::Simplest(Box::new(example), rate)
-    }))
-}
-
-/// Returns the rate of a schedule, unless it passes more than `max_passes` times.
-async fn confirm<T, E>(
-    schedule: &Schedule,
-    max_passes: usize,
-    run: &impl AsyncFn(&Schedule) -> Result<Option<T>, E>,
-) -> Result<Option<Rate>, E> {
-    // One run after the other: the result is often certain before the last one, and other drills use the time.
-    let mut rate = Rate::default();
-    while rate.failed < MIN_FAILURES {
-        if rate.runs - rate.failed > max_passes {
-            return Ok(None);
-        }
-        rate.failed += usize::from(run(schedule).await?.is_some());
-        rate.runs += 1;
-    }
-    Ok(Some(rate))
-}
-
-/// Returns a [`sample`] of the simplest schedule that still fails. It is empty if failures are too rare. Returns `None` if a
-/// new failure turns out to be intermittent.
-async fn minimize<T, E>(
-    failure: &Failure,
-    run: &impl AsyncFn(&Schedule) -> Result<Option<T>, E>,
-) -> Result<Option<Vec<T>>, E> {
-    let max_passes = if failure.is_intermittent {
-        MAX_PASSES
-    } else {
-        0
-    };
-    let schedules = [
-        Some(failure.schedule.clone()),
-        failure.with_skipped.clone(),
-        // Many rare failures are races with a message in flight, which a busy workload makes frequent.
-        failure.schedule.with_busy_workload(),
-    ];
-    for schedule in schedules.into_iter().flatten() {
-        if let Some(rate) = confirm(&schedule, max_passes, run).await? {
-            let simplest = remove_parts(schedule, rate, run).await?;
-            return adjust_workload(&simplest, run).await.map(Some);
-        }
-        if !failure.is_intermittent {
-            return Ok(None);
+impl Reduction {
+    pub(super) fn new(original: Failure) -> Self {
+        let candidates = Vec::new();
+        Self {
+            original,
+            candidates,
         }
     }
-    Ok(Some(Vec::new()))
-}
 
-/// Returns a [`sample`] of a schedule: with fewer messages if it always fails then, or with a busy workload if it fails
-/// more often then.
-async fn adjust_workload<T, E>(
-    schedule: &Schedule,
-    run: &impl AsyncFn(&Schedule) -> Result<Option<T>, E>,
-) -> Result<Vec<T>, E> {
-    let failures = sample(schedule, run).await?;
-    let (adjusted, min_failures) = if rate_of(&failures).is_frequent() {
-        (Some(schedule.with_few_messages()), RATE_RUNS)
-    } else {
-        (schedule.with_busy_workload(), failures.len() + 1)
-    };
-    if let Some(adjusted) = adjusted {
-        let failures = sample(&adjusted, run).await?;
-        if failures.len() >= min_failures {
-            return Ok(failures);
+    /// Many rare failures are races with a message in flight, so a busy workload is a part that a reduction can add.
+    fn complete_schedule(&self) -> Schedule {
+        let schedule = &self.original.schedule;
+        let busy = schedule.with_busy_workload();
+        busy.unwrap_or_else(|| schedule.clone())
+    }
+
+    /// What the original schedule lacks of the complete one.
+    fn added_parts(&self) -> Parts {
+        (self.original.schedule.parts()..self.complete_schedule().parts()).collect()
+    }
+
+    pub(super) fn schedule_without(&self, removed: &Parts) -> Schedule {
+        self.complete_schedule().without_parts(removed)
+    }
+
+    /// Records a run without these parts, and its failure if it showed the defect.
+    pub(super) fn add_run(&mut self, removed: &Parts, failure: Option<Failure>) {
+        if self.candidate(removed).is_none() {
+            let example = (!self.has_begun()).then(|| self.original.clone());
+            self.candidates.push(Candidate {
+                removed: removed.clone(),
+                failed: usize::from(example.is_some()),
+                passed: 0,
+                example,
+            });
+        }
+        let mut candidates = self.candidates.iter_mut();
+        let Some(candidate) = candidates.find(|one| one.removed == *removed) else {
+            return;
+        };
+        let Some(mut failure) = failure else {
+            candidate.passed += 1;
+            return;
+        };
+        candidate.failed += 1;
+        failure.artifacts.clone_from(&self.original.artifacts);
+        let examples = candidate.example.take().into_iter().chain([failure]);
+        candidate.example = examples.max_by_key(|one| one.findings.len());
+    }
+
+    fn candidate(&self, removed: &Parts) -> Option<&Candidate> {
+        self.candidates.iter().find(|one| one.removed == *removed)
+    }
+
+    fn simplest_where(&self, is_match: impl Fn(&Candidate) -> bool) -> Option<&Candidate> {
+        let matches = self.candidates.iter().filter(|one| is_match(one));
+        matches.max_by_key(|one| one.removed.len())
+    }
+
+    /// A failure of the simplest schedule so far.
+    pub(crate) fn simplest(&self) -> &Failure {
+        let simplest = self.simplest_where(Candidate::is_accepted);
+        let example = simplest.and_then(|one| one.example.as_ref());
+        example.unwrap_or(&self.original)
+    }
+
+    pub(super) fn has_begun(&self) -> bool {
+        !self.candidates.is_empty()
+    }
+
+    /// Estimates the probability that a schedule with the defect fails. Most failures show in every run.
+    fn rate(&self) -> f64 {
+        let failing = self.candidates.iter().filter(|one| one.failed > 0);
+        let (failed, runs) = failing.fold((0, 0), |(failed, runs), one| {
+            (failed + one.rate().failed, runs + one.rate().runs)
+        });
+        let number = |count: usize| f64::from(u32::try_from(count).unwrap_or(u32::MAX));
+        (number(failed) + 0.8) / (number(runs) + 1.0)
+    }
+
+    /// Whether the reduction will take several times as many runs as others.
+    pub(super) fn is_intermittent(&self) -> bool {
+        self.rate() < 0.5
+    }
+
+    /// Returns the parts that each of the next runs leaves out. There are no runs if the reduction is complete.
+    pub(super) fn plan(&self) -> Vec<Parts> {
+        if !self.has_begun() {
+            return vec![self.added_parts()];
+        }
+        let runs = self.candidates.iter().map(|one| one.failed + one.passed);
+        let has_runs_left = runs.sum::<usize>() < MAX_RUNS;
+        if has_runs_left && let Some(busy) = self.busy_variant() {
+            return vec![busy];
+        }
+        let Some(simplest) = self.simplest_where(Candidate::is_accepted) else {
+            return Vec::new();
+        };
+        let mut simpler = Vec::new();
+        if has_runs_left {
+            simpler = self.simpler_than(simplest);
+        }
+        let missing_runs = RATE_RUNS.saturating_sub(simplest.rate().runs);
+        if simpler.is_empty() {
+            vec![simplest.removed.clone(); missing_runs]
+        } else if missing_runs > 0 && self.is_doubtful(simplest) {
+            vec![simplest.removed.clone()]
+        } else {
+            simpler
         }
     }
-    Ok(failures)
-}
 
-/// Simplifies a schedule that fails at this rate, with at most about [`MAX_RUNS`] runs.
-async fn remove_parts<T, E>(
-    schedule: Schedule,
-    rate: Rate,
-    run: &impl AsyncFn(&Schedule) -> Result<Option<T>, E>,
-) -> Result<Schedule, E> {
-    let runs = Cell::new(0);
-    // The first run that shows a defect ends the others.
-    let any_shows = async |simpler: Schedule, attempts: usize| {
-        if runs.replace(runs.get() + attempts) > MAX_RUNS {
-            return Ok(false);
-        }
-        let trials = (0..attempts).map(|_| run(&simpler));
-        let mut trials: FuturesUnordered<_> = trials.collect();
-        while let Some(failure) = trials.try_next().await? {
-            if failure.is_some() {
-                return Ok(true);
+    /// If the simplest schedule that failed does so too rarely, returns it with a busy workload.
+    fn busy_variant(&self) -> Option<Parts> {
+        let simplest = self.simplest_where(|one| one.failed > 0)?;
+        let busy = &simplest.removed - &self.added_parts();
+        let earlier = self.candidate(&busy);
+        let is_open = earlier.is_none_or(|one| one.failed == 0 && one.passed < MAX_PASSES);
+        (is_open && !simplest.is_accepted()).then_some(busy)
+    }
+
+    /// Whether a schedule has to fail again before more runs rely on it.
+    fn is_doubtful(&self, simplest: &Candidate) -> bool {
+        let simpler = self.candidates.iter();
+        let simpler = simpler.filter(|one| one.removed.is_superset(&simplest.removed));
+        let passes: usize = simpler.map(|one| one.passed).sum();
+        simplest.passed >= simplest.failed || passes >= REPEAT_AFTER * simplest.failed
+    }
+
+    fn simpler_than(&self, simplest: &Candidate) -> Vec<Parts> {
+        let candidates = self.candidates.iter();
+        let (accepted, mut passed): (Vec<_>, Vec<_>) =
+            candidates.partition(|one| one.is_accepted());
+        let unlikely = accepted.iter().flat_map(|one| &one.removed);
+        let (schedule, removed) = (self.complete_schedule(), &simplest.removed);
+        // Schedules that fail less often are not accepted anyway.
+        let rate = self.rate().max(0.6);
+        let mut model = PartModel::new(&schedule, removed, &unlikely.copied().collect(), rate);
+        // A pass without few parts explains the passes without more, which then do not count against the other parts.
+        passed.sort_by_key(|one| one.removed.difference(removed).count());
+        for candidate in passed {
+            for _ in 0..candidate.passed {
+                model.add_pass(&candidate.removed);
             }
         }
-        Ok(false)
-    };
-    // The first round is an attempt, too.
-    simplify(schedule, attempts(rate) - 1, any_shows).await
-}
-
-/// Leaves out all parts without which a schedule still shows its defect. `shows` runs a schedule up to that many times.
-async fn simplify<E>(
-    mut schedule: Schedule,
-    attempts: usize,
-    shows: impl AsyncFn(Schedule, usize) -> Result<bool, E>,
-) -> Result<Schedule, E> {
-    // One attempt finds most parts that are not needed. More attempts confirm that all others are.
-    for size in [FIRST_GROUP_SIZE, 1] {
-        let simpler = remove_groups(&schedule, size, 1, &shows).await?;
-        schedule = simpler.unwrap_or(schedule);
-    }
-    while let Some(simpler) = remove_groups(&schedule, 1, attempts, &shows).await? {
-        schedule = simpler;
-    }
-    Ok(schedule)
-}
-
-/// Leaves out each group of `size` adjacent parts on its own, and then the unneeded ones together. Returns `None` if all
-/// are needed.
-async fn remove_groups<E>(
-    schedule: &Schedule,
-    size: usize,
-    attempts: usize,
-    shows: &impl AsyncFn(Schedule, usize) -> Result<bool, E>,
-) -> Result<Option<Schedule>, E> {
-    let parts: Vec<_> = (0..schedule.parts()).collect();
-    let without = |parts: &[usize]| schedule.without_parts(parts).filter(Schedule::has_faults);
-    let mut candidates: Vec<(&[usize], Schedule)> = Vec::new();
-    for group in parts.chunks(size) {
-        // Without one step, others can be impossible, so that several groups lead to the same schedule.
-        let is_new = |simpler: &Schedule| !candidates.iter().any(|(_, one)| one == simpler);
-        let simpler = without(group).filter(is_new);
-        candidates.extend(simpler.map(|simpler| (group, simpler)));
-    }
-    let shown = candidates.into_iter().map(async |(group, simpler)| {
-        let is_shown = shows(simpler, attempts).await?;
-        Ok(is_shown.then_some(group))
-    });
-    let unneeded = try_join_all(shown).await?;
-    let mut unneeded: Vec<_> = unneeded.into_iter().flatten().collect();
-    // Each group can be left out on its own, but maybe not all of them together.
-    while !unneeded.is_empty() {
-        if let Some(simpler) = without(&unneeded.concat())
-            && (unneeded.len() == 1 || shows(simpler.clone(), 1).await?)
+        let (mut planned, mut all_pass) = (Vec::new(), 1.0);
+        while all_pass >= PARALLEL_FROM
+            && let Some(parts) = model.choose()
         {
-            return Ok(Some(simpler));
+            all_pass *= model.add_pass(&parts);
+            planned.push(parts);
         }
-        unneeded.truncate(unneeded.len() / 2);
+        planned
     }
-    Ok(None)
+
+    /// The result of a complete reduction: a failure of the simplest schedule, and its rate. Returns `None` if no schedule
+    /// fails in half of its runs.
+    pub(super) fn result(&self) -> Option<(Failure, Rate)> {
+        let simplest = self.simplest_where(Candidate::is_accepted)?;
+        Some((simplest.example.clone()?, simplest.rate()))
+    }
 }
 
 #[cfg(test)]
@@ -272,73 +221,91 @@ mod tests {
     use super::*;
     use crate::explore::Mode;
 
-    #[tokio::test]
-    async fn only_the_parts_that_cause_the_defect_remain() {
-        let is_cause = |schedule: &Schedule| {
-            let names = schedule.step_names();
-            let purge = names.iter().position(|name| *name == "purge");
-            purge.is_some_and(|purge| names[purge..].contains(&"kill"))
-        };
+    fn has_cause(schedule: &Schedule) -> bool {
+        let names = schedule.step_names();
+        let purge = names.iter().position(|name| *name == "purge");
+        purge.is_some_and(|purge| names[purge..].contains(&"kill_all"))
+    }
+
+    fn failing_schedules() -> impl Iterator<Item = Schedule> {
         let drawn = (0..).map(|seed| Schedule::draw(Rng::with_seed(seed), Mode::Strict, None));
-        for schedule in drawn.filter(is_cause).take(20) {
-            let shows = async |simpler: Schedule, _| Ok::<_, ()>(is_cause(&simpler));
-            let simplest = simplify(schedule, 3, shows).await.unwrap();
-            assert!(is_cause(&simplest));
-            let parts = (0..simplest.parts()).filter_map(|part| simplest.without_parts(&[part]));
-            assert_eq!(
-                parts.filter(is_cause).count(),
-                0,
-                "{:?}",
-                simplest.step_names()
-            );
+        drawn.filter(|one| has_cause(one) && one.with_busy_workload().is_some())
+    }
+
+    fn text(schedule: &Schedule) -> String {
+        schedule.source("x", "x").unwrap().text
+    }
+
+    /// Returns the simplest schedule and the number of runs. Saves and loads the reduction after each turn.
+    fn reduce(
+        schedule: Schedule,
+        mut fails: impl FnMut(&Schedule) -> bool,
+    ) -> (Option<Schedule>, usize) {
+        let failure = |schedule| Failure::example(schedule, "2.15.1", &[]);
+        let (mut reduction, mut runs) = (Reduction::new(failure(schedule)), 0);
+        loop {
+            let planned = reduction.plan();
+            if planned.is_empty() {
+                return (reduction.result().map(|(one, _)| one.schedule), runs);
+            }
+            for removed in planned {
+                let simpler = reduction.schedule_without(&removed);
+                let is_shown = has_cause(&simpler) && fails(&simpler);
+                reduction.add_run(&removed, is_shown.then(|| failure(simpler)));
+                runs += 1;
+            }
+            reduction = serde_json::from_value(serde_json::json!(reduction)).unwrap();
         }
     }
 
-    /// Minimizes a schedule with a purge, which fails if its scenario has this text. Returns the resulting scenario.
-    async fn minimized(cause: &str) -> Option<String> {
-        let mut drawn = (0..).map(|seed| Schedule::draw(Rng::with_seed(seed), Mode::Strict, None));
-        let has_purge = |schedule: &Schedule| schedule.step_names().contains(&"purge");
-        let quiet = drawn.find(|one| has_purge(one) && one.with_busy_workload().is_some());
-        let run = async |schedule: &Schedule| {
-            let text = schedule.source("x", "x").unwrap().text;
-            Ok::<_, ()>((has_purge(schedule) && text.contains(cause)).then_some(text))
-        };
-        let mut failure = Failure::example(quiet.unwrap(), "2.15.1", &[]);
-        failure.is_intermittent = true;
-        minimize(&failure, &run).await.unwrap()?.pop()
-    }
-
-    #[tokio::test]
-    async fn a_skipped_step_can_be_the_cause() {
-        let mut drawn = (0..).map(|seed| Schedule::draw(Rng::with_seed(seed), Mode::Strict, None));
-        let drawn = drawn
-            .find(|one| one.step_names().contains(&"purge"))
-            .unwrap();
-        let all_steps = (0..=drawn.step_names().len()).collect();
-        let mut failure = Failure::example(drawn.without_skipped(&all_steps), "2.15.1", &[]);
-        failure.with_skipped = Some(drawn);
-        let run = async |schedule: &Schedule| {
-            let names = schedule.step_names();
-            Ok::<_, ()>(names.contains(&"purge").then_some(names.len()))
-        };
-        assert_eq!(minimize(&failure, &run).await, Ok(None), "others go first");
-        failure.is_intermittent = true;
-        assert_eq!(minimize(&failure, &run).await, Ok(Some(vec![1; RATE_RUNS])));
-    }
-
-    #[tokio::test]
-    async fn the_workload_is_as_small_as_the_defect_allows() {
-        let smallest = minimized("purge").await.unwrap();
-        assert!(smallest.contains("messages = 100 "), "{smallest}");
-        assert!(smallest.contains("rate = 5\n"), "{smallest}");
-        assert!(minimized("messages = 500 ").await.is_some());
-        assert!(minimized("rate = 100\n").await.is_some());
-        assert_eq!(minimized("never").await, None);
+    #[test]
+    fn only_the_parts_that_cause_the_defect_remain() {
+        let mut all_runs = 0;
+        for schedule in failing_schedules().take(20) {
+            let (simplest, runs) = reduce(schedule, |_| true);
+            let simplest = simplest.unwrap();
+            for part in 0..simplest.parts() {
+                let simpler = simplest.without_parts(&Parts::from([part]));
+                let is_smaller = simpler.can_show_defect() && has_cause(&simpler);
+                assert!(!is_smaller, "{part} of {}", text(&simplest));
+            }
+            all_runs += runs;
+        }
+        assert!(all_runs < 20 * 25, "{all_runs}");
     }
 
     #[test]
-    fn rare_failures_need_more_attempts() {
-        let attempts = |failed| attempts(Rate { failed, runs: 4 });
-        assert_eq!([4, 3, 2].map(attempts), [3, 4, 4]);
+    fn most_intermittent_failures_are_reduced() {
+        let mut random = Rng::with_seed(1);
+        let results = failing_schedules().take(20);
+        let results = results.filter_map(|one| reduce(one, |_| random.u8(..10) < 7).0);
+        let steps: Vec<_> = results.map(|one| one.step_names().len()).collect();
+        let short = steps.iter().filter(|steps| **steps <= 4).count();
+        assert!(short >= 16, "{steps:?}");
+    }
+
+    #[test]
+    fn parts_remain_if_failures_are_rare_without_them() {
+        for schedule in failing_schedules().take(5) {
+            let is_frequent = |one: &Schedule| text(one).contains("messages = 500 ");
+            let mut is_first = true;
+            let fails = |one: &Schedule| is_frequent(one) || std::mem::take(&mut is_first);
+            let simplest = reduce(schedule, fails).0.unwrap();
+            assert!(is_frequent(&simplest), "{}", text(&simplest));
+            assert!(simplest.parts() <= 5, "{}", text(&simplest));
+        }
+    }
+
+    #[test]
+    fn the_workload_is_as_small_as_the_defect_allows() {
+        let reduce_with = |cause| {
+            let schedule = failing_schedules().next().unwrap();
+            reduce(schedule, |one| text(one).contains(cause))
+        };
+        let smallest = text(&reduce_with("purge").0.unwrap());
+        assert!(smallest.contains("messages = 100 "), "{smallest}");
+        assert!(smallest.contains("rate = 5\n"), "{smallest}");
+        assert!(reduce_with("rate = 100\n").0.is_some());
+        assert_eq!(reduce_with("never"), (None, 5));
     }
 }

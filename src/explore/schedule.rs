@@ -29,6 +29,9 @@ const FEW_MESSAGES: usize = 100;
 /// The steps of a restore, after which messages can be missing.
 const RESTORES: [&str; 3] = ["restore", "begin_restore", "end_restore"];
 
+/// Indexes of what a reduction can leave out of a schedule: steps, additional nodes, additional messages, and settings.
+pub(super) type Parts = BTreeSet<usize>;
+
 /// A random drill.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Schedule {
@@ -105,14 +108,6 @@ impl Schedule {
         }
     }
 
-    /// Returns the schedule with fewer messages at its beginning.
-    pub(crate) fn with_few_messages(&self) -> Self {
-        Self {
-            has_few_messages: true,
-            ..self.clone()
-        }
-    }
-
     /// Returns the schedule with more messages per second, if that is possible.
     pub(crate) fn with_busy_workload(&self) -> Option<Self> {
         let mut busy = self.clone();
@@ -120,10 +115,11 @@ impl Schedule {
         Some(busy)
     }
 
-    /// Whether it has steps that can cause a defect.
-    pub(crate) fn has_faults(&self) -> bool {
+    /// Whether it is valid, and has steps that can cause a defect.
+    pub(crate) fn can_show_defect(&self) -> bool {
         let mut steps = self.steps.iter();
         steps.any(|step| !SUPPORTING_STEPS.contains(&&*step.name))
+            && self.source("simpler", "x").is_ok()
     }
 
     /// The names of the steps, in order.
@@ -175,10 +171,16 @@ impl Schedule {
         self.without(indexes.collect())
     }
 
-    fn without(&self, mut removed: BTreeSet<usize>) -> Self {
-        while let Some(index) = self.first_impossible(&removed) {
-            removed.insert(index);
+    /// Adds the steps that make no sense without these parts.
+    pub(super) fn with_dependent_parts(&self, mut parts: Parts) -> Parts {
+        while let Some(index) = self.first_impossible(&parts) {
+            parts.insert(index);
         }
+        parts
+    }
+
+    fn without(&self, removed: Parts) -> Self {
+        let removed = self.with_dependent_parts(removed);
         let steps = self.steps.iter().enumerate();
         let kept = steps.filter(|(index, _)| !removed.contains(index));
         let renumber = |need: &usize| need - removed.range(..need).count();
@@ -210,27 +212,23 @@ impl Schedule {
         None
     }
 
-    /// The number of parts that can be left out: steps, settings, and the additional nodes.
-    pub(crate) fn parts(&self) -> usize {
-        self.steps.len() + self.settings.len() + 1
+    /// The number of [`Parts`].
+    pub(super) fn parts(&self) -> usize {
+        let sizes = [self.nodes > ClusterPlan::REPLICAS, !self.has_few_messages];
+        self.steps.len() + sizes.map(usize::from).iter().sum::<usize>() + self.settings.len()
     }
 
-    /// Returns the schedule without some parts, and without the steps that need them. Returns `None` if nothing would
-    /// change, or if the rest doesn't fit together.
-    pub(crate) fn without_parts(&self, parts: &[usize]) -> Option<Self> {
-        let (steps, settings) = (self.steps.len(), self.settings.len());
-        let removed = parts.iter().filter(|part| **part < steps);
-        let mut simpler = self.without(removed.copied().collect());
-        for index in (0..settings).rev() {
-            if parts.contains(&(steps + index)) {
-                simpler.settings.remove(index);
-            }
-        }
-        if parts.contains(&(steps + settings)) {
+    /// Returns the schedule without some parts, and without the steps that need them. The rest may not fit together.
+    pub(super) fn without_parts(&self, parts: &Parts) -> Self {
+        let mut simpler = self.without(parts.clone());
+        let mut indexes = self.steps.len()..;
+        let mut is_next_removed = || indexes.next().is_some_and(|part| parts.contains(&part));
+        if self.nodes > ClusterPlan::REPLICAS && is_next_removed() {
             simpler.remove_additional_nodes();
         }
-        let is_valid = simpler != *self && simpler.source("simpler", "x").is_ok();
-        is_valid.then_some(simpler)
+        simpler.has_few_messages = self.has_few_messages || is_next_removed();
+        simpler.settings.retain(|_| !is_next_removed());
+        simpler
     }
 
     /// Shrinks the cluster to the usual size. Faults of the removed nodes move to nodes that no step names.
@@ -402,8 +400,8 @@ mod tests {
             if let Err(error) = schedule.source("drawn", "x") {
                 panic!("{error}\n{}", schedule.text("drawn", "x"));
             }
-            let parts: Vec<_> = (0..schedule.parts()).collect();
-            assert_eq!(schedule.without_parts(&parts).unwrap().parts(), 1);
+            let parts = (0..schedule.parts()).collect();
+            assert_eq!(schedule.without_parts(&parts).parts(), 0);
         }
     }
 
@@ -448,8 +446,8 @@ mod tests {
             nodes: 5,
             ..with_steps(vec![kill("n5"), kill("n3")])
         };
-        let small = large.without_parts(&[large.parts() - 1]);
-        assert_eq!(small, Some(with_steps(vec![kill("n2"), kill("n3")])));
+        let small = large.without_parts(&Parts::from([2]));
+        assert_eq!(small, with_steps(vec![kill("n2"), kill("n3")]));
     }
 
     #[test]

@@ -15,7 +15,8 @@ use super::Mode;
 use super::exploration::{Exploration, ExplorationError};
 use super::finding::{ExploredDefect, Failure, Rate};
 use super::first_version::first_version;
-use super::reduce::{Reduction, measure, reduce};
+use super::reduce::Reduction;
+use super::repeat::{advance, measure};
 use super::schedule::Schedule;
 use super::short_timers::ShortTimerServers;
 use super::trial::{Trial, TrialRunner};
@@ -23,18 +24,18 @@ use crate::drill::{DrillError, Permit};
 use crate::model::TestResult;
 use crate::scenario::{Catalog, Source};
 
-/// How many failures are reduced at once. Each has several runs at first, and then often waits for a single one.
+/// How many failures are reduced at once. Each has about two runs at a time.
 const REDUCING: usize = 16;
 /// Intermittent failures and variants of known defects are deferred while that many reductions run. New random drills find
 /// more in the same time.
-const DEFER_FROM: usize = 4;
+const DEFER_FROM: usize = 8;
 /// One in that many drills with faults uses servers with short raft timers.
 const SHORT_TIMER_SHARE: u8 = 8;
 
 /// Receives the progress of an exploration.
 pub(crate) trait ExploreListener {
     /// A run ended, or a failure was reduced.
-    fn progress(&self, found: &Exploration, reducing: &[Failure]);
+    fn progress(&self, found: &Exploration, reducing: &[Reduction]);
     fn note(&self, text: &str);
 }
 
@@ -68,9 +69,10 @@ enum Finished<'a> {
     /// A random drill has its resources.
     Admitted(Schedule, &'a ServerBinary, Permit<'a>),
     Explored(Schedule, Box<Trial>),
-    Reduced(Failure, Reduction),
+    /// The planned runs of a reduction ended.
+    Advanced(Reduction),
     /// How often a known defect, with this name, shows on the server of a failure that it may explain.
-    Compared(Failure, String, Rate),
+    Compared(Reduction, String, Rate),
 }
 
 type Task<'a> = Pin<Box<dyn Future<Output = Result<Finished<'a>, DrillError>> + 'a>>;
@@ -110,7 +112,7 @@ impl Session {
         })
     }
 
-    /// Runs random drills, and reduces failures. Reductions that have begun are completed.
+    /// Runs random drills, and reduces failures. Reductions that run when the time is over are completed.
     ///
     /// # Errors
     /// If a run or the state can't be recorded.
@@ -129,7 +131,9 @@ impl Session {
         let mut tasks: FuturesUnordered<Task<'_>> = FuturesUnordered::new();
         // Only one random drill waits for resources, so that no queue of them remains when the time is over.
         let (mut exploring, mut is_admitting) = (0, false);
-        let mut reducing: Vec<Failure> = Vec::new();
+        let mut reducing: Vec<Reduction> = Vec::new();
+        // The failures that were being reduced when there was still time.
+        let mut to_complete: Vec<Schedule> = Vec::new();
         loop {
             let has_time = Instant::now() < extent.until;
             let has_drawn = self.has_drawn(extent.drills, exploring);
@@ -138,19 +142,25 @@ impl Session {
                 is_admitting = true;
             }
             let may_reduce = extent.drills.is_none() || has_drawn;
-            while has_time && may_reduce && reducing.len() < REDUCING {
+            while may_reduce && reducing.len() < REDUCING {
                 let with_deferred = has_drawn || reducing.len() < DEFER_FROM;
-                let next = self.next_failure(&reducing, servers, with_deferred);
-                let Some((failure, server)) = next else {
+                let may_run = |one: &Reduction, is_deferred: bool| {
+                    (with_deferred || !is_deferred)
+                        && (has_time || to_complete.contains(&one.original.schedule))
+                };
+                let Some((reduction, server)) = self.next_reduction(&reducing, servers, may_run)
+                else {
                     break;
                 };
-                reducing.push(failure.clone());
-                // To measure a known defect takes fewer runs than to reduce it again.
-                let known = self.found.unmeasured(&failure).cloned();
-                tasks.push(match known {
-                    Some(defect) => Box::pin(compare(runner, server, failure, defect)),
-                    None => Box::pin(reduce_failure(runner, server, failure)),
-                });
+                reducing.push(reduction.clone());
+                let known = self.found.unmeasured(reduction.simplest()).cloned();
+                tasks.push(Box::pin(examine(runner, server, reduction, known)));
+            }
+            if has_time {
+                to_complete = reducing
+                    .iter()
+                    .map(|one| one.original.schedule.clone())
+                    .collect();
             }
             let Some(finished) = tasks.next().await else {
                 let mut defects = self.found.defects.iter();
@@ -169,42 +179,23 @@ impl Session {
                     exploring -= 1;
                     self.add_trial(&schedule, *trial, known, listener);
                 }
-                Finished::Reduced(failure, reduced) => {
-                    reducing.retain(|other| other.schedule != failure.schedule);
-                    self.add_reduction(failure, reduced, catalog, listener)?;
+                Finished::Advanced(reduction) => {
+                    reducing.retain(|other| other.original.schedule != reduction.original.schedule);
+                    if let Some(defect) = self.found.add_reduction(reduction, catalog).cloned() {
+                        self.save_scenario(&defect)?;
+                        listener.note(&defect.to_string());
+                    }
                 }
-                Finished::Compared(failure, defect, rate) => {
-                    reducing.retain(|other| other.schedule != failure.schedule);
-                    self.found.add_rate(&defect, failure.server.clone(), rate);
-                    self.found.add_failure(failure);
+                Finished::Compared(reduction, defect, rate) => {
+                    reducing.retain(|other| other.original.schedule != reduction.original.schedule);
+                    self.found
+                        .add_rate(&defect, reduction.original.server.clone(), rate);
+                    self.found.enqueue(reduction);
                 }
             }
             self.found.save(&self.directory, &reducing)?;
             listener.progress(&self.found, &reducing);
         }
-    }
-
-    fn add_reduction(
-        &mut self,
-        mut failure: Failure,
-        reduction: Reduction,
-        catalog: &Catalog,
-        listener: &dyn ExploreListener,
-    ) -> Result<(), ExploreError> {
-        match reduction {
-            Reduction::Simplest(reduced, rate) => {
-                if let Some(defect) = self.found.add_defect(*reduced, rate, catalog).cloned() {
-                    self.save_scenario(&defect)?;
-                    listener.note(&defect.to_string());
-                }
-            }
-            Reduction::Intermittent => {
-                failure.is_intermittent = true;
-                self.found.add_failure(failure);
-            }
-            Reduction::Rare => self.found.rare.push(failure),
-        }
-        Ok(())
     }
 
     /// Writes the scenario file of a defect, and returns its content.
@@ -248,27 +239,34 @@ impl Session {
         })
     }
 
-    /// Takes the simplest of the failures that differ most from those that are being reduced.
-    fn next_failure<'a>(
+    /// Takes the reduction that is closest to its end, and differs most from the running ones. The second argument of
+    /// `may_run` is whether it is deferred.
+    fn next_reduction<'a>(
         &mut self,
-        reducing: &[Failure],
+        reducing: &[Reduction],
         servers: &'a [ServerBinary],
-        with_deferred: bool,
-    ) -> Option<(Failure, &'a ServerBinary)> {
+        may_run: impl Fn(&Reduction, bool) -> bool,
+    ) -> Option<(Reduction, &'a ServerBinary)> {
+        let running = || reducing.iter().map(Reduction::simplest);
         let waiting = self.found.waiting.iter().enumerate();
-        let possible = waiting.filter_map(|(index, failure)| {
+        let possible = waiting.filter_map(|(index, reduction)| {
+            let failure = reduction.simplest();
             // Failures of other server versions, which were merged, are never reduced here.
             let mut servers = servers.iter();
             let server = servers.find(|server| server.version.to_string() == failure.server)?;
-            let similar = || reducing.iter().filter(|other| failure.resembles(other));
+            // The result of that reduction will probably explain this failure.
+            if running().any(|other| failure.contains(other)) {
+                return None;
+            }
+            let similar = || running().filter(|other| failure.resembles(other));
             // One measurement of a known defect can explain many failures of its server.
             let is_deferred = if self.found.unmeasured(failure).is_some() {
                 similar().any(|other| other.server == failure.server)
             } else {
-                failure.is_intermittent || self.found.resembles_known(failure)
+                reduction.is_intermittent() || self.found.resembles_known(failure)
             };
-            let priority = (is_deferred, similar().count(), failure.schedule.parts());
-            (with_deferred || !is_deferred).then_some((priority, index, server))
+            let priority = (is_deferred, failure.schedule.parts() + similar().count());
+            may_run(reduction, is_deferred).then_some((priority, index, server))
         });
         let (_, index, server) = possible.min_by_key(|(priority, ..)| *priority)?;
         Some((self.found.waiting.remove(index)?, server))
@@ -337,10 +335,7 @@ async fn compare_versions(
 ) -> Result<ExploredDefect, DrillError> {
     for server in servers {
         if let Entry::Vacant(missing) = defect.rates.entry(server.version.to_string()) {
-            let Failure {
-                schedule, findings, ..
-            } = &defect.failure;
-            missing.insert(measure(runner, schedule, server, findings).await?);
+            missing.insert(measure(runner, server, &defect.failure).await?);
         }
     }
     if defect.first_version.is_none() {
@@ -360,24 +355,17 @@ async fn explore<'a>(
     Ok(Finished::Explored(schedule, Box::new(trial)))
 }
 
-/// Reduces a failure, and measures how often the result fails.
-async fn reduce_failure<'a>(
+/// Continues a reduction, or measures a `known` defect that may explain its failure. That takes fewer runs.
+async fn examine<'a>(
     runner: &TrialRunner,
     server: &ServerBinary,
-    failure: Failure,
+    mut reduction: Reduction,
+    known: Option<ExploredDefect>,
 ) -> Result<Finished<'a>, DrillError> {
-    let reduced = reduce(runner, &failure, server).await?;
-    Ok(Finished::Reduced(failure, reduced))
-}
-
-/// Measures how often a known defect shows on the server of a failure.
-async fn compare<'a>(
-    runner: &TrialRunner,
-    server: &ServerBinary,
-    failure: Failure,
-    defect: ExploredDefect,
-) -> Result<Finished<'a>, DrillError> {
-    let known = &defect.failure;
-    let rate = measure(runner, &known.schedule, server, &known.findings).await?;
-    Ok(Finished::Compared(failure, defect.name, rate))
+    if let Some(defect) = known {
+        let rate = measure(runner, server, &defect.failure).await?;
+        return Ok(Finished::Compared(reduction, defect.name, rate));
+    }
+    advance(runner, server, &mut reduction).await?;
+    Ok(Finished::Advanced(reduction))
 }

@@ -9,7 +9,7 @@ use std::sync::{Mutex, PoisonError};
 
 use super::printable::printable;
 use super::{clock, status};
-use crate::explore::{Exploration, ExploreListener, Failure};
+use crate::explore::{Exploration, ExploreListener, Reduction};
 use lifeboat_archive::model::count;
 
 const TICK: Duration = Duration::from_millis(120);
@@ -48,7 +48,7 @@ impl Drop for ExplorationProgress {
 }
 
 impl ExploreListener for ExplorationProgress {
-    fn progress(&self, found: &Exploration, reducing: &[Failure]) {
+    fn progress(&self, found: &Exploration, reducing: &[Reduction]) {
         let tallies = found.tallies.values();
         let (runs, failed) = tallies.fold((0, 0), |(runs, failed), tally| {
             (runs + tally.runs, failed + tally.failed)
@@ -66,15 +66,15 @@ impl ExploreListener for ExplorationProgress {
             for defect in &found.defects {
                 add(defect.seen, &defect.to_string());
             }
-            for failure in reducing {
-                let _written = write!(text, "\n  reducing {}", failure.label());
+            for reduction in reducing {
+                let _written = write!(text, "\n  reducing {}", reduction.simplest().label());
             }
             return bar.set_message(printable(&text).into_owned());
         }
         let mut logged = self.logged.lock().unwrap_or_else(PoisonError::into_inner);
         if logged.elapsed() >= LOG_INTERVAL {
             *logged = Instant::now();
-            let reducing: Vec<_> = reducing.iter().map(Failure::label).collect();
+            let reducing: Vec<_> = reducing.iter().map(|one| one.simplest().label()).collect();
             status(&format!(
                 "{} {text}; reducing {}",
                 clock(),
