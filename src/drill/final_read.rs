@@ -11,11 +11,12 @@ use lifeboat_wait::{Probe, until};
 use serde_json::{Map, Value};
 
 use crate::environment::{
-    DrillContext, holders, is_caught_up, is_complete, newest_in_first_cluster, replicas_equal,
-    running_members,
+    DrillContext, have_same_end, holders, is_caught_up, is_complete, leader_state,
+    newest_in_first_cluster, replicas_equal, running_members,
 };
 use crate::history::Event;
 use crate::spec::StreamSpec;
+use lifeboat_archive::model::RetentionPolicy;
 use lifeboat_archive::{StreamDirectory, read_stream_directory};
 
 /// How long replicas may take to become equal at the end, and consumers may make no progress. Elections and catching up take
@@ -24,6 +25,11 @@ const PATIENCE: Duration = Duration::from_secs(45);
 /// The most time for mirrors to catch up. Servers ask an upstream less often the longer it is unavailable: after many minutes,
 /// every 150 seconds.
 const MAX_MIRROR_PATIENCE: Duration = Duration::from_secs(180);
+/// How long a replica may keep messages that all consumers have acknowledged. Servers remove those that they missed every
+/// 120 to 150 seconds (`defaultCheckInterestStateT` in their `stream.go`).
+const CLEANUP_PATIENCE: Duration = Duration::from_secs(160);
+/// How long a mirror or source may take to acknowledge the messages that it has copied.
+const ACKNOWLEDGED_WITHIN: Duration = Duration::from_secs(10);
 /// How often a consumer that makes progress gets that time again.
 const MAX_ROUNDS: usize = 20;
 const STREAM_NOT_FOUND: u32 = 10059;
@@ -116,6 +122,19 @@ async fn drain_consumer(
     ))
 }
 
+/// Waits for the last acknowledgements that remove messages from a stream. They would otherwise reach only some
+/// replicas while the servers stop.
+async fn wait_until_consumed(context: &DrillContext<'_>, stream: &StreamSpec) {
+    let is_empty = async || match leader_state(context.cluster(), &stream.name).await {
+        Ok(state) if state.messages == 0 => Probe::Ready(()),
+        Ok(state) => Probe::Pending(format!("{} messages", state.messages)),
+        Err(error) => Probe::Pending(error),
+    };
+    if let Err(timed_out) = until(ACKNOWLEDGED_WITHIN, is_empty).await {
+        context.note(format!("{} did not become empty: {timed_out}", stream.name));
+    }
+}
+
 /// Waits until the replicas of each stream are equal, and returns which nodes hold them. If they do not become equal
 /// within [`PATIENCE`], the checkers find it in their content.
 pub(super) async fn settle(context: &DrillContext<'_>) -> Vec<(StreamSpec, Vec<String>)> {
@@ -126,7 +145,17 @@ pub(super) async fn settle(context: &DrillContext<'_>) -> Vec<(StreamSpec, Vec<S
             Probe::Ready(()) => replicas_equal(context.cluster(), name).await,
             pending @ Probe::Pending(_) => pending,
         };
-        if let Err(timed_out) = until(PATIENCE, is_settled).await {
+        let is_consumed = stream.retention.policy != RetentionPolicy::Limits
+            && !stream.consumers.is_empty()
+            && stream.idle_consumers.is_empty();
+        if is_consumed {
+            wait_until_consumed(context, stream).await;
+        }
+        let mut settled = until(PATIENCE, is_settled).await;
+        if settled.is_err() && is_consumed && have_same_end(context.cluster(), stream).await {
+            settled = until(CLEANUP_PATIENCE.saturating_sub(PATIENCE), is_settled).await;
+        }
+        if let Err(timed_out) = settled {
             context.note(format!(
                 "the replicas of {name} did not become equal: {timed_out}"
             ));

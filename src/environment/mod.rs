@@ -33,7 +33,7 @@ pub(crate) use node_faults::{freeze, names_of, thaw};
 pub(crate) use progress::{LoadCounters, ProgressListener, Throughput};
 pub(crate) use progress_checker::ProgressChecker;
 pub(crate) use replica_health::{
-    holders, leader_state, replicas_complete, replicas_equal, running_members,
+    have_same_end, holders, leader_state, replicas_complete, replicas_equal, running_members,
 };
 pub(crate) use settings::DrillSettings;
 pub(crate) use step_error::{Outcome, StepError, failed, not_run};

@@ -106,6 +106,19 @@ async fn check_equal(cluster: &Cluster, stream: &str) -> Result<(), String> {
     Ok(())
 }
 
+/// Whether all replicas of a stream run, and have the same last sequence.
+pub(crate) async fn have_same_end(cluster: &Cluster, stream: &StreamSpec) -> bool {
+    let Ok(members) = cluster.stream_members(&stream.name).await else {
+        return false;
+    };
+    let mut ends = Vec::new();
+    for node in running_members(cluster, &members) {
+        let state = state_on(cluster, &node, &stream.name).await;
+        ends.extend(state.map(|state| state.last_seq));
+    }
+    ends.len() == stream.replicas && ends.iter().min() == ends.iter().max()
+}
+
 async fn find_leader(cluster: &Cluster, stream: &str) -> Result<(StreamMembers, String), String> {
     let members = cluster.stream_members(stream).await;
     let members = members.map_err(|error| error.to_string())?;
