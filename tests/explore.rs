@@ -5,6 +5,9 @@ use serde_json::Value;
 use crate::support::{Called, Lifeboat};
 
 const VERSION: &str = "2.15.1";
+/// Its first four drills neither scale a stream nor restore one that evicts messages, because the server has
+/// defects there. If random drills are drawn in another way, choose such a seed again.
+const SEED: &str = "15481";
 
 /// Runs drills without faults. The reduction of a failure would take minutes.
 fn explore(lifeboat: &Lifeboat, arguments: &[&str]) -> Called {
@@ -34,7 +37,7 @@ fn runs(lifeboat: &Lifeboat) -> u64 {
 #[test]
 fn exploration_continues_where_it_ended() {
     let lifeboat = Lifeboat::new();
-    let first = explore(&lifeboat, &["--drills", "2", "--seed", "21"]);
+    let first = explore(&lifeboat, &["--drills", "2", "--seed", SEED]);
     assert!(
         first.stdout.contains("2.15.1: 2 runs, "),
         "{}{}",
