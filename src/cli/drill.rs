@@ -113,8 +113,8 @@ pub(crate) struct DrillExplore {
     pub offline: bool,
     /// How long to draw new drills
     ///
-    /// Afterwards, reductions that have begun are completed, and new defects are measured on all versions. That takes a
-    /// minute or two per defect.
+    /// Afterwards, running reductions are completed, and new defects are measured on all versions. That can take a
+    /// quarter of an hour.
     #[arg(long = "for", value_name = "TIME", default_value = "30m", value_parser = humantime::parse_duration)]
     pub time: Duration,
     /// Number of random drills to run before failures are reduced
