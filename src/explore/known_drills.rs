@@ -13,15 +13,18 @@ use crate::spec::{Setup, StreamSpec};
 pub(super) fn known_drill(failure: &Failure, catalog: &Catalog) -> Option<String> {
     let server: Version = failure.server.parse().ok()?;
     let scenario = failure.schedule.source("failed", "x").ok()?.scenario;
-    let mut drills = catalog.all().iter().map(|source| &source.scenario);
-    let known = drills.find(|drill| {
+    let drills = catalog.all().iter().map(|source| &source.scenario);
+    let known = drills.filter(|drill| {
         let expected = drill.expect.result_for(&server);
         let mut findings = failure.findings.iter();
         expected.result == TestResult::Fail
             && findings.all(|finding| expected.findings.contains(finding))
             && contains_drill(&scenario, drill)
     });
-    known.map(|drill| drill.name.clone())
+    // A drill with a single kill explains many failures, so the most specific one is the best guess.
+    let closest =
+        known.max_by_key(|drill| faults(&drill.steps).len() + features(&drill.setup).len());
+    closest.map(|drill| drill.name.clone())
 }
 
 /// Whether a random drill has the faults and the settings of a built-in one.
@@ -67,6 +70,23 @@ mod tests {
                 && streams.iter().any(|stream| stream.replicas > 1)
         });
         Failure::example(schedules.next().unwrap(), "2.15.1", findings)
+    }
+
+    #[test]
+    fn the_most_specific_drill_explains_a_failure() {
+        let schedule = serde_json::json!({
+            "nodes": 3,
+            "replicas": 3,
+            "settings": [{ "table": "config", "line": "max_msgs_per_subject = 5" }],
+            "steps": [
+                { "name": "delete_messages", "value": r#"{ stream = "ORDERS", every = 7 }"#, "needs": [] },
+                { "name": "kill_all", "value": "{}", "needs": [] },
+            ],
+        });
+        let schedule = serde_json::from_value(schedule).unwrap();
+        let failure = Failure::example(schedule, "2.12.1", &[FindingKind::ReplicaDivergence]);
+        let drill = known_drill(&failure, &Catalog::built_in().unwrap());
+        assert_eq!(drill.as_deref(), Some("r3-subject-limit-deleted-killed"));
     }
 
     #[test]

@@ -163,11 +163,7 @@ impl Session {
                     .collect();
             }
             let Some(finished) = tasks.next().await else {
-                let mut defects = self.found.defects.iter();
-                if defects.any(|defect| defect.similar_drill.is_none()) {
-                    listener.note("measuring how often new defects show on each version");
-                }
-                return self.compare_servers(runner, servers).await;
+                return self.compare_servers(runner, servers, listener).await;
             };
             match finished? {
                 Finished::Admitted(schedule, server, permit) => {
@@ -307,6 +303,7 @@ impl Session {
         &mut self,
         runner: &TrialRunner,
         servers: &[ServerBinary],
+        listener: &dyn ExploreListener,
     ) -> Result<(), ExploreError> {
         let defects = self.found.defects.iter().enumerate();
         let new = defects.filter(|(_, defect)| defect.similar_drill.is_none());
@@ -318,6 +315,9 @@ impl Session {
             }
         });
         let mut measuring: FuturesUnordered<_> = measuring.collect();
+        if !measuring.is_empty() {
+            listener.note("measuring how often new defects show on each version");
+        }
         while let Some(measured) = measuring.next().await {
             let (index, defect) = measured?;
             self.found.defects[index] = defect;
