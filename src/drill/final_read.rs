@@ -136,7 +136,7 @@ async fn wait_until_consumed(context: &DrillContext<'_>, stream: &StreamSpec) {
 }
 
 /// Waits until the replicas of each stream are equal, and returns which nodes hold them. If they do not become equal
-/// within [`PATIENCE`], the checkers find it in their content.
+/// within [`PATIENCE`], or [`CLEANUP_PATIENCE`] for consumed messages, the checkers find it in their content.
 pub(super) async fn settle(context: &DrillContext<'_>) -> Vec<(StreamSpec, Vec<String>)> {
     let mut holders_of = Vec::new();
     for stream in &context.setup.streams {

@@ -117,7 +117,7 @@ impl Reduction {
         example.unwrap_or(&self.original)
     }
 
-    pub(super) fn has_begun(&self) -> bool {
+    fn has_begun(&self) -> bool {
         !self.candidates.is_empty()
     }
 

@@ -401,7 +401,9 @@ mod tests {
                 panic!("{error}\n{}", schedule.text("drawn", "x"));
             }
             let parts = (0..schedule.parts()).collect();
-            assert_eq!(schedule.without_parts(&parts).parts(), 0);
+            let simplest = schedule.without_parts(&parts);
+            simplest.source("simplest", "x").unwrap();
+            assert_eq!(simplest.parts(), 0);
         }
     }
 
@@ -447,6 +449,7 @@ mod tests {
             ..with_steps(vec![kill("n5"), kill("n3")])
         };
         let small = large.without_parts(&Parts::from([2]));
+        assert!(small.can_show_defect());
         assert_eq!(small, with_steps(vec![kill("n2"), kill("n3")]));
     }
 
