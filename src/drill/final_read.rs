@@ -153,6 +153,9 @@ pub(super) async fn settle(context: &DrillContext<'_>) -> Vec<(StreamSpec, Vec<S
         }
         let mut settled = until(PATIENCE, is_settled).await;
         if settled.is_err() && is_consumed && have_same_end(context.cluster(), stream).await {
+            context.note(format!(
+                "waiting for the servers to remove the consumed messages of {name}"
+            ));
             settled = until(CLEANUP_PATIENCE.saturating_sub(PATIENCE), is_settled).await;
         }
         if let Err(timed_out) = settled {

@@ -99,11 +99,18 @@ async fn check_equal(cluster: &Cluster, stream: &str) -> Result<(), String> {
     let reference = state_on(cluster, &leader, stream).await?;
     for node in running_members(cluster, &members) {
         let own = state_on(cluster, &node, stream).await?;
-        if (own.messages, own.last_seq) != (reference.messages, reference.last_seq) {
+        if !have_same_range(&own, &reference) {
             return Err(describe(&node, &own, &reference));
         }
     }
     Ok(())
+}
+
+/// With a limit, a replica that still replays deletions can already have the same count and end, so the start matters too.
+/// Empty replicas report different starts.
+fn have_same_range(one: &StreamState, other: &StreamState) -> bool {
+    (one.messages, one.last_seq) == (other.messages, other.last_seq)
+        && (one.messages == 0 || one.first_seq == other.first_seq)
 }
 
 /// Whether all replicas of a stream run, and have the same last sequence.
@@ -136,7 +143,36 @@ async fn state_on(cluster: &Cluster, node: &str, stream: &str) -> Result<StreamS
 
 fn describe(node: &str, own: &StreamState, leader: &StreamState) -> String {
     format!(
-        "{node} holds {} messages up to sequence {}, the leader {} up to {}",
-        own.messages, own.last_seq, leader.messages, leader.last_seq
+        "{node} holds {} messages from sequence {} to {}, the leader {} from {} to {}",
+        own.messages,
+        own.first_seq,
+        own.last_seq,
+        leader.messages,
+        leader.first_seq,
+        leader.last_seq
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn state(messages: u64, first: u64, last: u64) -> StreamState {
+        let mut state = StreamState::default();
+        (state.messages, state.first_seq, state.last_seq) = (messages, first, last);
+        state
+    }
+
+    #[test]
+    fn replicas_with_different_starts_are_equal_only_if_they_are_empty() {
+        assert!(have_same_range(
+            &state(250, 295, 602),
+            &state(250, 295, 602)
+        ));
+        assert!(!have_same_range(
+            &state(250, 295, 602),
+            &state(250, 351, 602)
+        ));
+        assert!(have_same_range(&state(0, 0, 0), &state(0, 1, 0)));
+    }
 }
