@@ -178,6 +178,43 @@ async fn a_backup_reports_messages_that_were_purged_meanwhile(
     assert_eq!(report.result, VerifyResult::Sound, "{version}: {report:?}");
 }
 
+/// The server sends neither the old value, which it has evicted, nor the new one, which is newer than the snapshot.
+#[tokio::test]
+async fn a_backup_reports_that_keys_can_be_missing_after_updates() {
+    let context = TestContext::start_version(1, "2.15.1").await;
+    let config = json!({ "max_msgs_per_subject": 1 });
+    context.create_stream(STREAM, 1, &config).await;
+    let put = async |key: u64| {
+        // Random, so that compression does not shorten the transfer.
+        let mut value = vec![0; BULK.1];
+        fastrand::Rng::with_seed(key).fill(&mut value);
+        let subject = format!("{STREAM}.{key}");
+        context.client.request(subject, value.into()).await.unwrap();
+    };
+    for key in 1..=BULK.0 {
+        put(key).await;
+    }
+    let first = Arc::new(FirstChunk::of("receiving"));
+    let (target, options) = (context.path("backup"), BackupOptions::default());
+    let mut backup = pin!(back_up_stream(
+        &context.connection,
+        STREAM,
+        &target,
+        options,
+        first.clone()
+    ));
+    tokio::select! {
+        biased;
+        () = first.arrived.notified() => {}
+        result = &mut backup => panic!("ended too early: {result:?}"),
+    }
+    put(BULK.0 - 1).await;
+    let summary = backup.await.unwrap();
+    assert_eq!(summary.manifest.messages, BULK.0 - 1);
+    let notes = summary.notes.join("\n");
+    assert!(notes.contains("missing from it entirely"), "{notes}");
+}
+
 /// A dropped restore cannot clean up. Its name may be reserved until the stream is deleted.
 #[tokio::test]
 async fn a_dropped_restore_can_be_repeated_after_a_deletion() {

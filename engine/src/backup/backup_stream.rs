@@ -21,6 +21,7 @@ use super::preflight::{
 use super::receive::{ReceivedArchive, receive};
 use super::retry::RetryState;
 use crate::jetstream::{Connection, SnapshotOptions};
+use lifeboat_archive::model::Retention;
 use lifeboat_archive::offline::{
     BackupFiles, BackupMethod, Manifest, SaveReason, SavedConsumer, Staging, assess_scan,
 };
@@ -41,7 +42,7 @@ pub struct BackupSummary {
     pub unsaved_consumers: BTreeSet<String>,
     /// What the stream had and the backup does not have, in sentences.
     pub missing: Vec<String>,
-    /// Additional information, in sentences. It never describes a loss.
+    /// Additional information, in sentences. It does not make the backup incomplete.
     pub notes: Vec<String>,
     /// Number of snapshots that were requested, including the last one.
     pub attempts: u32,
@@ -163,6 +164,8 @@ fn summarize(directory: &Path, scan: Scan) -> Result<BackupSummary> {
     assessment.defects.check()?;
     let missing = assessment.missing();
     let decoded_bytes = assessment.scan.map_or(0, |scan| scan.stats.bytes);
+    let retention = files.config().map(Retention::from_config);
+    let has_subject_limit = retention.is_some_and(|retention| retention.per_subject.is_some());
     let manifest = files.manifest.ok_or_else(|| BackupError::NotABackup {
         path: directory.to_owned(),
         reason: format!("{MANIFEST_FILE} is missing"),
@@ -178,7 +181,7 @@ fn summarize(directory: &Path, scan: Scan) -> Result<BackupSummary> {
         consumers: assessment.consumers,
         unsaved_consumers,
         missing,
-        notes: notes(&manifest, &files.saved_consumers),
+        notes: notes(&manifest, &files.saved_consumers, has_subject_limit),
         manifest,
         attempts: 0,
         decoded_bytes,
@@ -186,7 +189,7 @@ fn summarize(directory: &Path, scan: Scan) -> Result<BackupSummary> {
     })
 }
 
-fn notes(manifest: &Manifest, saved: &[SavedConsumer]) -> Vec<String> {
+fn notes(manifest: &Manifest, saved: &[SavedConsumer], has_subject_limit: bool) -> Vec<String> {
     let mut notes = Vec::new();
     let saved = saved.iter();
     let rolled_back = saved.filter(|consumer| consumer.reason == SaveReason::ResetToAckFloor);
@@ -203,6 +206,12 @@ fn notes(manifest: &Manifest, saved: &[SavedConsumer]) -> Vec<String> {
             "{} messages were removed from the stream during the backup and are not in it",
             manifest.removed_meanwhile
         ));
+        if has_subject_limit {
+            notes.push(String::from(
+                "subjects or keys that were updated during the backup can be missing from it entirely; \
+                 pause the publishers and back up again if you need all of them",
+            ));
+        }
     }
     if manifest.method == BackupMethod::Messages {
         notes.push(String::from(
