@@ -32,6 +32,9 @@ enum Part {
     /// The block with the newest messages
     #[serde(rename = "last block")]
     LastBlock,
+    /// The block after the last one, which does not exist yet
+    #[serde(rename = "next block")]
+    NextBlock,
     /// The header length of a message in the first block, which no checksum covers
     #[serde(rename = "header length")]
     HeaderLength,
@@ -64,6 +67,8 @@ enum Corruption {
     Overflow,
     /// Delete it
     Remove,
+    /// Create it without content, as a crash right after its creation does
+    Create,
 }
 
 /// A file with its new content, or none if it is deleted.
@@ -101,6 +106,11 @@ impl Action for Corrupt {
         if *self.what == Part::Messages && *self.how != Corruption::Remove {
             let message = "`messages` can only be removed; corrupt a block instead";
             return Err(self.how.error(message));
+        }
+        if (*self.what == Part::NextBlock) != (*self.how == Corruption::Create) {
+            return Err(self
+                .how
+                .error("`create` and `what = \"next block\"` need each other"));
         }
         if is_length && !is_bit {
             return Err(self.how.error("a length allows only `flip` and `overflow`"));
@@ -162,10 +172,12 @@ impl Corrupt {
             Corruption::Truncate => "truncate",
             Corruption::Overflow => "flip a high bit in",
             Corruption::Remove => "delete",
+            Corruption::Create => "create an empty file for",
         };
         let what = match *self.what {
             Part::FirstBlock => "the first block",
             Part::LastBlock => "the last block",
+            Part::NextBlock => "the next block",
             Part::HeaderLength => "a header length",
             Part::Index => "the index",
             Part::Messages => "all messages",
@@ -224,14 +236,18 @@ impl Corrupt {
         let mut changes = Vec::new();
         for file in files {
             let path = root.join(&file);
-            let content = fs::read(&path).map_err(not_run)?;
-            let before = content.clone();
+            let before = read_if_present(&path)?;
+            let content = before.clone().unwrap_or_default();
             let name = file.display();
             let after = match *self.how {
                 Corruption::Remove => {
                     context.note(format!("{name}, {} bytes, is deleted", content.len()));
                     fs::remove_file(&path).map_err(not_run)?;
                     None
+                }
+                Corruption::Create => {
+                    context.note(format!("{name} is created"));
+                    Some(Vec::new())
                 }
                 Corruption::Truncate => {
                     let length = content.len() / 3 * 2;
@@ -255,7 +271,7 @@ impl Corrupt {
                     Some(flipped)
                 }
             };
-            if after.as_ref() == Some(&before) {
+            if after == before {
                 return Err(not_run(format!("{name} did not change")));
             }
             if let Some(after) = &after {
@@ -307,6 +323,11 @@ fn files_of(root: &Path, part: Part) -> io::Result<Vec<PathBuf>> {
             let last = blocks()?.into_iter().next_back();
             last.into_iter().map(in_messages).collect()
         }
+        Part::NextBlock => {
+            let last = blocks()?.last().and_then(|name| block_number(name));
+            let next = last.map(|last| in_messages(format!("{}.blk", last + 1).into()));
+            return Ok(next.into_iter().collect());
+        }
         Part::Index => vec![PathBuf::from("msgs/index.db")],
         Part::Messages => {
             let names = names_in(&root.join("msgs"))?.into_iter();
@@ -327,13 +348,21 @@ fn files_of(root: &Path, part: Part) -> io::Result<Vec<PathBuf>> {
 fn blocks_of(directory: &Path) -> io::Result<Vec<PathBuf>> {
     let mut blocks: Vec<(u64, PathBuf)> = names_in(directory)?
         .into_iter()
-        .filter_map(|name| {
-            let number = name.to_str()?.strip_suffix(".blk")?.parse().ok()?;
-            Some((number, name))
-        })
+        .filter_map(|name| Some((block_number(&name)?, name)))
         .collect();
     blocks.sort();
     Ok(blocks.into_iter().map(|(_, name)| name).collect())
+}
+
+fn block_number(name: &Path) -> Option<u64> {
+    name.to_str()?.strip_suffix(".blk")?.parse().ok()
+}
+
+fn read_if_present(path: &Path) -> Outcome<Option<Vec<u8>>> {
+    match fs::read(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        content => content.map(Some).map_err(not_run),
+    }
 }
 
 /// The sorted names in a directory, or none if it does not exist.
@@ -359,12 +388,7 @@ async fn check_changes(
 ) -> Outcome {
     node.copy_store(area, copy).await.map_err(not_run)?;
     for (file, expected) in changes {
-        let found = match fs::read(copy.join(file)) {
-            Ok(content) => Some(content),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => None,
-            Err(error) => return Err(not_run(error)),
-        };
-        if found != *expected {
+        if read_if_present(&copy.join(file))? != *expected {
             let (name, file) = (node.name(), file.display());
             return Err(not_run(format!("{file} on {name} was not corrupted")));
         }
@@ -387,6 +411,7 @@ mod tests {
         let files = |part| files_of(root.path(), part).unwrap();
         assert_eq!(files(Part::FirstBlock), [Path::new("msgs/9.blk")]);
         assert_eq!(files(Part::LastBlock), [Path::new("msgs/10.blk")]);
+        assert_eq!(files(Part::NextBlock), [Path::new("msgs/11.blk")]);
         assert_eq!(files(Part::Index), [Path::new("msgs/index.db")]);
         assert_eq!(files(Part::Messages).len(), 4);
         assert!(files(Part::Configuration).is_empty());
