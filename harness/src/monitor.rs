@@ -212,11 +212,28 @@ impl Monitor {
     /// # Errors
     /// [`Error::Monitor`] if the node does not respond, or not with the expected JSON.
     pub async fn get<T: DeserializeOwned>(&self, endpoint: &str) -> Result<T> {
-        let failed = |reason: String| Error::Monitor {
+        let body = self.read(endpoint).await?;
+        serde_json::from_slice(&body).map_err(|error| self.error(endpoint, &error))
+    }
+
+    /// Reads `/stacksz`: the stacks of all goroutines, as text. It also responds while JetStream is blocked.
+    ///
+    /// # Errors
+    /// [`Error::Monitor`] if the node does not respond.
+    pub async fn stacks(&self) -> Result<String> {
+        let body = self.read("/stacksz").await?;
+        Ok(String::from_utf8_lossy(&body).into_owned())
+    }
+
+    fn error(&self, endpoint: &str, reason: &dyn std::error::Error) -> Error {
+        Error::Monitor {
             node: self.node.clone(),
             endpoint: endpoint.to_owned(),
-            reason,
-        };
+            reason: reason.to_string(),
+        }
+    }
+
+    async fn read(&self, endpoint: &str) -> Result<Vec<u8>> {
         let (client, address) = (
             self.client.clone(),
             format!("http://{}{endpoint}", self.address),
@@ -231,9 +248,8 @@ impl Monitor {
                 .read_to_vec()
         };
         let response = tokio::task::spawn_blocking(request).await;
-        let body = response.map_err(|error| failed(error.to_string()))?;
-        let body = body.map_err(|error| failed(error.to_string()))?;
-        serde_json::from_slice(&body).map_err(|error| failed(error.to_string()))
+        let body = response.map_err(|error| self.error(endpoint, &error))?;
+        body.map_err(|error| self.error(endpoint, &error))
     }
 }
 

@@ -126,7 +126,7 @@ fn ignore_liveness(lost: LossScope, findings: &mut [Finding]) {
     }
 }
 
-/// Adds findings for steps that failed or did not run, and for servers that panicked.
+/// Adds findings for steps that failed or did not run, and for servers that panicked or hung.
 fn check_steps(events: &[TimedEvent], report: &mut CheckReport) {
     let mut running = None;
     for timed in events {
@@ -144,6 +144,10 @@ fn check_steps(events: &[TimedEvent], report: &mut CheckReport) {
         } else if let Event::ServerPanicked { node, text } = &timed.event {
             let text = format!("the server on {node} exited with a panic: {text}");
             report.fail(FindingKind::ServerPanicked, text);
+        } else if let Event::ServerHung { node, seconds } = &timed.event {
+            let text =
+                format!("the server on {node} hung: a request waited {seconds} s for a lock");
+            report.fail(FindingKind::ServerHung, text);
         } else if let Event::DrillAborted { reason } = &timed.event {
             report.not_run(reason.clone());
         }

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::placement::{Nodes, PlacementRecorder};
-use super::run::{DrillError, run};
+use super::run::{DrillError, OnHang, run};
 use super::step_sequence::{heal_network, run_step};
 use crate::checker::RunRecord;
 use crate::environment::{DrillContext, DrillSettings, LoadCounters, ProgressListener, Publisher};
@@ -94,7 +94,7 @@ pub(crate) async fn run_lab(
         let lab = Lab::new(context, recorder, planned, channels);
         lab.run_commands().await
     };
-    run(&source, settings, listener, run_commands).await
+    run(&source, settings, listener, OnHang::Continue, run_commands).await
 }
 
 struct Lab<'c, 'a> {

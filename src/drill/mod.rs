@@ -16,3 +16,4 @@ mod task_scope;
 pub(crate) use lab::{LabAccess, LabChannels, LabCommand, LabState, StepStatus, run_lab};
 pub(crate) use run::{DrillError, check_requirements, rules, run_drill, run_skipping_steps};
 pub(crate) use scheduler::{Permit, ResourceCost, ResourcePool};
+pub(crate) use step_sequence::SkipRule;

@@ -12,7 +12,7 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use super::create_streams::create_streams;
-use super::step_sequence::run_steps;
+use super::step_sequence::{SkipRule, run_steps};
 use super::task_scope::TaskScope;
 use super::{final_read, free_space, replica_read_api};
 use crate::checker::{CheckReport, Rules, RunRecord, StreamRules, check};
@@ -34,6 +34,15 @@ pub(crate) enum DrillError {
     History(#[from] HistoryError),
     #[error(transparent)]
     Scenario(#[from] Diagnostic),
+}
+
+/// What happens after a server was found to hang.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum OnHang {
+    /// Kill the servers and end the drill. Every further step would only time out.
+    End,
+    /// Leave the server running, so that the user of a lab can examine it.
+    Continue,
 }
 
 /// Checks whether a runtime can run a drill.
@@ -62,9 +71,8 @@ pub(crate) async fn run_drill(
     Ok(record)
 }
 
-/// Like [`run_drill`], but some steps can be skipped: those that do not succeed, and later ones that need them. `needs`
-/// has the indexes of the needed steps for each step that can be skipped. Also returns the indexes of the steps that did
-/// not succeed, and of the skipped ones.
+/// Like [`run_drill`], but the first steps have `rules` to be skipped. Also returns the indexes of the steps that did not
+/// succeed, and of the skipped ones.
 ///
 /// # Errors
 /// If the run could not be recorded.
@@ -72,15 +80,15 @@ pub(crate) async fn run_skipping_steps(
     source: &Source,
     settings: &DrillSettings,
     listener: Arc<dyn ProgressListener>,
-    needs: &[Option<BTreeSet<usize>>],
+    rules: &[SkipRule],
 ) -> Result<(RunRecord, BTreeSet<usize>), DrillError> {
     let steps = &source.scenario.steps;
     let mut skipped = BTreeSet::new();
     let script = async |context: &DrillContext<'_>| {
-        skipped = run_steps(context, steps, needs).await;
+        skipped = run_steps(context, steps, rules).await;
         None
     };
-    let record = run(source, settings, listener, script).await?;
+    let record = run(source, settings, listener, OnHang::End, script).await?;
     Ok((record, skipped))
 }
 
@@ -89,6 +97,7 @@ pub(super) async fn run<S>(
     source: &Source,
     settings: &DrillSettings,
     listener: Arc<dyn ProgressListener>,
+    on_hang: OnHang,
     script: S,
 ) -> Result<RunRecord, DrillError>
 where
@@ -115,6 +124,7 @@ where
         scenario: &source.scenario,
         settings,
         seed,
+        on_hang,
         artifacts: &artifacts,
         history: &history,
         listener: Arc::clone(&listener),
@@ -198,6 +208,7 @@ struct Stage<'a> {
     scenario: &'a Scenario,
     settings: &'a DrillSettings,
     seed: u64,
+    on_hang: OnHang,
     artifacts: &'a Artifacts,
     history: &'a Arc<HistoryWriter>,
     listener: Arc<dyn ProgressListener>,
@@ -242,7 +253,7 @@ impl Stage<'_> {
         // Errors do not end the drill: the logs are still copied, and the disks are read.
         let abort = |reason| history.record(Event::DrillAborted { reason });
         let mut holders = match prepare_streams(&context).await {
-            Ok(()) => run_script(&context, script, recorded).await,
+            Ok(()) => run_script(&context, self.on_hang, script, recorded).await,
             Err(reason) => {
                 abort(reason);
                 Vec::new()
@@ -283,6 +294,7 @@ async fn prepare_streams(context: &DrillContext<'_>) -> Result<(), String> {
 /// Runs the script under the workload, and waits until the streams have settled. Returns the nodes that hold each stream.
 async fn run_script<S>(
     context: &DrillContext<'_>,
+    on_hang: OnHang,
     script: S,
     recorded: &mut Option<Source>,
 ) -> Vec<(StreamSpec, Vec<String>)>
@@ -303,12 +315,32 @@ where
         final_read::drain_consumers(context, started.elapsed()).await;
         workload.stop_consuming().await;
         listener.stage("waiting until replicas are equal");
-        final_read::settle(context).await
+        let holders = final_read::settle(context).await;
+        context.wait_for_blocked_servers().await;
+        holders
     };
-    tokio::select! {
-        holders = under_workload => holders,
+    let hang = async {
+        let node = context.detect_hang().await;
+        if on_hang == OnHang::Continue {
+            std::future::pending::<()>().await;
+        }
+        node
+    };
+    let node = tokio::select! {
+        holders = under_workload => return holders,
+        node = hang => node,
         never = polling => never,
+    };
+    context.cancel_transfers();
+    // The other replicas often hang too, and would not shut down.
+    for running in context.cluster().running() {
+        if let Err(error) = running.kill().await {
+            context.note(error.to_string());
+        }
     }
+    let reason = format!("the drill ended early, because {node} hung");
+    context.record(Event::DrillAborted { reason });
+    Vec::new()
 }
 
 /// Records servers that exited on their own. Returns the first one as an error.

@@ -7,23 +7,39 @@ use crate::environment::{DrillContext, StepError, failed};
 use crate::history::{Event, StepResult};
 use crate::steps::Step;
 
+/// When a step of a random drill is skipped.
+#[derive(Debug, Default)]
+pub(crate) struct SkipRule {
+    /// The indexes of the steps without which it makes no sense.
+    pub(crate) needs: BTreeSet<usize>,
+    /// Whether it ends the drill if it runs and does not succeed, because its effect is unknown then.
+    pub(crate) must_succeed: bool,
+}
+
+impl SkipRule {
+    /// Whether the step runs after these were skipped.
+    pub(crate) fn runs_without(&self, skipped: &BTreeSet<usize>) -> bool {
+        self.needs.is_disjoint(skipped)
+    }
+}
+
 /// Runs the steps until one does not succeed. Later steps would then test something else.
 ///
-/// Some steps can be skipped instead, with those that need them: `needs` has the indexes of the needed steps for each
-/// step that can be skipped. Returns the indexes of the steps that did not succeed, and of the skipped ones.
+/// The first steps can have `rules`, to be skipped instead. Returns the indexes of the steps that did not succeed, and of
+/// the skipped ones.
 pub(super) async fn run_steps(
     context: &DrillContext<'_>,
     steps: &[Step],
-    needs: &[Option<BTreeSet<usize>>],
+    rules: &[SkipRule],
 ) -> BTreeSet<usize> {
     let mut skipped = BTreeSet::new();
     for (index, step) in steps.iter().enumerate() {
-        let own_needs = needs.get(index).and_then(Option::as_ref);
-        if own_needs.is_some_and(|needs| !needs.is_disjoint(&skipped)) {
+        let rule = rules.get(index);
+        if rule.is_some_and(|rule| !rule.runs_without(&skipped)) {
             skipped.insert(index);
             continue;
         }
-        let can_be_skipped = own_needs.is_some();
+        let can_be_skipped = rule.is_some_and(|rule| !rule.must_succeed);
         let conclude = |result| match result {
             StepResult::Failed { reason } | StepResult::NotRun { reason } if can_be_skipped => {
                 StepResult::Withdrawn { reason }

@@ -57,6 +57,11 @@ impl Artifacts {
         self.root.join("nodes")
     }
 
+    /// The goroutine stacks of a server that hangs.
+    pub(super) fn stacks(&self, node: &str) -> PathBuf {
+        self.root.join(format!("stacks-{node}.txt"))
+    }
+
     pub(crate) fn backup(&self, name: &str) -> PathBuf {
         self.root.join("backups").join(name)
     }

@@ -6,6 +6,7 @@ mod backups;
 mod clients;
 mod clusters;
 mod context;
+mod hangs;
 mod leadership;
 mod mirror_lag;
 mod network;

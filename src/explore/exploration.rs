@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Mode;
 use super::finding::{ExploredDefect, Failure, Rate};
+use super::inconclusive::InconclusiveRuns;
 use super::known_drills::known_drill;
 use super::reduce::Reduction;
 use crate::artifacts::write_json;
@@ -55,6 +56,8 @@ pub(crate) struct Exploration {
     pub(crate) waiting: VecDeque<Reduction>,
     /// Failures that are too rare to reduce them.
     pub(crate) rare: Vec<Failure>,
+    #[serde(default)]
+    pub(crate) inconclusive: InconclusiveRuns,
     /// The random identifiers of all explorations whose results it contains: its own, and those that were merged.
     parts: BTreeSet<u64>,
 }
@@ -71,6 +74,7 @@ impl Exploration {
             known: BTreeMap::new(),
             waiting: VecDeque::new(),
             rare: Vec::new(),
+            inconclusive: InconclusiveRuns::default(),
             parts: BTreeSet::from([fastrand::u64(..)]),
         }
     }
@@ -139,6 +143,7 @@ impl Exploration {
         self.waiting.extend(other.waiting);
         self.explain_waiting();
         self.rare.extend(other.rare);
+        self.inconclusive.merge(other.inconclusive);
         Ok(())
     }
 

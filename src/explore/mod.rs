@@ -5,6 +5,7 @@ mod exploration;
 mod features;
 mod finding;
 mod first_version;
+mod inconclusive;
 mod known_drills;
 mod part_model;
 mod reduce;

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::Mode;
 use super::finding::SUPPORTING_STEPS;
 use super::settings::{BUSY_WORKLOAD, Setting, Table, busy_workload, draw_settings};
+use crate::drill::SkipRule;
 use crate::scenario::{Source, load};
 use crate::spec::{ClusterPlan, Diagnostic, PlannedState, PlannedStep};
 use crate::steps::{STEPS, Step, StepKind};
@@ -148,24 +149,20 @@ impl Schedule {
             && settings.all(|setting| self.settings.contains(setting))
     }
 
-    /// For each step that can be skipped, the earlier ones without which it makes no sense. The steps of the recovery are
-    /// left out.
-    pub(crate) fn needs(&self) -> Vec<Option<BTreeSet<usize>>> {
-        // The first step publishes the first messages.
-        let steps = self.steps.iter().map(|step| {
+    /// When each step is skipped. The steps of the recovery never are.
+    pub(crate) fn skip_rules(&self) -> Vec<SkipRule> {
+        let steps = self.steps.iter().map(|step| SkipRule {
+            // The first step publishes the first messages.
+            needs: step.needs.iter().map(|index| index + 1).collect(),
             // A restore that ended halfway may have deleted the stream. A node may still have its other name, and a
             // stream its other number of replicas.
-            let ends_run =
-                RESTORES.contains(&&*step.name) || matches!(&*step.name, "rename_node" | "update");
-            let needs = step.needs.iter().map(|index| index + 1);
-            (!ends_run).then(|| needs.collect())
+            must_succeed: RESTORES.contains(&&*step.name)
+                || matches!(&*step.name, "delete_stream" | "rename_node" | "update"),
         });
-        std::iter::once(Some(BTreeSet::new()))
-            .chain(steps)
-            .collect()
+        std::iter::once(SkipRule::default()).chain(steps).collect()
     }
 
-    /// Returns the schedule without some steps, numbered as in [`Schedule::needs`], and those that need them.
+    /// Returns the schedule without some steps, numbered as in [`Schedule::skip_rules`], and those that need them.
     pub(crate) fn without_skipped(&self, skipped: &BTreeSet<usize>) -> Self {
         let indexes = skipped.iter().filter_map(|index| index.checked_sub(1));
         self.without(indexes.collect())
@@ -428,6 +425,22 @@ mod tests {
             "heal",
         ] {
             assert!(drawn.contains(name), "{name} is missing: {drawn:?}");
+        }
+    }
+
+    /// A backup fails if the server has lost the stream. The run has to continue to show that.
+    #[test]
+    fn restores_are_skipped_with_their_backups() {
+        for schedule in schedules(Mode::Strict) {
+            let names = std::iter::once("publish").chain(schedule.step_names());
+            let mut skipped = BTreeSet::new();
+            for (index, (name, rule)) in names.zip(schedule.skip_rules()).enumerate() {
+                if name == "backup" || !rule.runs_without(&skipped) {
+                    skipped.insert(index);
+                } else {
+                    assert!(!RESTORES.contains(&name) && name != "delete_stream");
+                }
+            }
         }
     }
 

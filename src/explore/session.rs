@@ -21,7 +21,6 @@ use super::schedule::Schedule;
 use super::short_timers::ShortTimerServers;
 use super::trial::{Trial, TrialRunner};
 use crate::drill::{DrillError, Permit};
-use crate::model::TestResult;
 use crate::scenario::{Catalog, Source};
 
 /// How many failures are reduced at once. Each has about two runs at a time.
@@ -281,8 +280,12 @@ impl Session {
         tally.runs += 1;
         self.found.own_runs += 1;
         if trial.defects.is_empty() {
-            let is_inconclusive = trial.record.result() == TestResult::Inconclusive;
-            tally.inconclusive += usize::from(is_inconclusive);
+            if let Some(reason) = trial.inconclusive_reason() {
+                tally.inconclusive += 1;
+                if self.found.inconclusive.add(reason, &trial.record.artifacts) {
+                    trial.artifacts.keep();
+                }
+            }
             return;
         }
         tally.failed += 1;

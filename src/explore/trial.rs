@@ -11,23 +11,27 @@ use super::Mode;
 use super::schedule::Schedule;
 use crate::artifacts::RunDirectory;
 use crate::checker::{FindingKind, RunRecord};
-use crate::drill::{DrillError, Permit, ResourceCost, ResourcePool, run_skipping_steps};
+use crate::drill::{DrillError, Permit, ResourceCost, ResourcePool, SkipRule, run_skipping_steps};
 use crate::environment::{ArtifactsError, DrillSettings, LoadCounters, ProgressListener};
 use crate::history::{Event, StepResult};
 use crate::model::{Safety, TestResult};
 use crate::scenario::Source;
 
-/// Findings that also count if any disk can be lost: the remaining replicas agree, and servers do not panic.
-const ALWAYS_DEFECTS: [FindingKind; 4] = [
+/// Findings that also count if any disk can be lost: the remaining replicas agree, and servers do not panic or hang.
+const ALWAYS_DEFECTS: [FindingKind; 5] = [
     FindingKind::ReplicaIncomplete,
     FindingKind::ReplicaDivergence,
     FindingKind::ReplicaCount,
     FindingKind::ServerPanicked,
+    FindingKind::ServerHung,
 ];
 
 /// Findings that prove nothing here: a step had no effect in time, or a mirror waits before it continues. Servers wait up
 /// to two minutes then.
 const NEVER_DEFECTS: [FindingKind; 2] = [FindingKind::StepFailed, FindingKind::MirrorBehind];
+
+/// Findings of a run that ended before its last step.
+const UNFINISHED: [FindingKind; 2] = [FindingKind::StepFailed, FindingKind::NotRun];
 
 /// Runs random drills as soon as there are resources for them.
 #[derive(Debug)]
@@ -51,6 +55,21 @@ pub(crate) struct Trial {
     pub(crate) artifacts: RunDirectory,
 }
 
+impl Trial {
+    /// Why a run without defects proves nothing, if it did not pass.
+    pub(super) fn inconclusive_reason(&self) -> Option<&str> {
+        let findings = || self.record.report.findings.iter();
+        // The other findings follow from a step that did not succeed.
+        let reason = findings().find(|finding| UNFINISHED.contains(&finding.kind));
+        let reason = reason.or_else(|| {
+            findings().find(|finding| {
+                finding.result == TestResult::Inconclusive || NEVER_DEFECTS.contains(&finding.kind)
+            })
+        });
+        reason.map(|finding| finding.text.as_str())
+    }
+}
+
 impl TrialRunner {
     /// Waits until a new random drill can start. Reductions go first, because each of their runs waits for an earlier one.
     ///
@@ -61,7 +80,7 @@ impl TrialRunner {
         Ok(self.pool.acquire_with_low_priority(cost).await)
     }
 
-    /// Runs a schedule once. Steps that do not succeed are skipped, or end a run that then proves nothing.
+    /// Runs a schedule once. Steps that do not succeed are skipped, or end a run that then proves nothing about messages.
     ///
     /// # Errors
     /// If the run could not be recorded.
@@ -71,14 +90,13 @@ impl TrialRunner {
         server: &ServerBinary,
         _permit: Permit<'_>,
     ) -> Result<Trial, DrillError> {
-        let needs = schedule.needs();
-        let mut trial = self.run(&source(schedule)?, server, &needs).await?;
-        if trial
-            .skipped
-            .iter()
-            .any(|index| needs.get(*index) == Some(&None))
-        {
-            trial.defects.clear();
+        let rules = schedule.skip_rules();
+        let mut trial = self.run(&source(schedule)?, server, &rules).await?;
+        let mut unsuccessful = trial.skipped.iter().filter_map(|index| rules.get(*index));
+        if unsuccessful.any(|rule| rule.must_succeed && rule.runs_without(&trial.skipped)) {
+            trial.defects.retain(|kind| {
+                matches!(kind, FindingKind::ServerPanicked | FindingKind::ServerHung)
+            });
         }
         Ok(trial)
     }
@@ -107,7 +125,7 @@ impl TrialRunner {
         &self,
         source: &Source,
         server: &ServerBinary,
-        needs: &[Option<BTreeSet<usize>>],
+        rules: &[SkipRule],
     ) -> Result<Trial, DrillError> {
         // Also deleted if the run is interrupted.
         let artifacts = self.create_directory("trial")?;
@@ -119,7 +137,7 @@ impl TrialRunner {
             offline: true,
         };
         let listener = Arc::new(Silent);
-        let run = run_skipping_steps(source, &settings, listener, needs);
+        let run = run_skipping_steps(source, &settings, listener, rules);
         let (record, skipped) = run.await?;
         Ok(Trial {
             defects: defects(&record, self.mode),
@@ -141,10 +159,8 @@ fn defects(record: &RunRecord, mode: Mode) -> BTreeSet<FindingKind> {
     }
     let mut defects: BTreeSet<_> = record.failed_by().into_iter().collect();
     // A cluster whose recovery did not finish proves nothing either.
-    let findings = record.report.findings.iter();
-    let mut unfinished = findings.map(|finding| finding.kind);
-    let is_finished =
-        !unfinished.any(|kind| matches!(kind, FindingKind::StepFailed | FindingKind::NotRun));
+    let mut findings = record.report.findings.iter();
+    let is_finished = !findings.any(|finding| UNFINISHED.contains(&finding.kind));
     defects.retain(|kind| {
         !NEVER_DEFECTS.contains(kind) && (is_finished || kind.safety() != Safety::No)
     });

@@ -369,6 +369,13 @@ pub enum Event {
         /// Panic message of the server.
         text: String,
     },
+    /// A server hangs: it runs, but a request for its JetStream state keeps waiting for a lock.
+    ServerHung {
+        /// Name of the node.
+        node: String,
+        /// How long the request has waited.
+        seconds: u64,
+    },
     /// The drill was aborted.
     DrillAborted {
         /// Why it was aborted.

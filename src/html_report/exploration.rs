@@ -26,6 +26,7 @@ pub(super) fn render(found: &Exploration, path: &Path) -> Markup {
         (runs(found))
         @if !found.known.is_empty() { (known(found)) }
         @for defect in &found.defects { (section(defect)) }
+        @if !found.inconclusive.groups().is_empty() { (inconclusive(found)) }
     };
     Document {
         title: &title,
@@ -85,6 +86,16 @@ fn known(found: &Exploration) -> Markup {
         }
     };
     html! { section id="known" { h2 { "Explained failures" } (table(&header, &rows)) } }
+}
+
+fn inconclusive(found: &Exploration) -> Markup {
+    let header = html! { th { "Reason" } th .right { "Runs" } };
+    let rows = html! {
+        @for group in found.inconclusive.groups() {
+            tr { td { (group.reason) } td .right { (group.runs) } }
+        }
+    };
+    html! { section id="inconclusive" { h2 { "Inconclusive runs" } (table(&header, &rows)) } }
 }
 
 fn section(defect: &ExploredDefect) -> Markup {

@@ -83,6 +83,8 @@ findings! {
         "The recovery, or the write outage, took longer than the scenario allows.";
     ServerPanicked, "server-panicked", Always,
         "A server exited with a panic. If the cause is on its disk, it panics again at every start.";
+    ServerHung, "server-hung", Always,
+        "A server is in a deadlock or an endless loop: a request waited for a lock for a minute, although the server ran and did not wait for its disk. The artifacts contain its goroutine stacks.";
     StepFailed, "step-failed", Always,
         "A step did not have the expected effect in time.";
     NotRun, "not-run", No,

@@ -11,6 +11,9 @@ use crate::explore::{Exploration, ExploredDefect};
 use crate::scenario::Source;
 use lifeboat_archive::model::count;
 
+/// How many reasons for inconclusive runs the summary lists.
+const MAX_REASONS: usize = 5;
+
 /// Formats the defects with their rates on each server version.
 pub(crate) fn exploration_text(found: &Exploration, directory: &Path) -> String {
     let mut parts = Vec::new();
@@ -47,6 +50,16 @@ pub(crate) fn exploration_text(found: &Exploration, directory: &Path) -> String 
         parts.push(format!(
             "Failures that built-in drills explain:\n{}",
             known.join("\n")
+        ));
+    }
+    let groups = found.inconclusive.groups().iter().take(MAX_REASONS);
+    let reasons: Vec<_> = groups
+        .map(|group| format!("  {}x {}", group.runs, group.reason))
+        .collect();
+    if !reasons.is_empty() {
+        parts.push(format!(
+            "Most frequent reasons for inconclusive runs (exploration.json has all, with examples):\n{}",
+            reasons.join("\n")
         ));
     }
     let (rare, waiting) = (found.rare.len(), found.waiting.len());
