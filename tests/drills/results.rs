@@ -35,6 +35,37 @@ fn flipped_bit_on_a_follower_is_found() {
     assert!(kinds.contains(&"damaged"), "{run}");
 }
 
+/// Runs a built-in drill on a version that is known to fail it.
+fn run_known_failure(lifeboat: &Lifeboat, drill: &str) -> Value {
+    let called = lifeboat.call(&[
+        "drill",
+        "run",
+        drill,
+        "--server-version",
+        "2.15.1",
+        "--json",
+    ]);
+    let run = called.expect_code(0).json()["runs"][0].clone();
+    assert_eq!(run["result"], "fail", "{run}");
+    assert_eq!(lifeboat.leftovers(), [""; 0]);
+    run
+}
+
+#[test]
+fn hung_server_fails_the_drill_and_its_stacks_are_saved() {
+    let lifeboat = Lifeboat::new();
+    let run = run_known_failure(&lifeboat, "r1-subject-limit-compacted");
+    assert!(kinds(&run).contains(&"server-hung"), "{run}");
+    let stacks = format!("{}/stacks-n1.txt", run["artifacts"].as_str().unwrap());
+    assert!(fs::read_to_string(stacks).unwrap().contains("storeRawMsg"));
+}
+
+#[test]
+fn stream_that_a_server_deletes_at_its_start_is_lost() {
+    let run = run_known_failure(&Lifeboat::new(), "r1-encrypted-killed-at-new-block");
+    assert_eq!(run["lost"], run["acknowledged"], "{run}");
+}
+
 #[test]
 fn deleted_messages_are_not_lost_messages() {
     let run = run_passing("purge-and-delete");
