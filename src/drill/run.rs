@@ -71,7 +71,7 @@ pub(crate) async fn run_drill(
     Ok(record)
 }
 
-/// Like [`run_drill`], but the first steps have `rules` to be skipped. Also returns the indexes of the steps that did not
+/// Like [`run_drill`], but `skip_rules` can skip steps. Also returns the indexes of the steps that did not
 /// succeed, and of the skipped ones.
 ///
 /// # Errors
@@ -80,12 +80,12 @@ pub(crate) async fn run_skipping_steps(
     source: &Source,
     settings: &DrillSettings,
     listener: Arc<dyn ProgressListener>,
-    rules: &[SkipRule],
+    skip_rules: &[SkipRule],
 ) -> Result<(RunRecord, BTreeSet<usize>), DrillError> {
     let steps = &source.scenario.steps;
     let mut skipped = BTreeSet::new();
     let script = async |context: &DrillContext<'_>| {
-        skipped = run_steps(context, steps, rules).await;
+        run_steps(context, steps, skip_rules, &mut skipped).await;
         None
     };
     let record = run(source, settings, listener, OnHang::End, script).await?;
@@ -316,7 +316,9 @@ where
         workload.stop_consuming().await;
         listener.stage("waiting until replicas are equal");
         let holders = final_read::settle(context).await;
-        context.wait_for_blocked_servers().await;
+        if on_hang == OnHang::End {
+            context.wait_for_blocked_servers().await;
+        }
         holders
     };
     let hang = async {

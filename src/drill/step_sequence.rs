@@ -25,17 +25,17 @@ impl SkipRule {
 
 /// Runs the steps until one does not succeed. Later steps would then test something else.
 ///
-/// The first steps can have `rules`, to be skipped instead. Returns the indexes of the steps that did not succeed, and of
-/// the skipped ones.
+/// A step with a rule can be skipped instead. Adds the indexes of the unsuccessful and the skipped steps to `skipped`, so
+/// that the caller also has them after a cancellation.
 pub(super) async fn run_steps(
     context: &DrillContext<'_>,
     steps: &[Step],
     rules: &[SkipRule],
-) -> BTreeSet<usize> {
-    let mut skipped = BTreeSet::new();
+    skipped: &mut BTreeSet<usize>,
+) {
     for (index, step) in steps.iter().enumerate() {
         let rule = rules.get(index);
-        if rule.is_some_and(|rule| !rule.runs_without(&skipped)) {
+        if rule.is_some_and(|rule| !rule.runs_without(skipped)) {
             skipped.insert(index);
             continue;
         }
@@ -61,7 +61,6 @@ pub(super) async fn run_steps(
             }
         }
     }
-    skipped
 }
 
 /// Runs a step. `conclude` can change its result before it is recorded.

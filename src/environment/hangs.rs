@@ -12,10 +12,10 @@ use super::context::DrillContext;
 use crate::history::{Event, NodeStatus};
 
 const INTERVAL: Duration = Duration::from_secs(5);
-/// How long a request has to wait for a lock. Clients and the other servers have long given up by then.
+/// How long a request has to wait for a lock. The usual timeouts of clients are much shorter.
 const BLOCKED_FOR: Duration = Duration::from_mins(1);
 
-/// Since when requests wait for a lock, by the ID of their goroutine.
+/// When each request began to wait for a lock, by the ID of its goroutine.
 #[derive(Default)]
 struct BlockedRequests(BTreeMap<u64, Instant>);
 

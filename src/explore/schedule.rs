@@ -149,7 +149,7 @@ impl Schedule {
             && settings.all(|setting| self.settings.contains(setting))
     }
 
-    /// When each step is skipped. The steps of the recovery never are.
+    /// When each step is skipped.
     pub(crate) fn skip_rules(&self) -> Vec<SkipRule> {
         let steps = self.steps.iter().map(|step| SkipRule {
             // The first step publishes the first messages.
@@ -159,7 +159,27 @@ impl Schedule {
             must_succeed: RESTORES.contains(&&*step.name)
                 || matches!(&*step.name, "delete_stream" | "rename_node" | "update"),
         });
-        std::iter::once(SkipRule::default()).chain(steps).collect()
+        // After `recover`, the recovery only undoes the last update.
+        let update = self.steps.iter().rposition(|step| step.name == "update");
+        let recovery = self.recovery().into_iter().map(|(name, _)| {
+            let need = update.filter(|_| name != "recover");
+            SkipRule {
+                needs: need.map(|index| index + 1).into_iter().collect(),
+                must_succeed: true,
+            }
+        });
+        std::iter::once(SkipRule::default())
+            .chain(steps)
+            .chain(recovery)
+            .collect()
+    }
+
+    /// Whether a step before the recovery ran without success, and may have left the cluster in an unplanned state.
+    pub(super) fn has_unknown_effect(&self, skipped: &BTreeSet<usize>) -> bool {
+        let rules = self.skip_rules();
+        let drawn = skipped.range(..=self.steps.len());
+        let mut unsuccessful = drawn.filter_map(|index| rules.get(*index));
+        unsuccessful.any(|rule| rule.must_succeed && rule.runs_without(skipped))
     }
 
     /// Returns the schedule without some steps, numbered as in [`Schedule::skip_rules`], and those that need them.
@@ -442,6 +462,20 @@ mod tests {
                 }
             }
         }
+    }
+
+    #[test]
+    fn the_recovery_does_not_undo_a_skipped_update() {
+        let schedule = with_steps(vec![PlannedStep {
+            name: String::from("update"),
+            value: String::from("num_replicas = 1"),
+            ..PlannedStep::default()
+        }]);
+        let (rules, update) = (schedule.skip_rules(), BTreeSet::from([1]));
+        let runs = rules[2..].iter().map(|rule| rule.runs_without(&update));
+        assert_eq!(runs.collect::<Vec<_>>(), [true, false, false]);
+        assert!(schedule.has_unknown_effect(&update));
+        assert!(!schedule.has_unknown_effect(&BTreeSet::from([2])));
     }
 
     #[test]

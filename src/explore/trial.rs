@@ -92,8 +92,9 @@ impl TrialRunner {
     ) -> Result<Trial, DrillError> {
         let rules = schedule.skip_rules();
         let mut trial = self.run(&source(schedule)?, server, &rules).await?;
-        let mut unsuccessful = trial.skipped.iter().filter_map(|index| rules.get(*index));
-        if unsuccessful.any(|rule| rule.must_succeed && rule.runs_without(&trial.skipped)) {
+        // A hang can interrupt any step, also a restore.
+        let has_hung = trial.defects.contains(&FindingKind::ServerHung);
+        if has_hung || schedule.has_unknown_effect(&trial.skipped) {
             trial.defects.retain(|kind| {
                 matches!(kind, FindingKind::ServerPanicked | FindingKind::ServerHung)
             });

@@ -110,7 +110,7 @@ impl Action for Corrupt {
         if (*self.what == Part::NextBlock) != (*self.how == Corruption::Create) {
             return Err(self
                 .how
-                .error("`create` and `what = \"next block\"` need each other"));
+                .error("use `how = \"create\"` together with `what = \"next block\"`"));
         }
         if is_length && !is_bit {
             return Err(self.how.error("a length allows only `flip` and `overflow`"));

@@ -40,6 +40,8 @@ impl ClusterPlan {
             self.set_state(name, PlannedState::Stopped);
             let is_in_memory = self.is_in_memory;
             self.node(name)?.is_damaged |= is_in_memory;
+            // The kill already destroys a replica in memory.
+            self.needs.extend(self.settled.filter(|_| is_in_memory));
             self.add("kill", format!(r#"{{ node = "{name}" }}"#));
         }
         if is_strict && self.node(name)?.behind_since.is_none() {
