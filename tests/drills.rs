@@ -18,7 +18,14 @@ fn runtime() -> String {
 /// Runs a drill, checks the exit code and that only artifacts remain, and returns the run.
 #[track_caller]
 fn run(lifeboat: &Lifeboat, scenario: &str, code: i32) -> Value {
+    run_with(lifeboat, scenario, &[], code)
+}
+
+/// Like [`run`], with more options.
+#[track_caller]
+fn run_with(lifeboat: &Lifeboat, scenario: &str, options: &[&str], code: i32) -> Value {
     let arguments = ["drill", "run", scenario, "--json", "--no-progress"];
+    let arguments = [&arguments, options].concat();
     let document = lifeboat.call(&arguments).expect_code(code).json();
     expect_valid("runs", &document);
     assert_eq!(lifeboat.leftovers(), [""; 0]);

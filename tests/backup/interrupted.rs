@@ -1,7 +1,7 @@
 //! Interrupted backups and restores leave no partial files or streams.
 
 use std::future::pending;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -10,7 +10,8 @@ use std::time::Duration;
 use lifeboat_archive::offline::{BackupFiles, VerifyResult, verify};
 use lifeboat_archive::{ArchiveFormat, Level};
 use lifeboat_engine::backup::{
-    BackupError, BackupOptions, Progress, RestoreOptions, back_up_stream, restore_stream,
+    BackupError, BackupOptions, BackupSummary, Progress, RestoreOptions, back_up_stream,
+    restore_stream,
 };
 use lifeboat_wait::{Probe, until};
 use rstest::rstest;
@@ -61,6 +62,23 @@ async fn start_with_large_stream() -> TestContext {
     context
 }
 
+/// Runs a backup until its first chunk. It continues when the returned future is awaited.
+async fn begin_backup(
+    context: &TestContext,
+    target: &Path,
+) -> impl Future<Output = Result<BackupSummary, BackupError>> {
+    let first = Arc::new(FirstChunk::of("receiving"));
+    let options = BackupOptions::default();
+    let backup = back_up_stream(&context.connection, STREAM, target, options, first.clone());
+    let mut backup = Box::pin(backup);
+    tokio::select! {
+        biased;
+        () = first.arrived.notified() => {}
+        result = &mut backup => panic!("ended too early: {result:?}"),
+    }
+    backup
+}
+
 /// Backs up the stream. Retries while the server still runs the previous snapshot.
 async fn retry_backup(context: &TestContext) -> PathBuf {
     let target = context.path("retried");
@@ -78,22 +96,9 @@ async fn retry_backup(context: &TestContext) -> PathBuf {
 #[tokio::test]
 async fn a_dropped_backup_removes_its_files() {
     let context = start_with_large_stream().await;
-    let first = Arc::new(FirstChunk::of("receiving"));
     {
         let target = context.path("backup");
-        let options = BackupOptions::default();
-        let mut backup = pin!(back_up_stream(
-            &context.connection,
-            STREAM,
-            &target,
-            options,
-            first.clone()
-        ));
-        tokio::select! {
-            biased;
-            () = first.arrived.notified() => {}
-            result = &mut backup => panic!("ended too early: {result:?}"),
-        }
+        let _backup = begin_backup(&context, &target).await;
         let [partial] = &entries(context.directory.path())[..] else {
             panic!("expected one partial backup");
         };
@@ -108,21 +113,8 @@ async fn a_dropped_backup_removes_its_files() {
 #[tokio::test]
 async fn a_backup_fails_if_its_stream_is_deleted() {
     let context = start_with_large_stream().await;
-    let first = Arc::new(FirstChunk::of("receiving"));
     let target = context.path("backup");
-    let options = BackupOptions::default();
-    let mut backup = pin!(back_up_stream(
-        &context.connection,
-        STREAM,
-        &target,
-        options,
-        first.clone()
-    ));
-    tokio::select! {
-        biased;
-        () = first.arrived.notified() => {}
-        result = &mut backup => panic!("ended too early: {result:?}"),
-    }
+    let backup = begin_backup(&context, &target).await;
     // No chunks are acknowledged in the meantime, so the server has not sent most of them.
     context.delete_stream(STREAM).await;
     let error = backup.await.unwrap_err();
@@ -141,21 +133,8 @@ async fn a_backup_reports_messages_that_were_purged_meanwhile(
     let context = TestContext::start_version(1, version).await;
     context.create_stream(STREAM, 1, &json!({})).await;
     context.publish_bulk(STREAM, BULK.0, BULK.1).await;
-    let first = Arc::new(FirstChunk::of("receiving"));
     let target = context.path("backup");
-    let options = BackupOptions::default();
-    let mut backup = pin!(back_up_stream(
-        &context.connection,
-        STREAM,
-        &target,
-        options,
-        first.clone()
-    ));
-    tokio::select! {
-        biased;
-        () = first.arrived.notified() => {}
-        result = &mut backup => panic!("ended too early: {result:?}"),
-    }
+    let backup = begin_backup(&context, &target).await;
     context
         .api(&format!("STREAM.PURGE.{STREAM}"), &json!({}))
         .await
@@ -194,20 +173,8 @@ async fn a_backup_reports_that_keys_can_be_missing_after_updates() {
     for key in 1..=BULK.0 {
         put(key).await;
     }
-    let first = Arc::new(FirstChunk::of("receiving"));
-    let (target, options) = (context.path("backup"), BackupOptions::default());
-    let mut backup = pin!(back_up_stream(
-        &context.connection,
-        STREAM,
-        &target,
-        options,
-        first.clone()
-    ));
-    tokio::select! {
-        biased;
-        () = first.arrived.notified() => {}
-        result = &mut backup => panic!("ended too early: {result:?}"),
-    }
+    let target = context.path("backup");
+    let backup = begin_backup(&context, &target).await;
     put(BULK.0 - 1).await;
     let summary = backup.await.unwrap();
     assert_eq!(summary.manifest.messages, BULK.0 - 1);

@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt as _;
 
 use serde_json::Value;
 
-use super::{run, run_if_supported, run_passing};
+use super::{run, run_if_supported, run_passing, run_with};
 use crate::support::{Called, Lifeboat, entries, root};
 
 /// The text of a core scenario after replacements.
@@ -37,17 +37,8 @@ fn flipped_bit_on_a_follower_is_found() {
 
 /// Runs a built-in drill on a version that is known to fail it.
 fn run_known_failure(lifeboat: &Lifeboat, drill: &str) -> Value {
-    let called = lifeboat.call(&[
-        "drill",
-        "run",
-        drill,
-        "--server-version",
-        "2.15.1",
-        "--json",
-    ]);
-    let run = called.expect_code(0).json()["runs"][0].clone();
+    let run = run_with(lifeboat, drill, &["--server-version", "2.15.1"], 0);
     assert_eq!(run["result"], "fail", "{run}");
-    assert_eq!(lifeboat.leftovers(), [""; 0]);
     run
 }
 
