@@ -32,4 +32,5 @@ mod spec;
 pub mod history;
 
 pub mod artifacts;
+mod compat;
 pub mod model;
