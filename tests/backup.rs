@@ -1,6 +1,7 @@
 //! Tests of backups and restores with real servers.
 
 mod account;
+mod bounded;
 mod busy;
 pub(crate) mod context;
 mod damage;
@@ -8,8 +9,11 @@ mod eviction;
 mod interrupted;
 mod killed;
 mod model;
+mod parallel;
 mod peculiar;
+mod printed;
 mod refused;
 mod replaced;
 mod restores;
 mod roundtrip;
+mod versions;

@@ -545,7 +545,10 @@ async fn saves_the_messages_of_file_streams(#[values("2.15.1", "2.10.26")] versi
 
     let fresh = TestContext::start_version(1, version).await;
     let called = apply(&fresh, &saved, &[]).expect_code(0);
-    let command = format!("`lifeboat restore stream {}`", file.display());
+    let command = format!(
+        "`lifeboat restore stream --if-exists replace {} ",
+        file.display()
+    );
     assert!(called.stderr.contains(&command), "{}", called.stderr);
     assert_eq!(fresh.content(STREAM).await.state.messages, 0);
 }

@@ -71,6 +71,9 @@ pub struct Cli {
     /// The command. Without one, the program shows what to try first.
     #[command(subcommand)]
     pub(crate) command: Option<Command>,
+    /// Log requests, responses and retries to standard error, without secrets and payloads
+    #[arg(long, global = true, help_heading = "Diagnosis")]
+    pub(crate) verbose: bool,
 }
 
 impl Cli {

@@ -46,7 +46,7 @@ pub(crate) struct BackupAccount {
     pub directory: PathBuf,
     #[command(flatten)]
     pub names: Names,
-    /// Number of streams to back up in parallel
+    /// Number of streams to back up in parallel, if the link is fast enough
     #[arg(long, short, default_value_t = 4, value_parser = clap::value_parser!(u8).range(1..=64))]
     pub jobs: u8,
     /// Continue an interrupted or incomplete backup
@@ -71,7 +71,7 @@ pub(crate) struct BackupArgs {
     /// Chunk size, such as 64KiB [default: 512 KiB, or half of the server's limit]
     #[arg(long, value_name = "SIZE", value_parser = chunk_size)]
     pub chunk_size: Option<usize>,
-    /// Maximum data in flight, such as 1MiB [default: 16 MiB; servers before 2.12.5 ignore it]
+    /// Maximum data in flight, such as 1MiB [default: 4 MiB; servers before 2.12.5 ignore it]
     #[arg(long, value_name = "SIZE", value_parser = window_size)]
     pub window_size: Option<usize>,
     /// Maximum number of retries of a failed snapshot
@@ -132,7 +132,7 @@ pub(crate) struct RestoreAccount {
     pub directory: PathBuf,
     #[command(flatten)]
     pub names: Names,
-    /// Number of streams to restore in parallel
+    /// Number of streams to prepare and compare in parallel; they are sent one at a time
     #[arg(long, short, default_value_t = 2, value_parser = clap::value_parser!(u8).range(1..=64))]
     pub jobs: u8,
     /// Restore nothing if any stream can't be restored

@@ -40,10 +40,10 @@ pub(super) async fn run(options: ConfigApply) -> Outcome {
         || summary_text(directory, &plan, summary.as_ref()),
     )?;
     for path in &saved.data_files {
-        let path = path.display();
         ui::status(&format!(
-            "note: `config apply` does not restore the messages in {path}; to restore them, delete the stream and \
-             run `lifeboat restore stream {path}`"
+            "note: `config apply` does not restore the messages in {}; to restore them, run {}",
+            path.display(),
+            connection.restore_command(path)
         ));
     }
     let summary = summary.unwrap_or_default();

@@ -12,7 +12,14 @@ use lifeboat_engine::jetstream::{
 const DEFAULT_SERVER: &str = "nats://127.0.0.1:4222";
 
 pub(super) async fn open(connect: &Connect) -> Result<Connection, Failure> {
-    Ok(Connection::open(&settings(connect)?).await?)
+    let settings = settings(connect)?;
+    let selected = || selected_context().filter(|_| !connect.no_context);
+    Ok(
+        match non_empty(connect.context.as_ref()).or_else(selected) {
+            Some(context) => Connection::open_with_context(&settings, &context).await?,
+            None => Connection::open(&settings).await?,
+        },
+    )
 }
 
 /// Returns the settings of a second connection, as a user of the system account. It uses its own context, or the

@@ -93,6 +93,9 @@ async fn run_command(cli: Cli) -> Exit {
         ui::status(FIRST_STEPS);
         return Exit::Usage;
     };
+    if cli.verbose {
+        ui::enable_verbose();
+    }
     file_mode::make_private(&command);
     let outcome = match command {
         Command::Drill(Drill::Run(options)) => Box::pin(drill_run::run(options)).await,

@@ -6,6 +6,7 @@ mod live_status;
 mod printable;
 mod terminal_frame;
 mod transfer;
+mod verbose;
 
 use std::error::Error;
 use std::io::{self, IsTerminal as _, Write as _};
@@ -20,6 +21,7 @@ pub use drill::DrillProgress;
 pub(crate) use exploration::ExplorationProgress;
 pub use terminal_frame::TerminalFrame;
 pub use transfer::{AccountBars, TransferProgress};
+pub(crate) use verbose::enable_verbose;
 
 /// Prints data to standard output.
 ///
@@ -97,9 +99,9 @@ pub fn report_error(error: &dyn Error, exit: Exit) {
     status(&format!("error: {text}"));
 }
 
-/// Whether progress can be drawn: standard error is a terminal, and `--no-progress` is not set.
+/// Whether progress can be drawn: standard error is a terminal, and neither `--no-progress` nor `--verbose` is set.
 pub fn can_draw(no_progress: bool) -> bool {
-    !no_progress && io::stderr().is_terminal()
+    !no_progress && !tracing::enabled!(tracing::Level::DEBUG) && io::stderr().is_terminal()
 }
 
 /// Returns the time of day in UTC, for log lines.

@@ -53,7 +53,8 @@ fn exceeded_by(
             plan.action == Action::Replace
                 && (counts_replicas || existing.replicas == plan.replicas())
         });
-        let freed = replaced.map_or(0, |existing| size(existing.bytes, existing.replicas));
+        let same_storage = replaced.filter(|existing| !existing.changes_storage());
+        let freed = same_storage.map_or(0, |existing| size(existing.bytes, existing.replicas));
         let required = match plan.text("storage") {
             Some("memory") => &mut memory,
             _ => &mut file,
@@ -62,7 +63,7 @@ fn exceeded_by(
         required.used = required.used.saturating_add(added);
         // The reservation of a replaced stream is unknown, and usually the same.
         let reserved = plan.config.get("max_bytes").and_then(Value::as_u64);
-        let reserved = reserved.filter(|_| replaced.is_none()).unwrap_or(0);
+        let reserved = reserved.filter(|_| same_storage.is_none()).unwrap_or(0);
         required.reserved = required.reserved.saturating_add(reserved);
         let is_new =
             plan.action == Action::Create || (plan.action == Action::Replace && replaced.is_none());

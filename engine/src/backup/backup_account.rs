@@ -126,7 +126,9 @@ pub async fn back_up_account(
     complete_record(connection, options, &selection, &mut summary.record).await?;
     let ahead = find_mirrors_ahead(&directory, &selection.mirrors, &summary.record)?;
     summary.record.unexplained.extend(ahead);
-    summary.record.server = connection.server_version();
+    if summary.record.server.is_none() && connection.is_standalone() {
+        summary.record.server = connection.server_version();
+    }
     summary.record.ended_at = now();
     summary.record.write(&staging.path)?;
     staging.finish(target)?;
@@ -143,17 +145,21 @@ fn record_outcome(
     has_earlier: bool,
     progress: &dyn AccountProgress,
 ) -> Result<()> {
-    let streams = &mut summary.record.streams;
+    let (streams, newest) = (&mut summary.record.streams, &mut summary.record.server);
+    // Streams can be on servers of several versions. The newest one restores all of them.
+    let mut add_server = |manifest: &Manifest| *newest = newest.take().max(manifest.server.clone());
     match outcome {
         Ok(Outcome::Saved(mut saved)) => {
             saved.directory = summary.directory.join(&name);
             progress.saved(&saved);
+            add_server(&saved.manifest);
             let record = saved_record(&saved.manifest, saved.missing.clone());
             streams.insert(name.clone(), record);
             summary.streams.insert(name, *saved);
         }
         Ok(Outcome::Kept(manifest, missing)) => {
             progress.kept(&name);
+            add_server(&manifest);
             streams.insert(name.clone(), saved_record(&manifest, missing));
             summary.kept.push(name);
         }

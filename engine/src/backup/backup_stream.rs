@@ -104,9 +104,13 @@ async fn attempt(
 ) -> Result<Scan> {
     // A cluster does not respond to snapshot requests for streams that do not exist or have no leader, so this is
     // checked first.
-    let before = SourceState::fetch(connection, stream).await?;
+    let mut before = SourceState::fetch(connection, stream).await?;
     retry.has_existed = true;
     let mut options = retry.options.snapshot;
+    let link = connection.reserve_snapshot(&before.info, options).await;
+    if link.has_waited {
+        before = SourceState::fetch(connection, stream).await?;
+    }
     options.no_consumers |= retry.separate_consumers;
     progress.phase("receiving", Some(before.info.state.bytes));
     let received =
@@ -119,6 +123,7 @@ async fn attempt(
         });
     }
     let removed_meanwhile = check_completeness(connection, stream, &received).await?;
+    drop(link);
     let gaps = if retry.options.snapshot.no_consumers {
         ConsumerGaps::default()
     } else {
@@ -142,7 +147,7 @@ async fn attempt(
         stream_created: before.info.created.clone(),
         without_consumers: retry.options.snapshot.no_consumers,
         method: received.method,
-        server: connection.server_version(),
+        server: before.server,
         taken_at: now(),
         ..Manifest::for_archive(stream, &received.scan, received.bytes, received.sha256)
     };

@@ -183,6 +183,8 @@ impl RestoreJob<'_> {
             no_consumers: true,
             ..SnapshotOptions::default()
         };
+        let info = self.connection.stream_info(stream).await.map_err(failed)?;
+        let link = self.connection.reserve_snapshot(&info, options).await;
         let snapshot = self.connection.snapshot(stream, options).await;
         let mut snapshot = snapshot.map_err(failed)?;
         let (send, chunks) = mpsc::channel(CHUNKS_AHEAD);
@@ -206,7 +208,7 @@ impl RestoreJob<'_> {
             Ok(())
         }
         .await;
-        drop(send);
+        drop((send, link));
         let differences = join(comparing).await?;
         self.progress.done(decoded.load(Ordering::Relaxed));
         received.map_err(failed)?;

@@ -55,7 +55,7 @@ pub enum BackupError {
     },
     /// The snapshot lacks messages that the stream has.
     #[error(
-        "the snapshot of stream {stream} lacks {lost} messages that the stream still has, the first at \
+        "the snapshot of stream {stream} lacks at least {lost} messages that the stream still has, the first at \
          sequence {first}. Servers up to 2.14 leave out messages while others are evicted or purged, and \
          2.15 leaves out messages that it cannot read. Back up a mirror, or raise the stream's limits \
          during the backup"
@@ -63,7 +63,7 @@ pub enum BackupError {
     IncompleteSnapshot {
         /// The stream.
         stream: String,
-        /// Number of missing messages.
+        /// Number of missing messages. Not all of a large number are counted.
         lost: u64,
         /// The first missing sequence.
         first: u64,

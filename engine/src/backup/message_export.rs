@@ -38,14 +38,11 @@ pub(super) async fn export_messages(
         source: error.into(),
     };
     let state = StreamState::deserialize(&before.state).map_err(invalid)?;
-    let failed = BackupError::request(format!("listing the deleted messages of {stream}"));
-    let stored = connection.stored_sequences(stream).await;
-    let deleted: Sequences = stored.map_err(failed)?.deleted.into_iter().collect();
     let mut sequences = Sequences::default();
-    if state.messages > 0 {
-        sequences.insert_range(state.first_seq..=state.last_seq);
-        sequences -= deleted;
-    }
+    sequences.insert_range(state.first_seq.max(1)..=state.last_seq);
+    let failed = BackupError::request(format!("listing the messages of {stream}"));
+    let sequences = connection.stored_among(stream, sequences, u64::MAX).await;
+    let sequences = sequences.map_err(failed)?;
     let consumers: Vec<Consumer> = if with_consumers {
         let infos = before.consumers.infos.iter();
         infos

@@ -26,6 +26,7 @@ mod placement;
 mod plan;
 mod plan_archive;
 mod plan_target;
+mod replace_check;
 mod restore_plan;
 mod target_account;
 

@@ -5,11 +5,15 @@ use std::time::{Duration, Instant};
 
 use lifeboat_wait::pause_for;
 use serde_json::{Map, Value, json};
+use tracing::debug;
 
 use crate::jetstream::{Connection, RequestError};
 
 /// JetStream's error number for a placement without suitable servers.
 const NO_SUITABLE_PEERS: u32 = 10005;
+
+/// JetStream's error number for several replicas on a standalone server, such as one behind a leaf node.
+const NOT_CLUSTERED: u32 = 10074;
 
 /// Part of the error description if a server has not reported for a while. It may only be slow.
 const PEER_OFFLINE: &str = "peer offline";
@@ -62,6 +66,7 @@ where
         if !is_offline || Instant::now() >= deadline {
             return response;
         }
+        debug!("retrying, because servers are offline");
         pause_for(PAUSE).await;
     }
 }
@@ -90,7 +95,7 @@ pub(super) async fn check_placement(
     }
     match retry_while_offline(|| connection.create_stream(&name, &config)).await {
         Err(RequestError::Rejected {
-            err_code: NO_SUITABLE_PEERS,
+            err_code: NO_SUITABLE_PEERS | NOT_CLUSTERED,
             description,
             ..
         }) => Some(description),

@@ -3,6 +3,8 @@
 use std::path::Path;
 use std::time::Duration;
 
+use tracing::debug;
+
 use super::account_limits::exceeded_limits;
 use super::error::Result;
 use super::options::RestoreOptions;
@@ -105,7 +107,10 @@ pub async fn plan_restore_into(
             "this backup was created automatically by --if-exists replace",
         ));
     }
-    let version = target.version();
+    let version = match plan.depends_on_version(backup) {
+        true => target.version(&plan.config).await,
+        false => None,
+    };
     plan.choose_storage(version.as_ref(), overrides);
     let was_in_memory = original
         .get("storage")
@@ -120,8 +125,20 @@ pub async fn plan_restore_into(
         plan.obstacles.clear();
     }
     if plan.sends_messages() {
-        plan.check_servers(target, backup).await;
+        plan.check_servers(target).await;
+        plan.check_api_level(target, backup);
     }
+    if plan.action == Action::Replace {
+        plan.check_replacement(target).await;
+    }
+    debug!(
+        stream = plan.stream,
+        action = ?plan.action,
+        format = ?plan.format,
+        rewritten = plan.rewrite_reason,
+        oldest_server = version.map(|version| version.to_string()),
+        "planned the restore"
+    );
     Ok(plan)
 }
 

@@ -6,8 +6,9 @@ use serde_json::Value;
 use super::overrides::Overrides;
 use super::restore_plan::RestorePlan;
 use super::stream_backup::StreamBackup;
+use crate::jetstream::SERVER_PING;
 use lifeboat_archive::offline::is_mirror;
-use lifeboat_archive::{ArchiveFormat, Compression};
+use lifeboat_archive::{ArchiveFormat, Compression, Consumer};
 
 /// The first version that writes and restores message archives, and restores memory streams.
 pub const MESSAGE_ARCHIVES_SINCE: Version = Version::new(2, 15, 0);
@@ -17,6 +18,16 @@ pub const MESSAGE_ARCHIVES_SINCE: Version = Version::new(2, 15, 0);
 const RESETS_CONSUMERS_SINCE: Version = Version::new(2, 14, 0);
 
 impl RestorePlan {
+    /// Whether the choices below differ between server versions. If the version is unknown, they suit every version.
+    pub(super) fn depends_on_version(&self, backup: &StreamBackup) -> bool {
+        let scan = &backup.scan;
+        self.text("storage") == Some("memory")
+            || backup.consumers.iter().any(Consumer::is_in_memory)
+            || (scan.format == ArchiveFormat::Block
+                && scan.totals.is_none()
+                && !scan.live.is_empty())
+    }
+
     /// Chooses the storage type. Servers up to 2.14 restore a memory stream without its messages, so they get a
     /// stream with file storage.
     pub(super) fn choose_storage(&mut self, server: Option<&Version>, overrides: &Overrides) {
@@ -25,16 +36,23 @@ impl RestorePlan {
             return;
         }
         let is_requested = overrides.set.iter().any(|(field, _)| field == "storage");
+        let target = match server {
+            Some(version) => format!("the target has {version}"),
+            None => format!(
+                "the version of the target is unknown (allow this user to publish to {SERVER_PING})"
+            ),
+        };
         if is_requested {
-            self.obstacles.push(String::from(
-                "servers up to 2.14 restore a memory stream without its messages; use --set storage=file",
+            self.obstacles.push(format!(
+                "servers up to 2.14 restore a memory stream without its messages, and {target}; use --set storage=file"
             ));
             return;
         }
         self.config
             .insert(String::from("storage"), Value::from("file"));
-        self.notes.push(String::from(
-            "the memory stream is restored with file storage, because servers up to 2.14 would lose its messages",
+        self.notes.push(format!(
+            "the memory stream is restored with file storage, because servers up to 2.14 would lose its messages, \
+             and {target}"
         ));
     }
 
@@ -113,7 +131,7 @@ impl RestorePlan {
         // Older servers can reject the index, and rebuild it from the blocks.
         let manifest = backup.files.manifest.as_ref();
         let saved_by = manifest.and_then(|manifest| manifest.server.as_ref());
-        let rejects_index = server.zip(saved_by).is_some_and(|(to, from)| to < from);
+        let rejects_index = saved_by.is_some_and(|from| server.is_none_or(|to| to < from));
         let is_s2_file = scan.compression == Compression::S2 && backup.files.archive_path.is_file();
         let reasons = [
             (
@@ -130,7 +148,8 @@ impl RestorePlan {
             ),
             (self.consumers != scan.consumers, "its consumers change"),
             (
-                scan.has_removed_messages || (rejects_index && scan.totals.is_none()),
+                scan.has_removed_messages
+                    || (rejects_index && scan.totals.is_none() && !scan.live.is_empty()),
                 "the server would restore messages that were already removed from the stream",
             ),
             (

@@ -17,7 +17,7 @@ const REQUIRED_LEVEL: &str = "_nats.req.level";
 
 impl ExistingStream {
     /// Describes an existing stream, and how its configuration differs from the planned one.
-    fn of(info: &StreamInfo, planned: &Map<String, Value>) -> Self {
+    pub(super) fn of(info: &StreamInfo, planned: &Map<String, Value>) -> Self {
         let is_set = |value: &&Value| !value.is_null() && **value != "";
         let differs = |field: &&String| {
             let current = info.config.get(*field).filter(is_set);
@@ -33,6 +33,11 @@ impl ExistingStream {
             last_sequence: info.state.last_seq,
             changed_fields: fields.filter(differs).cloned().collect(),
         }
+    }
+
+    /// Whether the restore moves the stream between memory and file storage.
+    pub(super) fn changes_storage(&self) -> bool {
+        self.changed_fields.iter().any(|field| field == "storage")
     }
 }
 
@@ -114,12 +119,12 @@ impl RestorePlan {
     }
 
     /// Finds the reasons for which servers would reject the stream.
-    pub(super) async fn check_servers(&mut self, target: &TargetAccount, backup: &StreamBackup) {
+    pub(super) async fn check_servers(&mut self, target: &TargetAccount) {
         let subjects = self.subjects();
         self.obstacles
             .extend(target.overlaps(&self.stream, &subjects));
         let replicas = self.replicas();
-        if target.connection.cluster_name().is_none() {
+        if target.connection.is_standalone() {
             if replicas > 1 {
                 self.obstacles.push(format!(
                     "it has {replicas} replicas, but the server is not clustered; use --replicas 1"
@@ -134,12 +139,11 @@ impl RestorePlan {
         }
         self.obstacles
             .extend(self.exceeded_stream_limits(&target.totals));
-        self.check_api_level(target, backup);
     }
 
     /// Adds a note if the server does not support all settings. Servers before 2.12 silently drop settings that
     /// they do not support.
-    fn check_api_level(&mut self, target: &TargetAccount, backup: &StreamBackup) {
+    pub(super) fn check_api_level(&mut self, target: &TargetAccount, backup: &StreamBackup) {
         let metadata = self.config.get("metadata");
         let required = metadata.and_then(|metadata| metadata[REQUIRED_LEVEL].as_str());
         let required = required.and_then(|level| level.parse::<u64>().ok());
@@ -151,13 +155,8 @@ impl RestorePlan {
         let manifest = backup.files.manifest.as_ref();
         let origin = manifest.and_then(|manifest| manifest.server.as_ref());
         let origin = origin.map_or_else(String::new, |version| format!(" (created on {version})"));
-        let version = target.version();
-        let version = version.map_or_else(
-            || String::from("this server"),
-            |version| version.to_string(),
-        );
         self.notes.push(format!(
-            "the stream{origin} uses features of API level {required}, but {version} has level {level}: it drops \
+            "the stream{origin} uses features of API level {required}, but the target has level {level}: it drops \
              those settings or rejects them"
         ));
     }

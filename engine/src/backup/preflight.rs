@@ -1,5 +1,6 @@
 //! Reads the state of a stream before its backup, and finds out afterwards what the archive lacks.
 
+use semver::Version;
 use serde::Deserialize as _;
 use serde_json::Value;
 
@@ -10,12 +11,17 @@ use lifeboat_archive::model::did_you_mean;
 use lifeboat_archive::offline::{SaveReason, SavedConsumer};
 use lifeboat_archive::{Scan, Sequences, is_valid_name};
 
+/// The number of lost messages after which the search for more may stop.
+const MAX_COUNTED: u64 = 1000;
+
 /// The state of a stream before its backup.
 pub(super) struct SourceState {
     /// The message counts and sequences, as the server sent them.
     pub(super) state: Value,
     pub(super) info: StreamInfo,
     pub(super) consumers: ConsumerList,
+    /// The version of the server that leads the stream.
+    pub(super) server: Option<Version>,
 }
 
 impl SourceState {
@@ -42,6 +48,7 @@ impl SourceState {
         let consumers = connection.list_consumers(stream).await.map_err(failed())?;
         Ok(Self {
             state: response["state"].clone(),
+            server: connection.leader_version(&info).await,
             info,
             consumers,
         })
@@ -136,18 +143,12 @@ pub(super) async fn check_completeness(
     if missing == 0 {
         return Ok(0);
     }
-    let failed = || BackupError::request(format!("reading the state of stream {stream}"));
-    let stored = connection.stored_sequences(stream).await;
-    let deleted: Sequences = stored.map_err(failed())?.deleted.into_iter().collect();
-    // The state is read after the deleted sequences. Messages that are removed from the start of the stream in
-    // between are then excluded by `first_seq`.
-    let now = connection.stream_info(stream).await.map_err(failed())?;
-    let first = before.first_seq.max(now.state.first_seq).max(1);
-    let mut lost = Sequences::default();
-    if now.state.messages > 0 && first <= before.last_seq {
-        lost.insert_range(first..=before.last_seq);
-        lost = lost - &scan.live - &scan.evicted - deleted;
-    }
+    let mut absent = Sequences::default();
+    absent.insert_range(before.first_seq.max(1)..=before.last_seq);
+    let absent = absent - &scan.live - &scan.evicted;
+    let failed = BackupError::request(format!("checking which messages {stream} still has"));
+    let lost = connection.stored_among(stream, absent, MAX_COUNTED).await;
+    let lost = lost.map_err(failed)?;
     match lost.min() {
         None => Ok(missing),
         Some(first) => Err(BackupError::IncompleteSnapshot {

@@ -35,6 +35,7 @@ impl RestoreJob<'_> {
         let stream = &self.plan.stream;
         // This may take long, so it happens while clients can still publish.
         let mut source = self.run(UploadSource::prepare(self)).await?;
+        self.take_turn().await?;
         let guard = SubjectGuard::begin(self.connection, stream).await?;
         let directory = match self.run(self.save_old(&guard)).await {
             Ok(directory) => directory,
@@ -43,9 +44,9 @@ impl RestoreJob<'_> {
                 return Err(error);
             }
         };
-        let command = restore_command(&directory);
+        let command = self.connection.restore_command(&directory);
         self.progress.note(&format!(
-            "replacing {stream}; if this process is killed, restore the existing stream with `{command}`"
+            "replacing {stream}; if this process is killed, restore the existing stream with {command}"
         ));
         // A stream that another client creates in the meantime is only deleted if clients cannot publish to it.
         let is_sealed = self.plan.config.get("sealed") == Some(&Value::Bool(true));
@@ -142,8 +143,8 @@ impl RestoreJob<'_> {
             match restored.await {
                 Ok(()) => String::from("the old stream is back in service"),
                 Err(error) => format!(
-                    "the old stream could not be restored either ({error}); restore it with `{}`",
-                    restore_command(&directory)
+                    "the old stream could not be restored either ({error}); restore it with {}",
+                    self.connection.restore_command(&directory)
                 ),
             }
         };
@@ -158,19 +159,38 @@ impl RestoreJob<'_> {
         }
     }
 
+    /// Restores the old stream. A memory stream that the target does not take is restored with file storage.
     async fn upload_old(&self, directory: &Path, guard: &SubjectGuard<'_>) -> Result<()> {
+        let backup = StreamBackup::open(directory).await?;
+        let mut target = TargetAccount::fetch(self.connection).await?;
+        let Err(error) = self.upload_backup(&target, &backup, guard).await else {
+            return Ok(());
+        };
+        let is_in_memory = backup.config()?.get("storage") == Some(&Value::from("memory"));
+        if !is_in_memory || !matches!(error, BackupError::Request { .. }) {
+            return Err(error);
+        }
+        (self.progress).note(&format!("{error}; restoring it with file storage"));
+        target.ignore_versions();
+        self.upload_backup(&target, &backup, guard).await
+    }
+
+    async fn upload_backup(
+        &self,
+        target: &TargetAccount,
+        backup: &StreamBackup,
+        guard: &SubjectGuard<'_>,
+    ) -> Result<()> {
         let options = RestoreOptions {
             if_exists: IfExists::Fail,
             tuning: self.options.tuning,
             every_replica: self.options.every_replica,
             ..RestoreOptions::default()
         };
-        let backup = StreamBackup::open(directory).await?;
-        let target = TargetAccount::fetch(self.connection).await?;
-        let plan = plan_restore_into(&target, &backup, &options).await?;
+        let plan = plan_restore_into(target, backup, &options).await?;
         plan.check()?;
         let job = RestoreJob {
-            backup: &backup,
+            backup,
             plan: &plan,
             options: &options,
             stop: pending().boxed().shared(),
@@ -179,12 +199,6 @@ impl RestoreJob<'_> {
         let source = UploadSource::prepare(&job).await?;
         job.upload(source, Some(guard)).await.map(drop)
     }
-}
-
-/// Returns the command that restores the old stream, even if another stream has its name.
-fn restore_command(directory: &Path) -> String {
-    let directory = directory.display();
-    format!("lifeboat restore stream {directory} --if-exists replace")
 }
 
 fn is_recorded_account(directory: &Path) -> bool {

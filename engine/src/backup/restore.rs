@@ -14,7 +14,7 @@ use super::error::{BackupError, Result};
 use super::missing_messages::MissingMessages;
 use super::options::RestoreOptions;
 use super::plan::plan_restore;
-use super::restore_job::{RestoreJob, run_until};
+use super::restore_job::{JobTurn, RestoreJob, run_until};
 use super::restore_marker::{has_marker, is_abandoned};
 use super::restore_plan::{Action, RestorePlan};
 use super::stream_backup::StreamBackup;
@@ -121,7 +121,12 @@ pub async fn restore_as_planned(
         let stream = plan.stream.clone();
         return Err(BackupError::ConcurrentRestore(stream));
     };
+    let turn = JobTurn::new(
+        lock.is_effective(),
+        plan.action == Action::Replace || plan.has_placeholder,
+    );
     let job = RestoreJob {
+        turn: &turn,
         connection,
         backup,
         plan: &plan,
@@ -130,6 +135,7 @@ pub async fn restore_as_planned(
         stop: stop.boxed().shared(),
     };
     let result = execute(&job).await;
+    turn.end().await;
     lock.release().await;
     let (comparison, replaced_backup) = result?;
     summary.replaced_backup = replaced_backup;
@@ -149,6 +155,9 @@ async fn execute(job: &RestoreJob<'_>) -> Result<(Comparison, Option<PathBuf>)> 
     let adopt = || SubjectGuard::adopt(connection, &plan.stream);
     let guard = plan.has_placeholder.then(adopt);
     let guard = guard.as_ref();
+    if guard.is_some() {
+        job.take_turn().await?;
+    }
     let restored = match plan.action {
         Action::VerifyExisting => job.run(job.verify(guard)).await,
         Action::Replace => {
@@ -159,6 +168,7 @@ async fn execute(job: &RestoreJob<'_>) -> Result<(Comparison, Option<PathBuf>)> 
         Action::Create | Action::DeleteLeftover | Action::Skip => {
             let source = job.run(UploadSource::prepare(job)).await?;
             if plan.action == Action::DeleteLeftover {
+                job.take_turn().await?;
                 delete_leftover(connection, &plan.stream).await?;
             }
             job.upload(source, guard).await

@@ -1,13 +1,14 @@
 //! The restore of one stream: its inputs, and the signal that stops it.
 
 use futures_util::future::{BoxFuture, Shared};
+use tokio::sync::Mutex;
 
 use super::Progress;
 use super::error::{BackupError, Result};
 use super::options::RestoreOptions;
 use super::restore_plan::RestorePlan;
 use super::stream_backup::StreamBackup;
-use crate::jetstream::Connection;
+use crate::jetstream::{Connection, Turn};
 
 /// Is ready when the user stops a restore.
 pub(super) type Stop<'a> = Shared<BoxFuture<'a, ()>>;
@@ -20,9 +21,73 @@ pub(super) struct RestoreJob<'a> {
     pub(super) options: &'a RestoreOptions,
     pub(super) progress: &'a dyn Progress,
     pub(super) stop: Stop<'a>,
+    pub(super) turn: &'a JobTurn,
+}
+
+/// The turn of a job to add and delete streams.
+pub(super) struct JobTurn {
+    held: Mutex<Option<Turn>>,
+    /// Whether the permissions of the user allow to wait for other processes too.
+    is_shared: bool,
+    /// Whether the job keeps the turn during the comparison, because a placeholder rejects messages until its end.
+    is_kept: bool,
+}
+
+impl JobTurn {
+    pub(super) fn new(is_shared: bool, is_kept: bool) -> Self {
+        Self {
+            held: Mutex::default(),
+            is_shared,
+            is_kept,
+        }
+    }
+
+    pub(super) async fn end(&self) {
+        if let Some(turn) = self.held.lock().await.take() {
+            turn.end().await;
+        }
+    }
 }
 
 impl RestoreJob<'_> {
+    /// Waits until this job may add and delete streams. It does nothing if the job has the turn.
+    pub(super) async fn take_turn(&self) -> Result<()> {
+        let mut held = self.turn.held.lock().await;
+        if held.is_some() {
+            return Ok(());
+        }
+        self.progress.phase("waiting", None);
+        let waiting = async {
+            let mut turn = self.connection.take_turn().await;
+            if self.turn.is_shared {
+                let on_wait = || {
+                    self.progress
+                        .note("waiting for the restore of another process")
+                };
+                let excluded = turn.exclude_other_processes(self.connection, on_wait).await;
+                excluded.map_err(BackupError::request("waiting for other restores"))?;
+            }
+            Ok(turn)
+        };
+        *held = Some(self.run(waiting).await?);
+        Ok(())
+    }
+
+    /// Like [`Self::take_turn`], for a rollback: it is not stopped, and does not wait for other processes.
+    pub(super) async fn take_turn_to_roll_back(&self) {
+        let mut held = self.turn.held.lock().await;
+        if held.is_none() {
+            *held = Some(self.connection.take_turn().await);
+        }
+    }
+
+    /// Lets other jobs continue during the comparison.
+    pub(super) async fn pass_turn(&self) {
+        if !self.turn.is_kept {
+            self.turn.end().await;
+        }
+    }
+
     /// Runs an operation until it ends or the restore is stopped.
     pub(super) async fn run<T>(&self, operation: impl Future<Output = Result<T>>) -> Result<T> {
         run_until(&self.stop, operation).await

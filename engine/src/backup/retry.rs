@@ -2,6 +2,8 @@
 
 use std::time::{Duration, Instant};
 
+use tracing::debug;
+
 use super::Progress;
 use super::error::{BackupError, Result};
 use super::options::BackupOptions;
@@ -81,6 +83,7 @@ impl RetryState {
             self.options.snapshot = self.options.snapshot.with_smaller_chunks(connection);
         }
         let pause = self.pause;
+        debug!(stream, %error, ?pause, options = ?self.options.snapshot, "retrying the snapshot");
         self.pause = (pause * 2).min(MAX_PAUSE);
         Ok(pause)
     }

@@ -4,13 +4,13 @@
 use std::collections::{BTreeMap, HashMap};
 
 use semver::Version;
-use serde_json::Value;
-use tokio::sync::Mutex;
+use serde_json::{Map, Value};
+use tokio::sync::{Mutex, OnceCell};
 
 use super::error::{BackupError, Result};
 use super::placement::{Placement, check_placement};
 use super::subject_guard::placeholder_of;
-use crate::jetstream::{AccountTotals, Connection, StreamInfo, StreamListing};
+use crate::jetstream::{AccountTotals, Connection, Server, StreamInfo, StreamListing};
 use lifeboat_archive::model::SubjectPattern;
 
 /// The state of an account before a restore.
@@ -22,6 +22,8 @@ pub struct TargetAccount {
     subjects: SubjectIndex,
     /// The placements that were checked, with the reason if the cluster rejects them.
     placements: Mutex<BTreeMap<Placement, Option<String>>>,
+    /// The servers that can get a stream. They are only asked if a plan depends on their versions.
+    servers: OnceCell<Vec<Server>>,
 }
 
 impl TargetAccount {
@@ -39,6 +41,7 @@ impl TargetAccount {
             streams,
             totals,
             placements: Mutex::default(),
+            servers: OnceCell::new(),
         })
     }
 
@@ -46,8 +49,26 @@ impl TargetAccount {
         self.streams.infos.iter().find(|info| info.name() == name)
     }
 
-    pub(super) fn version(&self) -> Option<Version> {
-        self.connection.server_version()
+    /// Returns the oldest version among the servers that can get a stream with this configuration, if it is known.
+    pub(super) async fn version(&self, config: &Map<String, Value>) -> Option<Version> {
+        let placement = config.get("placement");
+        let cluster = placement.and_then(|placement| placement["cluster"].as_str());
+        let cluster = cluster.filter(|cluster| !cluster.is_empty());
+        let servers = self
+            .servers
+            .get_or_init(|| self.connection.storage_servers());
+        // A standalone server ignores the placement.
+        let is_suitable = |server: &&Server| match (cluster, &server.cluster) {
+            (Some(wanted), Some(own)) => wanted == own,
+            _ => true,
+        };
+        let servers = servers.await.iter().filter(is_suitable);
+        servers.map(|server| server.version.clone()).min()
+    }
+
+    /// Makes plans use only what every version accepts.
+    pub(super) fn ignore_versions(&mut self) {
+        self.servers = OnceCell::from(Vec::new());
     }
 
     /// Describes the streams whose subjects overlap with those of `stream`.

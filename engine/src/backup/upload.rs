@@ -86,11 +86,15 @@ impl RestoreJob<'_> {
         marker: &RestoreMarker,
         config: &Value,
     ) -> Result<Comparison> {
+        self.take_turn().await?;
+        let link = self.connection.reserve_link(self.plan.bytes).await;
         let began_at = OffsetDateTime::now_utc();
         let mut transfer = self.request(marker, config, &source.state).await?;
         let restoring = async {
             let restored = self.send(source, &mut transfer).await?;
+            drop(link);
             self.check_state(&restored)?;
+            self.pass_turn().await;
             self.verify(guard).await
         };
         let failure = match self.run(restoring).await {
@@ -102,6 +106,7 @@ impl RestoreJob<'_> {
         }
         // If this fails, the server receives nothing more either and ends the restore.
         let _aborted = transfer.abort().await;
+        self.take_turn_to_roll_back().await;
         // With a placeholder, clients cannot publish. New messages come only from sources and schedules.
         let has_placeholder = guard.is_some_and(SubjectGuard::has_placeholder);
         let last_sequence = match has_placeholder {
@@ -179,8 +184,7 @@ impl RestoreJob<'_> {
             return matches!(failure, BackupError::StreamExists { .. });
         };
         matches!(source, RequestError::EmptyStreamCreated { .. })
-            || (matches!(source, RequestError::TimedOut { .. })
-                && self.connection.cluster_name().is_some())
+            || (matches!(source, RequestError::TimedOut { .. }) && !self.connection.is_standalone())
     }
 
     /// Returns the highest sequence that the stream can have before any data was sent. All messages of such a stream

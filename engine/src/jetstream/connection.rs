@@ -1,7 +1,9 @@
 //! A connection to an account, with requests, API calls and the messages of transfers.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 use std::pin::pin;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
@@ -13,12 +15,16 @@ use lifeboat_wait::pause_for;
 use semver::Version;
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
-use serde_json::{Value, json};
+use serde_json::Value;
+use tokio::sync::Mutex;
 use tokio::time::timeout;
+use tracing::debug;
 
+use super::command_line::ConnectOptions;
 use super::error::{RequestError, Result};
 use super::settings::ConnectSettings;
 use super::tls_first::wait_tls_first;
+use super::transfers::Transfers;
 use super::violations::{self, Violations};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
@@ -27,8 +33,6 @@ const LIST_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long requests are retried: an election takes up to nine seconds.
 const RETRY_WITHIN: Duration = Duration::from_secs(20);
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
-/// How often a list is read again from its start because items were deleted meanwhile.
-const MAX_RESTARTS: usize = 5;
 /// How often the state of the connection is checked.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A server counts as unreachable after this time without a connection.
@@ -45,13 +49,15 @@ pub struct Connection {
     prefix: String,
     request_timeout: Duration,
     violations: Violations,
+    transfers: Transfers,
+    /// Locked by the restore that may add and delete streams.
+    turns: Arc<Mutex<()>>,
+    old_versions: OldVersions,
+    options: Arc<ConnectOptions>,
 }
 
-pub(super) struct Pages<T> {
-    pub(super) items: Vec<T>,
-    /// The names of the streams whose leader did not respond.
-    pub(super) missing: BTreeSet<String>,
-}
+/// The versions of servers before 2.11, which streams do not report, by API prefix and server name.
+type OldVersions = Arc<Mutex<BTreeMap<(String, Option<String>), Option<Version>>>>;
 
 impl Connection {
     /// Connects to a server. The client reconnects automatically as long as any server is reachable.
@@ -60,9 +66,11 @@ impl Connection {
     /// [`RequestError::Unreachable`] with the addresses that were tried.
     pub async fn open(settings: &ConnectSettings) -> Result<Self> {
         let addresses = settings.addresses()?;
+        debug!(?settings, "connecting");
         let violations = Violations::new(settings.inbox_prefix());
         let recorded = violations.clone();
         let options = settings.options().await?.event_callback(move |event| {
+            debug!(%event, "connection");
             recorded.record(&event);
             std::future::ready(())
         });
@@ -75,12 +83,40 @@ impl Connection {
                 return Err(settings.unreachable(reason));
             }
         };
+        let server = client.server_info();
+        debug!(
+            server = server.server_name,
+            version = server.version,
+            "connected"
+        );
         Ok(Self {
+            transfers: Transfers::default(),
+            turns: Arc::default(),
+            old_versions: Arc::default(),
+            options: Arc::new(ConnectOptions::of(settings, None)),
             violations,
             client,
             prefix: settings.prefix(),
             request_timeout: settings.timeout.unwrap_or(REQUEST_TIMEOUT),
         })
+    }
+
+    /// Like [`Self::open`], for settings that are based on a context of the `nats` CLI. Commands in errors then name the
+    /// context.
+    ///
+    /// # Errors
+    /// See [`Self::open`].
+    pub async fn open_with_context(settings: &ConnectSettings, context: &str) -> Result<Self> {
+        Ok(Self {
+            options: Arc::new(ConnectOptions::of(settings, Some(context))),
+            ..Self::open(settings).await?
+        })
+    }
+
+    /// Returns the `lifeboat` command that restores a backup through a connection like this one, between backticks. It is
+    /// quoted for a shell, and has no secrets.
+    pub fn restore_command(&self, backup: &Path) -> String {
+        (self.options).command("restore stream --if-exists replace", backup)
     }
 
     /// Waits until there has been no connection for 30 seconds, which is longer than an election or a restart
@@ -151,7 +187,7 @@ impl Connection {
         }
     }
 
-    /// Returns the version of the connected server.
+    /// Returns the version of the connected server. Streams can be on other servers.
     pub fn server_version(&self) -> Option<Version> {
         Version::parse(&self.client.server_info().version).ok()
     }
@@ -179,6 +215,18 @@ impl Connection {
 
     pub(super) fn client(&self) -> &Client {
         &self.client
+    }
+
+    pub(super) fn transfers(&self) -> &Transfers {
+        &self.transfers
+    }
+
+    pub(super) fn turns(&self) -> &Arc<Mutex<()>> {
+        &self.turns
+    }
+
+    pub(super) fn old_versions(&self) -> &OldVersions {
+        &self.old_versions
     }
 
     pub(super) fn api_prefix(&self) -> &str {
@@ -243,8 +291,18 @@ impl Connection {
     ) -> Result<T> {
         let subject = self.api_subject(call);
         let body = Bytes::from(body.to_string());
-        let response = self.request(&subject, None, body, within).await?;
-        decode(&subject, &response)
+        // Bodies are not logged: they can contain messages, and metadata with secrets.
+        debug!(subject, bytes = body.len(), "request");
+        let began = Instant::now();
+        let response = self.request(&subject, None, body, within).await;
+        let bytes = response.as_ref().map_or(0, Bytes::len);
+        let (response, elapsed) = (response.and_then(|r| decode(&subject, &r)), began.elapsed());
+        match &response {
+            Ok(_) => debug!(subject, bytes, ?elapsed, "response"),
+            Err(RequestError::Unreadable { .. }) => debug!(subject, bytes, "invalid response"),
+            Err(error) => debug!(%error, ?elapsed, "request failed"),
+        }
+        response
     }
 
     /// Makes an API call that only reads. Retries it when the request or its response is lost, or there is no meta
@@ -275,47 +333,10 @@ impl Connection {
         loop {
             match self.call_within(call, body, within).await {
                 Err(error) if error.is_interrupted() && Instant::now() < deadline => {
+                    debug!(call, "retrying");
                     pause_for(RETRY_PAUSE).await;
                 }
                 result => return result,
-            }
-        }
-    }
-
-    /// Reads all pages of a list, with a timeout for each attempt.
-    pub(super) async fn read_pages<T: DeserializeOwned>(
-        &self,
-        call: &str,
-        within: Duration,
-    ) -> Result<Pages<T>> {
-        #[derive(Deserialize)]
-        struct Page<T> {
-            #[serde(default)]
-            total: usize,
-            #[serde(default)]
-            limit: usize,
-            #[serde(alias = "streams", alias = "consumers")]
-            items: Option<Vec<T>>,
-            missing: Option<Vec<String>>,
-        }
-        let (mut items, mut missing) = (Vec::new(), BTreeSet::new());
-        let (mut offset, mut total, mut restarts) = (0, 0, 0);
-        loop {
-            let body = json!({ "offset": offset });
-            let page: Page<T> = self.read_within(call, &body, within).await?;
-            // After a deletion on an earlier page, the first items of this one moved there.
-            if page.total < total && restarts < MAX_RESTARTS {
-                (items, missing) = (Vec::new(), BTreeSet::new());
-                (offset, total) = (0, 0);
-                restarts += 1;
-                continue;
-            }
-            total = page.total;
-            items.extend(page.items.unwrap_or_default());
-            missing.extend(page.missing.unwrap_or_default());
-            offset += page.limit.max(1);
-            if offset >= page.total {
-                return Ok(Pages { items, missing });
             }
         }
     }
@@ -325,6 +346,7 @@ impl Connection {
         let inbox = self.client.new_inbox();
         let responses = self.client.subscribe(inbox.clone()).await;
         let responses = responses.map_err(RequestError::disconnected(subject))?;
+        debug!(subject, "request to all servers");
         let body = body.to_string().into();
         let sent = self
             .client
@@ -341,16 +363,17 @@ impl Connection {
         payload: Bytes,
         within: Duration,
     ) -> Result<Bytes> {
-        let mut request = Request::new().payload(payload).timeout(Some(within));
+        let mut request = Request::new().payload(payload).timeout(None);
         if let Some(headers) = headers {
             request = request.headers(headers);
         }
         let violation = self.violations.wait_violation(|denied| denied == subject);
+        let response = self.client.send_request(subject.to_owned(), request);
         let response = tokio::select! {
-            response = self.client.send_request(subject.to_owned(), request) => response,
+            response = self.transfers.wait_response(within, response) => response,
             error = violation => return Err(error),
         };
-        response
+        (response.ok_or_else(|| RequestError::timed_out(subject, within))?)
             .map(|response| response.payload)
             .map_err(|error| RequestError::from_request(subject, within, &error))
     }

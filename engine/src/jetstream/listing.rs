@@ -7,8 +7,9 @@ use futures_util::StreamExt as _;
 use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
 
-use super::connection::{Connection, Pages};
+use super::connection::Connection;
 use super::error::Result;
+use super::pages::Pages;
 use super::stream::StreamInfo;
 
 /// The number of concurrent requests for streams that are missing in the list. Each may take a whole timeout.

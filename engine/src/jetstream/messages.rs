@@ -1,8 +1,11 @@
 //! Reads single messages exactly as the stream's leader stores them.
 
+use std::task::Poll;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
+use futures_util::stream::FuturesOrdered;
 use futures_util::{Stream, StreamExt as _};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -11,9 +14,48 @@ use time::format_description::well_known::Rfc3339;
 
 use super::connection::Connection;
 use super::error::{RequestError, Result};
+use super::transfers::{MIN_IN_FLIGHT, Reservation};
 use lifeboat_archive::model::StoredMessage;
 
-const MAX_IN_FLIGHT: usize = 64;
+const MAX_REQUESTS: usize = 64;
+/// The bytes of all responses if each has a message of the maximum size, which then still fit into the server's buffer.
+const MAX_RESPONSE_BYTES: usize = 48 << 20;
+
+/// Decides how many messages are requested at the same time, by the size of the earlier ones.
+pub(super) struct ReadAhead<'a> {
+    connection: &'a Connection,
+    responses: usize,
+    largest: usize,
+}
+
+impl<'a> ReadAhead<'a> {
+    pub(super) fn new(connection: &'a Connection) -> Self {
+        Self {
+            connection,
+            responses: 0,
+            largest: 1,
+        }
+    }
+
+    pub(super) fn record(&mut self, message: &StoredMessage) {
+        let bytes = encoded_size(message.headers.len() + message.payload.len());
+        self.connection.transfers().record(bytes);
+        self.largest = self.largest.max(bytes);
+        self.responses += 1;
+    }
+
+    pub(super) fn requests(&self) -> usize {
+        let usual = usize::try_from(MIN_IN_FLIGHT).unwrap_or(usize::MAX) / self.largest;
+        let worst = MAX_RESPONSE_BYTES / encoded_size(self.connection.max_payload());
+        let requests = usual.min(worst).min(self.responses + 2);
+        requests.clamp(1, MAX_REQUESTS)
+    }
+}
+
+/// Returns the approximate size of the response with a message, which is encoded in Base64.
+fn encoded_size(bytes: usize) -> usize {
+    bytes / 3 * 4 + 256
+}
 
 #[derive(Deserialize)]
 struct Response {
@@ -39,16 +81,25 @@ pub fn read_messages(
     sequences: impl IntoIterator<Item = u64>,
 ) -> impl Stream<Item = Result<StoredMessage>> {
     let call = format!("STREAM.MSG.GET.{stream}");
-    futures_util::stream::iter(sequences)
-        .map(move |sequence| {
-            let (connection, call) = (connection.clone(), call.clone());
-            async move {
-                let body = json!({ "seq": sequence });
-                let response: Response = connection.read(&call, &body).await?;
+    let mut sequences = sequences.into_iter().fuse();
+    let (mut reads, mut read_ahead) = (FuturesOrdered::new(), ReadAhead::new(connection));
+    futures_util::stream::poll_fn(move |context| {
+        while reads.len() < read_ahead.requests()
+            && let Some(sequence) = sequences.next()
+        {
+            let call = call.clone();
+            reads.push_back(async move {
+                let response: Response =
+                    connection.read(&call, &json!({ "seq": sequence })).await?;
                 decode_message(&call, response.message)
-            }
-        })
-        .buffered(MAX_IN_FLIGHT)
+            });
+        }
+        let next = reads.poll_next_unpin(context);
+        if let Poll::Ready(Some(Ok(message))) = &next {
+            read_ahead.record(message);
+        }
+        next
+    })
 }
 
 impl Connection {
@@ -69,13 +120,33 @@ impl Connection {
         self.get_message(stream, &json!({ "seq": sequence })).await
     }
 
+    /// Returns the first message of a stream at or after a sequence, if there is one.
+    pub(super) async fn next_message(
+        &self,
+        stream: &str,
+        sequence: u64,
+    ) -> Result<Option<StoredMessage>> {
+        let call = format!("STREAM.MSG.GET.{stream}");
+        let body = json!({ "seq": sequence, "next_by_subj": ">" });
+        optional_message(&call, self.read(&call, &body).await)
+    }
+
+    /// Waits until the link has room for [`read_messages`], or for a restore, of this many bytes.
+    pub(crate) async fn reserve_link(&self, bytes: u64) -> Reservation {
+        self.transfers().reserve(bytes.min(MIN_IN_FLIGHT)).await
+    }
+
     async fn get_message(&self, stream: &str, body: &Value) -> Result<Option<StoredMessage>> {
         let call = format!("STREAM.MSG.GET.{stream}");
-        match self.call::<Response>(&call, body).await {
-            Ok(response) => decode_message(&call, response.message).map(Some),
-            Err(error) if error.is_message_not_found() => Ok(None),
-            Err(error) => Err(error),
-        }
+        optional_message(&call, self.call(&call, body).await)
+    }
+}
+
+fn optional_message(call: &str, response: Result<Response>) -> Result<Option<StoredMessage>> {
+    match response {
+        Ok(response) => decode_message(call, response.message).map(Some),
+        Err(error) if error.is_message_not_found() => Ok(None),
+        Err(error) => Err(error),
     }
 }
 

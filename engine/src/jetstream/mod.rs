@@ -2,6 +2,7 @@
 
 mod account;
 mod buckets;
+mod command_line;
 mod connection;
 mod consumer;
 mod context;
@@ -11,14 +12,19 @@ mod liveness;
 mod login;
 mod messages;
 mod name_lock;
+mod pages;
 mod publish;
 mod pull_consumer;
 mod restore;
 mod settings;
 mod snapshot;
+mod stored;
 mod stream;
 mod system;
 mod tls_first;
+mod transfers;
+mod turn;
+mod versions;
 mod violations;
 
 pub use account::{AccountLimits, AccountTotals, Usage};
@@ -37,7 +43,8 @@ pub use pull_consumer::{Batch, Delivery, PullConsumer};
 pub use restore::{RestoreTransfer, RestoreTuning};
 pub use settings::{ConnectSettings, Tls};
 pub use snapshot::{Snapshot, SnapshotOptions};
-pub use stream::{
-    ClusterInfo, ExternalApi, PeerInfo, StoredSequences, StreamInfo, StreamState, UpstreamInfo,
-};
+pub use stored::StoredSequences;
+pub use stream::{ClusterInfo, ExternalApi, PeerInfo, StreamInfo, StreamState, UpstreamInfo};
 pub use system::{ReplicaState, ServerReport};
+pub(crate) use turn::Turn;
+pub(crate) use versions::{SERVER_PING, Server};

@@ -12,7 +12,6 @@ use std::time::Duration;
 use async_nats::Subscriber;
 use bytes::Bytes;
 use futures_util::StreamExt as _;
-use tokio::time::timeout;
 
 use super::connection::Connection;
 use super::error::{RequestError, Result};
@@ -26,6 +25,11 @@ const ECHO_TIMEOUT: Duration = Duration::from_secs(2);
 pub struct NameLock(Option<Liveness>);
 
 impl NameLock {
+    /// Whether other clients notice the lock.
+    pub(crate) fn is_effective(&self) -> bool {
+        self.0.is_some()
+    }
+
     /// Releases the lock. Afterwards, this connection can acquire it again.
     pub async fn release(self) {
         if let Some(liveness) = self.0 {
@@ -112,7 +116,8 @@ impl Contender<'_> {
             }
             Contention::NoEcho
         };
-        let contention = timeout(ECHO_TIMEOUT, listen).await;
+        let transfers = self.connection.transfers();
+        let contention = transfers.wait_response(ECHO_TIMEOUT, listen).await;
         Ok(contention.unwrap_or(Contention::NoEcho))
     }
 }

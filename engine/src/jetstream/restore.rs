@@ -5,7 +5,7 @@
 //! or an error that ends the restore. An empty chunk marks the end. Its response contains the stream info, and
 //! arrives when the server has loaded the stream.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use async_nats::{Message, StatusCode, Subscriber};
@@ -14,6 +14,7 @@ use lifeboat_wait::pause_for;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::time::Instant;
+use tracing::debug;
 
 use super::connection::{Connection, decode};
 use super::error::{RequestError, Result};
@@ -68,8 +69,8 @@ pub struct RestoreTransfer {
     subject: String,
     inbox: String,
     responses: Subscriber,
-    /// The numbers of the chunks without a response.
-    in_flight: BTreeSet<u64>,
+    /// The sizes of the chunks without a response, by their number.
+    in_flight: BTreeMap<u64, usize>,
     sent: u64,
     tuning: RestoreTuning,
     connect_count: u64,
@@ -115,7 +116,7 @@ impl Connection {
             responses: responses.map_err(RequestError::disconnected(&subject))?,
             subject,
             inbox,
-            in_flight: BTreeSet::new(),
+            in_flight: BTreeMap::new(),
             sent: 0,
             chunk_bytes: INITIAL_CHUNK_BYTES.min(tuning.chunk_bytes),
             last_response: Instant::now(),
@@ -162,11 +163,21 @@ impl RestoreTransfer {
             self.receive_response().await.map_err(aborted)?;
         }
         self.publish(Bytes::new()).await?;
+        debug!(
+            subject = self.subject,
+            chunks = self.sent - 1,
+            "restore sent"
+        );
         self.is_loading = true;
         let response = self.next_response(LOAD_TIMEOUT).await;
         self.is_loading = false;
         let response = response.map_err(aborted)?;
-        decode(&self.subject, &response.payload)
+        let loaded = decode::<StreamInfo>(&self.subject, &response.payload);
+        match &loaded {
+            Ok(info) => debug!(state = ?info.state, "restore loaded"),
+            Err(error) => debug!(%error, "restore failed"),
+        }
+        loaded
     }
 
     /// Aborts the restore immediately rather than after the server's timeout of five seconds, by sending a chunk
@@ -176,6 +187,7 @@ impl RestoreTransfer {
     /// # Errors
     /// When the connection is lost, or the server does not unsubscribe.
     pub async fn abort(&mut self) -> Result<()> {
+        debug!(subject = self.subject, "aborting the restore");
         if self.is_loading {
             // The server has all chunks and cannot be stopped. The caller can delete the stream afterwards.
             let _response = self.next_response(LOAD_TIMEOUT).await;
@@ -204,6 +216,7 @@ impl RestoreTransfer {
         loop {
             match self.receive_response().await {
                 Err(RequestError::NoResponders { .. }) if began.elapsed() < INTEREST_TIMEOUT => {
+                    debug!(subject = self.subject, "retrying the first chunk");
                     self.in_flight.clear();
                     pause_for(RETRY_PAUSE).await;
                     self.publish(chunk.clone()).await?;
@@ -215,7 +228,7 @@ impl RestoreTransfer {
 
     async fn publish(&mut self, chunk: Bytes) -> Result<()> {
         self.sent += 1;
-        self.in_flight.insert(self.sent);
+        self.in_flight.insert(self.sent, chunk.len());
         let reply = format!("{}.{}", self.inbox, self.sent);
         let client = self.connection.client();
         let sent = client.publish_with_reply(self.subject.clone(), reply, chunk);
@@ -231,13 +244,15 @@ impl RestoreTransfer {
         }
         if let Some((_, number)) = response.subject.rsplit_once('.')
             && let Ok(number) = number.parse()
+            && let Some(bytes) = self.in_flight.remove(&number)
         {
-            self.in_flight.remove(&number);
+            self.connection.transfers().record(bytes);
         }
         let elapsed = self.last_response.elapsed();
         self.last_response = Instant::now();
         if elapsed > SLOW_RESPONSE {
             self.chunk_bytes = (self.chunk_bytes / 2).max(MIN_CHUNK_BYTES);
+            debug!(?elapsed, self.chunk_bytes, "slow response to a chunk");
         } else if elapsed < FAST_RESPONSE {
             self.chunk_bytes = self.chunk_bytes.saturating_mul(2);
         }

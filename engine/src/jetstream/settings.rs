@@ -62,6 +62,15 @@ impl ConnectSettings {
         servers.collect::<Vec<_>>().join(", ")
     }
 
+    /// Returns the login, which may be part of the addresses.
+    pub(super) fn effective_login(&self) -> Login {
+        let addresses = self.parse_addresses().unwrap_or_default();
+        match matches!(self.login, Login::None) {
+            true => Login::in_addresses(&addresses).unwrap_or_default(),
+            false => self.login.clone(),
+        }
+    }
+
     pub(super) fn prefix(&self) -> String {
         match (&self.api_prefix, &self.domain) {
             (Some(prefix), _) => prefix.trim_end_matches('.').to_owned(),

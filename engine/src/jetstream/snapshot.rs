@@ -12,10 +12,12 @@ use bytes::Bytes;
 use semver::Version;
 use serde::Deserialize;
 use serde_json::{Value, json};
+use tracing::debug;
 
 use super::connection::Connection;
 use super::error::{RequestError, Result};
-use super::stream::StreamState;
+use super::stream::{StreamInfo, StreamState};
+use super::transfers::Reservation;
 
 /// The time without a chunk after which a snapshot has failed. Servers abort a snapshot after at most five seconds
 /// without an acknowledgement.
@@ -23,7 +25,11 @@ const CHUNK_TIMEOUT: Duration = Duration::from_secs(15);
 /// The default chunk size: large enough for few round trips, small enough for the limits of all servers.
 const CHUNK_BYTES: usize = 512 << 10;
 /// The default window: the number of bytes that may be in flight without an acknowledgement.
-const WINDOW_BYTES: usize = 16 << 20;
+const WINDOW_BYTES: usize = 4 << 20;
+/// The window of servers that do not support `window_size`.
+const FIXED_WINDOW_BYTES: usize = 8 << 20;
+/// The bytes of an archive in addition to its messages, and those of a message of unknown size.
+const OVERHEAD_BYTES: u64 = 4 << 10;
 /// The first version that supports `window_size`. Versions 2.12.0 to 2.12.4 reject the field, older ones ignore
 /// it.
 const WINDOW_SINCE: Version = Version::new(2, 12, 5);
@@ -39,7 +45,7 @@ pub struct SnapshotOptions {
     pub no_consumers: bool,
     /// Bytes per chunk. The default is 512 KiB, or half of the server's maximum payload if that is less.
     pub chunk_bytes: Option<usize>,
-    /// Bytes in flight. The default is 16 MiB, or the server's window if it cannot be set.
+    /// Bytes in flight. The default is 4 MiB, or the server's window if it cannot be set.
     pub window_bytes: Option<usize>,
 }
 
@@ -85,6 +91,28 @@ struct Response {
 }
 
 impl Connection {
+    /// Waits until the link has room for a snapshot of a stream, given its response to `STREAM.INFO`.
+    pub(crate) async fn reserve_snapshot(
+        &self,
+        info: &StreamInfo,
+        options: SnapshotOptions,
+    ) -> Reservation {
+        let window = match info.reported_version() {
+            Some(version) if version >= WINDOW_SINCE => {
+                options.window_bytes.unwrap_or(WINDOW_BYTES)
+            }
+            Some(_) | None => FIXED_WINDOW_BYTES,
+        };
+        // Blocks can still contain the messages that were removed.
+        let state = &info.state;
+        let average = state.bytes.checked_div(state.messages);
+        let messages = state
+            .last_seq
+            .saturating_mul(average.unwrap_or(OVERHEAD_BYTES));
+        let bytes = messages.saturating_add(OVERHEAD_BYTES * (1 + state.consumer_count as u64));
+        self.transfers().reserve(bytes.min(window as u64)).await
+    }
+
     /// Requests a snapshot from a stream's leader. Without a leader, there is no response.
     ///
     /// # Errors
@@ -103,13 +131,11 @@ impl Connection {
             "deliver_subject": inbox,
             "no_consumers": options.no_consumers,
             "chunk_size": options.chunk(self),
+            "window_size": options.window_bytes.unwrap_or(WINDOW_BYTES),
         });
-        if (self.server_version()).is_some_and(|version| version >= WINDOW_SINCE) {
-            body["window_size"] = json!(options.window_bytes.unwrap_or(WINDOW_BYTES));
-        }
         let connect_count = self.connect_count();
         let mut response = self.call::<Response>(&call, &body).await;
-        // The stream's leader may be older than the connected server.
+        // The version of the stream's leader is unknown here.
         if let Err(error) = &response
             && error.err_code() == Some(BAD_REQUEST)
             && let Some(body) = body.as_object_mut()
@@ -149,6 +175,7 @@ impl Snapshot {
             .await?;
         if message.payload.is_empty() {
             let code = message.status.map_or(NO_CONTENT, |status| status.as_u16());
+            debug!(subject, code, "snapshot ended");
             if code == NO_CONTENT {
                 return Ok(None);
             }
@@ -160,6 +187,7 @@ impl Snapshot {
                 description: description.unwrap_or("snapshot failed").to_owned(),
             });
         }
+        self.connection.transfers().record(message.payload.len());
         if let Some(reply) = message.reply {
             let acknowledged = self.connection.client().publish(reply, Bytes::new()).await;
             acknowledged.map_err(RequestError::disconnected(subject))?;

@@ -1,11 +1,9 @@
 //! Creates, reads, updates and deletes streams. Configurations stay JSON, so that fields of newer servers are
 //! preserved.
 
-use std::collections::HashSet;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
-use semver::Version;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use time::OffsetDateTime;
@@ -13,8 +11,8 @@ use time::OffsetDateTime;
 use super::connection::Connection;
 use super::error::Result;
 
-/// The first version that supports a preferred leader in a step-down request.
-const PREFERRED_LEADER_SINCE: Version = Version::new(2, 11, 0);
+/// JetStream's error number for a request with a body where none is expected.
+const UNEXPECTED_BODY: u32 = 10003;
 
 /// The configuration and state of a stream, as reported by its leader.
 #[derive(Debug, Clone, Deserialize)]
@@ -82,26 +80,6 @@ pub struct StreamState {
     /// The time of the first message.
     #[serde(default, with = "time::serde::rfc3339::option")]
     pub first_ts: Option<OffsetDateTime>,
-}
-
-/// The sequences of a stream that have a message.
-#[derive(Debug, Clone, Deserialize)]
-pub struct StoredSequences {
-    /// The first sequence with a message.
-    pub first_seq: u64,
-    /// The last sequence that was assigned.
-    pub last_seq: u64,
-    /// The sequences in between without a message.
-    #[serde(default)]
-    pub deleted: Vec<u64>,
-}
-
-impl StoredSequences {
-    /// Iterates over the sequences with a message, in order.
-    pub fn iter(&self) -> impl Iterator<Item = u64> {
-        let deleted: HashSet<u64> = self.deleted.iter().copied().collect();
-        (self.first_seq.max(1)..=self.last_seq).filter(move |sequence| !deleted.contains(sequence))
-    }
 }
 
 /// The Raft group of a stream or consumer.
@@ -271,21 +249,6 @@ impl Connection {
         Ok(pages.await?.items)
     }
 
-    /// Returns the sequences of a stream that have a message, as reported by its leader.
-    ///
-    /// # Errors
-    /// [`super::RequestError::is_stream_not_found`] is true if the stream does not exist.
-    pub async fn stored_sequences(&self, stream: &str) -> Result<StoredSequences> {
-        #[derive(Deserialize)]
-        struct Response {
-            state: StoredSequences,
-        }
-        let call = format!("STREAM.INFO.{stream}");
-        let body = json!({ "deleted_details": true });
-        let response = self.read_within::<Response>(&call, &body, self.list_timeout());
-        Ok(response.await?.state)
-    }
-
     /// Removes all messages of a stream except the newest ones.
     ///
     /// # Errors
@@ -332,13 +295,13 @@ impl Connection {
     /// [`super::RequestError::Rejected`] with the server's reason.
     pub async fn step_down(&self, stream: &str, preferred: &str) -> Result<()> {
         let call = format!("STREAM.LEADER.STEPDOWN.{stream}");
-        let body = match self.server_version() {
-            Some(version) if version >= PREFERRED_LEADER_SINCE => {
-                json!({ "placement": { "preferred": preferred } })
+        let body = json!({ "placement": { "preferred": preferred } });
+        match self.command(&call, &body).await {
+            Err(error) if error.err_code() == Some(UNEXPECTED_BODY) => {
+                self.command(&call, &json!({})).await
             }
-            _ => json!({}),
-        };
-        self.command(&call, &body).await
+            response => response,
+        }
     }
 
     /// Deletes a stream. If the response is lost, the stream may have been deleted.
@@ -348,20 +311,5 @@ impl Connection {
     pub async fn delete_stream(&self, name: &str) -> Result<()> {
         let call = format!("STREAM.DELETE.{name}");
         self.command(&call, &json!({})).await
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn iteration_skips_deleted_sequences() {
-        let stored: StoredSequences =
-            serde_json::from_str(r#"{"first_seq":3,"last_seq":7,"deleted":[4,6]}"#).unwrap();
-        assert_eq!(stored.iter().collect::<Vec<_>>(), [3, 5, 7]);
-        let empty: StoredSequences =
-            serde_json::from_str(r#"{"first_seq":0,"last_seq":0}"#).unwrap();
-        assert_eq!(empty.iter().count(), 0);
     }
 }

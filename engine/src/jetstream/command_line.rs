@@ -1,0 +1,137 @@
+//! Writes `lifeboat` commands that connect like a given connection, and that a shell can run as they are.
+
+use std::path::Path;
+
+use super::context::read_context;
+use super::login::{KeyFile, Login, without_login};
+use super::settings::ConnectSettings;
+
+/// The options that select a server and an account. They contain no secrets.
+#[derive(Debug, Clone, Default)]
+pub(super) struct ConnectOptions {
+    /// Each option with its value, if it has one.
+    options: Vec<(&'static str, Option<String>)>,
+    /// The variable that has to contain the secret of the login.
+    secret_variable: Option<&'static str>,
+}
+
+impl ConnectOptions {
+    /// Describes settings. Options that `context` already has are left out, and so is its login.
+    pub(super) fn of(settings: &ConnectSettings, context: Option<&str>) -> Self {
+        let context = context.and_then(|name| Some((name, read_context(name).ok()?)));
+        let mut own = Self::without_context(settings);
+        let Some((name, context)) = context else {
+            own.options.insert(0, ("--no-context", None));
+            return own;
+        };
+        let inherited = Self::without_context(&context);
+        // Without --server, NATS_URL would take precedence. With it, a login in the context's address would be lost.
+        let has_login = context.servers.iter().any(|server| server.contains('@'));
+        let keeps_servers = !has_login || context.servers != settings.servers;
+        own.options.retain(|option| {
+            (option.0 == "--server" && keeps_servers) || !inherited.options.contains(option)
+        });
+        let is_file = name.contains('/');
+        let name = if is_file { absolute(name) } else { name.into() };
+        own.options.insert(0, ("--context", Some(name)));
+        if own.secret_variable == inherited.secret_variable && !own.has("--user") {
+            own.secret_variable = None;
+        }
+        own
+    }
+
+    fn has(&self, name: &str) -> bool {
+        self.options.iter().any(|option| option.0 == name)
+    }
+
+    fn without_context(settings: &ConnectSettings) -> Self {
+        let servers = settings.servers.iter().map(|server| without_login(server));
+        let mut options = vec![("--server", Some(servers.collect::<Vec<_>>().join(",")))];
+        let mut add = |name, value: Option<String>| options.extend(value.map(|v| (name, Some(v))));
+        let file = |key: &KeyFile| match key {
+            KeyFile::Path(path) => Some(absolute(path)),
+            KeyFile::Text(_) => None,
+        };
+        let secret_variable = match &settings.effective_login() {
+            Login::None => None,
+            Login::Password { user, .. } => {
+                add("--user", Some(user.clone()));
+                Some("NATS_PASSWORD")
+            }
+            Login::Token(_) => Some("NATS_TOKEN"),
+            Login::BearerJwt(_) => Some("NATS_JWT"),
+            Login::Nkey(key) => {
+                add("--nkey", file(key));
+                file(key).is_none().then_some("NATS_NKEY")
+            }
+            Login::Credentials(key) => {
+                add("--creds", file(key));
+                file(key).is_none().then_some("NATS_CREDS")
+            }
+        };
+        let (tls, client) = (&settings.tls, settings.tls.client.as_ref());
+        add("--tlsca", tls.ca.as_ref().map(absolute));
+        add("--tlscert", client.map(|(file, _)| absolute(file)));
+        add("--tlskey", client.map(|(_, file)| absolute(file)));
+        match &settings.api_prefix {
+            Some(prefix) => add("--js-api-prefix", Some(prefix.clone())),
+            None => add("--js-domain", settings.domain.clone()),
+        }
+        add("--inbox-prefix", settings.inbox_prefix.clone());
+        if tls.handshake_first {
+            options.push(("--tlsfirst", None));
+        }
+        Self {
+            options,
+            secret_variable,
+        }
+    }
+
+    /// Returns a command for a backup, between backticks, and the variable that it needs.
+    pub(super) fn command(&self, command: &str, backup: &Path) -> String {
+        let mut line = format!("`lifeboat {command} {}", quote(&absolute(backup)));
+        for (name, value) in &self.options {
+            line.extend([" ", name]);
+            if let Some(value) = value {
+                let separator = if value.starts_with('-') { "=" } else { " " };
+                line.extend([separator, &quote(value)]);
+            }
+        }
+        match self.secret_variable {
+            Some(variable) => format!("{line}` (with the secret in {variable})"),
+            None => format!("{line}`"),
+        }
+    }
+}
+
+/// The command may be run in another directory.
+fn absolute(path: impl AsRef<Path>) -> String {
+    let path = path.as_ref();
+    let absolute = std::path::absolute(path);
+    absolute.as_deref().unwrap_or(path).display().to_string()
+}
+
+fn quote(word: &str) -> String {
+    // Quoting fails only for zero bytes, which no argument can contain.
+    shlex::try_quote(word).unwrap_or_default().into_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn command_has_the_connection_without_its_secrets() {
+        let settings = ConnectSettings {
+            servers: vec![String::from("nats://me:s3cret@host:4222")],
+            domain: Some(String::from("hub")),
+            ..ConnectSettings::default()
+        };
+        let options = ConnectOptions::of(&settings, None);
+        assert_eq!(
+            options.command("restore stream", Path::new("/b/x$(id)")),
+            "`lifeboat restore stream '/b/x$(id)' --no-context --server nats://host:4222 --user me --js-domain hub` \
+             (with the secret in NATS_PASSWORD)"
+        );
+    }
+}

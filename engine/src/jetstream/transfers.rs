@@ -1,0 +1,156 @@
+//! Shares one connection between transfers and requests, also on a slow link.
+//!
+//! A server queues everything for a client in one buffer. It disconnects the client if the buffer exceeds 64 MiB
+//! (`max_pending`), or takes more than ten seconds to send (`write_deadline`). So transfers reserve the bytes that they
+//! can have in flight, and together reserve no more than the link has carried in a second.
+
+use std::pin::pin;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use lifeboat_wait::pause_for;
+use tokio::time::timeout;
+
+/// The bytes that may be in flight on any link. They take 3.4 seconds at 10 Mbit/s.
+pub(super) const MIN_IN_FLIGHT: u64 = 4 << 20;
+/// The bytes that may be in flight on a fast link: half of the server's buffer.
+const MAX_IN_FLIGHT: u64 = 32 << 20;
+/// The time in which the speed of the link is measured.
+const PERIOD: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
+
+/// The transfers of a connection.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Transfers {
+    state: Arc<Mutex<State>>,
+    /// Reservations are granted in order, so that small ones do not overtake a large one again and again.
+    queue: Arc<tokio::sync::Mutex<()>>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    reserved: u64,
+    /// All bytes that transfers have moved.
+    moved: u64,
+    /// When the current period began, and `moved` at that time.
+    period: Option<(Instant, u64)>,
+    moved_in_last_period: u64,
+}
+
+/// The right to have a number of bytes in flight, until this is dropped.
+#[derive(Debug)]
+pub(crate) struct Reservation {
+    transfers: Transfers,
+    bytes: u64,
+    /// Whether other transfers had to end first.
+    pub(crate) has_waited: bool,
+}
+
+impl Drop for Reservation {
+    fn drop(&mut self) {
+        self.transfers.state().reserved -= self.bytes;
+    }
+}
+
+impl State {
+    fn limit(&self) -> u64 {
+        let in_this_period = self.moved - self.period.map_or(0, |(_, moved)| moved);
+        let measured = self.moved_in_last_period.max(in_this_period);
+        measured.clamp(MIN_IN_FLIGHT, MAX_IN_FLIGHT)
+    }
+
+    /// Reserves bytes if they fit. A transfer that exceeds the limit runs alone.
+    fn try_reserve(&mut self, bytes: u64) -> bool {
+        let fits = self.reserved == 0 || self.reserved.saturating_add(bytes) <= self.limit();
+        if fits {
+            self.reserved += bytes;
+        }
+        fits
+    }
+
+    fn record(&mut self, bytes: u64, now: Instant) {
+        let (began, moved) = *self.period.get_or_insert((now, self.moved));
+        if now - began >= PERIOD {
+            self.moved_in_last_period = self.moved - moved;
+            self.period = Some((now, self.moved));
+        }
+        self.moved += bytes;
+    }
+}
+
+impl Transfers {
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Counts bytes that have arrived at the other end.
+    pub(super) fn record(&self, bytes: usize) {
+        self.state().record(bytes as u64, Instant::now());
+    }
+
+    /// Waits until this many more bytes may be in flight. Each running transfer has its own timeouts.
+    pub(super) async fn reserve(&self, bytes: u64) -> Reservation {
+        let queued = self.queue.try_lock();
+        let mut has_waited = queued.is_err();
+        let _first = match queued {
+            Ok(first) => first,
+            Err(_) => self.queue.lock().await,
+        };
+        while !self.state().try_reserve(bytes) {
+            has_waited = true;
+            pause_for(POLL_INTERVAL).await;
+        }
+        Reservation {
+            transfers: self.clone(),
+            bytes,
+            has_waited,
+        }
+    }
+
+    /// Waits for a response. The timeout begins again while the data of transfers arrives that the server may have queued
+    /// before the response.
+    pub(super) async fn wait_response<T>(
+        &self,
+        within: Duration,
+        response: impl Future<Output = T>,
+    ) -> Option<T> {
+        let mut response = pin!(response);
+        let (mut moved, ahead) = {
+            let state = self.state();
+            (state.moved, state.reserved)
+        };
+        // Each transfer can add a window until the request reaches the server.
+        let last_ahead = moved.saturating_add(ahead.saturating_mul(2));
+        loop {
+            if let Ok(response) = timeout(within, &mut response).await {
+                return Some(response);
+            }
+            let before = std::mem::replace(&mut moved, self.state().moved);
+            if moved == before || moved > last_ahead {
+                return None;
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MIB: u64 = 1 << 20;
+
+    #[test]
+    fn limit_follows_the_speed_of_the_link() {
+        let (mut state, start) = (State::default(), Instant::now());
+        assert!(state.try_reserve(8 * MIB), "a single transfer always runs");
+        assert!(!state.try_reserve(1));
+        state.record(12 * MIB, start);
+        assert!(state.try_reserve(4 * MIB));
+        assert!(!state.try_reserve(1));
+        state.record(500 * MIB, start);
+        assert_eq!(state.limit(), MAX_IN_FLIGHT);
+        state.record(MIB, start + PERIOD);
+        state.record(MIB, start + 2 * PERIOD);
+        assert_eq!(state.limit(), MIN_IN_FLIGHT);
+    }
+}

@@ -1,0 +1,135 @@
+//! Finds the versions of the servers that store streams. The connected server can be another one: a leaf node, a node of
+//! another cluster, or one that was upgraded earlier.
+
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use semver::Version;
+use serde::Deserialize;
+use serde_json::json;
+use tracing::debug;
+
+use super::connection::Connection;
+use super::stream::StreamInfo;
+
+/// Every server responds to this request of any account, also through leaf nodes and gateways.
+pub(crate) const SERVER_PING: &str = "$SYS.REQ.ACCOUNT.PING.STATZ";
+/// The time without a response after which all running servers have responded.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(1);
+/// More responses than a system has servers.
+const MAX_RESPONSES: usize = 100_000;
+/// The metadata key to which servers from 2.11 on write their version when they respond.
+const VERSION_KEY: &str = "_nats.ver";
+/// A field that only the configurations of these servers have. Older ones return the metadata that was stored, which can
+/// name the version of another server.
+const FIELD_SINCE_2_11: &str = "allow_msg_ttl";
+
+/// A server with JetStream.
+#[derive(Debug, Clone, Deserialize)]
+pub(crate) struct Server {
+    name: String,
+    #[serde(rename = "ver")]
+    pub(crate) version: Version,
+    pub(crate) cluster: Option<String>,
+    domain: Option<String>,
+    #[serde(default)]
+    jetstream: bool,
+}
+
+impl StreamInfo {
+    /// Returns the version of the server that sent this response to `STREAM.INFO`, if it is 2.11 or newer.
+    pub(super) fn reported_version(&self) -> Option<Version> {
+        self.config.get(FIELD_SINCE_2_11)?;
+        self.config["metadata"][VERSION_KEY].as_str()?.parse().ok()
+    }
+}
+
+impl Connection {
+    /// Whether the connected server stores all streams.
+    pub(crate) fn is_standalone(&self) -> bool {
+        self.connected_server().is_some() && self.cluster_name().is_none()
+    }
+
+    /// Returns the version of the server that leads a stream, given its response to `STREAM.INFO`.
+    pub(crate) async fn leader_version(&self, info: &StreamInfo) -> Option<Version> {
+        if let Some(version) = info.reported_version() {
+            return Some(version);
+        }
+        let leader = info.leader();
+        if self.is_standalone()
+            || (leader.is_some() && self.connected_server().as_deref() == leader)
+        {
+            return self.server_version();
+        }
+        let key = (self.api_prefix().to_owned(), leader.map(str::to_owned));
+        let mut known = self.old_versions().lock().await;
+        if let Some(version) = known.get(&key) {
+            return version.clone();
+        }
+        // A standalone server without a domain does not send its name, but is the only one with JetStream.
+        let is_leader = |server: &Server| leader == Some(server.name.as_str());
+        let servers = self.ping_servers(is_leader).await;
+        let version = match (&servers[..], leader) {
+            ([only], None) => Some(only.version.clone()),
+            _ => (servers.into_iter().find(is_leader)).map(|server| server.version),
+        };
+        known.insert(key, version.clone());
+        version
+    }
+
+    /// Returns the running servers that can get a new stream. Returns none if the user may not ask for them.
+    pub(crate) async fn storage_servers(&self) -> Vec<Server> {
+        let connected = self.server_version().filter(|_| self.is_standalone());
+        let Some(version) = connected else {
+            return self.ping_servers(|_| false).await;
+        };
+        vec![Server {
+            name: String::new(),
+            version,
+            cluster: None,
+            domain: None,
+            jetstream: true,
+        }]
+    }
+
+    /// Returns the servers of the domain that handles the API calls. Stops at the first one that is wanted.
+    async fn ping_servers(&self, is_wanted: impl Fn(&Server) -> bool) -> Vec<Server> {
+        #[derive(Deserialize)]
+        struct Account {
+            domain: Option<String>,
+        }
+        #[derive(Deserialize)]
+        struct Response {
+            server: Server,
+        }
+        let mut servers = Vec::new();
+        let Ok(Account { domain }) = self.read("INFO", &json!({})).await else {
+            return servers;
+        };
+        let body = json!({ "include_unused": true });
+        let Ok(mut responses) = self.request_many(SERVER_PING, &body).await else {
+            return servers;
+        };
+        for _ in 0..MAX_RESPONSES {
+            let next = self
+                .transfers()
+                .wait_response(IDLE_TIMEOUT, responses.next());
+            let Some(Some(message)) = next.await else {
+                break;
+            };
+            let Ok(Response { server }) = serde_json::from_slice(&message.payload) else {
+                continue;
+            };
+            if !server.jetstream || server.domain != domain {
+                continue;
+            }
+            debug!(name = server.name, version = %server.version, "found a server");
+            let is_last = is_wanted(&server);
+            servers.push(server);
+            if is_last {
+                break;
+            }
+        }
+        servers
+    }
+}
