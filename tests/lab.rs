@@ -422,6 +422,32 @@ fn contexts_of_a_lab_connect_to_it() {
     assert!(metrics.contains(finding), "{metrics}");
 }
 
+#[test]
+fn printed_nats_command_ignores_the_variables_of_the_shell() {
+    let lab = Lab::up(&["--nodes", "1", "--stream", "ORDERS"]);
+    let _down = lab.call(&["down", "--discard"]).expect_code(0);
+    let welcome = lab.call(&["up", "--nodes", "1", "--stream", "ORDERS"]);
+    let welcome = welcome.expect_code(0).stdout;
+    let mut lines = welcome.lines();
+    let command = lines.find_map(|line| line.trim().strip_prefix("nats CLI"));
+    // Lifeboat reads contexts and variables like the nats CLI.
+    let home = lab.lifeboat.home.path();
+    let program = env!("CARGO_BIN_EXE_lifeboat");
+    let script = format!("#!/bin/sh\nexec '{program}' config save saved \"$1\" \"$2\"\n");
+    std::fs::write(home.join("nats"), script).unwrap();
+    let executable = std::os::unix::fs::PermissionsExt::from_mode(0o700);
+    std::fs::set_permissions(home.join("nats"), executable).unwrap();
+    let production = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let mut shell = std::process::Command::new("sh");
+    lab.lifeboat.settle(shell.args(["-c", command.unwrap()]));
+    shell
+        .env("PATH", format!("{}:/usr/bin:/bin", home.display()))
+        .env("NATS_URL", production.local_addr().unwrap().to_string())
+        .env("NATS_USER", "production");
+    let _saved = Called::from(shell.output().unwrap()).expect_code(0);
+    assert!(home.join("saved/stream_ORDERS.json").exists());
+}
+
 #[tokio::test]
 async fn killed_lab_leaves_no_servers_and_releases_its_name() {
     let lab = Lab::up(&["--stream", "ORDERS"]);

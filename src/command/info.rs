@@ -5,6 +5,7 @@ use super::offline::run_with_progress;
 use super::output::{print_result, report_missing, start_output};
 use crate::cli::Info;
 use crate::exit::Exit;
+use crate::model::quote_path;
 use crate::{report, ui};
 use lifeboat_archive::Severity;
 use lifeboat_archive::offline::{AccountFiles, BackupFiles, inspect, inspect_account};
@@ -33,7 +34,7 @@ pub(super) async fn run(options: Info) -> Outcome {
         ui::status(&format!(
             "warning: the backup has {} defects; `lifeboat verify {}` lists them",
             info.defects,
-            options.backup.display()
+            quote_path(&options.backup)
         ));
     }
     Ok(match info.worst {

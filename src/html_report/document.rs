@@ -9,7 +9,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::format::{result_class, result_symbol};
 use super::plot_style;
-use crate::model::TestResult;
+use crate::model::{TestResult, quote};
 
 /// The styles of all reports: light and dark, for narrow and wide screens, and for print.
 const STYLE: &str = include_str!("report.css");
@@ -76,9 +76,8 @@ fn content_security_policy(script: Option<&str>) -> String {
 
 /// Returns a `lifeboat` command line with shell quoting.
 pub(super) fn command_line(arguments: &[&str]) -> String {
-    // Quoting fails only for zero bytes, which no path contains.
-    let quoted = shlex::try_join(arguments.iter().copied());
-    format!("lifeboat {}", quoted.unwrap_or_default())
+    let words: Vec<_> = arguments.iter().map(|argument| quote(argument)).collect();
+    format!("lifeboat {}", words.join(" "))
 }
 
 /// Renders a result as a coloured badge with its symbol and name.

@@ -11,6 +11,6 @@ mod status;
 
 pub(crate) use client::{Client, ClientError};
 pub(crate) use protocol::{Request, Response};
-pub(crate) use runtime_dir::{RuntimeDir, RuntimeDirError};
+pub(crate) use runtime_dir::{RuntimeDir, RuntimeDirError, context_name};
 pub(crate) use server::{ServeError, serve};
 pub(crate) use status::{LabStatus, StreamStatus};

@@ -179,7 +179,7 @@ impl RuntimeDir {
 
     /// The context for the account with the streams.
     pub(crate) fn context(&self) -> String {
-        format!("lifeboat-{}", self.name)
+        context_name(&self.name)
     }
 
     pub(crate) fn system_context(&self) -> String {
@@ -215,6 +215,11 @@ impl RuntimeDir {
         let selected = home.join("context.txt");
         fs::write(&selected, self.context()).map_err(io_error(&selected))
     }
+}
+
+/// Returns the name of a lab's context of the `nats` CLI.
+pub(crate) fn context_name(lab: &str) -> String {
+    format!("lifeboat-{lab}")
 }
 
 fn is_locked(path: &Path) -> bool {

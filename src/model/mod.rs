@@ -2,10 +2,12 @@
 
 mod finding;
 mod guarantee;
+mod shell;
 mod stream_source;
 mod test_result;
 
 pub use finding::{FindingKind, Safety};
 pub use guarantee::{GUARANTEES, Guarantee};
+pub(crate) use shell::{quote, quote_path};
 pub use stream_source::StreamSource;
 pub use test_result::{ExpectedResult, TestResult};

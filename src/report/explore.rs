@@ -6,8 +6,10 @@ use std::path::Path;
 
 use semver::Version;
 
+use super::markdown::{code_block, escape};
 use super::text_table;
 use crate::explore::{Exploration, ExploredDefect};
+use crate::model::quote_path;
 use crate::scenario::Source;
 use lifeboat_archive::model::count;
 
@@ -73,7 +75,7 @@ pub(crate) fn exploration_text(found: &Exploration, directory: &Path) -> String 
     if let Some(defect) = defects.first() {
         parts.push(format!(
             "To repeat one: lifeboat drill run {}",
-            directory.join(format!("{}.toml", defect.name)).display()
+            quote_path(&directory.join(format!("{}.toml", defect.name)))
         ));
     }
     parts.join("\n\n")
@@ -102,11 +104,11 @@ pub(crate) fn defect_draft(defect: &ExploredDefect, source: &Source) -> String {
         let _written = writeln!(text, "{line}");
     };
     for (index, step) in source.scenario.steps.iter().enumerate() {
-        add(&format!("{}. {step}", index + 1));
+        add(&format!("{}. {}", index + 1, escape(&step.to_string())));
     }
     add("\n## Result\n");
     for finding in defect.texts() {
-        add(&format!("- {finding}"));
+        add(&format!("- {}", escape(&finding.to_string())));
     }
     add("\n| nats-server | failed runs |\n|---|---|");
     for server in defect.rates.keys() {
@@ -116,14 +118,14 @@ pub(crate) fn defect_draft(defect: &ExploredDefect, source: &Source) -> String {
         add(&format!("\nThe first version with this result: {version}."));
     }
     if !defect.log().is_empty() {
-        add("\n## Warnings and errors of the servers\n\n```");
-        defect.log().iter().for_each(|line| add(line));
-        add("```");
+        add("\n## Warnings and errors of the servers\n");
+        add(&code_block("", &defect.log().join("\n")));
     }
+    let command = format!("lifeboat drill run {}", quote_path(&source.path));
     add(&format!(
-        "\n## Reproduce\n\n```sh\nlifeboat drill run {}\n```\n\n```toml\n{}```",
-        source.path.display(),
-        source.text
+        "\n## Reproduce\n\n{}\n\n{}",
+        code_block("sh", &command),
+        code_block("toml", &source.text)
     ));
     text
 }

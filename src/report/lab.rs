@@ -5,7 +5,8 @@ use std::time::Duration;
 use super::cluster::{align_lines, cluster_lines, workload_lines};
 use crate::drill::StepStatus;
 use crate::history::StepResult;
-use crate::lab::{LabStatus, StreamStatus};
+use crate::lab::{LabStatus, StreamStatus, context_name};
+use crate::model::{quote, quote_path};
 
 /// The number of steps that are shown. Earlier ones are counted.
 const MAX_STEPS: usize = 6;
@@ -52,20 +53,21 @@ pub fn lab_welcome(status: &LabStatus) -> String {
     };
     let access = &status.access;
     let urls = access.urls.join(",");
+    let context = &context_name(&status.name);
+    // Variables such as NATS_URL take precedence over a context, and may point to production.
+    let nats = |context: &str| {
+        let (home, context) = (quote_path(&status.nats_config_home), quote(context));
+        format!(
+            r#"env -i PATH="$PATH" HOME="$HOME" XDG_CONFIG_HOME={home} nats --context {context}"#
+        )
+    };
     [
         lab_text(status),
         format!("  clients   {urls}"),
         format!("  login     {} / {}", access.user, access.password),
         format!("  system    {} / {}", access.system_user, access.system_password),
-        format!(
-            "  nats CLI  XDG_CONFIG_HOME={} nats stream ls",
-            status.nats_config_home.display()
-        ),
-        format!(
-            "            XDG_CONFIG_HOME={} nats --context {} server ls",
-            status.nats_config_home.display(),
-            status.nats_system_context
-        ),
+        format!("  nats CLI  {} stream ls", nats(context)),
+        format!("            {} server ls", nats(&status.nats_system_context)),
         format!("  artifacts {}", status.artifacts.display()),
         format!(
             "Try: lifeboat lab status --watch{name}, lifeboat lab kill n1{name}, lifeboat lab down{name}"

@@ -1,7 +1,7 @@
 //! Formats runs and restore tests in Markdown, for pull requests and the summaries of CI jobs.
 
 use comfy_table::presets::ASCII_MARKDOWN;
-use comfy_table::{ContentArrangement, Table};
+use comfy_table::{ContentArrangement, Row, Table};
 
 use super::restore_test::{recovery_time, remarks, restore_test_table};
 use super::text::{counts, runs_table};
@@ -12,7 +12,7 @@ use crate::restore_test::RestoreTest;
 pub fn runs_markdown(runs: &[RunRecord]) -> String {
     let mut parts = vec![
         format!("### Lifeboat drills: {}", counts(runs)),
-        markdown_table(runs_table(runs)),
+        markdown_table(&runs_table(runs)),
     ];
     for run in runs.iter().filter(|run| !run.is_as_expected()) {
         let findings = run.report.findings.iter();
@@ -21,8 +21,8 @@ pub fn runs_markdown(runs: &[RunRecord]) -> String {
             .collect();
         parts.push(format!(
             "**{} on {}**: {}, expected {}:\n\n{}",
-            run.scenario,
-            run.server,
+            escape(&run.scenario),
+            escape(&run.server),
             run.result(),
             run.expected.result,
             lines.join("\n")
@@ -40,7 +40,7 @@ pub fn restore_test_markdown(restore_test: &RestoreTest) -> String {
             restore_test.server,
             recovery_time(restore_test)
         ),
-        markdown_table(restore_test_table(restore_test)),
+        markdown_table(&restore_test_table(restore_test)),
     ];
     let failures: Vec<_> = restore_test
         .all_checks()
@@ -50,12 +50,12 @@ pub fn restore_test_markdown(restore_test: &RestoreTest) -> String {
                 "- **{} {}** of {}: {}",
                 check.name,
                 check.result.name(),
-                stream.unwrap_or("the backup"),
+                escape(stream.unwrap_or("the backup")),
                 escape(&check.detail)
             );
             if let Some(means) = &check.explanation {
                 line.push_str(". _");
-                line.push_str(means);
+                line.push_str(&escape(means));
                 line.push('_');
             }
             line
@@ -74,15 +74,26 @@ pub fn restore_test_markdown(restore_test: &RestoreTest) -> String {
     parts.join("\n\n") + "\n"
 }
 
-fn markdown_table(mut table: Table) -> String {
+/// Formats a table whose cells stay text.
+pub(super) fn markdown_table(text: &Table) -> String {
+    let cells = |row: &Row| Row::from(row.cell_iter().map(|cell| escape(&cell.content())));
+    let mut table = Table::new();
     table
         .load_style(ASCII_MARKDOWN)
         // Independent of the width of the terminal.
-        .set_content_arrangement(ContentArrangement::Disabled);
-    for column in table.column_iter_mut() {
-        column.set_padding((1, 1));
+        .set_content_arrangement(ContentArrangement::Disabled)
+        .add_rows(text.row_iter().map(cells));
+    if let Some(header) = text.header() {
+        table.set_header(cells(header));
     }
     table.to_string()
+}
+
+/// Formats text as a block of code. Its fence is longer than any in the text.
+pub(super) fn code_block(language: &str, text: &str) -> String {
+    let longest = text.split(|character| character != '`').map(str::len).max();
+    let fence = "`".repeat(longest.unwrap_or(0).max(2) + 1);
+    format!("{fence}{language}\n{}\n{fence}", text.trim_end())
 }
 
 /// Escapes the special characters of Markdown, and replaces line breaks by spaces.
@@ -90,8 +101,8 @@ pub(super) fn escape(text: &str) -> String {
     let mut escaped = String::new();
     for character in text.chars() {
         match character {
-            '\n' => escaped.push(' '),
-            '\\' | '`' | '*' | '_' | '<' | '>' | '|' | '[' | ']' => {
+            '\n' | '\r' => escaped.push(' '),
+            '\\' | '`' | '*' | '_' | '<' | '>' | '|' | '[' | ']' | '&' | '$' | '~' => {
                 escaped.push('\\');
                 escaped.push(character);
             }
@@ -108,5 +119,14 @@ mod tests {
     #[test]
     fn special_characters_are_escaped() {
         assert_eq!(escape("a_b <c> | d\n*e*"), r"a\_b \<c\> \| d \*e\*");
+    }
+
+    #[test]
+    fn names_in_tables_and_code_stay_text() {
+        let mut table = Table::new();
+        table.set_header(["stream"]).add_row(["a|[b](c)<img>"]);
+        let last = markdown_table(&table).lines().last().unwrap().to_owned();
+        assert_eq!(last, r"| a\|\[b\](c)\<img\> |");
+        assert_eq!(code_block("sh", "a ``` b\n"), "````sh\na ``` b\n````");
     }
 }

@@ -1,9 +1,9 @@
 //! Formats matrices as text and in Markdown.
 
-use comfy_table::presets::{ASCII_MARKDOWN, NOTHING};
+use comfy_table::presets::NOTHING;
 use comfy_table::{ContentArrangement, Table as TextTable};
 
-use super::markdown::escape;
+use super::markdown::{escape, markdown_table};
 use crate::matrix::{Cell, Change, Row, Table};
 use crate::model::TestResult;
 
@@ -28,18 +28,16 @@ pub fn matrix_text(table: &Table, earlier: Option<&Table>) -> String {
 
 /// Formats a matrix in Markdown, with the known failures.
 pub fn matrix_markdown(table: &Table, earlier: Option<&Table>) -> String {
-    let mut text_table = text_table(table, earlier);
-    text_table.load_style(ASCII_MARKDOWN);
     let mut parts = vec![
-        text_table.to_string(),
+        markdown_table(&text_table(table, earlier)),
         format!("{LEGEND}\n\n{}", matrix_counts(table)),
     ];
     let known: Vec<_> = table
         .cells()
         .filter_map(|(row, version, cell)| {
             let because = cell.expected.because.as_ref()?;
-            let because = escape(because);
-            Some(format!("- `{}` on {version}: {because}", row.scenario))
+            let text = format!("{} on {version}: {because}", row.scenario);
+            Some(format!("- {}", escape(&text)))
         })
         .collect();
     if !known.is_empty() {

@@ -4,7 +4,7 @@ use comfy_table::{CellAlignment, ColumnConstraint, Table};
 
 use super::text_table;
 use crate::checker::RunRecord;
-use crate::model::TestResult;
+use crate::model::{TestResult, quote_path};
 
 /// The number of findings that are shown for each run. The artifacts contain all of them.
 const MAX_FINDINGS: usize = 8;
@@ -171,9 +171,12 @@ fn artifacts(runs: &[RunRecord]) -> String {
     }
     let only = (runs.len() == 1).then(|| &runs[0]);
     let reported = runs.iter().find(|run| !run.is_as_expected()).or(only);
-    lines.extend(
-        reported.map(|run| format!("HTML report: lifeboat report {}", run.artifacts.display())),
-    );
+    lines.extend(reported.map(|run| {
+        format!(
+            "HTML report: lifeboat report {}",
+            quote_path(&run.artifacts)
+        )
+    }));
     lines.join("\n")
 }
 
