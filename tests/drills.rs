@@ -2,6 +2,7 @@
 //!
 //! They run on the server version in `LIFEBOAT_SERVER_VERSION`, by default on the newest one.
 
+mod limits;
 mod results;
 
 use serde_json::Value;

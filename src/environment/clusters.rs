@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use super::artifacts::Artifacts;
 use super::settings::DrillSettings;
-use crate::spec::{ClusterSpec, Setup, StreamSpec};
+use crate::spec::{ClusterSpec, Setup, StreamSpec, Workload};
 
 /// The JetStream domains of the first cluster and the recovery cluster, if leaf nodes connect them.
 const FIRST_DOMAIN: &str = "first";
@@ -83,14 +83,20 @@ impl Clusters {
         artifacts: &Artifacts,
     ) -> Result<Self, String> {
         let is_connected = setup.has_leaf_nodes();
-        let mut first = builder(&setup.cluster, &setup.streams, settings, &servers)?;
+        let mut first = builder(
+            &setup.cluster,
+            &setup.streams,
+            setup.workload,
+            settings,
+            &servers,
+        )?;
         if is_connected {
             first = first.domain(FIRST_DOMAIN).accept_leaf_nodes();
         }
         let first = start(first, artifacts).await?;
         let recovery = match &setup.recovery_cluster {
             Some(spec) => {
-                let mut builder = builder(spec, &[], settings, &servers)?;
+                let mut builder = builder(spec, &[], setup.workload, settings, &servers)?;
                 if is_connected {
                     builder = builder.domain(RECOVERY_DOMAIN).leaf_of(&first);
                 }
@@ -183,6 +189,7 @@ pub(crate) fn placement_tag(stream: &str) -> String {
 fn builder(
     spec: &ClusterSpec,
     streams: &[StreamSpec],
+    workload: Workload,
     settings: &DrillSettings,
     servers: &Servers,
 ) -> Result<ClusterBuilder, String> {
@@ -226,6 +233,9 @@ fn builder(
     }
     if let Some(interval) = &spec.sync_interval {
         builder = builder.sync_interval(interval);
+    }
+    if let Some(bytes) = workload.max_payload() {
+        builder = builder.extra_config(format!("max_payload: {bytes}"));
     }
     if let Some(bytes) = spec.disk_bytes {
         builder = builder.disk_size(bytes);

@@ -5,6 +5,7 @@ mod background_transfers;
 mod backups;
 mod clients;
 mod clusters;
+mod consumer;
 mod context;
 mod hangs;
 mod leadership;
@@ -15,6 +16,7 @@ mod node_selection;
 mod poller;
 mod progress;
 mod progress_checker;
+mod recorder;
 mod replica_health;
 mod settings;
 mod step_error;
@@ -33,13 +35,11 @@ pub(crate) use mirror_lag::{is_caught_up, is_complete, newest_in_first_cluster};
 pub(crate) use node_faults::{freeze, names_of, thaw};
 pub(crate) use progress::{LoadCounters, ProgressListener, Throughput};
 pub(crate) use progress_checker::ProgressChecker;
+pub(crate) use recorder::{ANSWER_WITHIN, RETRY_DELAY, Recorder};
 pub(crate) use replica_health::{
     have_same_end, holders, leader_state, replicas_complete, replicas_equal, running_members,
 };
 pub(crate) use settings::DrillSettings;
 pub(crate) use step_error::{Outcome, StepError, failed, not_run};
 pub(crate) use stream_update::{change_stream, change_unavailable_stream, set_field};
-pub(crate) use workload::{
-    ANSWER_WITHIN, BULK_IN_FLIGHT, MAX_REPUBLISHED, Publisher, RETRY_DELAY, Recorder,
-    RunningWorkload,
-};
+pub(crate) use workload::{BULK_IN_FLIGHT, MAX_REPUBLISHED, Publisher, RunningWorkload};

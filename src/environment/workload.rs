@@ -12,64 +12,27 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval};
 
-use super::clients::Clients;
-use super::progress::{LoadCounters, ProgressListener};
-use crate::history::{AckOutcome, Event, HistoryWriter, PubAck, PublishOutcome};
+use super::consumer::consume;
+use super::progress::LoadCounters;
+use super::recorder::{ANSWER_WITHIN, RETRY_DELAY, Recorder};
+use crate::history::{Event, PubAck, PublishOutcome};
 use crate::spec::{Setup, StreamSpec, Workload};
 use lifeboat_archive::model::Digest;
-use lifeboat_engine::jetstream::{
-    Acknowledgement, Connection, Delivery, OutgoingMessage, PullConsumer, RequestError,
-};
+use lifeboat_engine::jetstream::{Acknowledgement, Connection, OutgoingMessage, RequestError};
 
-/// A publish or acknowledgement without a response for that long has an unknown outcome.
-pub(crate) const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 /// The most concurrent publishes of the workload. If servers hang, publishers wait.
 const MAX_IN_FLIGHT: usize = 256;
 /// The most concurrent publishes of a step.
 pub(crate) const BULK_IN_FLIGHT: usize = 64;
 /// The most messages that a step can publish again.
 pub(crate) const MAX_REPUBLISHED: usize = 10_000;
-const PULL_BATCH: usize = 100;
-const PULL_EXPIRES: Duration = Duration::from_millis(500);
-pub(crate) const RETRY_DELAY: Duration = Duration::from_millis(100);
-
-#[derive(Clone)]
-pub(crate) struct Recorder {
-    pub(crate) clients: Clients,
-    pub(crate) history: Arc<HistoryWriter>,
-    pub(crate) counters: Arc<LoadCounters>,
-    pub(crate) listener: Arc<dyn ProgressListener>,
-    pub(crate) seed: u64,
-    /// The names of the regions, if there are several.
-    pub(crate) regions: Arc<[String]>,
-}
-
-impl Recorder {
-    /// Returns the region to which a client is connected, if there are several.
-    fn region_of(&self, client: &Connection) -> Option<String> {
-        if self.regions.is_empty() {
-            return None;
-        }
-        client
-            .cluster_name()
-            .filter(|name| self.regions.contains(name))
-    }
-
-    /// Records an event, and reports it unless it concerns a single message.
-    pub(crate) fn record(&self, event: Event) {
-        if !event.is_frequent() {
-            self.listener.event(&event);
-        }
-        self.history.record(event);
-    }
-}
 
 /// Publishes to one stream. Each message is different, and follows from the seed.
 #[derive(Clone)]
 pub(crate) struct Publisher {
     recorder: Recorder,
     stream: StreamSpec,
-    payload_bytes: usize,
+    workload: Workload,
     last_number: Arc<AtomicU64>,
     /// Counters of this stream only.
     counters: Arc<LoadCounters>,
@@ -98,7 +61,7 @@ impl Publisher {
         Self {
             recorder,
             stream: stream.clone(),
-            payload_bytes: workload.payload_bytes,
+            workload,
             last_number: Arc::default(),
             counters: Arc::default(),
             first: Arc::default(),
@@ -172,7 +135,7 @@ impl Publisher {
     /// Returns a message with its id and the digest of its payload.
     fn message(&self, number: u64) -> (String, Digest, OutgoingMessage) {
         let mut random = fastrand::Rng::with_seed(self.recorder.seed ^ number.rotate_left(32));
-        let mut payload = vec![0; self.payload_bytes];
+        let mut payload = vec![0; self.workload.payload_bytes];
         random.fill(&mut payload);
         let id = format!("{}-{number}", self.stream.name);
         let digest = Digest::of(&payload);
@@ -206,7 +169,7 @@ impl Publisher {
                 .take_while(|_| has_time());
             let mut batch = futures_util::stream::iter(turns)
                 .map(|client| self.publish(client))
-                .buffer_unordered(BULK_IN_FLIGHT);
+                .buffer_unordered(self.workload.at_once(BULK_IN_FLIGHT));
             let before = acknowledged;
             while let Some(is_acknowledged) = batch.next().await {
                 acknowledged += u64::from(is_acknowledged);
@@ -226,13 +189,14 @@ impl Publisher {
         let mut ticks = interval(Duration::from_secs(1) / rate);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut failovers = self.recorder.clients.subscribe();
-        let mut turns = Turns::of(&failovers.borrow_and_update().publishing);
+        let limit = self.workload.at_once(MAX_IN_FLIGHT);
+        let mut turns = Turns::of(&failovers.borrow_and_update().publishing, limit);
         let mut in_flight = JoinSet::new();
         loop {
             tokio::select! {
                 _ = stop.changed() => break,
                 Ok(()) = failovers.changed() => {
-                    turns = Turns::of(&failovers.borrow_and_update().publishing);
+                    turns = Turns::of(&failovers.borrow_and_update().publishing, limit);
                 }
                 _ = ticks.tick() => {}
             }
@@ -258,8 +222,8 @@ struct Turns {
 }
 
 impl Turns {
-    fn of(clients: &[Connection]) -> Self {
-        let limit = (MAX_IN_FLIGHT / clients.len().max(1)).max(1);
+    fn of(clients: &[Connection], total: usize) -> Self {
+        let limit = (total / clients.len().max(1)).max(1);
         let limited = |client: &Connection| (client.clone(), Arc::new(Semaphore::new(limit)));
         Self {
             clients: clients.iter().map(limited).collect(),
@@ -330,7 +294,13 @@ impl RunningWorkload {
         for stream in &setup.streams {
             for name in &stream.consumers {
                 let (recorder, stream) = (recorder.clone(), stream.name.clone());
-                let task = consume(recorder, stream, name.clone(), consuming.clone());
+                let task = consume(
+                    recorder,
+                    stream,
+                    name.clone(),
+                    setup.workload,
+                    consuming.clone(),
+                );
                 running.consumers.spawn(task);
             }
         }
@@ -351,50 +321,4 @@ impl RunningWorkload {
         self.stop_consuming.send_replace(true);
         while self.consumers.join_next().await.is_some() {}
     }
-}
-
-/// Pulls and acknowledges until it is stopped. Errors are expected during failures and retried.
-async fn consume(recorder: Recorder, stream: String, name: String, stop: watch::Receiver<bool>) {
-    while !*stop.borrow() {
-        // A message has to be acknowledged to the cluster that delivered it.
-        let _no_failover = recorder.clients.keep().await;
-        let consumer = recorder.clients.admin().consumer(&stream, &name);
-        let Ok(batch) = consumer.pull(PULL_BATCH, PULL_EXPIRES).await else {
-            pause_for(RETRY_DELAY).await;
-            continue;
-        };
-        recorder.counters.delivered.add(batch.deliveries.len());
-        for delivery in &batch.deliveries {
-            recorder.history.record(Event::MessageDelivered {
-                stream: stream.clone(),
-                consumer: consumer.name().to_owned(),
-                attempt: delivery.attempt,
-                message: delivery.message.fingerprint(),
-            });
-        }
-        let deliveries = batch.deliveries.iter();
-        let acks = deliveries.map(|delivery| acknowledge(&recorder, &stream, &consumer, delivery));
-        futures_util::future::join_all(acks).await;
-        if batch.error.is_some() {
-            pause_for(RETRY_DELAY).await;
-        }
-    }
-}
-
-async fn acknowledge(
-    recorder: &Recorder,
-    stream: &str,
-    consumer: &PullConsumer,
-    delivery: &Delivery,
-) {
-    let outcome = match consumer.acknowledge(delivery, ANSWER_WITHIN).await {
-        Ok(()) => AckOutcome::Confirmed,
-        Err(_) => AckOutcome::Unknown,
-    };
-    recorder.history.record(Event::MessageAcked {
-        stream: stream.to_owned(),
-        consumer: consumer.name().to_owned(),
-        id: delivery.message.id().to_owned(),
-        outcome,
-    });
 }

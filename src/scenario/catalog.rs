@@ -2,6 +2,7 @@
 
 use std::ffi::OsStr;
 use std::fs;
+use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
 use glob::Pattern;
@@ -153,12 +154,23 @@ impl Catalog {
     }
 }
 
+/// The longest scenario file. Parsing needs many times its size.
+const MAX_FILE_BYTES: u64 = 1 << 20;
+
 fn read_text(path: &Path) -> Result<String, Diagnostic> {
-    fs::read_to_string(path).map_err(|error| Diagnostic {
+    let error = |message| Diagnostic {
         path: path.to_owned(),
         position: None,
-        message: error.to_string(),
-    })
+        message,
+    };
+    let mut bytes = Vec::new();
+    let file = fs::File::open(path).map(|file| file.take(MAX_FILE_BYTES + 1));
+    let read = file.and_then(|mut file| file.read_to_end(&mut bytes));
+    if read.map_err(|reason| error(reason.to_string()))? as u64 > MAX_FILE_BYTES {
+        let message = "a scenario has at most 1 MiB; check the path, or split the drill";
+        return Err(error(String::from(message)));
+    }
+    String::from_utf8(bytes).map_err(|_| error(String::from("it is not UTF-8; save it as UTF-8")))
 }
 
 fn source(path: &Path, text: String) -> Result<Source, Diagnostic> {

@@ -167,13 +167,23 @@ fn fields_of(schema: &Value, definitions: &Map<String, Value>) -> Vec<FieldDocum
     let required = schema["required"].as_array().cloned().unwrap_or_default();
     let fields = properties.iter().map(|(name, field)| FieldDocumentation {
         name: name.clone(),
-        about: one_line(text_of(field, "description").unwrap_or_default()),
+        about: about_field(field),
         is_required: required.iter().any(|one| one == name),
         value: value_kind(field, definitions),
     });
     let (mut fields, optional): (Vec<_>, Vec<_>) = fields.partition(|field| field.is_required);
     fields.extend(optional);
     fields
+}
+
+/// The description of a field, with the range of a number before its default.
+fn about_field(field: &Value) -> String {
+    let about = one_line(text_of(field, "description").unwrap_or_default());
+    let (Some(min), Some(max)) = (field.get("minimum"), field.get("maximum")) else {
+        return about;
+    };
+    let (text, default) = about.split_at(about.find(" [default").unwrap_or(about.len()));
+    format!("{text} ({min} to {max}){default}")
 }
 
 fn value_kind(field: &Value, definitions: &Map<String, Value>) -> ValueKind {

@@ -23,8 +23,9 @@ const RECOVERY_PREFIX: &str = "r";
 #[serde(deny_unknown_fields)]
 pub(crate) struct ClusterTable {
     /// Number of nodes [default: 3]
+    #[schemars(range(min = 1, max = MAX_CLUSTER_NODES))]
     nodes: Option<At<u64>>,
-    /// Regions and their numbers of nodes, instead of `nodes`: clusters that gateways connect. Their nodes are called `REGION-1`, `REGION-2` and so on
+    /// Regions and their numbers of nodes, instead of `nodes`: clusters that gateways connect. Their nodes, at most 15 together, are called `REGION-1`, `REGION-2` and so on
     #[serde(default)]
     regions: BTreeMap<At<String>, At<u64>>,
     /// Server version of a recovery cluster; `--server-version` sets that of the first one

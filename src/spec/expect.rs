@@ -22,12 +22,14 @@ pub(crate) struct ExpectTable {
     /// Which acknowledged messages are lost, and no others
     pub(crate) lost: At<LossScope>,
     /// Number of replicas of every stream at the end [default: as configured]
+    #[schemars(range(min = 1, max = crate::spec::MAX_REPLICAS))]
     pub(crate) replicas: Option<At<u64>>,
     /// Longest time from the first fault until the stream is complete again
     recovery_time: Option<At<Time>>,
     /// Longest time without an acknowledged message
     write_outage: Option<Time>,
     /// Fewest acknowledged messages for a result [default: 100]
+    #[schemars(range(min = 1, max = MAX_MIN_ACKNOWLEDGED))]
     min_acknowledged: Option<At<u64>>,
     /// Known failures of server versions
     #[serde(default)]

@@ -24,6 +24,7 @@ pub(crate) struct StreamTable {
     /// Subjects; publishers use the first one
     subjects: Option<At<Vec<String>>>,
     /// Number of subjects to publish to; the first subject has to end in `*` or `>`
+    #[schemars(range(min = 1, max = MAX_KEYS))]
     keys: Option<At<u64>>,
     /// Whether the stream is an object bucket, filled by `put_objects`
     #[serde(default)]
@@ -33,6 +34,7 @@ pub(crate) struct StreamTable {
     /// Streams to source
     sources: Option<At<Vec<At<String>>>>,
     /// Number of replicas [default: 1]
+    #[schemars(range(min = 1, max = MAX_REPLICAS))]
     replicas: Option<At<u64>>,
     /// Nodes that hold the replicas at the start; the first is the leader [default: chosen by the servers]
     nodes: Option<At<Vec<At<String>>>>,
@@ -45,6 +47,7 @@ pub(crate) struct StreamTable {
     /// Mirror the stream in the recovery cluster, under the same name. Leaf nodes then connect both clusters
     standby: Option<At<bool>>,
     /// Number of replicas of the consumers [default: as the stream]
+    #[schemars(range(min = 1, max = MAX_REPLICAS))]
     pub(super) consumer_replicas: Option<At<u64>>,
     /// Other fields of the stream configuration, as the server names them
     #[serde(default)]

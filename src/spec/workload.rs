@@ -8,17 +8,25 @@ use super::values::Size;
 
 /// High enough to measure a write outage of a tenth of a second.
 const RATE: u64 = 200;
+/// The same for messages that exceed the default limit of servers, which would fill a disk within a minute.
+const RATE_OF_LARGE: u64 = 20;
 const MAX_RATE: u64 = 100_000;
 const PAYLOAD_BYTES: u64 = 1 << 10;
 const MAX_PAYLOAD_BYTES: u64 = 8 << 20;
+/// The default `max_payload` of servers, and the part of it that headers need.
+const SERVER_MAX_PAYLOAD: usize = 1 << 20;
+const HEADER_BYTES: usize = 4 << 10;
+/// The bytes that a client publishes or pulls at once. Servers disconnect clients that have 64 MiB pending.
+const BYTES_AT_ONCE: usize = 16 << 20;
 
 /// The publishers of every stream. Consumers read everything.
 #[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct WorkloadTable {
-    /// Messages per second and stream; with 0 only steps publish [default: 200]
+    /// Messages per second and stream; with 0 only steps publish [default: 200, or 20 from a size of 1MiB on]
+    #[schemars(range(max = MAX_RATE))]
     rate: Option<At<u64>>,
-    /// Payload size of a message [default: 1KiB]
+    /// Payload size of a message, at most 8MiB [default: 1KiB]
     size: Option<At<Size>>,
 }
 
@@ -29,18 +37,31 @@ pub struct Workload {
     pub payload_bytes: usize,
 }
 
+impl Workload {
+    /// Returns the `max_payload` that servers need, if their default is too small.
+    pub(crate) fn max_payload(self) -> Option<usize> {
+        Some(self.payload_bytes + HEADER_BYTES).filter(|bytes| *bytes > SERVER_MAX_PAYLOAD)
+    }
+
+    /// Reduces a number of messages that are in flight together, if they are large.
+    pub(crate) fn at_once(self, messages: usize) -> usize {
+        (BYTES_AT_ONCE / self.payload_bytes.max(1)).clamp(1, messages)
+    }
+}
+
 impl WorkloadTable {
     pub(crate) fn resolve(&self) -> Result<Workload> {
-        let rate = match &self.rate {
-            Some(rate) => rate.in_range(0..=MAX_RATE, "messages per second")?,
-            None => RATE,
-        };
         let bytes = match &self.size {
             Some(size) if size.bytes() > MAX_PAYLOAD_BYTES => {
                 return Err(size.error("message size exceeds the 8 MiB limit"));
             }
             Some(size) => size.bytes(),
             None => PAYLOAD_BYTES,
+        };
+        let rate = match &self.rate {
+            Some(rate) => rate.in_range(0..=MAX_RATE, "messages per second")?,
+            None if bytes >= SERVER_MAX_PAYLOAD as u64 => RATE_OF_LARGE,
+            None => RATE,
         };
         Ok(Workload {
             rate: u32::try_from(rate).unwrap_or(u32::MAX),

@@ -3,6 +3,8 @@
 use super::prelude::*;
 
 /// Add a new node with an empty disk
+///
+/// A drill can add at most 64 nodes.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct AddNode {

@@ -21,6 +21,7 @@ pub(crate) struct DeleteMessages {
     /// Stream with the messages
     stream: At<String>,
     /// Delete one of this many messages
+    #[schemars(range(min = 1, max = MAX_EVERY))]
     every: At<u64>,
 }
 

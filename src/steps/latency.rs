@@ -17,7 +17,7 @@ const MAX_DELAY: Duration = Duration::from_secs(60);
 pub(crate) struct Latency {
     /// Nodes on one side
     node: At<Nodes>,
-    /// Delay in each direction, such as `50ms`
+    /// Delay in each direction, such as `50ms`; at most 60s
     by: At<Time>,
     /// Nodes on the other side [default: all others]
     from: Option<At<Nodes>>,

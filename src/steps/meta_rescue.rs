@@ -14,6 +14,7 @@ pub(crate) struct MetaRescue {
     /// Surviving node that receives the request
     node: At<NodeSelector>,
     /// New size of the quorum [default: 1]
+    #[schemars(range(min = 0, max = MAX_QUORUM))]
     quorum: Option<At<u64>>,
     /// The servers have to reject the request
     #[serde(default)]

@@ -23,8 +23,9 @@ pub(crate) struct Publish {
     /// Stream to publish to
     stream: At<String>,
     /// Number of messages
+    #[schemars(range(min = 1, max = MAX_MESSAGES))]
     messages: At<u64>,
-    /// Publish the first acknowledged messages again; the stream has to detect them as duplicates
+    /// Publish the first acknowledged messages again, at most 10,000; the stream has to detect them as duplicates
     #[serde(default)]
     again: bool,
 }

@@ -11,6 +11,7 @@ pub(crate) struct Purge {
     /// Stream to purge
     stream: At<String>,
     /// Number of newest messages to keep [default: 0]
+    #[schemars(range(min = 1, max = MAX_KEPT))]
     keep: Option<At<u64>>,
 }
 

@@ -18,8 +18,9 @@ pub(crate) struct PutObjects {
     /// Bucket
     bucket: At<String>,
     /// Number of objects
+    #[schemars(range(min = 1, max = MAX_OBJECTS))]
     objects: At<u64>,
-    /// Size of each object
+    /// Size of each object, at most 64MiB
     size: At<Size>,
 }
 

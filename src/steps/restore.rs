@@ -12,6 +12,7 @@ pub(crate) struct Restore {
     /// Backup to restore
     backup: At<String>,
     /// Number of replicas [default: as in the backup]
+    #[schemars(range(min = 1, max = crate::spec::MAX_REPLICAS))]
     replicas: Option<At<u64>>,
     /// Fields of the stream configuration to change
     #[serde(default)]

@@ -14,6 +14,7 @@ pub(crate) struct WaitReplicas {
     /// Stream to wait for
     stream: At<String>,
     /// Number of complete replicas [default: those of the configuration, or `expect.replicas`]
+    #[schemars(range(min = 1, max = crate::spec::MAX_REPLICAS))]
     replicas: Option<At<u64>>,
     /// Time limit [default: 60s]
     #[serde(default)]

@@ -6,6 +6,9 @@ use super::Scope;
 use crate::spec::at::{At, Result};
 use crate::spec::node_selector::{NodeSelector, Nodes};
 
+/// Each node is a process or a container on one machine.
+const MAX_ADDED_NODES: usize = 64;
+
 impl Scope {
     pub(crate) fn node(&self, node: &At<NodeSelector>) -> Result<()> {
         self.check_node(node, node)
@@ -127,6 +130,10 @@ impl Scope {
     pub(crate) fn add_node(&mut self, name: Option<&At<String>>) -> Result<()> {
         if !self.cluster().regions.is_empty() {
             let message = "nodes can't be added to a cluster with regions";
+            return Err(self.step_error(message));
+        }
+        if self.effects.added_nodes == MAX_ADDED_NODES {
+            let message = format!("a drill can add at most {MAX_ADDED_NODES} nodes; split it");
             return Err(self.step_error(message));
         }
         self.added_nodes += 1;
