@@ -2,9 +2,11 @@
 
 mod consumer;
 mod digest;
+mod encoding;
 mod message;
 mod name_filter;
 mod retention;
+mod size;
 mod subject;
 mod text;
 mod upstreams;
@@ -13,10 +15,12 @@ pub use consumer::{
     ConsumerPosition, SequencePair, filter_subjects, inactive_threshold, is_durable, is_short_lived,
 };
 pub use digest::Digest;
+pub use encoding::decode_text;
 pub(crate) use message::header_value;
 pub use message::{Fingerprint, StoredMessage};
 pub use name_filter::{NameFilter, PLACEHOLDER_PREFIX};
 pub use retention::{Retention, RetentionPolicy};
+pub use size::{SizeUnits, parse_size};
 pub use subject::SubjectPattern;
 pub use text::{count, did_you_mean};
 pub use upstreams::{group_upstreams_first, upstream_configs, upstreams};
