@@ -1,7 +1,9 @@
 //! Tests of logins, TLS and contexts of the `nats` CLI, with servers that require them.
 
+mod container_engine;
 mod denied;
 mod logins;
+mod tls;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -121,7 +123,7 @@ async fn accepts_a_token() {
     let _done = back_up(&["--user", "s3cret"]).expect_code(0);
     let called = back_up(&["--token", "wrong"]).expect_code(14);
     assert!(!called.stderr.contains("wrong"), "{}", called.stderr);
-    let called = back_up(&["--token", "s3cret", "--nkey", "/x"]).expect_code(2);
+    let called = back_up(&["--user", "me", "--password", "pw", "--nkey", "/x"]).expect_code(2);
     assert!(called.stderr.contains("one of"), "{}", called.stderr);
     let environment = [("NATS_URL", &*server.url), ("NATS_TOKEN", "s3cret")];
     let _done = server.back_up(&[], &environment).expect_code(0);
@@ -179,6 +181,48 @@ async fn reads_servers_and_logins_from_contexts() {
         "{}",
         called.stderr
     );
+}
+
+#[tokio::test]
+async fn contexts_combine_with_options_as_in_the_nats_cli() {
+    let configuration = "authorization { users = [ { user: me, password: pw } ] }";
+    let server = Server::start(tempfile::tempdir().unwrap(), configuration).await;
+    let context = json!({ "url": server.url, "user": "me", "token": null });
+    server.write_context("prod", &context);
+    let password = [("NATS_PASSWORD", "pw")];
+    let _rejected = server.back_up(&["--context", "prod"], &[]).expect_code(14);
+    let _done = server
+        .back_up(&["--context", "prod"], &password)
+        .expect_code(0);
+
+    // Editors on Windows add a byte order mark.
+    let file = server.lifeboat.home.path().join("local.json");
+    fs::write(file, format!("\u{feff}{context}\r\n")).unwrap();
+    for path in ["./local.json", "local.json"] {
+        let _done = server
+            .back_up(&["--context", path], &password)
+            .expect_code(0);
+    }
+    server.select_context("\u{feff}prod\r\n");
+    let _done = server.back_up(&[], &password).expect_code(0);
+
+    let arguments = ["--no-context", "-s", &server.url, "--user", "me"];
+    let environment = [password[0], ("NATS_CONTEXT", "missing")];
+    let _done = server.back_up(&arguments, &environment).expect_code(0);
+    let both = [&arguments[..], &["--context", "prod"]].concat();
+    let called = server.back_up(&both, &environment).expect_code(2);
+    assert!(called.stderr.contains("either"), "{}", called.stderr);
+}
+
+#[tokio::test]
+async fn a_socks_proxy_is_named_as_unsupported() {
+    let server = Server::start(tempfile::tempdir().unwrap(), "").await;
+    for (proxy, is_named) in [(&*server.url, true), ("", false)] {
+        let called = server.back_up(&["-s", &server.url], &[("NATS_SOCKS_PROXY", proxy)]);
+        let stderr = called.expect_code(0).stderr;
+        let note = "NATS_SOCKS_PROXY is not supported";
+        assert_eq!(stderr.contains(note), is_named, "{stderr}");
+    }
 }
 
 /// Writes a CA certificate, and certificates for a server and a client.

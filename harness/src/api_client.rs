@@ -1,8 +1,11 @@
 //! Requests to the JetStream API and to the system services of a cluster.
 
+mod tls;
+
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use async_nats::rustls::RootCertStore;
 use async_nats::{Client, ConnectOptions, RequestErrorKind};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -136,11 +139,26 @@ async fn connect(
     user: Credentials,
     servers: Vec<SocketAddr>,
 ) -> Result<Client, async_nats::ConnectError> {
+    // Few clusters require TLS, so the others do not wait until the system's certificates are read.
+    match connect_trusting(user.clone(), &servers, RootCertStore::empty()).await {
+        Err(error) if tls::is_untrusted(&error) => {
+            connect_trusting(user, &servers, tls::system_roots()).await
+        }
+        result => result,
+    }
+}
+
+async fn connect_trusting(
+    user: Credentials,
+    servers: &[SocketAddr],
+    roots: RootCertStore,
+) -> Result<Client, async_nats::ConnectError> {
     let servers: Vec<async_nats::ServerAddr> = servers
         .iter()
         .filter_map(|address| format!("nats://{address}").parse().ok())
         .collect();
     ConnectOptions::with_user_and_password(user.user, user.password)
+        .tls_client_config(tls::client_config(roots)?)
         .ping_interval(PING_INTERVAL)
         .connection_timeout(TIMEOUT)
         .reconnect_delay_callback(|_| Duration::from_millis(100))

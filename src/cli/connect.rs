@@ -23,22 +23,22 @@ pub(crate) struct Connect {
     pub server: Vec<String>,
     /// Context of the nats CLI [default: the selected one]
     ///
-    /// Other connection options take precedence over the context. The value can also be the absolute path of a
+    /// Other connection options take precedence over the context. The value can also be the path of a
     /// context file.
     #[arg(long, value_name = "NAME", env = "NATS_CONTEXT")]
     pub context: Option<String>,
-    /// Ignore the selected context
-    #[arg(long, conflicts_with = "context")]
+    /// Ignore the selected context and NATS_CONTEXT
+    #[arg(long)]
     pub no_context: bool,
     /// User name, or a token if --password is not set
     ///
     /// A login in the server's address takes precedence, as with the nats CLI.
     #[arg(long, env = "NATS_USER", hide_env_values = true)]
     pub user: Option<String>,
-    /// Password
+    /// Password of --user, or of the user in the context
     #[arg(long, env = "NATS_PASSWORD", hide_env_values = true)]
     pub password: Option<String>,
-    /// Token
+    /// Token; it can be combined with --creds, --jwt or --nkey, for auth callout
     #[arg(long, env = "NATS_TOKEN", hide_env_values = true)]
     pub token: Option<String>,
     /// File with the seed of an nkey

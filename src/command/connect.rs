@@ -1,6 +1,9 @@
 //! Combines options, environment variables and `nats` contexts into connection settings.
 
+use std::env;
+
 use super::Failure;
+use super::output::report_notes;
 use crate::cli::{Connect, SystemLogin};
 use crate::exit::Exit;
 use lifeboat_engine::jetstream::{
@@ -12,6 +15,11 @@ use lifeboat_engine::jetstream::{
 const DEFAULT_SERVER: &str = "nats://127.0.0.1:4222";
 
 pub(super) async fn open(connect: &Connect) -> Result<Connection, Failure> {
+    if env::var_os("NATS_SOCKS_PROXY").is_some_and(|proxy| !proxy.is_empty()) {
+        let note = "NATS_SOCKS_PROXY is not supported, so this connection does not use the proxy; forward a \
+                    port instead, for example with `ssh -L`";
+        report_notes(&[note.to_owned()]);
+    }
     Ok(Connection::open(&settings(connect)?).await?)
 }
 
@@ -29,6 +37,8 @@ pub(super) fn system_settings(
     settings.timeout = connect.timeout.or(settings.timeout);
     if let Some(path) = &system.sys_creds {
         settings.login = Login::Credentials(KeyFile::Path(path.clone()));
+        // The token belongs to the other user.
+        settings.take_additional_token();
     } else if let Some(user) = non_empty(system.sys_user.as_ref()) {
         let password = non_empty(system.sys_password.as_ref());
         let password = password.ok_or_else(|| usage_error("--sys-user requires --sys-password"))?;
@@ -43,31 +53,20 @@ pub(super) fn system_settings(
 fn settings(connect: &Connect) -> Result<ConnectSettings, Failure> {
     let servers = connect.server.iter().filter(|server| !server.is_empty());
     let servers: Vec<String> = servers.cloned().collect();
-    let context = non_empty(connect.context.as_ref());
-    let selected = selected_context().filter(|_| !connect.no_context);
-    let mut settings = match (context, selected) {
-        (Some(name), _) => read_context(&name)?,
-        // An invalid selected context does not matter if the user names the servers.
-        (None, Some(name)) => match read_context(&name) {
-            Err(_) if !servers.is_empty() => ConnectSettings::default(),
-            read => read?,
-        },
-        (None, None) => ConnectSettings::default(),
-    };
+    let mut settings = context_settings(connect, !servers.is_empty())?;
+    let mut token = settings.take_additional_token();
     let has_login = |servers: &[String]| servers.iter().any(|server| server.contains('@'));
     if !servers.is_empty() {
         if has_login(&servers) {
-            settings.login = Login::None;
+            (settings.login, token) = (Login::None, None);
         }
         settings.servers = servers;
     } else if settings.servers.is_empty() {
         settings.servers = vec![DEFAULT_SERVER.to_owned()];
     }
     // A login in the address takes precedence. Variables such as NATS_CREDS may belong to another server.
-    if !has_login(&settings.servers)
-        && let Some(login) = login(connect)?
-    {
-        settings.login = login;
+    if !has_login(&settings.servers) {
+        set_login(&mut settings, connect, token)?;
     }
     if let (Some(certificate), Some(key)) = (&connect.tlscert, &connect.tlskey) {
         settings.tls.client = Some((certificate.clone(), key.clone()));
@@ -87,16 +86,73 @@ fn settings(connect: &Connect) -> Result<ConnectSettings, Failure> {
     Ok(settings)
 }
 
-/// Returns the login of the options. Like the `nats` CLI, it accepts only one.
-fn login(connect: &Connect) -> Result<Option<Login>, Failure> {
-    let mut logins = Vec::new();
+/// Returns the settings of the context that the options name, or of the selected one.
+fn context_settings(connect: &Connect, has_servers: bool) -> Result<ConnectSettings, Failure> {
+    let context = non_empty(connect.context.as_ref());
+    if connect.no_context {
+        // The variable can be inherited, but both options together contradict each other.
+        if context.is_some() && context != env::var("NATS_CONTEXT").ok() {
+            return Err(usage_error("use either --context or --no-context"));
+        }
+        return Ok(ConnectSettings::default());
+    }
+    Ok(match (context, selected_context()) {
+        (Some(name), _) => read_context(&name)?,
+        // An invalid selected context does not matter if the user names the servers.
+        (None, Some(name)) => match read_context(&name) {
+            Err(_) if has_servers => ConnectSettings::default(),
+            read => read?,
+        },
+        (None, None) => ConnectSettings::default(),
+    })
+}
+
+/// Overrides the login of the context. Like the `nats` CLI, it sends a token together with a key, wherever each
+/// comes from.
+fn set_login(
+    settings: &mut ConnectSettings,
+    connect: &Connect,
+    mut context_token: Option<String>,
+) -> Result<(), Failure> {
+    if let Login::Token(token) = &settings.login {
+        context_token = Some(token.clone());
+    }
+    let mut logins = key_logins(connect)?;
+    let mut token = non_empty(connect.token.as_ref()).or(context_token);
     let user = non_empty(connect.user.as_ref());
     match (user, non_empty(connect.password.as_ref())) {
-        (Some(user), Some(password)) => logins.push(Login::Password { user, password }),
-        (Some(token), None) => logins.push(Login::Token(token)),
-        (None, Some(_)) => return Err(usage_error("--password requires --user")),
-        (None, None) => logins.extend(non_empty(connect.token.as_ref()).map(Login::Token)),
+        (Some(user), None) => token = Some(user),
+        (user, Some(password)) => {
+            let user = match (user, &settings.login) {
+                (Some(user), _) => user,
+                (None, Login::Password { user, .. }) => user.clone(),
+                (None, _) => {
+                    let reason = "--password requires --user, or a context with a user";
+                    return Err(usage_error(reason));
+                }
+            };
+            logins.push(Login::Password { user, password });
+            token = None;
+        }
+        (None, None) => {}
     }
+    if logins.len() > 1 {
+        return Err(usage_error(
+            "too many logins; use one of --password, --nkey, --creds and --jwt",
+        ));
+    }
+    if let Some(login) = logins.pop() {
+        settings.login = login;
+    }
+    if let Some(token) = token {
+        settings.add_token(&token);
+    }
+    Ok(())
+}
+
+/// Returns the logins of the options that use an nkey or a JWT.
+fn key_logins(connect: &Connect) -> Result<Vec<Login>, Failure> {
+    let mut logins = Vec::new();
     let key_file = |option, value: &Option<String>| {
         let value = value.as_deref().unwrap_or_default();
         read_key_file(option, value).map_err(usage_error)
@@ -109,12 +165,7 @@ fn login(connect: &Connect) -> Result<Option<Login>, Failure> {
         let seed = seed.map(|seed| read_secret("--seed", &seed).map_err(usage_error));
         logins.push(Login::from_jwt(jwt, seed.transpose()?.as_deref()));
     }
-    if logins.len() > 1 {
-        return Err(usage_error(
-            "too many logins; use one of --user, --token, --nkey, --creds and --jwt",
-        ));
-    }
-    Ok(logins.pop())
+    Ok(logins)
 }
 
 /// Returns the value of an option, unless it is empty. Scripts set unused variables to an empty text.

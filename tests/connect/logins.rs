@@ -187,3 +187,66 @@ async fn accepts_user_jwts_and_embedded_credentials() {
         assert!(!called.stderr.contains(&secret), "{}", called.stderr);
     }
 }
+
+fn credentials_of(operator: &Operator) -> String {
+    format!(
+        "-----BEGIN NATS USER JWT-----\n{}\n------END NATS USER JWT------\n\n\
+         -----BEGIN USER NKEY SEED-----\n{}\n------END USER NKEY SEED------\n",
+        operator.user_jwt, operator.user_seed
+    )
+}
+
+#[tokio::test]
+async fn accepts_credentials_as_editors_save_them() {
+    let operator = operator();
+    let server = Server::start(tempfile::tempdir().unwrap(), &operator.configuration).await;
+    let (text, path) = (credentials_of(&operator), server.path("user.creds"));
+    let utf16 = format!("\u{feff}{text}");
+    for content in [
+        text.replace('\n', " \t\n").into_bytes(),
+        text.replace('\n', "\n  ").into_bytes(),
+        format!("\u{feff}{}", text.replace('\n', "\r\n").trim_end()).into_bytes(),
+        utf16.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+    ] {
+        fs::write(&path, content).unwrap();
+        let arguments = ["-s", &server.url, "--creds", path.to_str().unwrap()];
+        let _done = server.back_up(&arguments, &[]).expect_code(0);
+    }
+}
+
+/// One server requires the JWT and the other one the token, so both are sent if both servers accept the login.
+#[tokio::test]
+async fn sends_a_token_together_with_credentials() {
+    let operator = operator();
+    let token = "s3c:r@t%";
+    let requires_token = format!("authorization {{ token: {token:?} }}");
+    for configuration in [&operator.configuration, &requires_token] {
+        let server = Server::start(tempfile::tempdir().unwrap(), configuration).await;
+        let (url, path) = (&*server.url, server.path("user.creds"));
+        fs::write(&path, credentials_of(&operator)).unwrap();
+        let creds = path.to_str().unwrap();
+        let (jwt, seed) = (&*operator.user_jwt, &*operator.user_seed);
+        server.write_context(
+            "both",
+            &json!({ "url": url, "creds": creds, "token": token }),
+        );
+        server.write_context("creds", &json!({ "url": url, "creds": creds }));
+        server.write_context("token", &json!({ "url": url, "token": token }));
+        for arguments in [
+            &["-s", url, "--token", token, "--creds", creds][..],
+            &["-s", url, "--token", token, "--jwt", jwt, "--seed", seed],
+            &["--context", "both"],
+            &["--context", "both", "-s", url],
+            &["--context", "creds", "--token", token],
+            &["--context", "token", "--creds", creds],
+        ] {
+            let _done = server.back_up(arguments, &[]).expect_code(0);
+        }
+        let arguments = ["--context", "both", "--creds", "missing"];
+        let stderr = server.back_up(&arguments, &[]).expect_code(14).stderr;
+        assert!(
+            stderr.contains("missing") && !stderr.contains("s3c"),
+            "{stderr}"
+        );
+    }
+}

@@ -1,115 +1,14 @@
 //! Changes to the configuration of a restored stream, and the messages that they would evict.
 
+use std::time::Duration;
+
 use serde_json::{Map, Value};
 
 use super::error::{BackupError, Result};
 use super::restore_marker::remove_marker;
 use super::subject_guard::restore_subjects;
+use crate::jetstream::config_fields::{STREAM_FIELDS, intended_field};
 use lifeboat_archive::model::did_you_mean;
-
-#[derive(Debug, Clone, Copy)]
-enum FieldType {
-    Bool,
-    Integer,
-    /// A number of bytes, with an optional unit.
-    Size,
-    /// A duration, stored in nanoseconds.
-    Duration,
-    /// One of these values, or any text if there are none.
-    Text(&'static [&'static str]),
-    /// A list of texts, separated by commas.
-    List,
-    Json,
-}
-
-/// The fields of a stream configuration (`StreamConfig` in the server's `stream.go`).
-const FIELDS: [(&str, FieldType); 37] = [
-    ("allow_atomic", FieldType::Bool),
-    ("allow_batched", FieldType::Bool),
-    ("allow_direct", FieldType::Bool),
-    ("allow_msg_counter", FieldType::Bool),
-    ("allow_msg_schedules", FieldType::Bool),
-    ("allow_msg_ttl", FieldType::Bool),
-    ("allow_rollup_hdrs", FieldType::Bool),
-    ("compression", FieldType::Text(&["none", "s2"])),
-    ("consumer_limits", FieldType::Json),
-    ("deny_delete", FieldType::Bool),
-    ("deny_purge", FieldType::Bool),
-    ("description", FieldType::Text(&[])),
-    ("discard", FieldType::Text(&["old", "new"])),
-    ("discard_new_per_subject", FieldType::Bool),
-    ("duplicate_window", FieldType::Duration),
-    ("first_seq", FieldType::Integer),
-    ("max_age", FieldType::Duration),
-    ("max_bytes", FieldType::Size),
-    ("max_consumers", FieldType::Integer),
-    ("max_msg_size", FieldType::Size),
-    ("max_msgs", FieldType::Integer),
-    ("max_msgs_per_subject", FieldType::Integer),
-    ("metadata", FieldType::Json),
-    ("mirror", FieldType::Json),
-    ("mirror_direct", FieldType::Bool),
-    ("no_ack", FieldType::Bool),
-    ("num_replicas", FieldType::Integer),
-    ("persist_mode", FieldType::Text(&[])),
-    ("placement", FieldType::Json),
-    ("republish", FieldType::Json),
-    (
-        "retention",
-        FieldType::Text(&["limits", "interest", "workqueue"]),
-    ),
-    ("sealed", FieldType::Bool),
-    ("sources", FieldType::Json),
-    ("storage", FieldType::Text(&["file", "memory"])),
-    ("subject_delete_marker_ttl", FieldType::Duration),
-    ("subject_transform", FieldType::Json),
-    ("subjects", FieldType::List),
-];
-
-impl FieldType {
-    /// Parses a value from the command line.
-    fn parse(self, text: &str) -> Result<Value, String> {
-        let json = serde_json::from_str::<Value>(text).ok();
-        match (self, json) {
-            (Self::Bool, Some(json)) if json.is_boolean() => Ok(json),
-            (Self::Integer | Self::Size | Self::Duration, Some(json)) if json.is_i64() => Ok(json),
-            (Self::List | Self::Json, Some(json)) if json.is_array() => Ok(json),
-            (Self::Json, Some(json)) if json.is_object() => Ok(json),
-            (Self::Text(values), _) if values.is_empty() || values.contains(&text) => {
-                Ok(Value::from(text))
-            }
-            (Self::List, _) => Ok(text.split(',').map(str::trim).collect()),
-            (Self::Size, _) => {
-                parse_size(text).ok_or_else(|| format!("{text} is not a size such as 10MiB"))
-            }
-            (Self::Duration, _) => {
-                let duration = humantime::parse_duration(text)
-                    .map_err(|error| format!("{text} is not a duration such as 24h: {error}"))?;
-                let nanos = u64::try_from(duration.as_nanos());
-                Ok(Value::from(nanos.unwrap_or(u64::MAX)))
-            }
-            (Self::Bool, _) => Err(format!("{text} is not true or false")),
-            (Self::Integer, _) => Err(format!("{text} is not a number")),
-            (Self::Json, _) => Err(format!("{text} is not JSON")),
-            (Self::Text(values), _) => Err(format!("{text} is not one of {}", values.join(", "))),
-        }
-    }
-}
-
-/// Parses a number of bytes with a unit.
-fn parse_size(text: &str) -> Option<Value> {
-    let unit_start = text.find(|c: char| !c.is_ascii_digit())?;
-    let (number, unit) = text.split_at(unit_start);
-    let factor: u64 = match unit.trim().to_ascii_lowercase().as_str() {
-        "k" | "kb" | "kib" => 1 << 10,
-        "m" | "mb" | "mib" => 1 << 20,
-        "g" | "gb" | "gib" => 1 << 30,
-        "t" | "tb" | "tib" => 1 << 40,
-        _ => return None,
-    };
-    let number: u64 = number.parse().ok()?;
-    number.checked_mul(factor).map(Value::from)
-}
 
 /// Changes to the configuration of a restored stream.
 #[derive(Debug, Clone, Default)]
@@ -176,13 +75,14 @@ pub fn parse_setting(text: &str) -> Result<(String, Value), String> {
     if field == "name" {
         return Err(String::from("use --rename to rename the stream"));
     }
-    if let Some((_, field_type)) = FIELDS.iter().find(|(name, _)| *name == field) {
+    if let Some((_, field_type)) = STREAM_FIELDS.iter().find(|(name, _)| *name == field) {
         return Ok((field.to_owned(), field_type.parse(value)?));
     }
-    let names = FIELDS.map(|(name, _)| name);
+    let similar = intended_field(field, &STREAM_FIELDS).unwrap_or(field);
+    let names = STREAM_FIELDS.map(|(name, _)| name);
     Err(format!(
         "stream configurations have no field {field}{}",
-        did_you_mean(field, &names)
+        did_you_mean(similar, &names)
     ))
 }
 
@@ -214,9 +114,10 @@ pub(super) fn eviction_obstacles(
         && age < stored.age_ns
         && config.get("max_age") != original.get("max_age")
     {
-        obstacles.push(String::from(
-            "max_age is less than the age of the backup's messages, so they would expire immediately; change it \
-             after the restore",
+        let age = humantime::format_duration(Duration::from_nanos(age));
+        obstacles.push(format!(
+            "max_age {age} is less than the age of the backup's messages, so they would expire immediately; change \
+             it after the restore"
         ));
     }
     for (field, stored, unit) in [

@@ -21,6 +21,7 @@ use super::error::{ConfigFilesError, Result};
 use crate::backup::BackupError;
 use lifeboat_archive::files;
 use lifeboat_archive::is_valid_name;
+use lifeboat_archive::model::decode_text;
 use lifeboat_archive::offline::sha256;
 
 /// Only the owner may read the files, because they reveal subjects and accounts.
@@ -39,7 +40,8 @@ pub(super) enum ConfigFile {
         config: Map<String, Value>,
     },
     Consumer {
-        stream: String,
+        /// `None` if neither the file nor its name states the stream.
+        stream: Option<String>,
         name: String,
         config: Map<String, Value>,
     },
@@ -76,8 +78,7 @@ pub(super) fn write(path: &Path, content: &impl Serialize) -> Result<()> {
 }
 
 pub(super) fn read_positions(path: &Path) -> Result<Positions> {
-    let text = files::read(path).map_err(BackupError::io("reading", path))?;
-    serde_json::from_slice(&text).map_err(|error| {
+    serde_json::from_str(&read_text(path)?).map_err(|error| {
         invalid(
             path,
             "content",
@@ -86,7 +87,12 @@ pub(super) fn read_positions(path: &Path) -> Result<Positions> {
     })
 }
 
-fn invalid(path: &Path, field: &str, reason: &str) -> ConfigFilesError {
+fn read_text(path: &Path) -> Result<String> {
+    let content = files::read(path).map_err(BackupError::io("reading", path))?;
+    decode_text(&content).map_err(|reason| invalid(path, "content", reason))
+}
+
+pub(super) fn invalid(path: &Path, field: &str, reason: &str) -> ConfigFilesError {
     ConfigFilesError::InvalidFile {
         path: path.to_owned(),
         field: field.to_owned(),
@@ -100,13 +106,13 @@ fn text_of<'a>(record: &'a Map<String, Value>, field: &str) -> Option<&'a str> {
 
 /// Reads the configuration of a stream or consumer.
 pub(super) fn read(path: &Path) -> Result<ConfigFile> {
-    let text = files::read(path).map_err(BackupError::io("reading", path))?;
-    let mut record: Map<String, Value> = serde_json::from_slice(&text)
+    let mut record: Map<String, Value> = serde_json::from_str(&read_text(path)?)
         .map_err(|error| invalid(path, "content", &format!("not a JSON object: {error}")))?;
     if record.contains_key("checksum") {
         return read_with_checksum(path, &record);
     }
     let stream = text_of(&record, "stream_name").map(str::to_owned);
+    record.shift_remove("stream_name");
     let config = match record.remove("config") {
         Some(Value::Object(config)) => config,
         Some(_) | None => record,
@@ -116,21 +122,16 @@ pub(super) fn read(path: &Path) -> Result<ConfigFile> {
         let name = name.map(str::to_owned);
         name.ok_or_else(|| invalid(path, field, "missing, or not a valid name"))
     };
-    if !config.contains_key("durable_name") {
+    let mut consumer_fields = ["durable_name", "ack_policy", "deliver_policy"].into_iter();
+    if !consumer_fields.any(|field| config.contains_key(field)) {
         let name = name_in("name")?;
         return Ok(ConfigFile::Stream { name, config });
     }
     let name = name_in("durable_name")?;
     let stream = stream.or_else(|| stream_of_consumer_file(path, &name));
-    let stream = stream
-        .filter(|stream| is_valid_name(stream))
-        .ok_or_else(|| {
-            let reason = format!(
-                "missing; name the file {} to state the stream of the consumer",
-                consumer_file("STREAM", &name)
-            );
-            invalid(path, "stream_name", &reason)
-        })?;
+    if stream.as_ref().is_some_and(|stream| !is_valid_name(stream)) {
+        return Err(invalid(path, "stream_name", "not a valid name"));
+    }
     Ok(ConfigFile::Consumer {
         stream,
         name,
@@ -193,7 +194,7 @@ fn read_with_checksum(path: &Path, record: &Map<String, Value>) -> Result<Config
             }
             let config = config.clone();
             Ok(ConfigFile::Consumer {
-                stream,
+                stream: Some(stream),
                 name,
                 config,
             })
@@ -242,7 +243,7 @@ mod tests {
         let ConfigFile::Consumer { stream, name, .. } = super::read(&path).unwrap() else {
             panic!("not a consumer");
         };
-        assert_eq!((&*stream, &*name), ("A_B", "C"));
+        assert_eq!((stream.as_deref(), &*name), (Some("A_B"), "C"));
     }
 
     #[test]

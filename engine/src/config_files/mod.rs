@@ -5,6 +5,7 @@ mod apply;
 mod compare;
 mod data;
 mod error;
+mod fields;
 mod file;
 mod plan;
 mod positions;

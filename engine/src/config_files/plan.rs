@@ -1,5 +1,6 @@
 //! Compares saved configurations with a server, and plans the changes. Planning changes nothing.
 
+use std::collections::HashSet;
 use std::fmt;
 
 use serde::Serialize;
@@ -78,6 +79,7 @@ impl Plan {
                 .plan_consumer(stream, name, &consumer.config)
                 .await?;
         }
+        planner.check_fields().await;
         if planner.conflicts.is_empty() {
             return Ok(Self {
                 steps: planner.steps,
@@ -132,6 +134,28 @@ impl Planner<'_> {
         Ok(())
     }
 
+    /// Asks the server whether it knows the fields of the steps, once for each set of fields.
+    async fn check_fields(&mut self) {
+        let mut accepted = HashSet::new();
+        for step in &self.steps {
+            let shape = shape_of(&step.config);
+            if step.action == Action::Unchanged || accepted.contains(&shape) {
+                continue;
+            }
+            let (stream, consumer) = (&step.stream, step.consumer.as_deref());
+            let check = self.connection.check_config(stream, consumer, &step.config);
+            match check.await {
+                Ok(None) => drop(accepted.insert(shape)),
+                Ok(Some(reason)) => self.conflicts.push(format!(
+                    "the server rejects the configuration of {}: {reason}",
+                    step.target()
+                )),
+                // A user who may only read can still compare files with the server.
+                Err(_) => return,
+            }
+        }
+    }
+
     fn add_step(
         &mut self,
         stream: &str,
@@ -166,6 +190,19 @@ impl Planner<'_> {
         }
         self.steps.push(step);
     }
+}
+
+/// Returns the parts of a configuration that decide whether a server can decode it. The types of the other values
+/// were checked when the file was read.
+fn shape_of(config: &Config) -> Vec<String> {
+    let parts = config.iter().map(|(field, value)| {
+        let is_nested = value.is_object() || value.get(0).is_some_and(Value::is_object);
+        match is_nested || field.ends_with("_policy") || field.ends_with("_mode") {
+            true => format!("{field}={value}"),
+            false => field.clone(),
+        }
+    });
+    parts.collect()
 }
 
 impl Step {

@@ -6,10 +6,14 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Map, Value};
 
+use super::compare::ConfigKind;
 use super::error::{ConfigFilesError, Result};
-use super::file::{self, ConfigFile, POSITIONS_FILE, Positions, read_positions};
+use super::fields::convert_fields;
+use super::file::{
+    self, ConfigFile, POSITIONS_FILE, Positions, consumer_file, invalid, read_positions,
+};
 use crate::backup::BackupError;
-use lifeboat_archive::model::group_upstreams_first;
+use lifeboat_archive::model::{SubjectPattern, filter_subjects, group_upstreams_first};
 
 /// The saved configuration of a stream or consumer.
 pub(super) type Config = Map<String, Value>;
@@ -33,7 +37,7 @@ pub struct SavedConfigs {
     pub data_files: Vec<PathBuf>,
     /// Descriptions of the files that cannot be applied.
     pub missing: Vec<String>,
-    /// Descriptions of the files that were skipped.
+    /// Descriptions of the files that were skipped, and of the fields that needed an interpretation.
     pub notes: Vec<String>,
 }
 
@@ -53,20 +57,26 @@ pub fn read(directory: &Path) -> Result<SavedConfigs> {
         true => read_positions(&positions)?,
         false => Positions::new(),
     };
+    let mut files = Vec::new();
     for path in paths {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         let (is_ours, extension) = (name.starts_with("stream_"), path.extension());
         if name.starts_with('.') {
             continue;
         }
-        if extension.is_some_and(|extension| extension == "json") {
-            saved.add(&path)?;
+        if extension.is_some_and(|extension| extension.eq_ignore_ascii_case("json")) {
+            files.push((file::read(&path)?, path));
         } else if is_ours && extension.is_some_and(|extension| extension == "tgz") {
             saved.data_files.push(path);
         } else {
-            let note = format!("skipped {name}, because it is not a configuration");
+            let note = format!("skipped {name}, because its name does not end in .json");
             saved.notes.push(note);
         }
+    }
+    // The stream of a consumer can follow from the files of the streams.
+    files.sort_by_key(|(file, _)| matches!(file, ConfigFile::Consumer { .. }));
+    for (file, path) in files {
+        saved.add(&path, file)?;
     }
     for ((stream, name), consumer) in &mut saved.consumers {
         let position = positions.get(stream).and_then(|names| names.get(name));
@@ -82,14 +92,24 @@ pub fn read(directory: &Path) -> Result<SavedConfigs> {
 }
 
 impl SavedConfigs {
-    fn add(&mut self, path: &Path) -> Result<()> {
-        let is_duplicate = match file::read(path)? {
-            ConfigFile::Stream { name, config } => self.streams.insert(name, config).is_some(),
+    fn add(&mut self, path: &Path, file: ConfigFile) -> Result<()> {
+        let is_duplicate = match file {
+            ConfigFile::Stream { name, mut config } => {
+                let notes = convert_fields(path, ConfigKind::Stream, &mut config)?;
+                self.notes.extend(notes);
+                self.streams.insert(name, config).is_some()
+            }
             ConfigFile::Consumer {
                 stream,
                 name,
-                config,
+                mut config,
             } => {
+                let notes = convert_fields(path, ConfigKind::Consumer, &mut config)?;
+                self.notes.extend(notes);
+                let stream = match stream {
+                    Some(stream) => stream,
+                    None => self.infer_stream(path, &name, &config)?,
+                };
                 let consumer = SavedConsumer {
                     config,
                     position: None,
@@ -112,6 +132,27 @@ impl SavedConfigs {
             });
         }
         Ok(())
+    }
+
+    /// Returns the only stream of the directory that can have the subjects of a consumer.
+    fn infer_stream(&mut self, path: &Path, name: &str, consumer: &Config) -> Result<String> {
+        let streams = self.streams.iter();
+        let streams = streams.filter(|(stream, config)| can_feed(stream, config, consumer));
+        let streams: Vec<&str> = streams.map(|(stream, _)| stream.as_str()).collect();
+        if let [stream] = streams[..] {
+            let path = path.display();
+            self.notes.push(format!(
+                "{path}: consumer {name} belongs to {stream}, the only stream in the directory that fits"
+            ));
+            return Ok(stream.to_owned());
+        }
+        let candidates = match streams.len() {
+            0 => String::from("no stream in the directory fits"),
+            _ => format!("these streams fit: {}", streams.join(", ")),
+        };
+        let file = consumer_file("STREAM", name);
+        let reason = format!("missing; name the file {file}, or add this field ({candidates})");
+        Err(invalid(path, "stream_name", &reason))
     }
 
     /// Assigns the consumers of a stream to the mirror that replaces it.
@@ -140,4 +181,31 @@ impl SavedConfigs {
         });
         groups.into_iter().flatten().map(|(name, _)| name).collect()
     }
+}
+
+/// Whether a stream can have messages for every filter of a consumer.
+fn can_feed(name: &str, stream: &Config, consumer: &Config) -> bool {
+    // These streams store other subjects than they listen to.
+    let is_set = |field| match stream.get(field) {
+        Some(Value::Array(items)) => !items.is_empty(),
+        other => other.is_some_and(Value::is_object),
+    };
+    if ["mirror", "sources", "subject_transform"]
+        .into_iter()
+        .any(is_set)
+    {
+        return true;
+    }
+    let subjects = stream.get("subjects").and_then(Value::as_array);
+    let subjects = subjects.into_iter().flatten().filter_map(Value::as_str);
+    let mut subjects: Vec<&str> = subjects.collect();
+    if subjects.is_empty() {
+        subjects.push(name);
+    }
+    let overlap = |a: &str, b: &str| match (a.parse::<SubjectPattern>(), b.parse()) {
+        (Ok(a), Ok(b)) => a.overlaps(&b),
+        _ => false,
+    };
+    let mut filters = filter_subjects(consumer).filter(|filter| !filter.is_empty());
+    filters.all(|filter| subjects.iter().any(|subject| overlap(subject, filter)))
 }

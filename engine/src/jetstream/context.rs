@@ -2,15 +2,17 @@
 //! fields are those of `natscontext/context.go` in jsm.go.
 
 use std::path::{Path, PathBuf};
-use std::{env, fs};
+use std::{env, fs, io};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use lifeboat_archive::model::decode_text;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
 use super::login::{KeyFile, Login};
-use super::settings::{ConnectSettings, Tls};
+use super::settings::ConnectSettings;
+use super::tls::Tls;
 
 /// A context that cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -48,12 +50,13 @@ struct File {
 
 /// Returns the name of the context that `nats context select` selected.
 pub fn selected_context() -> Option<String> {
-    let name = fs::read_to_string(directory()?.join("context.txt")).ok()?;
+    let name = read_text(&directory()?.join("context.txt")).ok()?;
     let name = name.trim();
     (!name.is_empty()).then(|| name.to_owned())
 }
 
-/// Reads a context by its name or the absolute path of its file.
+/// Reads a context by its name or the path of its file. As in the `nats` CLI, the name of an existing file that
+/// ends in `.json` is a path.
 ///
 /// # Errors
 /// When the context does not exist, cannot be read, or uses a feature that only the `nats` CLI supports: a
@@ -63,22 +66,27 @@ pub fn read_context(name: &str) -> Result<ConnectSettings, ContextError> {
         name: name.to_owned(),
         reason,
     };
-    let is_path = Path::new(name).is_absolute();
+    let is_file = name.ends_with(".json") && Path::new(name).is_file();
+    let is_path = is_file || name.contains('/');
     let path = if is_path {
         PathBuf::from(name)
-    } else if name.contains(['/', '\\']) || name.starts_with('.') {
+    } else if name.contains('\\') || name.starts_with('.') {
         return Err(invalid(String::from("invalid context name")));
     } else {
         let directory = directory().ok_or_else(|| invalid(String::from("HOME is not set")))?;
         directory.join("context").join(format!("{name}.json"))
     };
-    let text = fs::read(&path).map_err(|error| {
-        let available = available(path.parent());
+    let text = read_text(&path).map_err(|error| {
+        let available = available(path.parent().filter(|_| !is_path));
         invalid(format!("{}: {error}{available}", path.display()))
     })?;
     let file =
         File::parse(&text).map_err(|error| invalid(format!("{}: {error}", path.display())))?;
     file.settings().map_err(invalid)
+}
+
+fn read_text(path: &Path) -> io::Result<String> {
+    decode_text(&fs::read(path)?).map_err(io::Error::other)
 }
 
 /// Returns the configuration directory of the `nats` CLI.
@@ -110,9 +118,10 @@ fn available(directory: Option<&Path>) -> String {
 }
 
 impl File {
-    fn parse(text: &[u8]) -> Result<Self, String> {
-        let fields: Map<String, Value> =
-            serde_json::from_slice(text).map_err(|error| error.to_string())?;
+    fn parse(text: &str) -> Result<Self, String> {
+        let mut fields: Map<String, Value> =
+            serde_json::from_str(text).map_err(|error| error.to_string())?;
+        fields.retain(|_, value| !value.is_null());
         serde_json::from_value(Value::Object(fields.clone())).map_err(|_| {
             // The error of serde contains the value, which may be a secret.
             let is_mistyped = |(name, value): &(&String, &Value)| {
@@ -152,7 +161,8 @@ impl File {
             _ => return Err(String::from("cert and key must be set together")),
         };
         let servers = url.split(',').map(str::trim);
-        Ok(ConnectSettings {
+        let token = self.token()?;
+        let mut settings = ConnectSettings {
             servers: servers.map(str::to_owned).collect(),
             tls: Tls {
                 required: false,
@@ -165,11 +175,22 @@ impl File {
             api_prefix: some(self.jetstream_api_prefix),
             inbox_prefix: some(self.inbox_prefix),
             ..ConnectSettings::default()
-        })
+        };
+        if let Some(token) = token {
+            settings.add_token(&token);
+        }
+        Ok(settings)
+    }
+
+    /// Returns the token, unless a user or a login in the address takes precedence.
+    fn token(&self) -> Result<Option<String>, String> {
+        let is_used = !self.token.is_empty() && self.user.is_empty() && !self.url.contains('@');
+        let token = is_used.then(|| read_secret("token", &self.token));
+        token.transpose()
     }
 
     /// Returns the first login that is set, in the order of the `nats` CLI. A user in the address takes
-    /// precedence over `user` and `token`.
+    /// precedence over `user`.
     fn login(&self) -> Result<Login, String> {
         let has_user = self.url.contains('@');
         if !self.user.is_empty() && !has_user {
@@ -192,10 +213,7 @@ impl File {
                 seed,
             ));
         }
-        if self.token.is_empty() || has_user {
-            return Ok(Login::None);
-        }
-        Ok(Login::Token(read_secret("token", &self.token)?))
+        Ok(Login::None)
     }
 }
 
@@ -232,7 +250,7 @@ pub fn read_secret(field: &str, value: &str) -> Result<String, String> {
         secret.ok_or_else(|| format!("{field}: the environment variable {name} is not set"))?
     } else if let Some(path) = value.strip_prefix("file://") {
         let path = expand(path);
-        fs::read_to_string(&path).map_err(|error| format!("{field}: {path}: {error}"))?
+        read_text(Path::new(&path)).map_err(|error| format!("{field}: {path}: {error}"))?
     } else if let Some(data) = value.strip_prefix("data:") {
         let invalid = || format!("{field}: expected data:;base64, followed by base64");
         let (kind, data) = data.split_once(',').ok_or_else(invalid)?;
@@ -290,7 +308,7 @@ mod tests {
     use super::*;
 
     fn read(text: &str) -> Result<ConnectSettings, String> {
-        File::parse(text.as_bytes())?.settings()
+        File::parse(text)?.settings()
     }
 
     #[test]

@@ -1,11 +1,11 @@
 //! How a client authenticates: with the configured login, or with the credentials in the server's address.
 
-use std::borrow::Cow;
 use std::fmt;
 use std::path::PathBuf;
 
 use async_nats::{ConnectOptions, ServerAddr};
-use percent_encoding::percent_decode_str;
+use lifeboat_archive::model::decode_text;
+use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
 /// How a client authenticates.
 #[derive(Clone, Default)]
@@ -40,14 +40,20 @@ pub enum KeyFile {
 }
 
 impl KeyFile {
-    async fn read(&self) -> Result<Cow<'_, str>, String> {
-        match self {
-            Self::Path(path) => match tokio::fs::read_to_string(path).await {
-                Ok(text) => Ok(Cow::Owned(text)),
-                Err(error) => Err(format!("{}: {error}", path.display())),
-            },
-            Self::Text(text) => Ok(Cow::Borrowed(text)),
-        }
+    /// Returns the lines without the spaces around them, each with a newline. The client library finds no key
+    /// otherwise.
+    async fn read(&self) -> Result<String, String> {
+        let text = match self {
+            Self::Path(path) => {
+                let content = tokio::fs::read(path).await;
+                decode_text(&content.map_err(|error| format!("{self}: {error}"))?)
+            }
+            Self::Text(text) => decode_text(text.as_bytes()),
+        };
+        let text = text.map_err(|reason| format!("{self}: {reason}"))?;
+        let lines = text.split(['\r', '\n']).map(str::trim);
+        let lines = lines.filter(|line| !line.is_empty());
+        Ok(lines.flat_map(|line| [line, "\n"]).collect())
     }
 }
 
@@ -84,6 +90,14 @@ impl Login {
             "-----BEGIN NATS USER JWT-----\n{jwt}\n------END NATS USER JWT------\n\n\
              -----BEGIN USER NKEY SEED-----\n{seed}\n------END USER NKEY SEED------\n"
         )))
+    }
+
+    /// Whether the login uses an nkey or a JWT, so that a token can be sent in addition.
+    pub fn has_key(&self) -> bool {
+        matches!(
+            self,
+            Self::Nkey(_) | Self::Credentials(_) | Self::BearerJwt(_)
+        )
     }
 
     /// Reads the login in addresses such as `nats://user:password@host` and `nats://token@host`, with
@@ -132,8 +146,7 @@ impl Login {
             }
             Self::Credentials(file) => {
                 let text = file.read().await?;
-                // The client library ignores a key in the last line unless a newline follows.
-                options.credentials(&format!("{text}\n")).map_err(|_| {
+                options.credentials(&text).map_err(|_| {
                     format!("{file}: expected a JWT and a seed, as `nsc` writes them")
                 })?
             }
@@ -150,13 +163,28 @@ fn seed_in(text: &str) -> Option<&str> {
     lines.find(|line| line.starts_with('S') && line.len() >= 56)
 }
 
+/// Splits an address into its scheme with `://`, and the part after its login.
+fn split_address(address: &str) -> (&str, &str) {
+    let (scheme, rest) = address.split_at(address.find("://").map_or(0, |at| at + "://".len()));
+    (scheme, rest.rsplit_once('@').map_or(rest, |(_, host)| host))
+}
+
+/// Returns an address with a token as its login.
+pub(super) fn with_token(address: &str, token: &str) -> String {
+    let (scheme, host) = split_address(address.trim());
+    let token = utf8_percent_encode(token, NON_ALPHANUMERIC);
+    format!("{scheme}{token}@{host}")
+}
+
+/// Reverts [`with_token`].
+pub(super) fn without_token(address: &str) -> String {
+    let (scheme, host) = split_address(address);
+    format!("{scheme}{host}")
+}
+
 /// Removes the credentials from an address, for messages.
 pub(super) fn without_login(address: &str) -> String {
-    let (scheme, rest) = match address.split_once("://") {
-        Some((scheme, rest)) => (format!("{scheme}://"), rest),
-        None => (String::new(), address),
-    };
-    let host = rest.rsplit_once('@').map_or(rest, |(_, host)| host);
+    let (scheme, host) = split_address(address);
     match host.trim_end_matches('/').rsplit_once(':') {
         // The part of a password before a comma, because commas separate addresses.
         Some((host, port)) if !port.ends_with(']') && !port.bytes().all(|b| b.is_ascii_digit()) => {

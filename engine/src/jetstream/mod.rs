@@ -2,6 +2,8 @@
 
 mod account;
 mod buckets;
+mod config_check;
+pub(crate) mod config_fields;
 mod connection;
 mod consumer;
 mod context;
@@ -18,6 +20,7 @@ mod settings;
 mod snapshot;
 mod stream;
 mod system;
+mod tls;
 mod tls_first;
 mod violations;
 
@@ -35,9 +38,10 @@ pub use name_lock::NameLock;
 pub use publish::{Acknowledgement, OutgoingMessage};
 pub use pull_consumer::{Batch, Delivery, PullConsumer};
 pub use restore::{RestoreTransfer, RestoreTuning};
-pub use settings::{ConnectSettings, Tls};
+pub use settings::ConnectSettings;
 pub use snapshot::{Snapshot, SnapshotOptions};
 pub use stream::{
     ClusterInfo, ExternalApi, PeerInfo, StoredSequences, StreamInfo, StreamState, UpstreamInfo,
 };
 pub use system::{ReplicaState, ServerReport};
+pub use tls::Tls;

@@ -1,13 +1,13 @@
 //! The settings of a connection: addresses, login, TLS, and the prefixes of subjects.
 
 use std::fmt;
-use std::path::PathBuf;
 use std::time::Duration;
 
 use async_nats::{ConnectError, ConnectErrorKind, ConnectOptions, ServerAddr};
 
 use super::error::{RequestError, Result};
-use super::login::{Login, without_login};
+use super::login::{Login, with_token, without_login, without_token};
+use super::tls::{Tls, remedy};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const RECONNECT_DELAY: Duration = Duration::from_millis(100);
@@ -35,19 +35,6 @@ pub struct ConnectSettings {
     pub timeout: Option<Duration>,
 }
 
-/// The TLS settings of a connection.
-#[derive(Debug, Clone, Default)]
-pub struct Tls {
-    /// Whether TLS is required.
-    pub required: bool,
-    /// A file with the CA certificates that servers are verified with.
-    pub ca: Option<PathBuf>,
-    /// Files with the client's certificate and private key.
-    pub client: Option<(PathBuf, PathBuf)>,
-    /// Whether to start the TLS handshake before the server sends its greeting.
-    pub handshake_first: bool,
-}
-
 impl fmt::Debug for ConnectSettings {
     /// Omits secrets.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -60,6 +47,36 @@ impl ConnectSettings {
     pub fn redacted_servers(&self) -> String {
         let servers = self.servers.iter().map(|server| without_login(server));
         servers.collect::<Vec<_>>().join(", ")
+    }
+
+    /// Adds a token. It is sent together with an nkey, credentials or a JWT, which auth callout services can require,
+    /// and replaces any other login.
+    ///
+    /// Set the servers first: a token next to another login is stored in their addresses, as in `nats://token@host`.
+    pub fn add_token(&mut self, token: &str) {
+        if !self.login.has_key() {
+            self.login = Login::Token(token.to_owned());
+            return;
+        }
+        for server in &mut self.servers {
+            *server = with_token(server, token);
+        }
+    }
+
+    /// Removes the token that is sent together with an nkey, credentials or a JWT, and returns it.
+    pub fn take_additional_token(&mut self) -> Option<String> {
+        let token = self.additional_token()?;
+        for server in &mut self.servers {
+            *server = without_token(server);
+        }
+        Some(token)
+    }
+
+    fn additional_token(&self) -> Option<String> {
+        match Login::in_addresses(&self.parse_addresses().ok()?) {
+            Ok(Login::Token(token)) if self.login.has_key() => Some(token),
+            Ok(_) | Err(_) => None,
+        }
     }
 
     pub(super) fn prefix(&self) -> String {
@@ -77,6 +94,9 @@ impl ConnectSettings {
 
     /// Describes why connecting failed, with a hint if the TLS settings may be the cause.
     pub(super) fn explain(&self, error: &ConnectError) -> String {
+        if let Some(remedy) = remedy(&error.to_string()) {
+            return format!("{error}; {remedy}");
+        }
         let is_handshake = matches!(error.kind(), ConnectErrorKind::Tls | ConnectErrorKind::Io);
         let hint = match self.tls.handshake_first && is_handshake {
             true => "; the server may not expect the TLS handshake first",
@@ -133,43 +153,18 @@ impl ConnectSettings {
         if self.inbox_prefix.is_some() {
             options = options.custom_inbox_prefix(self.inbox_prefix());
         }
-        let options = self.encrypt(options)?;
-        let login = match matches!(self.login, Login::None) {
-            true => Login::in_addresses(&addresses),
-            false => Ok(self.login.clone()),
+        let options = async {
+            let mut options = self.tls.apply(options)?;
+            if matches!(self.login, Login::None) {
+                return Login::in_addresses(&addresses)?.apply(options).await;
+            }
+            if let Some(token) = self.additional_token() {
+                options = options.token(token);
+            }
+            self.login.apply(options).await
         };
-        let options = async { login?.apply(options).await }.await;
+        let options = options.await;
         options.map_err(|reason| self.unreachable(reason))
-    }
-
-    fn encrypt(&self, mut options: ConnectOptions) -> Result<ConnectOptions> {
-        let Tls {
-            required,
-            ca,
-            client,
-            handshake_first,
-        } = &self.tls;
-        // For a missing file, the client library only reports that TLS failed.
-        let files = ca
-            .iter()
-            .chain(client.iter().flat_map(|(cert, key)| [cert, key]));
-        for path in files {
-            std::fs::File::open(path)
-                .map_err(|error| self.unreachable(format!("{}: {error}", path.display())))?;
-        }
-        if let Some(ca) = ca {
-            options = options.add_root_certificates(ca.clone());
-        }
-        if let Some((certificate, key)) = client {
-            options = options.add_client_certificate(certificate.clone(), key.clone());
-        }
-        if *handshake_first {
-            options = options.tls_first();
-        }
-        if *required || *handshake_first || ca.is_some() || client.is_some() {
-            options = options.require_tls(true);
-        }
-        Ok(options)
     }
 
     pub(super) fn unreachable(&self, reason: String) -> RequestError {
@@ -199,6 +194,21 @@ mod tests {
         };
         assert_eq!(settings.redacted_servers(), "nats://host:4222, host");
         assert!(!format!("{:?}", settings.login).contains("s3cret"));
+    }
+
+    #[test]
+    fn a_token_next_to_a_key_is_kept_and_stays_secret() {
+        let servers = ["host", "wss://[::1]:443/nats"].map(String::from);
+        let mut settings = ConnectSettings {
+            servers: servers.to_vec(),
+            login: Login::BearerJwt(String::from("ey")),
+            ..ConnectSettings::default()
+        };
+        let token = "s3cret:@/%,ö";
+        settings.add_token(token);
+        assert!(!format!("{settings:?}").contains("s3cret"));
+        assert_eq!(settings.take_additional_token().as_deref(), Some(token));
+        assert_eq!(settings.servers, servers);
     }
 
     #[test]

@@ -1,0 +1,53 @@
+//! Checks the fields of a configuration file, so that a dry run finds what would make the server reject it.
+
+use std::path::Path;
+
+use serde_json::{Map, Value};
+
+use super::compare::ConfigKind;
+use super::error::{ConfigFilesError, Result};
+use crate::jetstream::config_fields::{CONSUMER_FIELDS, STREAM_FIELDS, intended_field};
+use lifeboat_archive::model::did_you_mean;
+
+/// Converts sizes and durations with units to numbers. Returns notes about them, and about unknown fields.
+///
+/// # Errors
+/// At the first field with an invalid value or a wrong name.
+pub(super) fn convert_fields(
+    path: &Path,
+    kind: ConfigKind,
+    config: &mut Map<String, Value>,
+) -> Result<Vec<String>> {
+    let fields = match kind {
+        ConfigKind::Stream => &STREAM_FIELDS[..],
+        ConfigKind::Consumer => &CONSUMER_FIELDS[..],
+    };
+    let mut notes = Vec::new();
+    for (field, value) in config.iter_mut().filter(|(field, _)| *field != "name") {
+        let invalid = |reason| ConfigFilesError::InvalidFile {
+            path: path.to_owned(),
+            field: field.clone(),
+            reason,
+        };
+        let mut note = |text| notes.push(format!("{}: {field}: {text}", path.display()));
+        if let Some((_, field_type)) = fields.iter().find(|(name, _)| name == field) {
+            let converted = field_type.convert(value).map_err(invalid)?;
+            if converted != *value {
+                note(format!(
+                    "read {value} as {converted}; the nats CLI accepts only numbers here"
+                ));
+                *value = converted;
+            }
+        } else if let Some(intended) = intended_field(field, fields) {
+            return Err(invalid(format!("unknown field; rename it to {intended}")));
+        } else {
+            // A newer server may know the field.
+            let names: Vec<_> = fields.iter().map(|(name, _)| *name).collect();
+            let hint = did_you_mean(field, &names);
+            note(format!(
+                "unknown field, which servers before 2.12 ignore{hint}"
+            ));
+        }
+    }
+    Ok(notes)
+}

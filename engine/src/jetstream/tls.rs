@@ -1,0 +1,205 @@
+//! The TLS configuration of connections, and explanations of rejected certificates.
+//!
+//! Left alone, the client library asks rustls for its default crypto provider. That panics in a program whose
+//! dependencies enable two providers, so every connection gets a configuration with an explicit one.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, OnceLock};
+
+use async_nats::ConnectOptions;
+use async_nats::rustls::client::WebPkiServerVerifier;
+use async_nats::rustls::client::danger::{
+    HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier,
+};
+use async_nats::rustls::crypto::{
+    CryptoProvider, ring, verify_tls12_signature, verify_tls13_signature,
+};
+use async_nats::rustls::pki_types::pem::PemObject as _;
+use async_nats::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
+use async_nats::rustls::{
+    CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
+};
+use lifeboat_archive::model::decode_text;
+use rustls_native_certs::load_native_certs;
+
+/// Causes and remedies by the name of an error of webpki. rustls exposes most of these errors only as text.
+const REMEDIES: [(&str, &str); 3] = [
+    (
+        "CaUsedAsEndEntity",
+        "the server uses a CA certificate (CA:TRUE) as its own; give it a certificate with \
+         basicConstraints=CA:FALSE and a subjectAltName, and pass its issuer, or the certificate itself if it is \
+         self-signed, with --tlsca",
+    ),
+    (
+        "UnsupportedCertVersion",
+        "the certificate has X.509 version 1; issue it again as version 3, for example by signing it with a \
+         subjectAltName extension",
+    ),
+    (
+        "UnknownIssuer",
+        "no trusted CA has signed the server's certificate; pass the certificate of its CA with --tlsca",
+    ),
+];
+
+/// The TLS settings of a connection.
+#[derive(Debug, Clone, Default)]
+pub struct Tls {
+    /// Whether TLS is required.
+    pub required: bool,
+    /// A file with the CA certificates that servers are verified with.
+    pub ca: Option<PathBuf>,
+    /// Files with the client's certificate and private key.
+    pub client: Option<(PathBuf, PathBuf)>,
+    /// Whether to start the TLS handshake before the server sends its greeting.
+    pub handshake_first: bool,
+}
+
+impl Tls {
+    /// Adds the settings to the options of a connection. A connection without any needs them too, because the
+    /// server can require TLS.
+    ///
+    /// # Errors
+    /// The file that cannot be used.
+    pub(super) fn apply(&self, mut options: ConnectOptions) -> Result<ConnectOptions, String> {
+        let config = self.client_config()?;
+        if self.handshake_first {
+            options = options.tls_first();
+        }
+        if self.required || self.handshake_first || self.ca.is_some() || self.client.is_some() {
+            options = options.require_tls(true);
+        }
+        match &self.ca {
+            // With a given configuration, the client library reads the system's certificates, and fails if one is
+            // unreadable. Only its own configuration avoids that, and it needs a default provider.
+            Some(ca) if !load_native_certs().errors.is_empty() => {
+                let _is_first = ring::default_provider().install_default();
+                if let Some((certificate, key)) = self.client.clone() {
+                    options = options.add_client_certificate(certificate, key);
+                }
+                Ok(options.add_root_certificates(ca.clone()))
+            }
+            Some(_) | None => Ok(options.tls_client_config(config)),
+        }
+    }
+
+    fn client_config(&self) -> Result<ClientConfig, String> {
+        // A program that has installed a provider, for example for FIPS, expects it to be used.
+        let provider = CryptoProvider::get_default().cloned();
+        let provider = provider.unwrap_or_else(|| Arc::new(ring::default_provider()));
+        let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
+            .with_safe_default_protocol_versions()
+            .map_err(|error| error.to_string())?;
+        let builder = match &self.ca {
+            Some(path) => builder.with_root_certificates(read_roots(path)?),
+            None => builder
+                .dangerous()
+                .with_custom_certificate_verifier(Arc::new(SystemVerifier {
+                    provider,
+                    verifier: OnceLock::new(),
+                })),
+        };
+        let Some((certificate, key)) = &self.client else {
+            return Ok(builder.with_no_client_auth());
+        };
+        let config = builder.with_client_auth_cert(read_certificates(certificate)?, read_key(key)?);
+        config.map_err(|error| {
+            let (certificate, key) = (certificate.display(), key.display());
+            let remedy = remedy(&error.to_string()).unwrap_or("check that they belong together");
+            format!(
+                "cannot use the certificate {certificate} with the key {key}: {error}; {remedy}"
+            )
+        })
+    }
+}
+
+/// Returns the cause and the remedy if the text of an error is about a rejected certificate.
+pub(super) fn remedy(error: &str) -> Option<&'static str> {
+    let found = REMEDIES.iter().find(|(name, _)| error.contains(name));
+    found.map(|(_, remedy)| *remedy)
+}
+
+fn read_pem(path: &Path) -> Result<String, String> {
+    let content = fs::read(path).map_err(|error| format!("{}: {error}", path.display()))?;
+    // The text around the blocks can have any encoding.
+    Ok(decode_text(&content).unwrap_or_else(|_| String::from_utf8_lossy(&content).into_owned()))
+}
+
+fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
+    let text = read_pem(path)?;
+    let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text.as_bytes()).collect();
+    let found = found.ok().filter(|found| !found.is_empty());
+    found.ok_or_else(|| format!("{}: expected certificates in PEM format", path.display()))
+}
+
+fn read_key(path: &Path) -> Result<PrivateKeyDer<'static>, String> {
+    // The error of the parser can contain a line of the key.
+    PrivateKeyDer::from_pem_slice(read_pem(path)?.as_bytes()).map_err(|_| {
+        let path = path.display();
+        format!("{path}: expected a private key in PEM format, without a passphrase")
+    })
+}
+
+fn read_roots(path: &Path) -> Result<RootCertStore, String> {
+    let mut roots = RootCertStore::empty();
+    for certificate in read_certificates(path)? {
+        let added = roots.add(certificate);
+        added.map_err(|error| format!("{}: invalid CA certificate: {error}", path.display()))?;
+    }
+    Ok(roots)
+}
+
+/// Verifies servers with the system's certificates. It reads them at the first handshake, so that connections
+/// without TLS do not depend on them.
+#[derive(Debug)]
+struct SystemVerifier {
+    provider: Arc<CryptoProvider>,
+    /// `None` if the system has no certificates.
+    verifier: OnceLock<Option<Arc<WebPkiServerVerifier>>>,
+}
+
+impl ServerCertVerifier for SystemVerifier {
+    fn verify_server_cert(
+        &self,
+        certificate: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        name: &ServerName<'_>,
+        ocsp_response: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, Error> {
+        let verifier = self.verifier.get_or_init(|| {
+            let mut roots = RootCertStore::empty();
+            roots.add_parsable_certificates(load_native_certs().certs);
+            let provider = Arc::clone(&self.provider);
+            let builder = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider);
+            builder.build().ok()
+        });
+        let verifier = verifier.as_ref().ok_or(CertificateError::UnknownIssuer)?;
+        verifier.verify_server_cert(certificate, intermediates, name, ocsp_response, now)
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        let algorithms = &self.provider.signature_verification_algorithms;
+        verify_tls12_signature(message, certificate, signature, algorithms)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        let algorithms = &self.provider.signature_verification_algorithms;
+        verify_tls13_signature(message, certificate, signature, algorithms)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        let algorithms = &self.provider.signature_verification_algorithms;
+        algorithms.supported_schemes()
+    }
+}

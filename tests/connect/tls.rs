@@ -1,0 +1,166 @@
+//! TLS without a default crypto provider, with broken system certificates, and with certificates that rustls rejects.
+
+use std::panic::catch_unwind;
+use std::path::Path;
+use std::process::Command;
+use std::{env, fs};
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use lifeboat_engine::jetstream::{ConnectSettings, Connection, Tls};
+use lifeboat_harness::{Cluster, Runtime};
+use rcgen::{BasicConstraints, CertificateParams, IsCa, KeyPair};
+use rustls::ClientConfig;
+use rustls::crypto::CryptoProvider;
+
+use super::{Server, write_certificates};
+use crate::support::Called;
+
+fn tls_block(directory: &Path, more: &str) -> String {
+    let [certificate, key] = ["server.pem", "server.key"].map(|name| directory.join(name));
+    format!("tls {{ cert_file: {certificate:?}, key_file: {key:?}, {more} }}")
+}
+
+/// Starts a server that requires TLS, with the certificates that a function writes.
+async fn start(write: impl FnOnce(&Path), more: &str) -> Server {
+    let directory = tempfile::tempdir().unwrap();
+    write(directory.path());
+    let configuration = tls_block(directory.path(), more);
+    Server::start(directory, &configuration).await
+}
+
+fn path(server: &Server, name: &str) -> String {
+    server.path(name).to_str().unwrap().to_owned()
+}
+
+/// The variables that replace the system's certificates with those of a file.
+fn trusting(file: &str) -> [(&str, &str); 2] {
+    [("SSL_CERT_FILE", file), ("SSL_CERT_DIR", "")]
+}
+
+#[tokio::test]
+async fn the_engine_neither_needs_nor_installs_a_default_provider() {
+    let has_default = catch_unwind(ClientConfig::builder).is_ok();
+    assert!(
+        !has_default,
+        "tests need the feature `custom-provider` of rustls"
+    );
+    let server = start(write_certificates, "").await;
+    let settings = ConnectSettings {
+        servers: vec![server.url.clone()],
+        tls: Tls {
+            ca: Some(server.path("ca.pem")),
+            ..Tls::default()
+        },
+        ..ConnectSettings::default()
+    };
+    let connection = Connection::open(&settings).await.unwrap();
+    assert_eq!(connection.stream_names().await.unwrap(), [""; 0]);
+    assert!(CryptoProvider::get_default().is_none());
+}
+
+#[tokio::test]
+async fn verifies_servers_with_the_certificates_of_the_system() {
+    let server = start(write_certificates, "handshake_first: auto").await;
+    let (_, host) = server.url.split_once("://").unwrap();
+    let (plain, encrypted) = (format!("nats://{host}"), format!("tls://{host}"));
+    let (ca, other) = (path(&server, "ca.pem"), path(&server, "client.pem"));
+    for arguments in [
+        &["-s", &plain][..],
+        &["-s", &encrypted],
+        &["-s", &plain, "--tlsfirst"],
+    ] {
+        let _done = server.back_up(arguments, &trusting(&ca)).expect_code(0);
+        let called = server.back_up(arguments, &trusting(&other)).expect_code(14);
+        assert!(called.stderr.contains("certificate"), "{}", called.stderr);
+    }
+    fs::write(&other, "").unwrap();
+    let called = server.back_up(&["-s", &plain], &trusting(&other));
+    let stderr = called.expect_code(14).stderr;
+    assert!(stderr.contains("its CA with --tlsca"), "{stderr}");
+}
+
+#[tokio::test]
+async fn unreadable_system_certificates_matter_only_if_they_are_used() {
+    let plain = Server::start(tempfile::tempdir().unwrap(), "").await;
+    let broken = trusting("missing.pem");
+    let _done = plain.back_up(&["-s", &plain.url], &broken).expect_code(0);
+    let server = start(write_certificates, "").await;
+    let arguments = ["-s", &server.url, "--tlsca", &path(&server, "ca.pem")];
+    let _done = server.back_up(&arguments, &broken).expect_code(0);
+    let arguments = [
+        "-s",
+        &server.url,
+        "--tlsca",
+        &path(&server, "ca.pem").replace("ca.pem", "server.key"),
+    ];
+    let stderr = server.back_up(&arguments, &[]).expect_code(14).stderr;
+    assert!(
+        stderr.contains("server.key: expected certificates"),
+        "{stderr}"
+    );
+}
+
+/// Writes a self-signed certificate with this X.509 version.
+fn write_self_signed(directory: &Path, is_ca: IsCa, version: u8) {
+    const VERSION_3: [u8; 5] = [0xA0, 3, 2, 1, 2];
+    let mut params = CertificateParams::new([String::from("127.0.0.1")]).unwrap();
+    params.is_ca = is_ca;
+    let key = KeyPair::generate().unwrap();
+    let mut der = params.self_signed(&key).unwrap().der().to_vec();
+    let field = der.windows(5).position(|bytes| bytes == VERSION_3).unwrap();
+    der[field + 4] = version - 1;
+    let der = STANDARD.encode(der);
+    let pem = format!("-----BEGIN CERTIFICATE-----\n{der}\n-----END CERTIFICATE-----\n");
+    fs::write(directory.join("server.pem"), pem).unwrap();
+    fs::write(directory.join("server.key"), key.serialize_pem()).unwrap();
+}
+
+#[tokio::test]
+async fn a_ca_certificate_on_a_server_is_rejected_with_a_remedy_that_works() {
+    for (is_ca, code) in [
+        (IsCa::Ca(BasicConstraints::Unconstrained), 14),
+        (IsCa::ExplicitNoCa, 0),
+    ] {
+        let server = start(|directory| write_self_signed(directory, is_ca, 3), "").await;
+        let arguments = ["-s", &server.url, "--tlsca", &path(&server, "server.pem")];
+        let stderr = server.back_up(&arguments, &[]).expect_code(code).stderr;
+        let has_remedy = stderr.contains("CA:TRUE") && stderr.contains("CA:FALSE");
+        assert_eq!(has_remedy, code != 0, "{stderr}");
+    }
+}
+
+#[tokio::test]
+async fn a_certificate_of_version_1_is_rejected_with_a_remedy() {
+    let write = |directory: &Path| {
+        write_certificates(directory);
+        write_self_signed(directory, IsCa::NoCa, 1);
+    };
+    let server = start(write, "").await;
+    let arguments = ["-s", &server.url, "--tlsca", &path(&server, "ca.pem")];
+    let stderr = server.back_up(&arguments, &[]).expect_code(14).stderr;
+    assert!(stderr.contains("version 1; issue it again"), "{stderr}");
+}
+
+/// The harness trusts the system's certificates only, so this test starts itself again with other ones.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_harness_connects_to_nodes_that_require_tls() {
+    const DIRECTORY: &str = "LIFEBOAT_TEST_CERTIFICATES";
+    if let Some(directory) = env::var_os(DIRECTORY) {
+        let builder = Cluster::builder().runtime(Runtime::Process).nodes(2);
+        let builder = builder.extra_config(tls_block(Path::new(&directory), ""));
+        let cluster = builder.start().await.unwrap();
+        let _leader = cluster.step_down_meta().await.unwrap();
+        assert!(CryptoProvider::get_default().is_none());
+        return;
+    }
+    let directory = tempfile::tempdir().unwrap();
+    write_certificates(directory.path());
+    let output = Command::new(env::current_exe().unwrap())
+        .arg("the_harness_connects_to_nodes_that_require_tls")
+        .env(DIRECTORY, directory.path())
+        .envs(trusting(directory.path().join("ca.pem").to_str().unwrap()))
+        .output();
+    let stdout = Called::from(output.unwrap()).expect_code(0).stdout;
+    assert!(stdout.contains("1 passed"), "{stdout}");
+}
