@@ -58,10 +58,10 @@ pub(crate) struct Cat {
     /// Last sequence
     #[arg(long, value_name = "SEQUENCE")]
     pub to: Option<u64>,
-    /// Earliest time, such as 2026-11-25T08:00:00Z
+    /// Earliest time, such as 2026-11-25, '2026-11-25 08:00' or 2026-11-25T08:00:00+01:00; UTC by default
     #[arg(long, value_name = "TIME")]
     pub since: Option<String>,
-    /// Latest time
+    /// Latest time; a date includes the whole day
     #[arg(long, value_name = "TIME")]
     pub until: Option<String>,
     /// Maximum number of messages to print

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use bytesize::ByteSize;
 use clap::builder::PossibleValuesParser;
 use clap::{Args, Subcommand};
+use lifeboat_archive::model::{SizeUnits, parse_size};
 
 use super::restore_test::CHECKS;
 use super::{Connect, EXIT_CODES, Names, Output, OverrideArgs, RestoreTest};
@@ -191,7 +192,11 @@ fn window_size(text: &str) -> Result<usize, String> {
 }
 
 fn size_between(text: &str, min: ByteSize, max: ByteSize) -> Result<usize, String> {
-    let size: ByteSize = text.parse()?;
+    let parse = |units| parse_size(text, units).map(ByteSize);
+    // 1000 bytes are less than servers accept, so `1KB` can only mean 1024.
+    let size = parse(SizeUnits::Decimal).filter(|size| *size >= min);
+    let size = size.or_else(|| parse(SizeUnits::Binary));
+    let size = size.ok_or("expected a size such as 64KiB")?;
     if (min..=max).contains(&size) {
         usize::try_from(size.as_u64()).map_err(|error| error.to_string())
     } else {
@@ -206,6 +211,9 @@ mod tests {
     #[test]
     fn sizes_have_units_and_limits() {
         assert_eq!(chunk_size("64KiB"), Ok(64 << 10));
+        assert_eq!(chunk_size("64KB"), Ok(64_000));
+        assert_eq!(chunk_size("1KB"), Ok(1024));
+        assert_eq!(window_size("1.5 Mi"), Ok(3 << 19));
         assert_eq!(window_size("2048"), Ok(2048));
         for invalid in ["", "KiB", "12", "2MiB", "1 furlong", "99999999999999999999"] {
             assert!(chunk_size(invalid).is_err(), "{invalid}");

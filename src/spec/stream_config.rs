@@ -6,7 +6,7 @@ use serde_json::{Map, Value};
 
 use super::at::{At, Result};
 use crate::model::StreamSource;
-use lifeboat_archive::model::{Retention, did_you_mean};
+use lifeboat_archive::model::{Retention, SizeUnits, did_you_mean, parse_size};
 
 /// Fields of a stream configuration, as the server names them.
 pub(crate) type Config = BTreeMap<At<String>, Value>;
@@ -70,7 +70,8 @@ const CHOICES: [(&str, &[&str]); 4] = [
     ("retention", &["limits", "interest", "workqueue"]),
     ("storage", &["file", "memory"]),
 ];
-const NUMBERS: [&str; 3] = ["max_bytes", "max_msgs", "max_msgs_per_subject"];
+const NUMBERS: [&str; 2] = ["max_msgs", "max_msgs_per_subject"];
+const SIZES: [&str; 2] = ["max_bytes", "max_msg_size"];
 const NANOSECONDS: [&str; 2] = ["duplicate_window", "max_age"];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -83,12 +84,26 @@ pub(crate) enum Place {
     Restore,
 }
 
-/// The fields without their positions.
+/// The fields without their positions, and with sizes in bytes.
 pub(crate) fn fields_of(config: &Config) -> Map<String, Value> {
     let fields = config.iter();
     fields
-        .map(|(key, value)| ((**key).clone(), value.clone()))
+        .map(|(key, value)| {
+            let size = bytes_of(value).filter(|_| SIZES.contains(&key.as_str()));
+            let value = size.map_or_else(|| value.clone(), Value::from);
+            ((**key).clone(), value)
+        })
         .collect()
+}
+
+/// Reads a limit in bytes, or with the units of `--set`.
+fn bytes_of(value: &Value) -> Option<i64> {
+    let parsed = || {
+        parse_size(value.as_str()?, SizeUnits::Binary)?
+            .try_into()
+            .ok()
+    };
+    value.as_i64().or_else(parsed)
 }
 
 /// Checks fields and returns them as the server takes them.
@@ -138,6 +153,10 @@ fn check_value(key: &At<String>, value: &Value) -> Result<()> {
     }
     if NUMBERS.contains(&name) && !value.is_i64() {
         return Err(key.error(format!("`{name}` is a number")));
+    }
+    if SIZES.contains(&name) && bytes_of(value).is_none() {
+        let message = format!("`{name}` is a number of bytes, or a size such as `64MiB`");
+        return Err(key.error(message));
     }
     if NANOSECONDS.contains(&name) && !value.is_i64() {
         let message = format!("`{name}` is a number of nanoseconds: 10 seconds are 10_000_000_000");
@@ -200,6 +219,14 @@ mod tests {
             !retention(&json!({ "compression": "s2", "storage": "memory" })).removes_messages()
         );
         assert!(retention(&json!({ "retention": "interest" })).removes_messages());
+    }
+
+    #[test]
+    fn limits_can_be_sizes_with_a_unit() {
+        let text = "max_bytes = '1.5GiB'\nmax_msg_size = '1KB'\ndescription = '1KB'";
+        let fields = config_fields(&toml::from_str(text).unwrap(), Place::Stream).ok();
+        let expected = json!({ "max_bytes": 3 << 29, "max_msg_size": 1024, "description": "1KB" });
+        assert_eq!(fields.as_ref(), expected.as_object());
     }
 
     #[test]

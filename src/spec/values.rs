@@ -12,7 +12,7 @@ use semver::Version;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 
-use lifeboat_archive::model::did_you_mean;
+use lifeboat_archive::model::{self, SizeUnits, did_you_mean};
 
 /// Implements a value that is read from a string, with its JSON schema.
 macro_rules! from_string {
@@ -92,8 +92,8 @@ impl fmt::Display for Size {
 }
 
 fn parse_size(text: &str) -> Result<ByteSize, String> {
-    let size = text.parse::<ByteSize>().ok();
-    let has_unit = text.ends_with(|c: char| c.is_ascii_alphabetic());
+    let size = model::parse_size(text, SizeUnits::Decimal).map(ByteSize);
+    let has_unit = text.contains(|c: char| c.is_ascii_alphabetic());
     size.filter(|size| size.as_u64() > 0 && has_unit)
         .ok_or_else(|| {
             format!("`{text}` is not a size above zero, such as `512B`, `1KiB` or `64MiB`")
