@@ -29,7 +29,7 @@ const REPLACEMENTS: &[(&str, &str)] = &[
     ),
     // Commands of the nats CLI, in terms of the lab that acts as production system.
     (
-        "nats server cluster peer-remove NODE --context system",
+        "nats server cluster peer-remove NODE --force --context system",
         "lifeboat lab peer-remove lost --name production",
     ),
     (

@@ -25,13 +25,13 @@ impl ConnectOptions {
             return own;
         };
         let inherited = Self::without_context(&context);
-        // Without --server, NATS_URL would take precedence. With it, a login in the context's address would be lost.
+        // With --server, a login in the context's address would be lost.
         let has_login = context.servers.iter().any(|server| server.contains('@'));
         let keeps_servers = !has_login || context.servers != settings.servers;
         own.options.retain(|option| {
             (option.0 == "--server" && keeps_servers) || !inherited.options.contains(option)
         });
-        let is_file = name.contains('/');
+        let is_file = name.contains('/') || (name.ends_with(".json") && Path::new(name).is_file());
         let name = if is_file { absolute(name) } else { name.into() };
         own.options.insert(0, ("--context", Some(name)));
         if own.secret_variable == inherited.secret_variable && !own.has("--user") {
@@ -81,15 +81,18 @@ impl ConnectOptions {
         if tls.handshake_first {
             options.push(("--tlsfirst", None));
         }
+        let token = settings.additional_token().map(|_| "NATS_TOKEN");
         Self {
             options,
-            secret_variable,
+            secret_variable: secret_variable.or(token),
         }
     }
 
     /// Returns a command for a backup, between backticks, and the variable that it needs.
     pub(super) fn command(&self, command: &str, backup: &Path) -> String {
-        let mut line = format!("`lifeboat {command} {}", quote(&absolute(backup)));
+        // The variable would take precedence over the context.
+        let unset = if self.has("--server") { "" } else { "NATS_URL= " };
+        let mut line = format!("`{unset}lifeboat {command} {}", quote(&absolute(backup)));
         for (name, value) in &self.options {
             line.extend([" ", name]);
             if let Some(value) = value {
