@@ -1,5 +1,6 @@
 //! Tests of the archive formats with real servers of every version series.
 
+mod directories;
 mod matrix;
 mod offline;
 mod other_tools;

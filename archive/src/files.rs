@@ -8,6 +8,48 @@ use std::path::{Path, PathBuf};
 use rustix::fs::OFlags;
 use serde::de::DeserializeOwned;
 
+use crate::BackupLayout;
+
+/// A directory that every new ext4 file system contains.
+pub(crate) const LOST_AND_FOUND: &str = "lost+found";
+
+/// What file systems, storage appliances and desktops add to the directories of users.
+const SYSTEM_ENTRIES: [&str; 27] = [
+    LOST_AND_FOUND,
+    // Synology
+    "@eaDir",
+    "@tmp",
+    "#recycle",
+    "#snapshot",
+    // QNAP
+    "@Recycle",
+    "@Recently-Snapshot",
+    ".@__thumb",
+    // NetApp, Snapper, Syncthing
+    ".snapshot",
+    "~snapshot",
+    ".snapshots",
+    ".stfolder",
+    // Windows
+    "$RECYCLE.BIN",
+    "RECYCLER",
+    "System Volume Information",
+    "Thumbs.db",
+    "desktop.ini",
+    // macOS
+    "__MACOSX",
+    ".DS_Store",
+    ".AppleDouble",
+    ".fseventsd",
+    ".Spotlight-V100",
+    ".TemporaryItems",
+    ".Trashes",
+    "Network Trash Folder",
+    // Linux desktops
+    ".directory",
+    ".Trash",
+];
+
 /// Maximum size of a document. Even the consumers of a large account need less.
 const MAX_DOCUMENT_BYTES: u64 = 256 << 20;
 
@@ -62,6 +104,27 @@ pub(crate) fn list(directory: &Path) -> io::Result<Vec<DirEntry>> {
     fs::read_dir(directory)?.collect()
 }
 
+/// Whether a directory has any file of a stream's backup, or is a stream's directory from a store.
+pub(crate) fn has_stream(directory: &Path) -> bool {
+    let layout = BackupLayout::at(directory);
+    let files = [
+        layout.metadata(),
+        layout.manifest(),
+        directory.join("meta.inf"),
+    ];
+    files.iter().any(|file| file.is_file()) || !layout.formats().is_empty()
+}
+
+/// Whether a file system, a storage appliance or a desktop created a file or directory, such as `lost+found` or
+/// `@eaDir`. Streams and consumers can have some of these names, so the content counts too.
+pub fn is_system_entry(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let is_listed = SYSTEM_ENTRIES
+        .iter()
+        .any(|entry| entry.eq_ignore_ascii_case(&name));
+    (is_listed || name.starts_with(".Trash-")) && !has_stream(path)
+}
+
 /// Returns the path of a file inside a directory, with all symbolic links resolved.
 ///
 /// # Errors
@@ -76,6 +139,13 @@ pub fn resolve_inside(directory: &Path, name: impl AsRef<Path>) -> io::Result<Pa
     }
 }
 
+/// Creates a named pipe with a program, because rustix has no function for it on macOS.
+#[cfg(test)]
+pub(crate) fn create_pipe(path: &Path) {
+    let status = std::process::Command::new("mkfifo").arg(path).status();
+    assert!(status.is_ok_and(|status| status.success()));
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -85,8 +155,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let path = |name: &str| directory.path().join(name);
         let error_kind = |name: &str| read(&path(name)).unwrap_err().kind();
-        let mode = rustix::fs::Mode::RUSR;
-        rustix::fs::mkfifoat(rustix::fs::CWD, path("pipe"), mode).unwrap();
+        create_pipe(&path("pipe"));
         assert_eq!(error_kind("pipe"), io::ErrorKind::InvalidInput);
         let sparse = File::create(path("sparse")).unwrap();
         sparse.set_len(10 << 30).unwrap();

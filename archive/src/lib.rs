@@ -16,6 +16,7 @@
 
 mod archive;
 mod block_archive;
+mod compat;
 mod compression;
 mod consumer;
 mod consumer_state;

@@ -28,5 +28,7 @@ pub(super) fn make_private(command: &Command) {
 
 pub(super) fn report_mode() -> Permissions {
     let umask = USER_UMASK.get().copied().unwrap_or_else(Mode::empty);
-    Permissions::from_mode(0o666 & !umask.as_raw_mode())
+    // A raw mode has 32 bits on Linux and 16 on macOS.
+    let masked = u64::from(umask.as_raw_mode());
+    Permissions::from_mode(u32::try_from(0o666 & !masked).unwrap_or(0o600))
 }

@@ -13,8 +13,8 @@ use time::format_description::well_known::Rfc3339;
 
 use super::error::RestoreTestError;
 use lifeboat_archive::model::NameFilter;
-use lifeboat_archive::offline::{AccountFiles, BackupFiles, OfflineError, open_streams};
-use lifeboat_archive::{ArchiveFormat, Defects, is_valid_name};
+use lifeboat_archive::offline::{AccountFiles, AccountStreams, BackupFiles, OfflineError};
+use lifeboat_archive::{ArchiveFormat, Defects};
 use lifeboat_engine::backup::StreamBackup;
 
 #[derive(Debug)]
@@ -57,9 +57,8 @@ impl BackupInput {
     pub(crate) fn open(path: &Path, names: &NameFilter) -> Result<Self, RestoreTestError> {
         let is_account = path.is_dir() && AccountFiles::is_account(path);
         let (backups, defects, has_record) = if is_account {
-            let mut account = AccountFiles::open(path)?;
-            remove_unselected(&mut account, names);
-            let (backups, defects) = open_streams(&account)?;
+            let account = AccountFiles::open(path)?;
+            let (backups, defects) = AccountStreams::open(&account, names)?.into_readable()?;
             (backups, defects, account.record.is_some())
         } else {
             let backup = BackupFiles::open(path)?;
@@ -111,16 +110,6 @@ impl BackupInput {
     pub(crate) fn taken_at(&self) -> Option<OffsetDateTime> {
         let times: Option<Vec<_>> = self.streams.iter().map(|stream| stream.taken_at).collect();
         times?.into_iter().min()
-    }
-}
-
-/// Removes the streams that are not selected, so that their defects do not count.
-fn remove_unselected(account: &mut AccountFiles, names: &NameFilter) {
-    account.streams.retain(|name| names.matches(name));
-    let unexpected = &mut account.unexpected;
-    unexpected.retain(|name| !is_valid_name(name) || names.matches(name));
-    if let Some(record) = &mut account.record {
-        record.streams.retain(|name, _| names.matches(name));
     }
 }
 

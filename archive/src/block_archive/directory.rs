@@ -44,6 +44,9 @@ impl DirectoryFiles {
         let directory = self.root.join(parent);
         let failed = || ArchiveError::io(format!("reading {}", directory.display()));
         for entry in files::list(&directory).map_err(failed())? {
+            if files::is_system_entry(&entry.path()) {
+                continue;
+            }
             let kind = entry.file_type().map_err(failed())?;
             let name = entry.file_name().to_string_lossy().into_owned();
             let path = if parent.is_empty() {

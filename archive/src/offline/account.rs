@@ -1,7 +1,7 @@
 //! The backup of an account: a directory for each stream, as the `nats` CLI creates it, and our account record.
 //!
 //! The record lists what the account had and what was saved. It is stored in the directory of the first saved
-//! stream.
+//! stream, because the `nats` CLI rejects other files beside the directories. The other streams refer to it.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -9,10 +9,12 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
+use super::account_part::AccountPart;
+use super::document::read_document;
 use super::error::{OfflineError, Result};
-use super::staging::{LOST_AND_FOUND, PARTIAL_PREFIX, replace_json};
-use crate::files;
-use crate::{ACCOUNT_FILE, BackupLayout, is_valid_name};
+use super::staging::{PARTIAL_PREFIX, replace_json};
+use crate::files::{self, LOST_AND_FOUND};
+use crate::{ACCOUNT_FILE, BackupLayout, compat, is_valid_name};
 
 /// The version of the account record that we write.
 const VERSION: u32 = 1;
@@ -131,10 +133,17 @@ impl AccountRecord {
         })
     }
 
-    /// Writes the record into the directory of an account's backup, and removes earlier records.
+    /// Writes the record into the directory of an account's backup, and removes what earlier runs left.
     pub fn write(&self, directory: &Path) -> Result<()> {
         let target = match self.saved().next() {
-            Some(first) => directory.join(first),
+            Some(first) => {
+                let part = AccountPart::new(self.saved().count(), first);
+                let directories = self.saved().map(|name| directory.join(name));
+                for stream in directories.filter(|stream| stream.is_dir()) {
+                    part.write(&stream)?;
+                }
+                directory.join(first)
+            }
             None => directory.to_owned(),
         };
         replace_json(&target.join(ACCOUNT_FILE), self)?;
@@ -143,7 +152,18 @@ impl AccountRecord {
                 fs::remove_file(&path).map_err(OfflineError::io("removing", &path))?;
             }
         }
+        for name in list_directory(directory)?.1 {
+            let path = directory.join(name);
+            if compat::is_abandoned_staging(&path) {
+                fs::remove_dir_all(&path).map_err(OfflineError::io("removing", &path))?;
+            }
+        }
         Ok(())
+    }
+
+    /// Whether this is the record that is written before the first stream.
+    fn is_initial(&self) -> bool {
+        self.streams.is_empty() && self.counts_before.streams > 0 && self.began_at == self.ended_at
     }
 }
 
@@ -152,7 +172,7 @@ impl AccountRecord {
 pub struct AccountFiles {
     /// The directory of the backup.
     pub path: PathBuf,
-    /// Names of the streams that have a directory in it.
+    /// Names of the directories of its streams. [`AccountStreams`](super::AccountStreams) has the streams' names.
     pub streams: Vec<String>,
     /// The account record. Absent if another tool made the backup, or if it was interrupted.
     pub record: Option<AccountRecord>,
@@ -165,12 +185,7 @@ pub struct AccountFiles {
 impl AccountFiles {
     /// Whether a directory contains backups of streams, and is not itself the backup of a stream.
     pub fn is_account(path: &Path) -> bool {
-        let layout = BackupLayout::at(path);
-        let is_stream_backup = layout.metadata().exists()
-            || layout.manifest().exists()
-            || !layout.formats().is_empty()
-            || path.join("meta.inf").exists();
-        if is_stream_backup {
+        if files::has_stream(path) {
             return false;
         }
         let has_metadata = |name: &String| BackupLayout::at(path.join(name)).metadata().is_file();
@@ -197,27 +212,30 @@ impl AccountFiles {
         let mut records = find_records(path)?;
         // If there are two records, the process was killed before it removed the older one.
         records.sort_by(|(_, a), (_, b)| a.ended_at.cmp(&b.ended_at));
+        let record = records.pop().map(|(_, record)| record);
         Ok(Self {
             path: path.to_owned(),
             streams,
-            record: records.pop().map(|(_, record)| record),
-            is_unfinished: name.starts_with(PARTIAL_PREFIX),
+            // The hidden directory may have been renamed or copied.
+            is_unfinished: name.starts_with(PARTIAL_PREFIX)
+                || record.as_ref().is_some_and(AccountRecord::is_initial),
+            record,
             unexpected,
         })
     }
 }
 
-/// Lists a directory: the subdirectories that are named like streams, and all other entries.
+/// Lists a directory: the subdirectories that contain a stream or are named like one, and all other entries.
 fn list_directory(path: &Path) -> Result<(Vec<String>, Vec<String>)> {
     let (mut streams, mut others) = (Vec::new(), Vec::new());
     for entry in files::list(path).map_err(OfflineError::io("reading", path))? {
         let name = entry.file_name().to_string_lossy().into_owned();
-        if name == LOST_AND_FOUND {
-            continue;
-        }
-        if entry.path().is_dir() && is_valid_name(&name) {
+        let path = entry.path();
+        let is_named_like_stream = is_valid_name(&name) && !files::is_system_entry(&path);
+        let is_stream = is_named_like_stream || files::has_stream(&path);
+        if is_stream && path.is_dir() && !name.starts_with(PARTIAL_PREFIX) {
             streams.push(name);
-        } else {
+        } else if name != LOST_AND_FOUND {
             others.push(name);
         }
     }
@@ -233,18 +251,11 @@ fn find_records(directory: &Path) -> Result<Vec<(PathBuf, AccountRecord)>> {
     let mut records = Vec::new();
     for directory in directories.chain([directory.to_owned()]) {
         let path = directory.join(ACCOUNT_FILE);
-        let text = match files::read(&path) {
-            Ok(text) => text,
-            Err(error) if error.kind() == std::io::ErrorKind::NotFound => continue,
-            Err(error) => return Err(OfflineError::io("reading", &path)(error)),
-        };
-        let record: AccountRecord = serde_json::from_slice(&text)
-            .map_err(|error| OfflineError::not_a_backup(&path, error))?;
-        if record.version > VERSION {
-            let (path, version) = (path.display().to_string(), record.version);
-            return Err(OfflineError::newer_version(&path, version, VERSION));
+        match read_document(&path, VERSION, compat::upgrade_account_record) {
+            Ok((record, _)) => records.push((path, record)),
+            Err(error) if error.is_not_found() => {}
+            Err(error) => return Err(error.into_error(&path)),
         }
-        records.push((path, record));
     }
     Ok(records)
 }

@@ -183,9 +183,19 @@ fn compare_metadata(backup: &BackupFiles, scan: &Scan) -> Vec<Defect> {
         None => compare_archived_counts(backup, scan, &mut defects),
     }
     if let Some(manifest) = &backup.manifest {
-        let found = (format, scan.live.len(), scan.last_sequence);
-        let recorded = (manifest.format, manifest.messages, manifest.last_sequence);
-        if found != recorded || scan.consumers.len() != manifest.consumers.len() {
+        // Without an accepted index, the count depends on the rules of the release that wrote the manifest.
+        let has_messages = if scan.is_exact {
+            manifest.messages == scan.live.len()
+        } else {
+            manifest.messages <= scan.stats.messages
+        };
+        let found = (format, scan.last_sequence, scan.consumers.len());
+        let recorded = (
+            manifest.format,
+            manifest.last_sequence,
+            manifest.consumers.len(),
+        );
+        if found != recorded || !has_messages {
             let detail = "its content differs from the manifest";
             defects.push(DefectKind::Manifest.at("the archive", detail));
         }

@@ -8,10 +8,10 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 
 use super::account::AccountFiles;
-use super::consumers::{SavedConsumer, describe_missing};
+use super::consumers::{self, SavedConsumer, describe_missing};
 use super::digest::sha256;
 use super::error::{OfflineError, Result};
-use super::manifest::{Manifest, VERSION};
+use super::manifest::Manifest;
 use super::packed::check_unpacked;
 use super::staging::PARTIAL_PREFIX;
 use crate::files;
@@ -60,7 +60,7 @@ impl BackupFiles {
     ///
     /// # Errors
     /// Fails if the path does not exist or can't be a backup, and with
-    /// [`ArchiveError::Unsupported`](crate::ArchiveError::Unsupported) if the manifest has a newer format.
+    /// [`ArchiveError::Unsupported`](crate::ArchiveError::Unsupported) if a file has a newer format.
     pub fn open(path: &Path) -> Result<Self> {
         let file = match fs::metadata(path) {
             Ok(file) => file,
@@ -188,7 +188,7 @@ impl BackupFiles {
         }
         self.read_metadata(layout);
         self.read_manifest(layout)?;
-        self.read_consumers(layout);
+        self.read_consumers(layout)?;
         if let Some(state) = self.state()
             && let Some(archive) = self.archive.take()
         {
@@ -198,15 +198,17 @@ impl BackupFiles {
     }
 
     /// Reads the consumers that were saved beside the archive, and compares the file with its digest.
-    fn read_consumers(&mut self, layout: &BackupLayout) {
+    fn read_consumers(&mut self, layout: &BackupLayout) -> Result<()> {
         let recorded = self.manifest.as_ref();
         let recorded = recorded.map(|manifest| manifest.saved_consumers_sha256.clone());
         let path = layout.consumers();
         if !path.exists() && recorded.as_ref().is_none_or(Option::is_none) {
-            return;
+            return Ok(());
         }
-        match files::read_json::<Vec<SavedConsumer>>(&path) {
-            Err(error) => self.add_defect(DefectKind::Metadata, CONSUMERS_FILE, error.to_string()),
+        match consumers::read(&path) {
+            Err(error) => {
+                self.add_defect(DefectKind::Metadata, CONSUMERS_FILE, error.into_damage()?)
+            }
             // Names become directories in a store.
             Ok((saved, _)) if !saved.iter().all(|saved| is_valid_name(&saved.name)) => {
                 let detail = "it contains an invalid consumer name";
@@ -217,6 +219,7 @@ impl BackupFiles {
             }
             Ok((saved, _)) => self.saved_consumers = saved,
         }
+        Ok(())
     }
 
     fn read_metadata(&mut self, layout: &BackupLayout) {
@@ -246,16 +249,14 @@ impl BackupFiles {
     }
 
     fn read_manifest(&mut self, layout: &BackupLayout) -> Result<()> {
-        match files::read_json::<Manifest>(&layout.manifest()) {
-            Ok((manifest, _)) if manifest.version > VERSION => {
-                let version = manifest.version;
-                return Err(OfflineError::newer_version(MANIFEST_FILE, version, VERSION));
-            }
-            Ok((manifest, _)) => self.manifest = Some(manifest),
-            Err(error) if error.kind() == ErrorKind::NotFound => {
+        match Manifest::read(&layout.manifest()) {
+            Ok(manifest) => self.manifest = Some(manifest),
+            Err(error) if error.is_not_found() => {
                 self.add_defect(DefectKind::NoManifest, "the backup", NO_MANIFEST);
             }
-            Err(error) => self.add_defect(DefectKind::Metadata, MANIFEST_FILE, error.to_string()),
+            Err(error) => {
+                self.add_defect(DefectKind::Metadata, MANIFEST_FILE, error.into_damage()?)
+            }
         }
         Ok(())
     }

@@ -1,10 +1,16 @@
 //! The consumers of a backup. Those that the server left out of the archive were saved in a file beside it.
 
+use std::path::Path;
+
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
+use super::document::{DocumentError, read_document};
 use crate::model::SequencePair;
-use crate::{Consumer, ConsumerState, Defect, DefectKind, Scan};
+use crate::{Consumer, ConsumerState, Defect, DefectKind, Scan, compat};
+
+/// The version of the file that we write. It is a list; a later version has to be an object with a `version`.
+const VERSION: u32 = 1;
 
 /// Why a consumer was saved beside the archive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -58,6 +64,11 @@ impl SavedConsumer {
             },
         }
     }
+}
+
+/// Reads the consumers that were saved beside an archive, and the text of their file.
+pub(super) fn read(path: &Path) -> Result<(Vec<SavedConsumer>, Vec<u8>), DocumentError> {
+    read_document(path, VERSION, compat::upgrade_consumers)
 }
 
 /// Returns the consumers that a restore of the backup creates, and their defects.

@@ -116,10 +116,15 @@ impl OfflineError {
     }
 
     /// Rejects a file whose format version is newer than the supported one.
-    pub(super) fn newer_version(what: &str, version: u32, supported: u32) -> Self {
+    pub(super) fn newer_version(path: &Path, version: u64, supported: u32) -> Self {
         let detail = format!(
-            "it has format version {version}, but this version of Lifeboat reads only up to {supported}"
+            "it has format version {version}, but this version of Lifeboat reads only up to {supported}; upgrade Lifeboat"
         );
-        ArchiveError::unsupported(what, detail).into()
+        ArchiveError::unsupported(path.display().to_string(), detail).into()
+    }
+
+    /// Whether the backup may be sound, but this version can't read it.
+    pub fn is_unsupported(&self) -> bool {
+        matches!(self, Self::Archive(ArchiveError::Unsupported { .. }))
     }
 }

@@ -2,18 +2,17 @@
 
 use std::path::Path;
 
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
+use super::document::{DocumentError, read_document};
 use super::error::{OfflineError, Result};
 use super::staging::replace_json;
-use crate::files;
 use crate::model::ConsumerPosition;
-use crate::{ArchiveFormat, BackupLayout, Consumer, Scan};
+use crate::{ArchiveFormat, BackupLayout, Consumer, Scan, compat, files};
 
 /// The manifest version that we write.
-pub(super) const VERSION: u32 = 1;
+const VERSION: u32 = 1;
 
 /// What a backup contains, with the checksums to verify it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -97,6 +96,10 @@ impl Manifest {
         }
     }
 
+    pub(super) fn read(path: &Path) -> Result<Self, DocumentError> {
+        read_document(path, VERSION, compat::upgrade_manifest).map(|(manifest, _)| manifest)
+    }
+
     /// Whether the manifest proves that the backup is complete. It does not if the backup was converted from one
     /// without a manifest.
     pub fn proves_completeness(&self) -> bool {
@@ -112,7 +115,8 @@ impl Manifest {
 /// Fails if the backup's files can't be read or written.
 pub fn set_saved_config(directory: &Path, config: &Map<String, Value>) -> Result<()> {
     let path = BackupLayout::at(directory).metadata();
-    let mut metadata: Value = read(&path)?;
+    let read = files::read_json::<Value>(&path);
+    let (mut metadata, _) = read.map_err(OfflineError::io("reading", &path))?;
     metadata["config"] = Value::Object(config.clone());
     let metadata_sha256 = replace_json(&path, &metadata)?;
     update_manifest(directory, |manifest| {
@@ -130,14 +134,9 @@ pub fn mark_replaced(directory: &Path, replaced: bool) -> Result<()> {
 
 fn update_manifest(directory: &Path, update: impl FnOnce(&mut Manifest)) -> Result<()> {
     let path = BackupLayout::at(directory).manifest();
-    let mut manifest = read(&path)?;
+    let mut manifest = Manifest::read(&path).map_err(|error| error.into_error(&path))?;
     update(&mut manifest);
     replace_json(&path, &manifest).map(drop)
-}
-
-fn read<T: DeserializeOwned>(path: &Path) -> Result<T> {
-    let read = files::read_json(path).map_err(OfflineError::io("reading", path));
-    read.map(|(document, _)| document)
 }
 
 /// How the messages of a backup were read.

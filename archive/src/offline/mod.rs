@@ -2,11 +2,14 @@
 //! stopped server.
 
 mod account;
+mod account_part;
+mod account_streams;
 mod assessment;
 mod backup_files;
 mod consumers;
 mod convert;
 mod digest;
+mod document;
 mod error;
 mod extract;
 mod info;
@@ -22,6 +25,7 @@ mod verify;
 mod verify_account;
 
 pub use account::{AccountCounts, AccountFiles, AccountRecord, StreamRecord};
+pub use account_streams::{AccountStreams, open_streams};
 pub use assessment::{assess, assess_scan};
 pub use backup_files::{BackupFiles, Metadata};
 pub use consumers::{SaveReason, SavedConsumer};
@@ -39,5 +43,5 @@ pub use staging::{
 };
 pub use verify::{ArchiveSummary, VerifyReport, VerifyResult, verify};
 pub use verify_account::{
-    AccountInfo, AccountReport, StreamSummary, inspect_account, open_streams, verify_account,
+    AccountInfo, AccountReport, StreamSummary, inspect_account, verify_account,
 };

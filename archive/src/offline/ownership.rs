@@ -17,7 +17,7 @@ use rustix::fs::{
 use super::error::{OfflineError, Result};
 
 /// The mode of directories that servers create.
-const MODE: u32 = 0o750;
+const MODE: Mode = Mode::RWXU.union(Mode::RGRP).union(Mode::XGRP);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Owner {
@@ -47,7 +47,7 @@ impl Owner {
     pub(super) fn create_directory(self, parent: &Path, name: &OsStr) -> Result<()> {
         let create = || {
             let parent = open(parent, OFlags::DIRECTORY | OFlags::CLOEXEC, Mode::empty())?;
-            mkdirat(&parent, name, Mode::from_raw_mode(MODE))?;
+            mkdirat(&parent, name, MODE)?;
             let created = openat(&parent, name, flags() | OFlags::DIRECTORY, Mode::empty())?;
             self.change(&created)
         };

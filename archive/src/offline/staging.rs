@@ -27,9 +27,6 @@ const TEMPORARY_PREFIX: &str = ".lifeboat-partial.";
 /// Unfinished directories of other machines are removed if nothing was written to them for this long.
 const ABANDONED_AFTER: Duration = Duration::from_secs(24 * 3600);
 
-/// A directory that every new ext4 file system contains.
-pub(super) const LOST_AND_FOUND: &str = "lost+found";
-
 /// The unfinished directories of this process.
 static UNFINISHED: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
 
@@ -187,14 +184,17 @@ fn staging_parent(target: &Path) -> PathBuf {
     }
 }
 
-/// Whether a directory is empty. `lost+found` and unfinished backups are ignored.
+/// Whether a directory is empty. Unfinished backups and entries such as `lost+found` are ignored.
 fn is_empty_directory(path: &Path) -> bool {
     let Ok(entries) = files::list(path) else {
         return false;
     };
     entries.iter().all(|entry| {
-        let name = entry.file_name();
-        name == LOST_AND_FOUND || name.to_string_lossy().starts_with(PARTIAL_PREFIX)
+        files::is_system_entry(&entry.path())
+            || entry
+                .file_name()
+                .to_string_lossy()
+                .starts_with(PARTIAL_PREFIX)
     })
 }
 
@@ -206,27 +206,32 @@ pub fn commit_directory(unfinished: &Path, target: &Path) -> Result<()> {
     let parent = staging_parent(target);
     if parent == target {
         move_entries(unfinished, target)?;
-    } else if is_empty_directory(target) {
+    } else if !is_empty_directory(target) {
+        rename_new(unfinished, target)?;
+    } else if files::list(target).is_ok_and(|ignored| !ignored.is_empty()) {
+        move_entries(unfinished, target)?;
+        sync(target)?;
+    } else {
         // Replaces the empty directory. Fails if another process has created files in it.
         fs::rename(unfinished, target).map_err(OfflineError::io("creating", target))?;
-    } else {
-        rename_new(unfinished, target)?;
     }
     sync(&parent)
 }
 
-/// Moves all files into a mounted volume. The files that prove the backup complete are moved last.
+/// Moves all files into a directory that a rename can't replace: a mount point, or one with entries such as
+/// `lost+found`. The files that prove the backup complete are moved last.
 fn move_entries(from: &Path, to: &Path) -> Result<()> {
     let mut entries = files::list(from).map_err(OfflineError::io("reading", from))?;
-    entries.sort_by_key(|entry| {
+    entries.retain(|entry| !files::is_system_entry(&entry.path()));
+    // With a fixed order, the second of two processes fails before it has moved a file.
+    entries.sort_by_cached_key(|entry| {
         let name = entry.file_name();
-        name == MANIFEST_FILE || name == ACCOUNT_FILE
+        (name == MANIFEST_FILE || name == ACCOUNT_FILE, name)
     });
     for entry in entries {
-        let path = to.join(entry.file_name());
-        fs::rename(entry.path(), &path).map_err(OfflineError::io("creating", &path))?;
+        rename_new(&entry.path(), &to.join(entry.file_name()))?;
     }
-    fs::remove_dir(from).map_err(OfflineError::io("removing", from))
+    fs::remove_dir_all(from).map_err(OfflineError::io("removing", from))
 }
 
 /// Removes the unfinished directories of killed processes. Directories that can't be locked or removed stay for
@@ -284,7 +289,7 @@ pub fn lock_directory(path: &Path) -> std::result::Result<File, TryLockError> {
     Ok(directory)
 }
 
-/// Renames a directory. Fails if the target exists, even if it is an empty directory.
+/// Renames a file or directory. Fails if the target exists, even if it is an empty directory.
 fn rename_new(from: &Path, to: &Path) -> Result<()> {
     #[cfg(target_os = "linux")]
     {

@@ -6,7 +6,6 @@ use std::path::{Path, PathBuf};
 use serde_json::{Map, Value};
 
 use super::error::{OfflineError, Result};
-use super::staging::LOST_AND_FOUND;
 use crate::files;
 use crate::model::SubjectPattern;
 use crate::{METADATA_FILE, StreamMeta};
@@ -48,10 +47,10 @@ pub(super) fn check_store(data: &Path, account: &str, new_account: bool) -> Resu
             );
         }
         let entries = files::list(data).map_err(OfflineError::io("reading", data))?;
-        // Hidden files and the `lost+found` of a new file system are ignored.
+        // Hidden files and directories such as `lost+found` are ignored.
         let is_ignored = |entry: &DirEntry| {
             let name = entry.file_name();
-            name == LOST_AND_FOUND || name.to_string_lossy().starts_with('.')
+            files::is_system_entry(&entry.path()) || name.to_string_lossy().starts_with('.')
         };
         if !entries.iter().all(is_ignored) {
             return unusable(

@@ -321,7 +321,7 @@ mod tests {
     fn pipes_and_large_files_are_not_read_as_configurations() {
         let directory = tempfile::tempdir().unwrap();
         let pipe = directory.path().join("pipe");
-        rustix::fs::mkfifoat(rustix::fs::CWD, &pipe, rustix::fs::Mode::RUSR).unwrap();
+        files::create_pipe(&pipe);
         let large = directory.path().join("large");
         let file = fs::File::create(&large).unwrap();
         file.set_len(MAX_CONFIG_BYTES + 1).unwrap();

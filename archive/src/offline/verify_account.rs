@@ -1,15 +1,14 @@
 //! Verifies and summarizes the backup of an account: each stream, and all of them against the account record.
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use serde::Serialize;
 
-use super::account::{AccountFiles, AccountRecord, StreamRecord};
-use super::backup_files::BackupFiles;
-use super::error::{OfflineError, Result};
+use super::account::{AccountFiles, AccountRecord};
+use super::account_streams::open_streams;
+use super::error::Result;
 use super::verify::{ArchiveSummary, VerifyReport, VerifyResult, verify};
-use crate::{DefectKind, Defects, Level, ReadCallback, Severity};
+use crate::{Defects, Level, ReadCallback, Severity};
 
 /// The report of the verification of an account's backup.
 #[derive(Debug, Clone)]
@@ -49,71 +48,11 @@ pub fn verify_account(
         result: VerifyResult::from_defects(&all),
         sealed: account.record.is_some()
             && !account.is_unfinished
+            && defects.first_damage().is_none()
             && streams.iter().all(|report| report.sealed),
         streams,
         defects,
     })
-}
-
-/// Opens the backups of all streams in an account's backup, and compares them with the account record. Archives
-/// are not read.
-///
-/// # Errors
-/// Fails if a file can't be read.
-pub fn open_streams(account: &AccountFiles) -> Result<(BTreeMap<String, BackupFiles>, Defects)> {
-    let mut defects = Defects::default();
-    if account.is_unfinished {
-        let detail = "it was interrupted; continue it with --resume";
-        defects.push(DefectKind::Truncated.at("the backup", detail));
-    }
-    for name in &account.unexpected {
-        let detail = "it does not belong to the backup, and the nats CLI would reject it";
-        defects.push(DefectKind::UnexpectedFile.at(name, detail));
-    }
-    let mut backups = BTreeMap::new();
-    for name in &account.streams {
-        let backup = match BackupFiles::open(&account.path.join(name)) {
-            Ok(backup) => backup,
-            Err(error @ OfflineError::NotABackup { .. }) => {
-                defects.push(DefectKind::Metadata.at(name, error.to_string()));
-                continue;
-            }
-            Err(error) => return Err(error),
-        };
-        if let Some(stream) = backup.stream()
-            && stream != name
-        {
-            let detail = format!("the directory contains stream {stream}");
-            defects.push(DefectKind::Metadata.at(name, detail));
-        }
-        let manifest = backup.manifest.as_ref();
-        let found_sha256 = manifest.map(|manifest| &manifest.archive_sha256);
-        let record = account.record.as_ref();
-        if let Some(StreamRecord::Saved { archive_sha256, .. }) =
-            record.and_then(|record| record.streams.get(name))
-            && found_sha256 != Some(archive_sha256)
-        {
-            let detail = "it is not the backup that was saved with the account";
-            defects.push(DefectKind::Manifest.at(name, detail));
-        }
-        backups.insert(name.clone(), backup);
-    }
-    let Some(record) = &account.record else {
-        let detail = "lifeboat-account.json is missing, so the backup can't be proven complete";
-        defects.push(DefectKind::NoManifest.at("the account", detail));
-        return Ok((backups, defects));
-    };
-    for name in record.saved() {
-        if !account.streams.iter().any(|stream| stream == name) {
-            let detail = "it was saved, but its directory is missing";
-            defects.push(DefectKind::Manifest.at(name, detail));
-        }
-    }
-    // What is missing from a stream is part of its own report.
-    for missing in record.missing_streams() {
-        defects.push(DefectKind::FewerStreams.at("the account", missing));
-    }
-    Ok((backups, defects))
 }
 
 /// A summary of an account's backup.

@@ -11,8 +11,10 @@ use time::format_description::well_known::Rfc3339;
 
 use super::finding::Kind;
 use lifeboat_archive::model::NameFilter;
-use lifeboat_archive::offline::{BackupFiles, Manifest, OfflineError, PARTIAL_PREFIX, assess};
-use lifeboat_archive::{BackupLayout, Level, ReadCallback};
+use lifeboat_archive::offline::{
+    AccountFiles, BackupFiles, Manifest, OfflineError, PARTIAL_PREFIX, assess,
+};
+use lifeboat_archive::{BackupLayout, Level, ReadCallback, files};
 
 /// The maximum depth of the search: a directory contains accounts, and these contain streams. Users may add a
 /// level, for example one directory per day.
@@ -67,13 +69,17 @@ impl Backup {
 /// account, or contain several backups.
 ///
 /// # Errors
-/// When one of the directories cannot be read.
+/// When one of the directories cannot be read, or contains a backup in a newer format.
 pub fn find_backups(
     directories: &[PathBuf],
     names: &NameFilter,
     on_read: Option<&ReadCallback>,
 ) -> Result<Backups, OfflineError> {
     let mut search = list_backups(directories)?;
+    // It may be the newest backup of any stream, so findings about the others could be wrong.
+    if let Some(error) = search.unsupported.take() {
+        return Err(error);
+    }
     search.backups.retain(|stream, _| names.matches(stream));
     let rejected = &mut search.found.rejected;
     rejected.retain(|backup| {
@@ -123,6 +129,8 @@ struct Search {
     found: Backups,
     /// The sealed backups of each stream, by name.
     backups: BTreeMap<String, Vec<Backup>>,
+    /// The error of the first backup that has a newer format.
+    unsupported: Option<OfflineError>,
 }
 
 fn list_backups(directories: &[PathBuf]) -> Result<Search, OfflineError> {
@@ -160,7 +168,13 @@ impl Search {
         };
         let mut paths: Vec<_> = entries.flatten().map(|entry| entry.path()).collect();
         paths.sort_unstable();
-        for path in paths.iter().filter(|path| path.is_dir()) {
+        if let Err(error) = AccountFiles::open(directory)
+            && error.is_unsupported()
+        {
+            self.unsupported.get_or_insert(error);
+        }
+        paths.retain(|path| path.is_dir() && !files::is_system_entry(path));
+        for path in &paths {
             self.descend(path, remaining_depth - 1);
         }
     }
@@ -168,6 +182,10 @@ impl Search {
     fn add(&mut self, path: &Path, layout: &BackupLayout) {
         let files = match BackupFiles::open(path) {
             Ok(files) => files,
+            Err(error) if error.is_unsupported() => {
+                self.unsupported.get_or_insert(error);
+                return;
+            }
             Err(error) => return self.reject(path, None, Kind::BackupUnusable, &error),
         };
         let stream = files.stream().map(str::to_owned);

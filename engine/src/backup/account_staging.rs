@@ -8,9 +8,10 @@ use glob::Pattern;
 
 use super::error::{BackupError, Result};
 use super::options::AccountOptions;
+use lifeboat_archive::model::NameFilter;
 use lifeboat_archive::offline::{
-    self, AccountFiles, AccountRecord, OfflineError, Staging, commit_directory, remove_abandoned,
-    resumable_path,
+    self, AccountFiles, AccountRecord, AccountStreams, OfflineError, Staging, commit_directory,
+    remove_abandoned, resumable_path,
 };
 
 /// A locked directory: a hidden one for a new backup, or that of a finished backup to which streams are added.
@@ -39,6 +40,7 @@ impl AccountStaging {
         }
         if is_finished {
             let files = AccountFiles::open(target)?;
+            check_resumable(&files)?;
             let earlier = files.record.ok_or_else(|| OfflineError::NotABackup {
                 path: target.to_owned(),
                 reason: String::from(
@@ -56,6 +58,7 @@ impl AccountStaging {
         }
         fs::create_dir_all(&hidden).map_err(BackupError::io("creating", &hidden))?;
         let lock = lock(&hidden)?;
+        check_resumable(&AccountFiles::open(&hidden)?)?;
         remove_abandoned(&hidden);
         Ok(Self {
             path: hidden,
@@ -112,6 +115,24 @@ impl Drop for AccountStaging {
             let _removed = fs::remove_dir_all(&self.path);
         }
     }
+}
+
+/// Rejects a backup that a later release wrote, or in which a stream would get a second directory.
+fn check_resumable(files: &AccountFiles) -> Result<()> {
+    let streams = AccountStreams::open(files, &NameFilter::default())?;
+    let mut errors = streams.unusable.into_values();
+    if let Some(error) = errors.find(OfflineError::is_unsupported) {
+        return Err(error.into());
+    }
+    for (name, backup) in &streams.backups {
+        if !backup.path.ends_with(name) {
+            return Err(BackupError::InvalidInput(format!(
+                "{} contains stream {name}; rename the directory to {name} to continue the backup",
+                backup.path.display()
+            )));
+        }
+    }
+    Ok(())
 }
 
 fn lock(path: &Path) -> Result<File> {

@@ -195,12 +195,14 @@ fn begin_record(
     match &staging.earlier {
         Some(earlier) => {
             record.began_at.clone_from(&earlier.began_at);
-            let saved = earlier.streams.iter().filter(|(name, stream)| {
-                matches!(stream, StreamRecord::Saved { .. }) && staging.path.join(name).is_dir()
-            });
+            let streams = earlier.streams.iter();
+            let saved = streams.filter(|(_, stream)| matches!(stream, StreamRecord::Saved { .. }));
             for (name, stream) in saved {
                 let mut stream = stream.clone();
-                if let StreamRecord::Saved { missing, .. } = &mut stream {
+                if !staging.path.join(name).is_dir() {
+                    let reason = String::from("the directory of its earlier backup is missing");
+                    stream = StreamRecord::Failed { reason };
+                } else if let StreamRecord::Saved { missing, .. } = &mut stream {
                     missing.retain(|part| !part.starts_with(NOT_CURRENT));
                 }
                 record.streams.insert(name.clone(), stream);

@@ -23,7 +23,8 @@ use super::stream_backup::StreamBackup;
 use super::target_account::TargetAccount;
 use crate::jetstream::Connection;
 use lifeboat_archive::model::{NameFilter, group_upstreams_first};
-use lifeboat_archive::offline::AccountFiles;
+use lifeboat_archive::offline::{AccountFiles, AccountStreams};
+use lifeboat_archive::{DefectKind, Severity};
 
 /// Number of archives that are read in parallel.
 const PARALLEL_READS: usize = 8;
@@ -113,11 +114,10 @@ pub async fn plan_account(
     directory: &Path,
     options: &AccountRestoreOptions,
 ) -> Result<AccountPlan> {
-    let (mut account, names) = begin_plan(directory, &options.names)?;
+    let (mut account, paths) = begin_plan(directory, &options.names)?;
     let target = TargetAccount::fetch(connection).await?;
-    let planning = names.into_iter().map(|name| {
-        let path = directory.join(&name);
-        let planned = plan_stream(&target, path, name.clone(), &options.stream);
+    let planning = paths.into_iter().map(|(name, path)| {
+        let planned = plan_stream(&target, path, &options.stream);
         planned.map(|planned| (name, planned))
     });
     let mut planning = futures_util::stream::iter(planning).buffered(PARALLEL_READS);
@@ -149,17 +149,14 @@ pub async fn plan_account(
     Ok(account)
 }
 
-/// Creates a plan without streams. Also returns the names of the streams to plan.
-fn begin_plan(directory: &Path, selected: &NameFilter) -> Result<(AccountPlan, Vec<String>)> {
+/// Creates a plan without streams. Also returns the directories of the streams to plan, by name.
+fn begin_plan(
+    directory: &Path,
+    selected: &NameFilter,
+) -> Result<(AccountPlan, BTreeMap<String, PathBuf>)> {
     let files = AccountFiles::open(directory)?;
-    // Directories that the record does not list are not part of the backup.
-    let record = files.record.as_ref();
-    let is_recorded =
-        |name: &str| record.is_none_or(|record| record.saved().any(|saved| saved == name));
-    let names = files.streams.iter();
-    let names = names.filter(|name| selected.matches(name) && is_recorded(name));
-    let names: Vec<String> = names.cloned().collect();
-    if names.is_empty() {
+    let streams = AccountStreams::open(&files, selected)?;
+    if streams.backups.is_empty() && streams.unusable.is_empty() {
         return Err(BackupError::InvalidInput(format!(
             "{} contains none of the selected streams",
             directory.display()
@@ -169,41 +166,39 @@ fn begin_plan(directory: &Path, selected: &NameFilter) -> Result<(AccountPlan, V
         directory: directory.to_owned(),
         ..AccountPlan::default()
     };
-    match record {
+    match &files.record {
         _ if files.is_unfinished => account.missing.push(String::from(
             "this backup was interrupted: streams may be missing",
         )),
         Some(record) => account.missing.extend(record.missing_streams()),
-        None => account.notes.push(String::from(
-            "lifeboat-account.json is missing, so it is unknown whether these are all streams of the account",
-        )),
+        None => {}
     }
-    let recorded = record.into_iter().flat_map(|record| record.saved());
-    let is_missing =
-        |name: &&str| selected.matches(name) && !files.streams.iter().any(|s| s == name);
-    for name in recorded.filter(is_missing) {
-        let error = BackupError::NotABackup {
-            path: directory.join(name),
-            reason: String::from("the directory is missing"),
-        };
-        account.not_restorable.insert(name.to_owned(), error);
+    for defect in streams.defects.kept() {
+        if defect.kind == DefectKind::NoManifest {
+            account.notes.push(defect.detail.clone());
+        } else if defect.severity == Severity::Missing {
+            account
+                .missing
+                .extend(files.record.is_none().then(|| defect.detail.clone()));
+        } else if defect.severity == Severity::Note || streams.backups.contains_key(&defect.place) {
+            account.notes.push(defect.to_string());
+        }
     }
-    Ok((account, names))
+    let unusable = streams.unusable.into_iter();
+    account.not_restorable = unusable.map(|(name, error)| (name, error.into())).collect();
+    let backups = streams.backups.into_iter();
+    Ok((
+        account,
+        backups.map(|(name, backup)| (name, backup.path)).collect(),
+    ))
 }
 
 async fn plan_stream(
     target: &TargetAccount,
     path: PathBuf,
-    name: String,
     options: &RestoreOptions,
 ) -> Result<PlannedStream> {
     let backup = StreamBackup::open(&path).await?;
-    if backup.stream() != name {
-        return Err(BackupError::NotABackup {
-            path,
-            reason: format!("it contains stream {}", backup.stream()),
-        });
-    }
     let plan = plan_restore_into(target, &backup, options).await?;
     Ok(PlannedStream { backup, plan })
 }
