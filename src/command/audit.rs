@@ -7,6 +7,7 @@ use super::output::{print_result, start_output};
 use super::report_files::MetricsFile;
 use super::{Failure, Outcome, connect};
 use crate::cli::Audit;
+use crate::compat::backup_output::AUDIT;
 use crate::exit::Exit;
 use crate::report::{AuditView, audit_as_metrics, audit_json, audit_text};
 use crate::ui::TransferProgress;
@@ -64,7 +65,7 @@ pub(super) async fn run(options: Audit) -> Outcome {
     };
     print_result(
         options.output.json,
-        || audit_json(&view),
+        || AUDIT.add_to(audit_json(&view)),
         || audit_text(&view),
     )?;
     metrics.write(|| audit_as_metrics(&view))?;

@@ -9,6 +9,7 @@ use super::interrupt::supervise;
 use super::output::{print_result, report_missing, report_notes, start_output};
 use super::{Outcome, connect};
 use crate::cli::{BackupArgs, BackupStream};
+use crate::compat::backup_output::BACKUP_STREAM;
 use crate::ui::TransferProgress;
 use lifeboat_archive::model::count;
 use lifeboat_engine::backup::{BackupOptions, BackupSummary, back_up_stream};
@@ -30,7 +31,7 @@ pub(super) async fn run(options: BackupStream) -> Outcome {
     let summary = summary?;
     print_result(
         options.output.json,
-        || summary_json(&summary),
+        || BACKUP_STREAM.add_to(summary_json(&summary)),
         || summary_text(&summary),
     )?;
     report_notes(&summary.notes);

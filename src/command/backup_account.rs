@@ -7,6 +7,7 @@ use super::interrupt::supervise;
 use super::output::{add_counts, print_result, report_missing, start_output};
 use super::{Outcome, backup, connect, interruption};
 use crate::cli::BackupAccount;
+use crate::compat::backup_output::BACKUP_ACCOUNT;
 use crate::ui::{self, AccountBars};
 use lifeboat_archive::model::count;
 use lifeboat_archive::offline::{StreamRecord, resumable_path};
@@ -42,7 +43,7 @@ pub(super) async fn run(options: BackupAccount) -> Outcome {
     let summary = summary?;
     print_result(
         options.output.json,
-        || summary_json(&summary),
+        || BACKUP_ACCOUNT.add_to(summary_json(&summary)),
         || summary_text(&summary),
     )?;
     if summary.record.streams.is_empty() {

@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use super::output::{print_result, report_missing, report_notes, start_output};
 use super::{Failure, Outcome, connect, exit_of_request};
 use crate::cli::ConfigApply;
+use crate::compat::backup_output::CONFIG_APPLY;
 use crate::exit::Exit;
 use crate::ui;
 use lifeboat_engine::config_files::{
@@ -36,7 +37,7 @@ pub(super) async fn run(options: ConfigApply) -> Outcome {
     let directory = &options.directory;
     print_result(
         options.output.json,
-        || summary_json(directory, &saved, &plan, summary.as_ref()),
+        || CONFIG_APPLY.add_to(summary_json(directory, &saved, &plan, summary.as_ref())),
         || summary_text(directory, &plan, summary.as_ref()),
     )?;
     for path in &saved.data_files {

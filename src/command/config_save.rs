@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::output::{print_result, report_missing, report_notes, start_output};
 use super::{Outcome, connect};
 use crate::cli::ConfigSave;
+use crate::compat::backup_output::CONFIG_SAVE;
 use crate::ui::TransferProgress;
 use lifeboat_archive::model::count;
 use lifeboat_engine::config_files::{SaveOptions, SaveSummary, save};
@@ -22,7 +23,13 @@ pub(super) async fn run(options: ConfigSave) -> Outcome {
     let summary = save(&connection, directory, &save_options, progress.clone()).await;
     progress.clear();
     let summary = summary?;
-    print_result(options.output.json, || &summary, || summary_text(&summary))?;
+    let json = options.output.json.then(|| serde_json::to_value(&summary));
+    let json = json.transpose()?.unwrap_or_default();
+    print_result(
+        options.output.json,
+        || CONFIG_SAVE.add_to(json),
+        || summary_text(&summary),
+    )?;
     report_notes(&summary.notes);
     Ok(report_missing(&summary.missing))
 }

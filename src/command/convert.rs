@@ -6,6 +6,7 @@ use super::Outcome;
 use super::offline::{read_stream_config, run_with_progress};
 use super::output::{print_result, report_missing, start_output};
 use crate::cli::Convert;
+use crate::compat::backup_output::CONVERT;
 use lifeboat_archive::ArchiveFormat;
 use lifeboat_archive::model::count;
 use lifeboat_archive::offline::{BackupFiles, RewriteOptions, convert};
@@ -47,6 +48,6 @@ pub(super) async fn run(options: Convert) -> Outcome {
             manifest.format
         )
     };
-    print_result(options.output.json, json, text)?;
+    print_result(options.output.json, || CONVERT.add_to(json()), text)?;
     Ok(report_missing(&manifest.missing))
 }

@@ -6,6 +6,7 @@ use super::Outcome;
 use super::offline::{read_stream_config, run_with_progress};
 use super::output::{print_result, report_missing, start_output};
 use crate::cli::Extract;
+use crate::compat::backup_output::EXTRACT;
 use lifeboat_archive::model::count;
 use lifeboat_archive::offline::{BackupFiles, ExtractOptions, extract};
 
@@ -43,6 +44,6 @@ pub(super) async fn run(options: Extract) -> Outcome {
             options.account
         )
     };
-    print_result(options.output.json, json, text)?;
+    print_result(options.output.json, || EXTRACT.add_to(json()), text)?;
     Ok(report_missing(&extracted.missing))
 }

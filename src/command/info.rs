@@ -1,9 +1,12 @@
 //! `info`: summarizes the content of a backup.
 
+use serde_json::json;
+
 use super::Outcome;
 use super::offline::run_with_progress;
 use super::output::{print_result, report_missing, start_output};
 use crate::cli::Info;
+use crate::compat::backup_output;
 use crate::exit::Exit;
 use crate::{report, ui};
 use lifeboat_archive::Severity;
@@ -51,7 +54,7 @@ async fn show_account(options: &Info) -> Outcome {
     .await?;
     print_result(
         options.output.json,
-        || &info,
+        || backup_output::account_info(json!(info), &options.backup),
         || report::account_text(&info),
     )?;
     for damage in &info.damage {

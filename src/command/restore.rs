@@ -8,6 +8,7 @@ use super::offline::read_stream_config;
 use super::output::{print_result, report_missing, start_output};
 use super::{Failure, Outcome, connect, interruption};
 use crate::cli::{OverrideArgs, RestoreArgs, RestoreStream};
+use crate::compat::backup_output::{RESTORE_STREAM, STREAM_PLAN};
 use crate::exit::Exit;
 use crate::ui::{self, TransferProgress};
 use lifeboat_archive::model::count;
@@ -34,7 +35,7 @@ pub(super) async fn run(options: RestoreStream) -> Outcome {
         };
         print_result(
             options.output.json,
-            || plan_json(&plan),
+            || STREAM_PLAN.add_to(plan_json(&plan)),
             || plan_text(&plan),
         )?;
         return Ok(plan_exit(&plan));
@@ -46,7 +47,7 @@ pub(super) async fn run(options: RestoreStream) -> Outcome {
     let summary = summary?;
     print_result(
         options.output.json,
-        || summary_json(&summary),
+        || RESTORE_STREAM.add_to(summary_json(&summary)),
         || summary_text(&summary),
     )?;
     if !summary.sealed {

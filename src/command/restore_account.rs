@@ -9,8 +9,9 @@ use serde_json::{Map, Value, json};
 use super::interrupt::supervise;
 use super::output::{add_counts, print_result, report_missing, start_output};
 use super::restore::{self, plan_json, plan_text};
-use super::{Outcome, connect, exit_of_backup, interruption};
+use super::{Failure, Outcome, connect, exit_of_backup, interruption};
 use crate::cli::{Output, RestoreAccount};
+use crate::compat::backup_output::{ACCOUNT_PLAN, RESTORE_ACCOUNT};
 use crate::exit::Exit;
 use crate::ui::{self, AccountBars};
 use lifeboat_archive::model::count;
@@ -37,7 +38,8 @@ pub(super) async fn run(options: RestoreAccount) -> Outcome {
     if options.restore.dry_run {
         return dry_run(&plan, &account, &options.output);
     }
-    plan.check(account.all_or_nothing)?;
+    let checked = plan.check(account.all_or_nothing);
+    checked.map_err(|error| Failure::new(exit_of_refusal(&plan), error))?;
     for note in &plan.notes {
         ui::status(&format!("warning: {note}"));
     }
@@ -48,7 +50,7 @@ pub(super) async fn run(options: RestoreAccount) -> Outcome {
     let summary = summary?;
     print_result(
         options.output.json,
-        || summary_json(&summary),
+        || RESTORE_ACCOUNT.add_to(summary_json(&summary)),
         || summary_text(&summary),
     )?;
     let mut missing = summary.missing.clone();
@@ -74,16 +76,21 @@ fn worst_exit(exits: impl IntoIterator<Item = Exit>) -> Exit {
     exits.max_by_key(|exit| *exit as u8).unwrap_or(Exit::Done)
 }
 
-/// Streams that can't be restored make an account incomplete, unless their backup is damaged.
+/// Streams that can't be restored make an account incomplete, unless their backup is damaged or unsupported.
 fn exit_of_not_restorable(streams: &BTreeMap<String, BackupError>) -> Exit {
-    let mut exits = streams.values().map(exit_of_backup);
-    if streams.is_empty() {
-        Exit::Done
-    } else if exits.any(|exit| exit == Exit::Damaged) {
-        Exit::Damaged
-    } else {
-        Exit::Incomplete
-    }
+    worst_exit(streams.values().map(|error| {
+        let exit = exit_of_backup(error);
+        if matches!(exit, Exit::Damaged | Exit::Unsupported) {
+            exit
+        } else {
+            Exit::Incomplete
+        }
+    }))
+}
+
+/// A restore that can't start is refused, unless a stream needs a later release.
+fn exit_of_refusal(plan: &AccountPlan) -> Exit {
+    worst_exit([Exit::Refused, exit_of_not_restorable(&plan.not_restorable)])
 }
 
 /// Prints the plan. Returns the exit code that the restore would have.
@@ -99,10 +106,14 @@ fn dry_run(plan: &AccountPlan, options: &AccountRestoreOptions, output: &Output)
             "error": error.as_ref().map(ToString::to_string),
         })
     };
-    print_result(output.json, json, || account_plan_text(plan))?;
+    print_result(
+        output.json,
+        || ACCOUNT_PLAN.add_to(json()),
+        || account_plan_text(plan),
+    )?;
     if let Some(error) = error {
         ui::status(&format!("error: {error}"));
-        return Ok(Exit::Refused);
+        return Ok(exit_of_refusal(plan));
     }
     let is_complete =
         plan.missing.is_empty() && plan.streams().all(|stream| stream.missing.is_empty());

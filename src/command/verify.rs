@@ -4,6 +4,7 @@ use super::Outcome;
 use super::offline::run_with_progress;
 use super::output::{print_result, start_output};
 use crate::cli::Verify;
+use crate::compat::backup_output::{VERIFY_ACCOUNT, VERIFY_STREAM};
 use crate::exit::Exit;
 use crate::report;
 use lifeboat_archive::Level;
@@ -24,7 +25,7 @@ pub(super) async fn run(options: Verify) -> Outcome {
         .await?;
         print_result(
             options.output.json,
-            || report::account_verification_json(&report),
+            || VERIFY_ACCOUNT.add_to(report::account_verification_json(&report)),
             || report::account_verification_text(&report),
         )?;
         report.result
@@ -35,7 +36,7 @@ pub(super) async fn run(options: Verify) -> Outcome {
         .await?;
         print_result(
             options.output.json,
-            || report::verification_json(&report),
+            || VERIFY_STREAM.add_to(report::verification_json(&report)),
             || report::verification_text(&report),
         )?;
         report.result

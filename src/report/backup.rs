@@ -8,6 +8,7 @@ use comfy_table::Table;
 use serde_json::{Map, Value, json};
 
 use super::{align_right, text_table};
+use crate::compat::backup_output::INFO_STREAM;
 use lifeboat_archive::model::count;
 use lifeboat_archive::offline::{BackupInfo, VerifyReport, VerifyResult};
 use lifeboat_archive::{Compression, Defect, Defects, Level, Message, Severity, time_text};
@@ -128,7 +129,7 @@ pub fn info_json(info: &mut BackupInfo, subjects: usize) -> serde_json::Result<S
     value["totals"]["subjects_total"] = Value::from(total);
     value["totals"]["first_time"] = Value::from(time_text(info.totals.sums.first_time_ns));
     value["totals"]["last_time"] = Value::from(time_text(info.totals.sums.last_time_ns));
-    serde_json::to_string_pretty(&value)
+    serde_json::to_string_pretty(&INFO_STREAM.add_to(value))
 }
 
 /// Formats the contents of a backup as tables, with at most the given number of subjects.

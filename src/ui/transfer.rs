@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 
 use super::printable::printable;
 use super::{clock, event, json_events_enabled, status};
+use crate::compat::backup_output::{STREAM_EVENT, old_event};
 use crate::restore_test::{RestoreTestListener, StreamTest};
 use lifeboat_archive::model::count;
 use lifeboat_engine::backup::{
@@ -200,6 +201,10 @@ impl AccountBars {
         result: Result<&str, &str>,
     ) {
         if json_events_enabled() {
+            let fields = STREAM_EVENT.add_to(fields);
+            if let Some(old_name) = old_event(event_name) {
+                event(old_name, fields.clone());
+            }
             return event(event_name, fields);
         }
         self.overall.inc(1);

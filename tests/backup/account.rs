@@ -97,7 +97,9 @@ async fn backs_up_every_stream(#[case] version: &str, #[case] nodes: usize) {
     assert_eq!(saved.count(), 5, "{}", called.stderr);
     // The record is in the directory of the first stream, because the `nats` CLI rejects other files in the account's.
     let written = read_json(&target.join("BULK/lifeboat-account.json"));
-    assert_eq!(&written, record);
+    for (key, value) in written.as_object().unwrap() {
+        assert_eq!(&record[key], value, "{key}");
+    }
     let archive = crate::support::read_archive(&target.join("MEMORY/stream.arc.s2")).unwrap();
     let messages: Vec<_> = archive.messages.into_values().collect();
     assert_eq!(messages, memory.messages);
