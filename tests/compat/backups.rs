@@ -1,1 +1,326 @@
-//! To be written.
+//! Backups and configurations of earlier releases open in every command, and results have their old keys.
+//!
+//! Each release wrote its samples from two streams. `EVENTS` has two messages. `ORDERS` has six, of which the fifth
+//! is deleted, and the consumers `billing` at 3 and `cache`, with memory storage, at 2. Only `message` is from a
+//! server of 2.15. `keys.json` has the keys that release 1b3dcf3 printed, by command.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use rstest::rstest;
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use crate::backup::context::{TestContext, read_json};
+use crate::support::{Called, Lifeboat, entries, root};
+
+const OLD: &str = "1b3dcf3";
+const RECORD: &str = "account/EVENTS/lifeboat-account.json";
+
+/// A copy of the samples of a release.
+struct Samples(TempDir);
+
+impl Samples {
+    fn of(release: &str) -> Self {
+        let directory = tempfile::tempdir().unwrap();
+        let samples = root().join("tests/compat/samples").join(release);
+        copy_tree(&samples.join("backups"), directory.path());
+        Self(directory)
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.0.path().join(name)
+    }
+
+    /// Runs a command line in the directory of the samples.
+    fn call(&self, line: &str) -> Called {
+        let lifeboat = Lifeboat::new();
+        let mut command = lifeboat.command(&line.split_whitespace().collect::<Vec<_>>());
+        Called::from(command.current_dir(&self.0).output().unwrap())
+    }
+
+    fn call_with(&self, context: &TestContext, line: &str) -> Called {
+        self.call(&format!("{line} {}", context.connect_arguments().join(" ")))
+    }
+
+    fn edit(&self, name: &str, change: impl FnOnce(&mut Value)) {
+        let mut document = read_json(&self.path(name));
+        change(&mut document);
+        fs::write(self.path(name), document.to_string()).unwrap();
+    }
+}
+
+fn copy_tree(from: &Path, to: &Path) {
+    fs::create_dir_all(to).unwrap();
+    for name in entries(from) {
+        let (from, to) = (from.join(&name), to.join(&name));
+        if from.is_dir() {
+            copy_tree(&from, &to);
+        } else {
+            fs::copy(from, to).unwrap();
+        }
+    }
+}
+
+async fn ack_floors(context: &TestContext) -> [u64; 2] {
+    let floor = async |name| context.consumer_status(name).await.0.ack_floor.stream;
+    [floor("billing").await, floor("cache").await]
+}
+
+async fn expect_orders(context: &TestContext) {
+    let messages = context.content("ORDERS").await.messages;
+    let found: Vec<_> = (messages.iter())
+        .map(|message| (message.sequence, message.payload.to_vec()))
+        .collect();
+    let expected = [1, 2, 3, 4, 6].map(|number| (number, format!("order {number}").into_bytes()));
+    assert_eq!(found, expected);
+    assert_eq!(ack_floors(context).await, [3, 2]);
+}
+
+#[rstest]
+fn offline_commands_read_the_samples(#[values(OLD, "5561f18")] release: &str) {
+    let samples = Samples::of(release);
+    for (backup, other) in [("block", "message"), ("message", "block")] {
+        let converted = samples.call(&format!("convert {backup} to-{other} --to {other}"));
+        let _converted = converted.expect_code(0);
+        for path in [backup, &format!("to-{other}")] {
+            let info = samples
+                .call(&format!("info {path} --json"))
+                .expect_code(0)
+                .json();
+            assert_eq!(info["sealed"], true, "{path}");
+            assert_eq!(info["consumers"].as_array().unwrap().len(), 2, "{path}");
+        }
+        let lines = samples.call(&format!("cat {backup}")).expect_code(0).stdout;
+        let last: Value = serde_json::from_str(lines.lines().nth(4).unwrap()).unwrap();
+        assert_eq!(last["payload"], "order 6");
+        assert_eq!(last["headers"], json!({ "Region": ["eu"] }));
+    }
+    let report = samples.call("verify account --json").expect_code(0).json();
+    assert_eq!(report["sealed"], true);
+    let info = samples.call("info account --json").expect_code(0).json();
+    assert_eq!(
+        info["record"]["counts_before"],
+        json!({ "streams": 2, "consumers": 2 })
+    );
+    assert_eq!(info["record"]["streams"]["ORDERS"].get("missing"), None);
+}
+
+#[rstest]
+#[tokio::test]
+async fn a_server_restores_the_samples(#[values(OLD, "5561f18")] release: &str) {
+    let samples = Samples::of(release);
+    let context = TestContext::start_version(1, "2.15.1").await;
+    let call = |line: &str| samples.call_with(&context, line).expect_code(0);
+    for line in ["restore stream block", "restore stream message"] {
+        let _restored = call(line);
+        expect_orders(&context).await;
+        context.delete_stream("ORDERS").await;
+    }
+    let _applied = call("config apply config");
+    assert_eq!(ack_floors(&context).await, [0, 0]);
+    for stream in ["EVENTS", "ORDERS"] {
+        context.delete_stream(stream).await;
+    }
+    let _restored = call("restore account account");
+    expect_orders(&context).await;
+    context.wait_messages("EVENTS", 2).await;
+    let audit = call("audit --backups account --fail-on never --json").json();
+    assert_eq!(audit["streams"][1]["last_backup"]["messages"], 5, "{audit}");
+    let test = samples.call("restore test account --json").expect_code(0);
+    assert_eq!(test.json()["streams"][1]["consumers"], 2);
+    assert!(
+        test.stderr.contains(r#""came_back":true"#),
+        "{}",
+        test.stderr
+    );
+}
+
+#[rstest]
+#[tokio::test]
+async fn an_unfinished_backup_is_resumed(#[values(OLD, "5561f18")] release: &str) {
+    let samples = Samples::of(release);
+    // Servers of this version keep the creation time, which identifies a stream.
+    let context = TestContext::start_version(1, "2.12.8").await;
+    let _restored = samples
+        .call_with(&context, "restore account account")
+        .expect_code(0);
+    samples.edit(RECORD, |record| {
+        record["streams"] = json!({});
+        record["ended_at"] = record["began_at"].clone();
+    });
+    fs::rename(
+        samples.path(RECORD),
+        samples.path("account/lifeboat-account.json"),
+    )
+    .unwrap();
+    fs::rename(
+        samples.path("account/EVENTS"),
+        samples.path("account/.lifeboat-partial-a1B2c3"),
+    )
+    .unwrap();
+    // It is unfinished under any name.
+    let _unfinished = samples.call("verify account").expect_code(13);
+    fs::rename(
+        samples.path("account"),
+        samples.path(".lifeboat-partial-account"),
+    )
+    .unwrap();
+    let resumed = samples.call_with(&context, "backup account account --resume --json");
+    let resumed = resumed.expect_code(0).json();
+    assert_eq!(resumed["kept"], json!(["ORDERS"]));
+    let report = samples.call("verify account --json").expect_code(0).json();
+    assert_eq!(
+        (&report["sealed"], &report["defects"]),
+        (&json!(true), &json!([]))
+    );
+}
+
+#[test]
+fn old_backups_keep_their_defects() {
+    let samples = Samples::of(OLD);
+    // Its manifest lists a consumer as missing, which is saved beside the archive.
+    let _sound = samples.call("verify converted").expect_code(0);
+    samples.edit("converted/lifeboat.json", |manifest| {
+        manifest["lacks"] = json!(["3 messages"])
+    });
+    let _incomplete = samples.call("verify converted").expect_code(12);
+    samples.edit("message/lifeboat.json", |manifest| {
+        manifest["missing_consumers"] = json!(["lost"])
+    });
+    let _incomplete = samples.call("verify message").expect_code(12);
+    samples.edit(RECORD, |record| {
+        record["streams"]["NEW"] = json!({ "outcome": "made" })
+    });
+    let _sound = samples.call("verify account").expect_code(0);
+    samples.edit(RECORD, |record| {
+        record["streams"]["LOST"] = json!({ "outcome": "failed", "reason": "no leader" });
+    });
+    let _incomplete = samples.call("verify account").expect_code(12);
+    samples.edit("block/lifeboat-consumers.json", |saved| {
+        saved[0]["num_ack_pending"] = json!(1)
+    });
+    let _damaged = samples.call("verify block").expect_code(13);
+    samples.edit("account/ORDERS/lifeboat.json", |manifest| {
+        manifest["messages"] = json!(4)
+    });
+    let _damaged = samples.call("verify account").expect_code(13);
+    fs::remove_dir_all(samples.path("account/ORDERS")).unwrap();
+    let _damaged = samples.call("verify account").expect_code(13);
+}
+
+#[rstest]
+fn old_reasons_to_save_a_consumer_are_read(#[values("rolled-back", "ahead")] reason: &str) {
+    let samples = Samples::of(OLD);
+    samples.edit("block/lifeboat-consumers.json", |saved| {
+        saved[0]["name"] = json!("billing");
+        saved[0]["why"] = json!(reason);
+    });
+    // It has the digest of the original file.
+    fs::remove_file(samples.path("block/lifeboat.json")).unwrap();
+    let info = samples.call("info block --json").expect_code(0).json();
+    assert_eq!(
+        info["consumers"][0]["ack_floor"], 3,
+        "the archive's position counts"
+    );
+}
+
+/// The server wrote this archive while messages arrived, so its index is of no use. The manifest also counts ten
+/// messages that were evicted before.
+#[test]
+fn an_old_backup_of_a_busy_stream_is_sound() {
+    let samples = Samples::of(OLD);
+    let counted = read_json(&samples.path("busy/lifeboat.json"))["messages"].as_u64();
+    let report = samples.call("verify busy --json").expect_code(0).json();
+    assert_eq!(report["sealed"], true);
+    assert_eq!(report["read"]["messages"], counted.unwrap() - 10);
+}
+
+#[tokio::test]
+async fn files_of_a_newer_format_are_unsupported() {
+    let context = TestContext::start(1).await;
+    for file in [
+        RECORD,
+        "account/ORDERS/lifeboat.json",
+        "account/ORDERS/lifeboat-consumers.json",
+    ] {
+        let samples = Samples::of("5561f18");
+        samples.edit(file, |document| *document = json!({ "version": 2 }));
+        let mut offline = vec!["verify account", "info account", "restore test account"];
+        let mut online = vec![
+            "restore account account --dry-run",
+            "restore account account --all-or-nothing",
+            "audit --backups account",
+            "backup account account --resume",
+        ];
+        if file != RECORD {
+            offline.extend([
+                "cat account/ORDERS",
+                "convert account/ORDERS new --to message",
+            ]);
+            online.push("restore stream account/ORDERS");
+        }
+        let online = online.iter().map(|line| samples.call_with(&context, line));
+        for called in offline.iter().map(|line| samples.call(line)).chain(online) {
+            let called = called.expect_code(16);
+            let output = called.stdout + &called.stderr;
+            assert!(output.contains("upgrade Lifeboat"), "{file}: {output}");
+        }
+    }
+}
+
+/// Old keys that the results for the samples do not have.
+const ABSENT_KEYS: [&str; 4] = [
+    // The releases contradict each other about the items of `streams` in `info`.
+    "/streams/*/*/",
+    // These are omitted if they are empty: a consumer beside the archive is not missing, and `convert` moves it
+    // into the archive.
+    "/record/streams/ORDERS/lacks",
+    "/manifest/lacks",
+    "/manifest/saved_consumers_sha256",
+];
+
+/// Whether a document has the key at a path. An empty list has every key.
+fn has_key(value: &Value, path: &[&str]) -> bool {
+    match (path, value) {
+        ([], _) => true,
+        (["*", rest @ ..], Value::Array(items)) => {
+            items.is_empty() || items.iter().any(|item| has_key(item, rest))
+        }
+        ([key, rest @ ..], _) => value.get(key).is_some_and(|inner| has_key(inner, rest)),
+    }
+}
+
+#[tokio::test]
+async fn results_have_the_old_keys() {
+    let samples = Samples::of(OLD);
+    let context = TestContext::start_version(1, "2.15.1").await;
+    fs::create_dir_all(samples.path("out/store")).unwrap();
+    let commands = read_json(&samples.path("keys.json"));
+    let mut results = json!({});
+    for (command, keys) in commands.as_object().unwrap() {
+        let line = format!("{} --json", command.replace("{out}", "out"));
+        let offline = ["verify", "info", "convert", "extract"];
+        let called = if offline.iter().any(|name| command.starts_with(name)) {
+            samples.call(&line)
+        } else {
+            samples.call_with(&context, &line)
+        };
+        let result = called.expect_code(0).json();
+        let keys = keys.as_str().unwrap().split(' ');
+        let keys = keys.filter(|key| !ABSENT_KEYS.iter().any(|absent| key.starts_with(absent)));
+        for key in keys {
+            let path: Vec<_> = key.split('/').skip(1).collect();
+            assert!(has_key(&result, &path), "{command}: {key} in {result}");
+        }
+        results[command] = result;
+    }
+    let report = &results["verify block"];
+    assert_eq!(report["verdict"], "sound");
+    assert_eq!(
+        (&report["read"]["form"], &report["read"]["format"]),
+        (&json!("tar"), &json!("block"))
+    );
+    let manifest = &results["convert block {out}/converted --to message"]["manifest"];
+    assert_eq!(manifest["converted_from"]["form"], "tar");
+}
