@@ -3,8 +3,8 @@ description: Run recovery drills, or test a backup, and keep the reports
 inputs:
   command:
     description: >-
-      `drill run` or `restore test` with their arguments, such as: restore test ./nightly --max-age 26h. Quotes and file
-      patterns work as in a shell; variables are not expanded.
+      `drill run` or `restore test` with their arguments, such as: restore test ./nightly --max-age 26h. Quotes, file
+      patterns and continued lines work as in a shell; variables are not expanded.
     default: drill run
 outputs:
   artifacts:
@@ -24,7 +24,7 @@ runs:
         COMMAND: ${{ inputs.command }}
       run: '"$GITHUB_ACTION_PATH/../.github/action/run.sh"'
     - if: ${{ !cancelled() && steps.run.outputs.artifacts }}
-      uses: actions/upload-artifact@v4
+      uses: actions/upload-artifact@v7
       with:
         name: lifeboat-${{ github.job }}-${{ strategy.job-index }}-${{ steps.run.outputs.number }}
         path: ${{ steps.run.outputs.artifacts }}

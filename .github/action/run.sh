@@ -10,6 +10,9 @@ artifacts=$RUNNER_TEMP/lifeboat-$number
 mkdir "$artifacts"
 printf '%s\n' "number=$number" "artifacts=$artifacts" >>"$GITHUB_OUTPUT"
 
+# As in a shell, a backslash at the end of a line continues it. For `xargs`, it would make the line break an argument.
+continued=$'\\\n'
+COMMAND=${COMMAND//"$continued"/}
 # Without `eval`, which would run commands in the input.
 words=()
 while IFS= read -r -d '' word; do

@@ -21,7 +21,7 @@ jobs:
         with:
           persist-credentials: false
       - run: .ci/run
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: failure()
         with:
           name: nextest
@@ -40,7 +40,7 @@ jobs:
         with:
           persist-credentials: false
       - run: cargo run --release --locked -- drill run --server-version ${{ matrix.server }} --runtime ${{ matrix.runtime }} --junit junit.xml
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: failure()
         with:
           name: runs-${{ matrix.server }}-${{ matrix.runtime }}
@@ -64,10 +64,11 @@ jobs:
       - uses: taiki-e/install-action@v2
         with:
           tool: cargo-semver-checks
-      - name: Compare the public items of lifeboat-harness with the last release
-        run: |
-          release=$(git describe --tags --match 'v*' --abbrev=0 || true)
-          [ -z "$release" ] || cargo semver-checks --package lifeboat-harness --baseline-rev "$release"
+      - name: Compare the public items of all crates with the last release
+        # Without a release type, a higher version such as 0.2.0 would allow every break.
+        run: cargo semver-checks --workspace --all-features --release-type minor --baseline-rev "$LAST_RELEASE"
+        env:
+          LAST_RELEASE: 5561f1871816884c340f12321c150a6e0bdcaa3b
 
   dependencies:
     runs-on: ubuntu-24.04

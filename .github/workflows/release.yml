@@ -1,5 +1,5 @@
 # Publishes a release for every tag such as v0.1.0: binaries without dependencies, their checksums, and the installer. The
-# release stays a draft until all binaries are there.
+# release stays a draft until all builds have ended. A failed build fails the workflow, but the others are published.
 name: release
 on:
   push:
@@ -57,10 +57,18 @@ jobs:
           token: ${{ github.token }}
 
   publish:
-    needs: binaries
+    needs: [draft, binaries]
+    if: ${{ !cancelled() && needs.draft.result == 'success' }}
     runs-on: ubuntu-24.04
     env:
       GH_TOKEN: ${{ github.token }}
       GH_REPO: ${{ github.repository }}
     steps:
-      - run: gh release edit "$GITHUB_REF_NAME" --draft=false
+      - name: Publish the release, unless all builds failed
+        run: |
+          assets=$(gh release view "$GITHUB_REF_NAME" --json assets --jq '.assets[].name')
+          if ! grep -q '\.tar\.gz$' <<<"$assets"; then
+            echo "::error::no binary was built; the release stays a draft"
+            exit 1
+          fi
+          gh release edit "$GITHUB_REF_NAME" --draft=false
