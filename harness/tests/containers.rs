@@ -162,7 +162,7 @@ async fn cluster_runs_an_existing_image() {
 
     let missing = identify_image("lifeboat-test/nats:missing").await;
     assert!(
-        matches!(&missing, Err(Error::Binary(BinaryError::Unusable { reason, .. })) if reason.contains("cannot pull")),
+        matches!(&missing, Err(Error::Binary(BinaryError::Unusable { reason, .. })) if reason.contains("`docker pull lifeboat-test/nats:missing`")),
         "{missing:?}"
     );
     assert_eq!(resources_of(&docker, getpid()).await, [""; 0]);

@@ -27,6 +27,12 @@ const READ_TIMEOUT: Duration = Duration::from_secs(30);
 const TIMEOUT: Duration = Duration::from_mins(10);
 /// The number of bytes between two progress reports.
 const CHUNK_BYTES: u64 = 64 << 10;
+/// The delays before the retries of a download that failed for a transient reason.
+const RETRY_DELAYS: [Duration; 3] = [
+    Duration::from_millis(250),
+    Duration::from_secs(1),
+    Duration::from_secs(4),
+];
 /// The maximum size of an archive.
 const MAX_BYTES: u64 = 100 << 20;
 
@@ -117,25 +123,64 @@ fn without_login(address: &str) -> String {
     format!("{scheme}://{host}/{path}")
 }
 
-/// Downloads a file. `on_progress` is called with the received bytes and the size of the file.
+/// Downloads a file, and retries after transient errors. `on_progress` is called with the received bytes and the size
+/// of the file.
 fn get(
     agent: &Agent,
     address: &str,
     on_progress: &dyn Fn(u64, u64),
 ) -> Result<Vec<u8>, DownloadError> {
-    let shown = without_login(address);
-    let failed = |error: io::Error| DownloadError::Unreachable(format!("{shown}: {error}"));
-    let response = agent.get(address).call();
-    let body = response
-        .map_err(|error| failed(error.into_io()))?
-        .into_body();
+    let mut delays = RETRY_DELAYS.into_iter();
+    loop {
+        let error = match get_once(agent, address, on_progress) {
+            Ok(content) => return Ok(content),
+            Err(error) => error,
+        };
+        let Some(delay) = delays.next().filter(|_| is_transient(&error)) else {
+            let reason = format!("{}: {}", without_login(address), error.into_io());
+            return Err(DownloadError::Unreachable(reason));
+        };
+        #[expect(
+            clippy::disallowed_methods,
+            reason = "downloads block, and have no async runtime"
+        )]
+        std::thread::sleep(delay);
+    }
+}
+
+/// Whether the host is overloaded, or a connection to it broke. A host that can't be reached is not tried again, so
+/// that machines without access to it turn to the next source at once.
+fn is_transient(error: &ureq::Error) -> bool {
+    use io::ErrorKind::{BrokenPipe, ConnectionAborted, ConnectionReset, UnexpectedEof};
+    if let ureq::Error::Io(error) = error {
+        let broken = [
+            BrokenPipe,
+            ConnectionAborted,
+            ConnectionReset,
+            UnexpectedEof,
+        ];
+        return broken.contains(&error.kind());
+    }
+    matches!(error, ureq::Error::StatusCode(408 | 429 | 500 | 502..=504))
+}
+
+fn get_once(
+    agent: &Agent,
+    address: &str,
+    on_progress: &dyn Fn(u64, u64),
+) -> Result<Vec<u8>, ureq::Error> {
+    let body = agent.get(address).call()?.into_body();
     let size = body.content_length().unwrap_or(0);
     let mut reader = body.into_with_config().limit(MAX_BYTES).reader();
     let mut received = Vec::new();
     loop {
         on_progress(received.len() as u64, size);
-        let count = reader.by_ref().take(CHUNK_BYTES).read_to_end(&mut received);
-        if count.map_err(failed)? == 0 {
+        if reader
+            .by_ref()
+            .take(CHUNK_BYTES)
+            .read_to_end(&mut received)?
+            == 0
+        {
             return Ok(received);
         }
     }

@@ -171,8 +171,20 @@ mod tests {
 
     const VERSION: Version = Version::new(2, 12, 8);
 
+    const UNAVAILABLE: &str =
+        "HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\nContent-Length: 0\r\n\r\n";
+    const NOT_FOUND: &str =
+        "HTTP/1.1 404 Not Found\r\nConnection: close\r\nContent-Length: 0\r\n\r\n";
+    const TRUNCATED: &str = "HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\nhalf";
+
     /// Serves a release of [`VERSION`] over HTTP, and returns the URL.
     fn serve_release(archive: Vec<u8>, digest: &str) -> String {
+        serve_after(&[], archive, digest)
+    }
+
+    /// Like [`serve_release`], but the first requests for the archive get other responses.
+    fn serve_after(failures: &'static [&str], archive: Vec<u8>, digest: &str) -> String {
+        let mut failures = failures.iter();
         let names = ["linux-amd64", "linux-arm64", "darwin-amd64", "darwin-arm64"];
         let lines =
             names.map(|platform| format!("{digest}  nats-server-v{VERSION}-{platform}.tar.gz\n"));
@@ -186,7 +198,13 @@ mod tests {
                 let request: Vec<_> = request.take_while(|line| !line.is_empty()).collect();
                 let body = match request[0].strip_prefix("GET /v2.12.8/").unwrap() {
                     file if file.starts_with("SHA256SUMS ") => &digests,
-                    _ => &archive,
+                    _ => match failures.next() {
+                        Some(response) => {
+                            client.write_all(response.as_bytes()).unwrap();
+                            continue;
+                        }
+                        None => &archive,
+                    },
                 };
                 let head = format!(
                     "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: {}\r\n\r\n",
@@ -233,6 +251,29 @@ mod tests {
         );
         let cached = request.fetch(&|_, _| {}).unwrap();
         assert_eq!(cached.source, ServerSource::Cache);
+    }
+
+    /// Downloads from the mirror only, without the Python package as a second source.
+    fn download_after(failures: &'static [&str]) -> Result<(), DownloadError> {
+        let url = serve_after(failures, archive(), &sha256(&archive()));
+        let directory = tempfile::tempdir().unwrap();
+        release::download(&VERSION, directory.path(), &url, &|_, _| {}).map(drop)
+    }
+
+    #[test]
+    fn download_is_retried_after_a_503_and_a_broken_connection() {
+        download_after(&[UNAVAILABLE, TRUNCATED]).unwrap();
+    }
+
+    #[test]
+    fn download_fails_after_the_last_retry_and_at_once_after_a_404() {
+        for (failures, status) in [(&[UNAVAILABLE; 4][..], "503"), (&[NOT_FOUND], "404")] {
+            let error = download_after(failures).unwrap_err();
+            assert!(
+                matches!(&error, DownloadError::Unreachable(reason) if reason.ends_with(status)),
+                "{error:?}"
+            );
+        }
     }
 
     #[test]

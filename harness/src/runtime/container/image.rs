@@ -154,11 +154,11 @@ async fn find_or_pull(docker: &Docker, reference: &str) -> Result<String> {
     let inspected = match docker.inspect_image(reference).await {
         Err(error) if is_not_found(&error) => {
             let options = CreateImageOptionsBuilder::new()
-                .from_image(reference)
+                .from_image(&with_tag(reference))
                 .build();
             let pulling = docker.create_image(Some(options), None, None);
             let pulled: Result<Vec<_>, BollardError> = pulling.try_collect().await;
-            pulled.map_err(|error| unusable(format!("cannot pull the image: {error}")))?;
+            pulled.map_err(|error| unusable(pull_failure(reference, &error)))?;
             docker.inspect_image(reference).await
         }
         other => other,
@@ -167,6 +167,28 @@ async fn find_or_pull(docker: &Docker, reference: &str) -> Result<String> {
     Ok(image
         .id
         .ok_or_else(|| unusable(String::from("the image has no ID")))?)
+}
+
+/// Adds the tag `latest` to a name without a tag or digest. The engine would pull all tags of such a name.
+fn with_tag(reference: &str) -> String {
+    // A colon before the last slash belongs to the port of a registry.
+    let name = reference.rsplit('/').next().unwrap_or_default();
+    if name.contains([':', '@']) {
+        reference.to_owned()
+    } else {
+        format!("{reference}:latest")
+    }
+}
+
+/// Registries report a private image in many ways, also as a missing one, so that every failure gets the advice.
+fn pull_failure(reference: &str, error: &BollardError) -> String {
+    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "._-/:@".contains(letter);
+    // Other characters are invalid in names of images, and unsafe in a command.
+    let image = Some(reference).filter(|name| name.chars().all(is_plain));
+    format!(
+        "cannot pull the image: {error}; if it is private, run `docker pull {}` first, which uses your login",
+        image.unwrap_or("IMAGE")
+    )
 }
 
 /// Runs an image with `--version` and returns its output.
@@ -203,4 +225,19 @@ async fn run_version(docker: &Docker, image: &str, owner: &Owner) -> Result<Stri
     // After an error, the registration stays active, and the watchdog removes the container.
     removed.map_err(failed(what()))?;
     Ok(output)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn name_without_a_tag_means_latest() {
+        for name in ["nats", "library/nats", "localhost:5000/nats"] {
+            assert_eq!(with_tag(name), format!("{name}:latest"));
+        }
+        for name in ["nats:2.12", "localhost:5000/nats:2", "nats@sha256:ab"] {
+            assert_eq!(with_tag(name), name);
+        }
+    }
 }
