@@ -34,3 +34,5 @@ pub mod history;
 pub mod artifacts;
 mod compat;
 pub mod model;
+
+pub use compat::rust_api::*;

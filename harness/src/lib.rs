@@ -55,6 +55,7 @@ mod bootstrap;
 mod builder;
 mod capability;
 mod cluster;
+mod compat;
 mod config;
 mod error;
 mod leaf_nodes;
@@ -84,11 +85,12 @@ pub use lifeboat_wait as wait;
 
 pub use binary::{
     Cache, CachedServer, DEFAULT_VERSION, KNOWN_VERSIONS, ServerBinary, ServerRequest,
-    ServerSource, choose_version, parse_version,
+    ServerSource, choose_version, newer_release, parse_version,
 };
 pub use builder::{ClusterBuilder, MAX_NODES};
 pub use capability::Capability;
 pub use cluster::Cluster;
+pub use compat::*;
 pub use config::Credentials;
 pub use error::{BinaryError, Error, Result};
 pub use monitor::{

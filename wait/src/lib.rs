@@ -1,8 +1,12 @@
 //! Bounded waits: poll a condition until it holds or a deadline passes, and report what was seen last.
 
+mod compat;
+
 use std::fmt;
 use std::future::Future;
 use std::time::{Duration, Instant};
+
+pub use compat::FromTimedOut;
 
 /// The result of one poll.
 #[derive(Debug)]

@@ -10,4 +10,4 @@ mod version;
 pub use cache::{Cache, CachedServer};
 pub use request::ServerRequest;
 pub use server_binary::{ServerBinary, ServerSource};
-pub use version::{DEFAULT_VERSION, KNOWN_VERSIONS, choose_version, parse_version};
+pub use version::{DEFAULT_VERSION, KNOWN_VERSIONS, choose_version, newer_release, parse_version};

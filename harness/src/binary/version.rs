@@ -44,6 +44,32 @@ pub const KNOWN_VERSIONS: &[Version] = &[
     Version::new(2, 15, 1),
 ];
 
+/// The newest releases of the series that have later ones than [`KNOWN_VERSIONS`]. Only the releases of the NATS
+/// project have them, not the Python package.
+const NEWER_RELEASES: &[Version] = &[
+    Version::new(2, 10, 29),
+    Version::new(2, 11, 17),
+    Version::new(2, 12, 15),
+];
+
+/// Returns a release of the same series that is newer than all its [`KNOWN_VERSIONS`] and than `version`, if one is
+/// known to exist.
+///
+/// ```
+/// use lifeboat_harness::{choose_version, newer_release};
+///
+/// let newer = newer_release(&choose_version("2.12").unwrap()).unwrap();
+/// assert_eq!(newer.to_string(), "2.12.15");
+/// assert_eq!(newer_release(&newer), None);
+/// ```
+pub fn newer_release(version: &Version) -> Option<Version> {
+    let series = (version.major, version.minor);
+    let mut releases = NEWER_RELEASES.iter();
+    releases
+        .find(|release| (release.major, release.minor) == series && *release > version)
+        .cloned()
+}
+
 /// Parses a version number, with or without a leading `v`.
 ///
 /// # Errors
