@@ -246,3 +246,15 @@ fn images_require_the_container_runtime() {
     let error = call_with(&lifeboat, &arguments, &[]).expect_code(2).stderr;
     assert!(error.contains("--runtime container"), "{error}");
 }
+
+#[test]
+fn series_with_a_later_release_says_that_it_is_not_the_newest() {
+    let lifeboat = Lifeboat::new();
+    for (version, has_note) in [("2.12", true), ("2.12.8", false), ("2.15", false)] {
+        let called = lifeboat.call(&["drill", "run", "missing", "--server-version", version]);
+        let note =
+            "2.12 selects 2.12.8, which is not the newest release of its series; to use 2.12.15";
+        assert_eq!(called.stderr.contains(note), has_note, "{}", called.stderr);
+        assert_eq!(called.stderr.contains("note:"), has_note);
+    }
+}

@@ -8,6 +8,7 @@ use clap::{Arg, ArgAction, ArgMatches, Args, Command, Error, FromArgMatches, Sub
 use toml::{Table, Value};
 
 use super::{RuntimeArgs, ServerArgs};
+use crate::compat::command_line::WRITTEN_STEP;
 use crate::scenario::{
     FieldDocumentation, StepDocumentation, TypedStep, ValueKind, describe_steps,
 };
@@ -137,6 +138,10 @@ pub(crate) struct LabServe {
 /// Every step is a command with the same fields. The first field is an argument, the others are options.
 impl Subcommand for LabStep {
     fn augment_subcommands(command: Command) -> Command {
+        let written = Command::new(WRITTEN_STEP).arg(Arg::new("TEXT").required(true));
+        let written = LabName::augment_args(written)
+            .about("Run a step that is written as in a scenario file");
+        let command = command.subcommand(written.hide(true));
         describe_steps().iter().fold(command, |command, step| {
             command.subcommand(step_command(step))
         })
@@ -147,9 +152,10 @@ impl Subcommand for LabStep {
     }
 
     fn has_subcommand(name: &str) -> bool {
-        describe_steps()
-            .iter()
-            .any(|step| command_name(step) == name)
+        name == WRITTEN_STEP
+            || describe_steps()
+                .iter()
+                .any(|step| command_name(step) == name)
     }
 }
 
@@ -157,10 +163,17 @@ impl FromArgMatches for LabStep {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, Error> {
         let unknown = || Error::new(ErrorKind::InvalidSubcommand);
         let (name, matches) = matches.subcommand().ok_or_else(unknown)?;
+        let lab = LabName::from_arg_matches(matches)?;
+        if name == WRITTEN_STEP {
+            let text = matches
+                .get_one::<String>("TEXT")
+                .ok_or_else(unknown)?
+                .clone();
+            return Ok(Self { text, lab });
+        }
         let steps = describe_steps();
         let step = steps.iter().find(|step| command_name(step) == name);
         let step = step.ok_or_else(unknown)?;
-        let lab = LabName::from_arg_matches(matches)?;
         let mut fields = Table::new();
         for field in &step.fields {
             if let Some(value) = value_of(field, matches) {

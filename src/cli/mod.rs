@@ -6,6 +6,7 @@ mod connect;
 mod drill;
 mod lab;
 mod maintain;
+mod notes;
 mod offline;
 mod online;
 mod report;
@@ -17,6 +18,9 @@ use std::path::PathBuf;
 
 use clap::builder::{PossibleValuesParser, Resettable};
 use clap::{CommandFactory, FromArgMatches as _, Parser, Subcommand};
+
+use crate::compat::command_line::{add_catalogue, rewrite, run_catalogue};
+use crate::ui;
 
 pub(crate) use audit::{Audit, SystemLogin};
 pub(crate) use config_files::{Config, ConfigApply, ConfigSave};
@@ -74,22 +78,39 @@ pub struct Cli {
 }
 
 impl Cli {
-    /// Parses the command line. Exits if it is invalid or asks for help.
+    /// Parses the command line, which may use the spelling of an earlier release. Exits if it is invalid, asks for
+    /// help, or is a command that only an earlier release had, which runs here.
     pub fn read() -> Self {
-        let command = ignore_empty_variables(<Self as CommandFactory>::command());
-        Self::from_arg_matches(&command.get_matches()).unwrap_or_else(|error| error.exit())
+        let command = add_catalogue(<Self as CommandFactory>::command());
+        let line = rewrite(&command, std::env::args_os().collect());
+        // Scripts and compose files often set empty variables.
+        let is_empty = |name: &OsStr| std::env::var_os(name).is_some_and(|value| value.is_empty());
+        let command = ignore_variables(command, &|name| is_empty(name) || line.ignores(name));
+        let matches = command.try_get_matches_from(&line.words);
+        let matches = matches.unwrap_or_else(|error| {
+            // Errors and help texts use the current spelling.
+            if let Some(note) = line.note() {
+                ui::status(&format!("note: {note}"));
+            }
+            error.exit()
+        });
+        notes::print(line.note(), &matches);
+        if let Some(exit) = run_catalogue(&matches) {
+            #[expect(clippy::disallowed_methods, reason = "no guard exists yet")]
+            std::process::exit(i32::from(exit as u8));
+        }
+        Self::from_arg_matches(&matches).unwrap_or_else(|error| error.exit())
     }
 }
 
-/// Treats empty environment variables as unset: scripts and compose files often set them.
-fn ignore_empty_variables(command: clap::Command) -> clap::Command {
-    let is_empty = |name: &OsStr| std::env::var_os(name).is_some_and(|value| value.is_empty());
+/// Treats environment variables as unset.
+fn ignore_variables(command: clap::Command, is_ignored: &dyn Fn(&OsStr) -> bool) -> clap::Command {
     command
-        .mut_args(|arg| match arg.get_env().is_some_and(is_empty) {
+        .mut_args(|arg| match arg.get_env().is_some_and(is_ignored) {
             true => arg.env(Resettable::Reset),
             false => arg,
         })
-        .mut_subcommands(ignore_empty_variables)
+        .mut_subcommands(|command| ignore_variables(command, is_ignored))
 }
 
 #[derive(Debug, Subcommand)]
