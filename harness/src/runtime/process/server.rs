@@ -6,7 +6,6 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use rustix::process::Signal;
 use serde::Deserialize;
 
 use crate::runtime::host::Addresses;
@@ -53,7 +52,7 @@ pub(super) fn server_command(
     reason = "the compiler cannot verify code that runs between fork and exec"
 )]
 fn kill_with_parent(command: &mut Command) {
-    use rustix::process::{getpid, getppid, set_parent_process_death_signal};
+    use rustix::process::{Signal, getpid, getppid, set_parent_process_death_signal};
     use std::os::unix::process::CommandExt as _;
     let parent = getpid();
     // SAFETY: the closure makes two system calls. It accesses no memory or locks that another thread may have been
