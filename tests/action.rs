@@ -131,7 +131,7 @@ fn drill_leaves_a_summary_and_reports() {
     let steps = values("run/action.yml", "run");
     assert_eq!(steps.len(), 2);
     // Lines are continued, but it is not a shell command: the last argument is the name of a file.
-    let command = "drill run 'nats-6778-*' \\\n  --server-version 2.14.6\\\n  --metrics $(id)\n";
+    let command = "drill run 'nats-6778-*' \\\n  --server-version 2.14.6 \\ --metrics $(id)\n";
     let path = root().join("run");
     let variables = [
         ("GITHUB_ACTION_PATH", path.to_str().unwrap()),

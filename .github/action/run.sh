@@ -13,6 +13,8 @@ printf '%s\n' "number=$number" "artifacts=$artifacts" >>"$GITHUB_OUTPUT"
 # As in a shell, a backslash at the end of a line continues it. For `xargs`, it would make the line break an argument.
 continued=$'\\\n'
 COMMAND=${COMMAND//"$continued"/}
+# Unless the input is a literal block, YAML has replaced the line break by a space.
+COMMAND=${COMMAND//' \ '/ }
 # Without `eval`, which would run commands in the input.
 words=()
 while IFS= read -r -d '' word; do
