@@ -1,6 +1,7 @@
 //! `drill list`, `drill show` and `drill check`, and what all commands that run drills share.
 
-use std::path::PathBuf;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use lifeboat_harness::{
@@ -14,18 +15,19 @@ use super::output::print_result;
 use super::{Failure, Outcome};
 use crate::checker::RunRecord;
 use crate::cli::{RuntimeArgs, ServerArgs};
+use crate::compat::drill_data::documents::{DRILLS, RUNS};
 use crate::drill::{ResourceCost, ResourcePool, check_requirements, run_drill};
 use crate::environment::DrillSettings;
 use crate::exit::Exit;
 use crate::model::TestResult;
-use crate::report::drills_text;
+use crate::report::{drills_text, runs_as_json, summary};
 use crate::scenario::{Catalog, Scenario, Source};
 use crate::ui::{self, DrillProgress};
 
 pub(super) fn list(names: &[String], as_json: bool) -> Outcome {
     let sources = select(names, |_| true)?;
-    let entries = || sources.iter().map(list_entry).collect::<Value>();
-    print_result(as_json, entries, || drills_text(&sources))?;
+    let entries = DRILLS.with_old_keys(&sources.iter().map(list_entry).collect::<Value>())?;
+    print_result(as_json, || entries, || drills_text(&sources))?;
     Ok(Exit::Done)
 }
 
@@ -46,7 +48,9 @@ fn list_entry(source: &Source) -> Value {
 
 pub(super) fn show(name: &str) -> Outcome {
     let catalog = Catalog::built_in()?;
-    ui::print(catalog.find(name)?.text.trim_end())?;
+    let source = catalog.find(name)?;
+    report_old_words(&source.path, &source.scenario);
+    ui::print(source.text.trim_end())?;
     Ok(Exit::Done)
 }
 
@@ -55,7 +59,7 @@ pub(super) fn check(names: &[String]) -> Outcome {
     let catalog = Catalog::built_in()?;
     let mut last_error = None;
     for name in names {
-        match catalog.select(name) {
+        match select_one(&catalog, name) {
             Ok(sources) => {
                 for Source { scenario, .. } in &sources {
                     let mut lines = vec![format!("{}: {}", scenario.name, scenario.about)];
@@ -66,14 +70,14 @@ pub(super) fn check(names: &[String]) -> Outcome {
             }
             Err(error) => {
                 if let Some(earlier) = last_error.replace(error) {
-                    ui::report_error(&earlier, Exit::Usage);
+                    ui::report_error(&*earlier.error, earlier.exit);
                 }
             }
         }
     }
     match last_error {
         None => Ok(Exit::Done),
-        Some(error) => Err(Failure::from(error)),
+        Some(failure) => Err(failure),
     }
 }
 
@@ -123,7 +127,7 @@ pub(super) fn select(
     }
     let mut selected: Vec<Source> = Vec::new();
     for name in names {
-        for source in catalog.select(name)? {
+        for source in select_one(&catalog, name)? {
             let is_new = selected
                 .iter()
                 .all(|other| (&other.path, &other.text) != (&source.path, &source.text));
@@ -133,6 +137,42 @@ pub(super) fn select(
         }
     }
     Ok(selected)
+}
+
+/// Selects the drills of one argument, and names the current spelling of what is out of date.
+fn select_one(catalog: &Catalog, name: &str) -> Result<Vec<Source>, Failure> {
+    let sources = catalog.select(name)?;
+    let mut guarantees = BTreeSet::new();
+    for source in &sources {
+        report_old_words(&source.path, &source.scenario);
+        if source.had_guarantee(name) {
+            guarantees.insert(format!("`{}`", source.scenario.guarantee));
+        }
+    }
+    if !guarantees.is_empty() {
+        let current = Vec::from_iter(guarantees).join(" and ");
+        ui::status(&format!("note: `{name}` is now {current}"));
+    }
+    Ok(sources)
+}
+
+/// Reports a scenario file that has the words of an earlier release.
+pub(super) fn report_old_words(path: &Path, scenario: &Scenario) {
+    if scenario.upgraded.is_some() {
+        ui::status(&format!(
+            "note: {} has the words of an earlier release; `lifeboat drill show` prints it with the current ones",
+            path.display()
+        ));
+    }
+}
+
+/// Prints finished runs.
+pub(super) fn print_runs(runs: &[RunRecord], as_json: bool) -> Result<(), Failure> {
+    if !as_json {
+        return Ok(ui::print(&summary(runs))?);
+    }
+    let document = RUNS.with_old_keys(&runs_as_json(runs))?;
+    Ok(ui::print(&serde_json::to_string_pretty(&document)?)?)
 }
 
 /// The name of a run in the progress, with its number if the drill is repeated.

@@ -16,9 +16,10 @@ use super::report_files::MetricsFile;
 use super::{Failure, Outcome};
 use crate::checker::RunRecord;
 use crate::cli::{DrillMatrix, RuntimeArgs, ServerArgs, TableArgs};
+use crate::compat::drill_data::documents::MATRIX;
 use crate::drill::ResourcePool;
 use crate::exit::Exit;
-use crate::matrix::{Partition, PlannedRun, Results, ResultsError, RunKey, Table, plan};
+use crate::matrix::{Partition, PlannedRun, RUNS, Results, ResultsError, RunKey, Table, plan};
 use crate::report::{matrix_markdown, matrix_text, runs_as_junit, runs_as_metrics};
 use crate::scenario::Source;
 use crate::ui::{self, DrillProgress};
@@ -26,7 +27,6 @@ use lifeboat_archive::model::count;
 
 const MARKDOWN: &str = "matrix.md";
 const JUNIT: &str = "junit.xml";
-const RUNS: &str = "runs";
 
 pub(super) async fn run(options: DrillMatrix) -> Outcome {
     let sources = select(&options.scenarios, |_| true)?;
@@ -36,8 +36,10 @@ pub(super) async fn run(options: DrillMatrix) -> Outcome {
         .parse()
         .map_err(|text: String| Failure::new(Exit::Usage, text))?;
     let destination = Destination::open(&options.table, Some(&options.out))?;
-    let record = options.record.as_deref().map(TrackRecord::open);
-    let record = record.transpose()?;
+    let record = options.record.as_deref();
+    let record = record
+        .map(|path| TrackRecord::open(path, &sources))
+        .transpose()?;
     let runtime = find_runtime(&options.runtime).await?;
     let servers = find_servers(&versions, options.offline).await?;
     let runnable = runnable(&sources, runtime);
@@ -45,6 +47,7 @@ pub(super) async fn run(options: DrillMatrix) -> Outcome {
     let mut planned = plan(&sources, &versions, options.repeat, partition);
     planned.retain(|one| runnable.contains(one.source.scenario.name.as_str()));
     let mut results = Results::open(&options.out, options.resume)?;
+    results.update_digests(&sources);
     let done = results.done();
     let key = |one: PlannedRun| {
         let key = one.key(sha256(&servers, &one), &options.runtime.runtime);
@@ -173,7 +176,8 @@ impl<'a> Destination<'a> {
         let runs: Vec<RunRecord> = results.runs().map(|(_, run)| run.clone()).collect();
         self.write_files(&table, &runs)?;
         let text = || matrix_text(&table, self.earlier.as_ref());
-        print_result(self.as_json, || &table, text)?;
+        let document = MATRIX.with_old_keys(&table)?;
+        print_result(self.as_json, || document, text)?;
         self.metrics.write(|| runs_as_metrics(&runs))?;
         Ok(exit_of(&runs))
     }
@@ -181,7 +185,7 @@ impl<'a> Destination<'a> {
     fn write_files(&self, table: &Table, runs: &[RunRecord]) -> Result<(), Failure> {
         if let Some(out) = self.out {
             fs::create_dir_all(out)?;
-            let json = serde_json::to_string_pretty(table)?;
+            let json = serde_json::to_string_pretty(&MATRIX.with_old_keys(table)?)?;
             let markdown = matrix_markdown(table, self.earlier.as_ref());
             let junit = runs_as_junit(runs)?;
             for (name, text) in [(TABLE, json), (MARKDOWN, markdown), (JUNIT, junit)] {

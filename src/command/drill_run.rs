@@ -5,15 +5,16 @@ use std::pin::pin;
 
 use futures_util::StreamExt as _;
 
-use super::drill::{Runner, applies, exit_of, find_server, is_runnable, run_name, select};
+use super::drill::{
+    Runner, applies, exit_of, find_server, is_runnable, print_runs, run_name, select,
+};
 use super::interrupt::interruption;
-use super::output::print_result;
 use super::report_files::{ReportFiles, ReportTexts};
 use super::{Failure, Outcome};
 use crate::checker::RunRecord;
 use crate::cli::DrillRun;
 use crate::drill::ResourcePool;
-use crate::report::{runs_as_json, runs_as_junit, runs_as_metrics, runs_markdown, summary};
+use crate::report::{runs_as_junit, runs_as_metrics, runs_markdown};
 use crate::scenario::Source;
 use crate::ui::{self, DrillProgress};
 use lifeboat_engine::backup::BackupError;
@@ -70,7 +71,7 @@ pub(super) async fn run(options: DrillRun) -> Outcome {
     drop(running);
     runs.sort_by_key(|(index, _)| *index);
     let runs: Vec<RunRecord> = runs.into_iter().map(|(_, run)| run).collect();
-    print_result(options.json, || runs_as_json(&runs), || summary(&runs))?;
+    print_runs(&runs, options.json)?;
     reports.write(|| ReportTexts {
         junit: runs_as_junit(&runs),
         markdown: runs_markdown(&runs),

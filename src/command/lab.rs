@@ -4,14 +4,12 @@ use std::fs::File;
 use std::io::{self, Write as _};
 use std::path::PathBuf;
 
-use super::drill::exit_of;
-use super::output::print_result;
+use super::drill::{exit_of, print_runs};
 use super::{Failure, Outcome};
 use crate::cli::{LabName, LabStep};
 use crate::exit::Exit;
 use crate::history::StepResult;
 use crate::lab::{Client, LabStatus, Request, Response, RuntimeDir};
-use crate::report::{runs_as_json, summary};
 use crate::ui;
 
 pub(super) async fn step(step: LabStep) -> Outcome {
@@ -93,7 +91,7 @@ pub(super) async fn down(lab: &LabName, discard: bool, json: bool) -> Outcome {
         let response = client.receive().await?;
         if let Response::Finished { run } = response {
             let runs = [*run];
-            print_result(json, || runs_as_json(&runs), || summary(&runs))?;
+            print_runs(&runs, json)?;
             return Ok(exit_of(&runs));
         }
         if discard && matches!(response, Response::Discarded) {

@@ -7,6 +7,7 @@ use lifeboat_wait::pause_for;
 use super::Outcome;
 use super::lab::status;
 use crate::cli::LabName;
+use crate::compat::drill_data::documents::lab_status_with_old_keys;
 use crate::exit::Exit;
 use crate::lab::RuntimeDir;
 use crate::report::lab_text;
@@ -35,9 +36,9 @@ pub(super) async fn run(lab: &LabName, watch: bool, json: bool) -> Outcome {
         if draw {
             frame.draw(&lab_text(&status));
         } else if json && watch {
-            ui::print(&serde_json::to_string(&status)?)?;
+            ui::print(&lab_status_with_old_keys(&status)?.to_string())?;
         } else if json {
-            ui::print(&serde_json::to_string_pretty(&status)?)?;
+            ui::print(&format!("{:#}", lab_status_with_old_keys(&status)?))?;
         } else {
             ui::print(&lab_text(&status))?;
         }

@@ -5,8 +5,11 @@ use std::path::{Path, PathBuf};
 
 use super::Failure;
 use super::report_files::{temp_file_next_to, write_atomically};
+use crate::compat::drill_data::documents::MATRIX;
+use crate::compat::drill_data::format::check_format;
 use crate::exit::Exit;
-use crate::matrix::{Results, RunKey, Table};
+use crate::matrix::{CurrentDigests, Results, RunKey, Table};
+use crate::scenario::Source;
 
 pub(super) const TABLE: &str = "matrix.json";
 
@@ -21,8 +24,12 @@ pub(super) fn read_table(path: &Path) -> Result<Table, Failure> {
         let text = format!("{}: not a matrix: {error}", file.display());
         Failure::new(Exit::Usage, text)
     };
-    let text = fs::read_to_string(&file).map_err(|error| wrong(error.to_string()))?;
-    serde_json::from_str(&text).map_err(|error| wrong(error.to_string()))
+    let text = fs::read(&file).map_err(|error| wrong(error.to_string()))?;
+    check_format(&text)
+        .map_err(|newer| Failure::new(Exit::Unsupported, format!("{}: {newer}", file.display())))?;
+    MATRIX
+        .parse(&text)
+        .map_err(|error| wrong(error.to_string()))
 }
 
 /// A file with a table to which runs are added.
@@ -32,11 +39,13 @@ pub(super) struct TrackRecord {
 }
 
 impl TrackRecord {
-    /// Reads the file, if it exists, and checks that it can be written.
-    pub(super) fn open(path: &Path) -> Result<Self, Failure> {
+    /// Reads the file, if it exists, and checks that it can be written. `sources` are the drills whose runs are counted.
+    pub(super) fn open(path: &Path, sources: &[Source]) -> Result<Self, Failure> {
         temp_file_next_to(path)?;
         let path = path.to_owned();
-        let so_far = Self::read(&path)?;
+        let mut digests = CurrentDigests::default();
+        digests.add(sources);
+        let so_far = Self::read(&path)?.map(|table| table.with_digests(&digests));
         Ok(Self { path, so_far })
     }
 
@@ -54,7 +63,7 @@ impl TrackRecord {
     pub(super) fn add(&self, results: &Results) -> Result<(), Failure> {
         let new = Table::from_runs(results.runs());
         let kept = match Self::read(&self.path)? {
-            Some(earlier) => earlier.merge(new),
+            Some(earlier) => earlier.with_digests(results.digests()).merge(new),
             None => new,
         };
         let kept = kept.without_artifacts();

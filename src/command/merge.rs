@@ -9,8 +9,10 @@ use crate::scenario::Catalog;
 
 pub(super) fn run(options: &Merge) -> Outcome {
     let destination = Destination::open(&options.table, options.out.as_deref())?;
-    let record = options.record.as_deref().map(TrackRecord::open);
-    let record = record.transpose()?;
+    let record = options.record.as_deref();
+    let record = record
+        .map(|path| TrackRecord::open(path, &[]))
+        .transpose()?;
     let mut results = Results::merge(&options.directories)?;
     results.update_expected_results(Catalog::built_in()?.all());
     if let Some(record) = &record {

@@ -47,6 +47,7 @@ use interrupt::interruption;
 use crate::cli::{
     Backup, Cli, Command, Config, Drill, FIRST_STEPS, Lab, Maintain, Names, Restore, Servers,
 };
+use crate::compat::drill_data::format::NewerFormat;
 use crate::drill::DrillError;
 use crate::exit::Exit;
 use crate::html_report::HtmlReportError;
@@ -201,10 +202,10 @@ impl fmt::Display for Failure {
 
 impl Failure {
     fn new(exit: Exit, error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> Self {
-        Self {
-            exit,
-            error: error.into(),
-        }
+        let error = error.into();
+        let is_newer = NewerFormat::is_cause_of(&*error);
+        let exit = if is_newer { Exit::Unsupported } else { exit };
+        Self { exit, error }
     }
 }
 
@@ -228,8 +229,19 @@ exit_codes! {
     DrillError => Unexpected,
     HarnessError => NotReady,
     ContextError => Usage,
-    Diagnostic => Usage,
     HtmlReportError => Usage,
+}
+
+impl From<Diagnostic> for Failure {
+    fn from(error: Diagnostic) -> Self {
+        let is_newer = NewerFormat::is_message(&error.message);
+        let exit = if is_newer {
+            Exit::Unsupported
+        } else {
+            Exit::Usage
+        };
+        Self::new(exit, error)
+    }
 }
 
 impl From<RuntimeDirError> for Failure {

@@ -14,6 +14,7 @@ use super::restore::overrides;
 use super::{Failure, Outcome, connect};
 use crate::artifacts::RunDirectory;
 use crate::cli::{RestoreTest as Options, RestoreTestArgs, ServerArgs};
+use crate::compat::drill_data::documents::RESTORE_TEST;
 use crate::exit::Exit;
 use crate::model::TestResult;
 use crate::report::{
@@ -34,18 +35,56 @@ use lifeboat_engine::backup::{
 /// The backup of a live system, in the directory of the run.
 const BACKUP: &str = "backup";
 
+/// The name of that backup in metrics.
+const LIVE: &str = "live";
+
 pub(super) async fn run(options: Options) -> Outcome {
     if options.output.json {
         ui::enable_json_events();
     }
-    match (&options.backup, &options.live) {
-        (Some(backup), _) => test_backup(backup, &options).await,
-        (None, Some(stream)) => test_live(stream.as_deref(), &options).await,
-        (None, None) => Err(Failure::new(Exit::Usage, "name a backup, or add --live")),
+    if options.backup.is_none() && options.live.is_none() {
+        return Err(Failure::new(Exit::Usage, "name a backup, or add --live"));
+    }
+    let reports = ReportFiles::create(&options.test.reports)?;
+    let tested = match &options.backup {
+        Some(directory) => test_backup(directory, &options).await,
+        None => test_live(options.live.clone().flatten().as_deref(), &options).await,
+    };
+    let name = options.backup.clone().unwrap_or_else(|| LIVE.into());
+    match tested {
+        Ok(test) => {
+            let document = RESTORE_TEST.with_old_keys(&test)?;
+            print_result(
+                options.output.json,
+                || document,
+                || restore_test_text(&test),
+            )?;
+            write_reports(reports, &test, &name)?;
+            Ok(match test.result {
+                TestResult::Pass => Exit::Done,
+                TestResult::Fail => Exit::Failed,
+                TestResult::Inconclusive => Exit::Inconclusive,
+            })
+        }
+        Err(failure) if failure.exit == Exit::Interrupted => Err(failure),
+        // Otherwise the reports would still show the result of the previous test.
+        Err(failure) => {
+            let is_missing = options.backup.as_ref().is_some_and(|path| !path.exists());
+            let result = if is_missing || failure.exit == Exit::Damaged {
+                TestResult::Fail
+            } else {
+                TestResult::Inconclusive
+            };
+            let test = RestoreTest::aborted(name.clone(), result, failure.to_string());
+            if let Err(unwritten) = write_reports(reports, &test, &name) {
+                ui::report_error(&*unwritten.error, unwritten.exit);
+            }
+            Err(failure)
+        }
     }
 }
 
-async fn test_backup(directory: &Path, options: &Options) -> Outcome {
+async fn test_backup(directory: &Path, options: &Options) -> Result<RestoreTest, Failure> {
     let backup = BackupInput::open(directory, &NameFilter::from(&options.names))
         .map_err(|error| suggest_newest(directory, error))?;
     let settings = settings(
@@ -54,16 +93,14 @@ async fn test_backup(directory: &Path, options: &Options) -> Outcome {
         backup.has_block_archives(),
     )
     .await?;
-    let reports = ReportFiles::create(&options.test.reports)?;
     let progress = AccountBars::new(ui::can_draw(options.output.no_progress));
     let tested = run_restore_test(&backup, &settings, &progress).await;
     progress.clear();
-    report(&tested?, reports, options.output.json)
+    Ok(tested?)
 }
 
-async fn test_live(stream: Option<&str>, options: &Options) -> Outcome {
+async fn test_live(stream: Option<&str>, options: &Options) -> Result<RestoreTest, Failure> {
     let names = live_names(stream, options)?;
-    let reports = ReportFiles::create(&options.test.reports)?;
     let connection = connect::open(&options.connect).await?;
     let mut settings = settings(&options.test, connection.server_version(), false).await?;
     let label = format!("live-{}", stream.unwrap_or("account"));
@@ -103,7 +140,7 @@ async fn test_live(stream: Option<&str>, options: &Options) -> Outcome {
         fs::remove_dir_all(&target).map_err(|error| RestoreTestError::from((target, error)))?;
     }
     run.keep();
-    report(&test, reports, options.output.json)
+    Ok(test)
 }
 
 /// Adds the newest backup below a directory to an error.
@@ -248,16 +285,15 @@ fn likely_version(is_block: bool) -> Version {
     newest.cloned().unwrap_or(DEFAULT_VERSION)
 }
 
-fn report(test: &RestoreTest, reports: ReportFiles, as_json: bool) -> Outcome {
-    print_result(as_json, || test, || restore_test_text(test))?;
+/// Writes the reports. `name` is the backup as it was typed: the target of a link changes with every new backup, and
+/// each would start new series of metrics.
+fn write_reports(reports: ReportFiles, test: &RestoreTest, name: &Path) -> Result<(), Failure> {
     reports.write(|| ReportTexts {
         junit: restore_test_as_junit(test),
         markdown: restore_test_markdown(test),
-        metrics: Some(restore_test_as_metrics(test)),
-    })?;
-    Ok(match test.result {
-        TestResult::Pass => Exit::Done,
-        TestResult::Fail => Exit::Failed,
-        TestResult::Inconclusive => Exit::Inconclusive,
+        metrics: Some(restore_test_as_metrics(&RestoreTest {
+            backup: name.to_owned(),
+            ..test.clone()
+        })),
     })
 }

@@ -12,6 +12,7 @@ use super::inconclusive::InconclusiveRuns;
 use super::known_drills::known_drill;
 use super::reduce::Reduction;
 use crate::artifacts::write_json;
+use crate::compat::drill_data::format::check_format;
 use crate::scenario::Catalog;
 
 /// The name of the file.
@@ -86,7 +87,11 @@ impl Exploration {
     pub(crate) fn read(directory: &Path) -> Result<Self, ExplorationError> {
         let path = directory.join(FILE);
         let text = fs::read(&path);
-        text.and_then(|text| Ok(serde_json::from_slice(&text)?))
+        let parse = |text: Vec<u8>| {
+            check_format(&text)?;
+            Ok(serde_json::from_slice(&text)?)
+        };
+        text.and_then(parse)
             .map_err(|source| ExplorationError::Io { path, source })
     }
 

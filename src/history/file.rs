@@ -7,6 +7,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use super::event::{Event, TimedEvent};
+use crate::compat::drill_data::format::check_format;
+use crate::compat::drill_data::history::parse_event;
 use lifeboat_archive::files;
 
 /// A history file cannot be written or read.
@@ -128,7 +130,8 @@ pub fn read_history(path: &Path) -> Result<Vec<TimedEvent>, HistoryError> {
 /// returned with the events before it.
 ///
 /// # Errors
-/// [`HistoryError::Line`] for the first complete line that is not a valid event.
+/// [`HistoryError::Line`] for the first complete line that is not a valid event, and [`HistoryError::Io`] of the kind
+/// [`io::ErrorKind::Unsupported`] for a newer format.
 pub fn read_partial_history(
     path: &Path,
 ) -> Result<(Vec<TimedEvent>, Option<HistoryError>), HistoryError> {
@@ -144,7 +147,10 @@ pub fn read_partial_history(
         if file.read_until(b'\n', &mut line).map_err(failed)? == 0 {
             break;
         }
-        match serde_json::from_slice(&line) {
+        if number == 1 {
+            check_format(&line).map_err(failed)?;
+        }
+        match parse_event(&line) {
             Ok(event) => events.push(event),
             Err(source) => {
                 let error = HistoryError::Line {

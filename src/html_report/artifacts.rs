@@ -8,12 +8,17 @@ use serde::de::DeserializeOwned;
 use super::error::HtmlReportError;
 use super::logs::NodeLog;
 use crate::checker::RunRecord;
+use crate::compat::drill_data::documents::{EXPLORATION, Layout, MATRIX, RESTORE_TEST, RUN_RECORD};
+use crate::compat::drill_data::format::check_format;
+use crate::compat::drill_data::words::stored_name;
 use crate::explore::{Exploration, FILE as EXPLORATION_FILE};
 use crate::history::{TimedEvent, read_partial_history};
 use crate::matrix::{Results, Table};
 use crate::restore_test::RestoreTest;
 use crate::scenario::{Scenario, load};
 use lifeboat_archive::files;
+
+const HISTORY: &str = "history.jsonl";
 
 /// Artifacts that have a report.
 #[derive(Debug)]
@@ -42,22 +47,22 @@ pub(super) struct RunArtifacts {
 impl Artifacts {
     pub(super) fn read(path: &Path) -> Result<Self, HtmlReportError> {
         if !path.is_dir() {
-            return Ok(Self::Matrix(read_json(path, "matrix")?));
+            return Ok(Self::Matrix(read_json(path, "matrix", &MATRIX)?));
         }
-        let has = |name: &str| path.join(name).is_file();
-        if has("history.jsonl") || has("result.json") {
+        let has = |name: &str| stored_name(path, name).is_some();
+        if has(HISTORY) || has("result.json") {
             return Ok(Self::Drill(Box::new(RunArtifacts::read(path)?)));
         }
-        if has("restore-test.json") {
-            let record = read_json(&path.join("restore-test.json"), "restore test")?;
+        if let Some(name) = stored_name(path, "restore-test.json") {
+            let record = read_json(&path.join(name), "restore test", &RESTORE_TEST)?;
             return Ok(Self::RestoreTest(Box::new(record)));
         }
         if has(EXPLORATION_FILE) {
-            let found = read_json(&path.join(EXPLORATION_FILE), "exploration")?;
+            let found = read_json(&path.join(EXPLORATION_FILE), "exploration", &EXPLORATION)?;
             return Ok(Self::Exploration(Box::new(found)));
         }
         if has("matrix.json") {
-            let table = read_json(&path.join("matrix.json"), "matrix")?;
+            let table = read_json(&path.join("matrix.json"), "matrix", &MATRIX)?;
             return Ok(Self::Matrix(table));
         }
         // An interrupted matrix has results, but no matrix.json yet.
@@ -75,19 +80,16 @@ impl Artifacts {
 impl RunArtifacts {
     fn read(directory: &Path) -> Result<Self, HtmlReportError> {
         let mut problems = Vec::new();
-        let (events, truncated) = read_partial_history(&resolve(directory, "history.jsonl")?)?;
+        let record = stored_name(directory, "result.json")
+            .map(|name| read_json(&resolve(directory, name)?, "run result", &RUN_RECORD))
+            .transpose()?;
+        let history = stored_name(directory, HISTORY).unwrap_or(HISTORY);
+        let (events, truncated) = read_partial_history(&resolve(directory, history)?)?;
         if let Some(error) = truncated {
             problems.push(format!(
                 "the last line of the history is truncated: {error}"
             ));
         }
-        let record = match directory.join("result.json").exists() {
-            true => Some(read_json(
-                &resolve(directory, "result.json")?,
-                "run result",
-            )?),
-            false => None,
-        };
         let file = directory.join("scenario.toml");
         let read = || {
             io::read_to_string(files::open(&files::resolve_inside(
@@ -122,22 +124,29 @@ fn resolve(directory: &Path, name: &str) -> Result<PathBuf, HtmlReportError> {
     files::resolve_inside(directory, name).map_err(HtmlReportError::io(&directory.join(name)))
 }
 
-fn read_json<T: DeserializeOwned>(path: &Path, what: &'static str) -> Result<T, HtmlReportError> {
+fn read_json<T: DeserializeOwned>(
+    path: &Path,
+    what: &'static str,
+    layout: &Layout,
+) -> Result<T, HtmlReportError> {
     let text = files::read(path).map_err(HtmlReportError::io(path))?;
-    serde_json::from_slice(&text).map_err(|source| HtmlReportError::Malformed {
-        path: path.to_owned(),
-        what,
-        source,
-    })
+    check_format(&text).map_err(HtmlReportError::io(path))?;
+    layout
+        .parse(&text)
+        .map_err(|source| HtmlReportError::Malformed {
+            path: path.to_owned(),
+            what,
+            source,
+        })
 }
 
 /// Names the latest run if `path` is a directory of runs, which is easily given instead of one of them.
 fn latest_run_hint(path: &Path) -> String {
     let entries = fs::read_dir(path).into_iter().flatten().flatten();
     let runs = entries.map(|entry| entry.path()).filter(|path| {
-        ["history.jsonl", "restore-test.json", "matrix.json"]
+        [HISTORY, "restore-test.json", "matrix.json"]
             .iter()
-            .any(|name| path.join(name).is_file())
+            .any(|name| stored_name(path, name).is_some())
     });
     let latest = runs.max();
     latest.map_or_else(String::new, |latest| {

@@ -151,7 +151,12 @@ impl Timeline {
             }
             // Before the first fault there is nothing to recover from.
             Event::Recovered { stream } if !self.faults.is_empty() => {
-                self.recoveries.push(marker(format!("{stream} recovered")));
+                let recovery = marker(format!("{stream} recovered"));
+                // A restore and the wait after it report the same recovery. The recovery time ends with the last.
+                let fault_at = self.faults.last().map_or(0.0, |fault| fault.at);
+                (self.recoveries)
+                    .retain(|known| known.at < fault_at || known.text != recovery.text);
+                self.recoveries.push(recovery);
             }
             Event::Remark { text } => self.notes.push(marker(text.clone())),
             Event::ServerPanicked { node, text } => {
@@ -391,6 +396,39 @@ replicas = 3
         ]);
         let timeline = Timeline::new(&events, None);
         assert_eq!((timeline.faults.len(), timeline.recoveries.len()), (2, 1));
+    }
+
+    #[test]
+    fn a_stream_recovers_once_after_each_fault() {
+        let fault = || Event::FaultStarted {
+            fault: String::from("kill"),
+            node: String::from("n1"),
+        };
+        let recovered = |stream: &str| Event::Recovered {
+            stream: stream.to_owned(),
+        };
+        let events = [
+            fault(),
+            recovered("A"),
+            recovered("B"),
+            recovered("A"),
+            fault(),
+            recovered("A"),
+        ];
+        let events: Vec<_> = (1..)
+            .zip(events)
+            .map(|(second, event)| at(second * SECOND, event))
+            .collect();
+        let recoveries = Timeline::new(&events, None).recoveries;
+        let recoveries: Vec<_> = recoveries.iter().map(|one| (one.at, &*one.text)).collect();
+        assert_eq!(
+            recoveries,
+            [
+                (3.0, "B recovered"),
+                (4.0, "A recovered"),
+                (6.0, "A recovered")
+            ]
+        );
     }
 
     /// A drill of ten seconds.

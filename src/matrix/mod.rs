@@ -2,6 +2,7 @@
 //! runs; it does not start servers.
 
 mod cell;
+mod digests;
 mod plan;
 mod results;
 #[cfg(test)]
@@ -9,6 +10,8 @@ mod sample;
 mod table;
 
 pub use cell::{Cell, Change, Range, RunSummary};
+pub(crate) use digests::CurrentDigests;
 pub use plan::{Partition, PlannedRun, plan};
+pub(crate) use results::RUNS;
 pub use results::{Results, ResultsError, RunKey};
 pub use table::{Row, Server, Table};

@@ -9,12 +9,19 @@ use std::path::{Path, PathBuf};
 use semver::Version;
 use serde::{Deserialize, Serialize};
 
+use super::digests::CurrentDigests;
 use crate::checker::RunRecord;
-use crate::scenario::Source;
+use crate::compat::drill_data::documents::RUN_RECORD;
+use crate::compat::drill_data::format::check_format;
+use crate::scenario::{Catalog, Source};
+use lifeboat_archive::files;
 use lifeboat_archive::model::count;
 
 /// Name of the file in the directory of a matrix.
 const FILE: &str = "results.jsonl";
+
+/// Name of the directory with the artifacts of the runs.
+pub(crate) const RUNS: &str = "runs";
 
 /// The key of a run.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -85,6 +92,7 @@ pub enum ResultsError {
 pub struct Results {
     path: PathBuf,
     lines: Vec<Line>,
+    digests: CurrentDigests,
 }
 
 impl Results {
@@ -99,6 +107,7 @@ impl Results {
             return Ok(Self {
                 path,
                 lines: Vec::new(),
+                digests: CurrentDigests::default(),
             });
         }
         let (lines, complete_bytes) = read(&path)?;
@@ -112,7 +121,15 @@ impl Results {
         let file = OpenOptions::new().write(true).open(&path);
         file.and_then(|file| file.set_len(complete_bytes))
             .map_err(io_error(&path))?;
-        Ok(Self { path, lines })
+        let mut digests = CurrentDigests::default();
+        add_digests(&mut digests, directory, &lines);
+        let mut results = Self {
+            path,
+            lines,
+            digests,
+        };
+        results.update_digests(&[]);
+        Ok(results)
     }
 
     /// Merges the results of several directories. If two of them contain the same run, the later directory wins.
@@ -120,9 +137,16 @@ impl Results {
     /// # Errors
     /// [`ResultsError`] if one of the files cannot be read.
     pub fn merge(directories: &[PathBuf]) -> Result<Self, ResultsError> {
-        let mut merged: Vec<Line> = Vec::new();
+        let mut digests = CurrentDigests::default();
+        let mut parts = Vec::new();
         for directory in directories {
             let (lines, _) = read(&directory.join(FILE))?;
+            add_digests(&mut digests, directory, &lines);
+            parts.push(lines);
+        }
+        let mut merged: Vec<Line> = Vec::new();
+        for mut lines in parts {
+            update_digests(&mut lines, &digests);
             merged.retain(|known| lines.iter().all(|line| line.key != known.key));
             merged.extend(lines);
         }
@@ -137,7 +161,19 @@ impl Results {
         Ok(Self {
             path: PathBuf::new(),
             lines: merged,
+            digests,
         })
+    }
+
+    /// Gives runs of earlier releases the current digests of these drills. The file is not changed.
+    pub(crate) fn update_digests(&mut self, sources: &[Source]) {
+        self.digests.add(sources);
+        update_digests(&mut self.lines, &self.digests);
+    }
+
+    /// Returns the current digests of the drills that ran.
+    pub(crate) fn digests(&self) -> &CurrentDigests {
+        &self.digests
     }
 
     /// Returns the keys of all runs.
@@ -166,6 +202,8 @@ impl Results {
             });
             let version = Version::parse(&run.server);
             if let (Some(source), Ok(version)) = (source, version) {
+                // A table would have two rows for a drill whose guarantee was renamed.
+                run.guarantee.clone_from(&source.scenario.guarantee);
                 run.expected = source.scenario.expect.result_for(&version);
             }
         }
@@ -194,6 +232,36 @@ impl Results {
     }
 }
 
+/// Adds the digests of the drills that ran. Scenarios that are not built in are read from the artifacts.
+fn add_digests(digests: &mut CurrentDigests, directory: &Path, lines: &[Line]) {
+    let catalog = Catalog::built_in().ok();
+    let built_in = catalog.iter().flat_map(Catalog::all);
+    let names: BTreeSet<_> = lines.iter().map(|line| &line.key.scenario).collect();
+    digests.add(built_in.filter(|source| names.contains(&source.scenario.name)));
+    let mut found = BTreeSet::new();
+    for line in lines {
+        let read = || {
+            // The directory may have been moved since the run.
+            let run = Path::new(RUNS).join(line.run.artifacts.file_name()?);
+            let path = files::resolve_inside(directory, run.join("scenario.toml")).ok()?;
+            path.is_file().then(|| Source::read(&path).ok())?
+        };
+        if !found.contains(&line.key.scenario_digest)
+            && let Some(source) = read()
+        {
+            digests.add([&source]);
+            found.insert(&line.key.scenario_digest);
+        }
+    }
+}
+
+fn update_digests(lines: &mut [Line], digests: &CurrentDigests) {
+    for line in lines {
+        digests.update(&mut line.key.scenario_digest);
+        digests.update(&mut line.run.drill_digest);
+    }
+}
+
 fn io_error(path: &Path) -> impl FnOnce(io::Error) -> ResultsError {
     let path = path.to_owned();
     move |source| ResultsError::Io { path, source }
@@ -207,7 +275,10 @@ fn read(path: &Path) -> Result<(Vec<Line>, u64), ResultsError> {
     let complete_bytes = text.rfind('\n').map_or(0, |end| end + 1);
     let mut lines = Vec::new();
     for (index, line) in text[..complete_bytes].lines().enumerate() {
-        let line = serde_json::from_str(line).map_err(|source| ResultsError::InvalidRun {
+        // A later release may have resumed the matrix, so each line has its own format.
+        check_format(line.as_bytes()).map_err(io_error(path))?;
+        let line = RUN_RECORD.parse_inside("run", line.as_bytes());
+        let line = line.map_err(|source| ResultsError::InvalidRun {
             path: path.to_owned(),
             line: index + 1,
             source,

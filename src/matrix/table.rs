@@ -7,6 +7,7 @@ use semver::Version;
 use serde::{Deserialize, Serialize};
 
 use super::cell::Cell;
+use super::digests::CurrentDigests;
 use super::results::RunKey;
 use crate::checker::RunRecord;
 
@@ -142,6 +143,13 @@ impl Table {
         }
         self.rows
             .sort_by(|a, b| (&a.guarantee, &a.scenario).cmp(&(&b.guarantee, &b.scenario)));
+        self
+    }
+
+    /// Replaces the digests of earlier releases.
+    pub(crate) fn with_digests(mut self, digests: &CurrentDigests) -> Self {
+        let cells = self.rows.iter_mut().flat_map(|row| row.cells.values_mut());
+        cells.for_each(|cell| digests.update(&mut cell.drill_digest));
         self
     }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 use quick_junit::{NonSuccessKind, Property, Report, TestCase, TestCaseStatus, TestSuite};
 
 use crate::checker::RunRecord;
+use crate::compat::drill_data::words::OLD_ARTIFACTS_PROPERTY;
 use crate::model::TestResult;
 
 /// Creates a report with a suite for each server version and a test case for each run. An unexpected result is a
@@ -48,10 +49,9 @@ fn test_case(run: &RunRecord) -> TestCase {
     let mut case = TestCase::new(run.scenario.clone(), status);
     case.set_classname(run.guarantee.clone());
     case.set_time(Duration::from_secs_f64(run.elapsed_seconds));
-    case.add_property(Property::new(
-        "artifacts",
-        run.artifacts.display().to_string(),
-    ));
+    for name in ["artifacts", OLD_ARTIFACTS_PROPERTY] {
+        case.add_property(Property::new(name, run.artifacts.display().to_string()));
+    }
     case.add_property(Property::new("server_sha256", run.server_sha256.clone()));
     case
 }

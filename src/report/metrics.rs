@@ -12,36 +12,63 @@ use time::format_description::well_known::Rfc3339;
 
 use super::audit::AuditView;
 use crate::checker::RunRecord;
+use crate::compat::drill_data::metrics::{OldMetric, old_guarantee_label};
 use crate::model::TestResult;
 use crate::restore_test::RestoreTest;
 use lifeboat_engine::audit::{self, Severity, coverage, messages_since};
 
 type Labels = Vec<(&'static str, String)>;
-type Values = Family<Labels, Gauge<f64, AtomicU64>>;
+type Gauges = Family<Labels, Gauge<f64, AtomicU64>>;
+
+/// The values of a metric, also under the name that an earlier release had for it.
+struct Values {
+    current: Gauges,
+    old: Option<(OldMetric, Gauges)>,
+}
 
 /// Metrics with a common prefix.
-struct Metrics(Registry);
+struct Metrics {
+    prefix: &'static str,
+    registry: Registry,
+}
 
 impl Metrics {
-    fn new(prefix: &str) -> Self {
-        Self(Registry::with_prefix(prefix))
+    fn new(prefix: &'static str) -> Self {
+        let registry = Registry::default();
+        Self { prefix, registry }
     }
 
     fn numbers(&mut self, name: &str, help: &str) -> Values {
-        let values = Values::default();
-        self.0.register(name, help, values.clone());
-        values
+        self.values(name, help, false)
     }
 
     fn seconds(&mut self, name: &str, help: &str) -> Values {
-        let (values, unit) = (Values::default(), Unit::Seconds);
-        self.0.register_with_unit(name, help, unit, values.clone());
-        values
+        self.values(name, help, true)
+    }
+
+    fn values(&mut self, name: &str, help: &str, is_seconds: bool) -> Values {
+        let name = format!("{}_{name}", self.prefix);
+        let mut register = |name: &str, help: &str| {
+            let (gauges, registry) = (Gauges::default(), &mut self.registry);
+            if is_seconds {
+                registry.register_with_unit(name, help, Unit::Seconds, gauges.clone());
+            } else {
+                registry.register(name, help, gauges.clone());
+            }
+            gauges
+        };
+        let current = register(&name, help);
+        let old = OldMetric::of(&name).map(|old| {
+            let unit = if is_seconds { "_seconds" } else { "" };
+            let gauges = register(&old.name, &format!("Earlier name of {name}{unit}"));
+            (old, gauges)
+        });
+        Values { current, old }
     }
 
     fn text(&self) -> Result<String, fmt::Error> {
         let mut text = String::new();
-        encode(&mut text, &self.0)?;
+        encode(&mut text, &self.registry)?;
         Ok(text)
     }
 }
@@ -56,13 +83,18 @@ fn set_result(values: &Values, labels: &Labels, result: TestResult) {
 
 /// Sets a value. `None` removes it.
 fn set(values: &Values, labels: &Labels, value: impl Into<Option<f64>>) {
-    match value.into() {
+    let value = value.into();
+    let set = |gauges: &Gauges, labels: &Labels| match value {
         Some(value) => {
-            values.get_or_create(labels).set(value);
+            gauges.get_or_create(labels).set(value);
         }
         None => {
-            values.remove(labels);
+            gauges.remove(labels);
         }
+    };
+    set(&values.current, labels);
+    if let Some((old, gauges)) = &values.old {
+        set(gauges, &old.labels(labels));
     }
 }
 
@@ -106,6 +138,7 @@ pub fn runs_as_metrics(runs: &[RunRecord]) -> Result<String, fmt::Error> {
         let labels = vec![
             ("drill", run.scenario.clone()),
             ("guarantee", run.guarantee.clone()),
+            old_guarantee_label(&run.scenario, &run.guarantee),
             ("server", run.server.clone()),
         ];
         let metrics = &run.report.metrics;

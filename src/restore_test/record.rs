@@ -4,8 +4,10 @@ use std::path::PathBuf;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
 
-use super::check::{Check, combine};
+use super::check::{Check, CheckName, CheckResult, combine};
 use super::error::RestoreTestError;
 use super::live::LiveBackup;
 use crate::artifacts::write_json;
@@ -118,6 +120,42 @@ pub struct Timing {
 }
 
 impl RestoreTest {
+    /// A restore test that an error ended before it had a result. It fails if the backup is the cause.
+    pub(crate) fn aborted(backup: PathBuf, result: TestResult, error: String) -> Self {
+        let is_backup = result == TestResult::Fail;
+        let check = Check {
+            name: if is_backup {
+                CheckName::Sound
+            } else {
+                CheckName::Restored
+            },
+            result: CheckResult::Ran(result),
+            detail: error,
+            explanation: None,
+        };
+        let now = OffsetDateTime::now_utc();
+        Self {
+            format: FORMAT,
+            backup,
+            is_account: false,
+            taken_at: None,
+            made_by: None,
+            server: String::from("(none)"),
+            server_sha256: String::new(),
+            runtime: String::new(),
+            nodes: 0,
+            began_at: now.format(&Rfc3339).unwrap_or_default(),
+            sample: None,
+            live: None,
+            result,
+            checks: vec![check],
+            streams: Vec::new(),
+            recovery_seconds: None,
+            elapsed_seconds: 0.0,
+            artifacts: PathBuf::new(),
+        }
+    }
+
     /// Returns all checks, those of a stream with its name.
     pub fn all_checks(&self) -> impl Iterator<Item = (Option<&str>, &Check)> {
         let backup_checks = self.checks.iter().map(|check| (None, check));

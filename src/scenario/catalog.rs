@@ -7,6 +7,8 @@ use std::path::{Path, PathBuf};
 use glob::Pattern;
 
 use super::file::{Scenario, load};
+use super::upgrade::{digest, earlier_digest};
+use crate::compat::drill_data::words::old_guarantee;
 use crate::spec::Diagnostic;
 use lifeboat_archive::model::{Digest, did_you_mean};
 
@@ -21,7 +23,7 @@ const BUILT_IN: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/scenarios.
 pub struct Source {
     /// The file. Built-in scenarios have their path in the project.
     pub path: PathBuf,
-    /// The text.
+    /// The text, in the words of this release.
     pub text: String,
     /// The scenario.
     pub scenario: Scenario,
@@ -42,22 +44,37 @@ impl Source {
     /// Whether a text selects it by group, guarantee, or a pattern of names.
     fn is_selected_by(&self, text: &str) -> bool {
         let matches = || Pattern::new(text).is_ok_and(|one| one.matches(&self.scenario.name));
-        self.group() == text || self.scenario.guarantee == text || matches()
+        self.group() == text
+            || self.scenario.guarantee == text
+            || self.had_guarantee(text)
+            || matches()
     }
 
     /// The digest of what the drill does. Comments, descriptions and known failures are left out, so that runs stay
     /// comparable when they change.
     pub fn drill_digest(&self) -> String {
-        let Ok(mut table) = self.text.parse::<toml::Table>() else {
-            return Digest::of(self.text.as_bytes()).to_string();
-        };
-        for key in ["about", "guarantee", "servers"] {
-            table.remove(key);
+        match self.text.parse() {
+            Ok(table) => digest(table),
+            Err(_) => Digest::of(self.text.as_bytes()).to_string(),
         }
-        if let Some(toml::Value::Table(expect)) = table.get_mut("expect") {
-            expect.remove("known");
-        }
-        Digest::of(table.to_string().as_bytes()).to_string()
+    }
+
+    /// The digests that earlier releases computed for the same drill.
+    pub(crate) fn earlier_digests(&self) -> impl Iterator<Item = String> {
+        let of_file = self.scenario.upgraded.as_ref();
+        let of_file = of_file.map(|file| file.digest.clone());
+        earlier_digest(&self.text).into_iter().chain(of_file)
+    }
+
+    /// Whether a text is the name that an earlier release had for its guarantee.
+    pub(crate) fn had_guarantee(&self, text: &str) -> bool {
+        let scenario = &self.scenario;
+        text != scenario.guarantee && text == old_guarantee(&scenario.name, &scenario.guarantee)
+    }
+
+    /// Loads a scenario file.
+    pub(crate) fn read(path: &Path) -> Result<Self, Diagnostic> {
+        source(path, read_text(path)?)
     }
 }
 
@@ -140,7 +157,7 @@ impl Catalog {
         let path = Path::new(name_or_file);
         let is_file = path.extension().is_some() || path.components().count() > 1 || path.exists();
         if is_file {
-            return source(path, read_text(path)?);
+            return Source::read(path);
         }
         let names = self.sources.iter().map(|one| one.scenario.name.as_str());
         let names: Vec<_> = names.chain(other_names.iter().copied()).collect();
@@ -162,10 +179,12 @@ fn read_text(path: &Path) -> Result<String, Diagnostic> {
 }
 
 fn source(path: &Path, text: String) -> Result<Source, Diagnostic> {
+    let scenario = load(path, &text)?;
+    let upgraded = scenario.upgraded.as_ref();
     Ok(Source {
         path: path.to_owned(),
-        scenario: load(path, &text)?,
-        text,
+        text: upgraded.map_or(text, |file| file.text.clone()),
+        scenario,
     })
 }
 

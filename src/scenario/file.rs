@@ -6,6 +6,7 @@ use schemars::{JsonSchema, Schema, schema_for};
 use semver::{Version, VersionReq};
 use serde::Deserialize;
 
+use super::upgrade::{self, Upgraded};
 use crate::spec::{
     At, ClusterTable, Diagnostic, Effects, ExpectTable, Expectations, MAX_REPLICAS, Result, Scope,
     Setup, SpecError, StreamTable, WorkloadTable,
@@ -63,6 +64,8 @@ pub struct Scenario {
     pub(crate) effects: Effects,
     /// The expected outcome.
     pub expect: Expectations,
+    /// Set if the file has the words of an earlier release.
+    pub(crate) upgraded: Option<Upgraded>,
 }
 
 impl Scenario {
@@ -96,14 +99,13 @@ pub(super) fn load_unfinished(
 }
 
 fn read(path: &Path, text: &str, is_unfinished: bool) -> std::result::Result<Scenario, Diagnostic> {
-    let file: File =
-        toml::from_str(text).map_err(|error| Diagnostic::of_toml(path, text, &error))?;
-    let scenario = file.resolve(is_unfinished);
+    let (file, upgraded) = upgrade::parse::<File>(path, text)?;
+    let scenario = file.resolve(is_unfinished, upgraded);
     scenario.map_err(|error| Diagnostic::of(path, text, error))
 }
 
 impl File {
-    fn resolve(self, is_unfinished: bool) -> Result<Scenario> {
+    fn resolve(self, is_unfinished: bool, upgraded: Option<Upgraded>) -> Result<Scenario> {
         self.name.check_name("scenario name")?;
         self.guarantee.check_name("guarantee name")?;
         if self.about.trim().is_empty() {
@@ -141,6 +143,7 @@ impl File {
             steps: self.step.iter().map(|step| (**step).clone()).collect(),
             effects,
             expect,
+            upgraded,
         })
     }
 

@@ -5,6 +5,7 @@ mod documentation;
 mod file;
 mod negative_control;
 mod recorder;
+mod upgrade;
 
 pub use catalog::{Catalog, Source};
 pub use documentation::{

@@ -156,6 +156,7 @@ impl ScenarioRecorder {
     /// If the text is not a valid scenario.
     pub fn start(path: &Path, text: &str) -> Result<(Self, Vec<String>), Diagnostic> {
         let scenario = load_unfinished(path, text)?;
+        let text = scenario.upgraded.as_ref().map_or(text, |file| &file.text);
         let mut parts = Parts::of_text(text);
         // Tables in other notations lose their layout.
         let head = parts.head.concat();

@@ -1,0 +1,44 @@
+//! Recognizes files of later releases by their key `format`. A file without it has format 1.
+
+use std::error::Error;
+use std::io;
+
+use serde_json::Value;
+
+pub(super) const KEY: &str = "format";
+
+/// The newest format of scenarios, histories, results, restore tests, matrices and explorations.
+pub(super) const NEWEST: u64 = 1;
+
+const UNSUPPORTED: &str = "unsupported format";
+
+/// A file that a later release wrote.
+#[derive(Debug, thiserror::Error)]
+#[error("{UNSUPPORTED} {0}: this release reads format {NEWEST}; upgrade Lifeboat")]
+pub(crate) struct NewerFormat(pub(super) u64);
+
+impl NewerFormat {
+    /// Whether it is the cause of an error. The public error types carry it as an [`io::Error`].
+    pub(crate) fn is_cause_of(error: &(dyn Error + 'static)) -> bool {
+        let causes = std::iter::successors(Some(error), |&error| error.source());
+        let mut inner = causes.filter_map(|cause| cause.downcast_ref::<io::Error>()?.get_ref());
+        inner.any(|inner| inner.is::<Self>())
+    }
+
+    /// Whether it is the message of a scenario's error, which has no cause.
+    pub(crate) fn is_message(message: &str) -> bool {
+        message.starts_with(UNSUPPORTED)
+    }
+}
+
+/// Rejects a JSON document of a later release. Invalid JSON is left to the parser, which has the better message.
+pub(crate) fn check_format(json: &[u8]) -> io::Result<()> {
+    let document: Value = serde_json::from_slice(json).unwrap_or_default();
+    match document.get(KEY).and_then(Value::as_u64) {
+        Some(format) if format > NEWEST => Err(io::Error::new(
+            io::ErrorKind::Unsupported,
+            NewerFormat(format),
+        )),
+        Some(_) | None => Ok(()),
+    }
+}
