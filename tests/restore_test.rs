@@ -198,6 +198,35 @@ async fn damaged_stream_fails_and_the_others_are_tested() {
 }
 
 #[tokio::test]
+async fn metrics_name_a_link_as_typed_and_show_that_its_backup_is_missing() {
+    let context = TestContext::start(1).await;
+    create_streams(&context, &["A"]).await;
+    let backup = back_up_account(&context);
+    let lifeboat = Lifeboat::new();
+    let path = |name: &str| lifeboat.home.path().join(name);
+    std::os::unix::fs::symlink(&backup, path("nightly")).unwrap();
+    let expect_result = |options: &[&str], code, result: &str| {
+        let reports = ["nightly", "--metrics", "test.prom", "--junit", "junit.xml"];
+        let _called = call(&lifeboat, &[&reports, options].concat()).expect_code(code);
+        let metrics = fs::read_to_string(path("test.prom")).unwrap();
+        let lines = metrics
+            .lines()
+            .filter(|line| line.starts_with("lifeboat_restore_test_result"));
+        let set: Vec<_> = lines.filter(|line| line.ends_with(" 1.0")).collect();
+        let series =
+            format!(r#"lifeboat_restore_test_result{{backup="nightly",result="{result}"}} 1.0"#);
+        assert_eq!(set, [series]);
+        assert!(metrics.contains("_began_timestamp_seconds{"), "{metrics}");
+    };
+    expect_result(&[], 0, "pass");
+    expect_result(&["--server-binary", "no-such-server"], 14, "inconclusive");
+    fs::remove_dir_all(backup).unwrap();
+    expect_result(&[], 2, "fail");
+    let junit = fs::read_to_string(path("junit.xml")).unwrap();
+    assert!(junit.contains("failures=\"1\""), "{junit}");
+}
+
+#[tokio::test]
 async fn exceeded_limits_fail_the_test() {
     let context = TestContext::start_version(1, "2.14.6").await;
     create_streams(&context, &["A"]).await;

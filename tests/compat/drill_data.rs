@@ -1,1 +1,525 @@
-//! To be written.
+//! Scenarios, artifacts, matrices and track records of earlier releases open, and the output has their keys.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use lifeboat::history::read_history;
+use lifeboat_harness::ServerRequest;
+use rstest::rstest;
+use serde_json::{Value, json};
+
+use crate::support::{Called, Lifeboat, expect_valid, root};
+
+const FIRST: &str = "1b3dcf3";
+const SECOND: &str = "5561f18";
+
+fn sample(release: &str, path: &str) -> PathBuf {
+    root().join("tests/compat/samples").join(release).join(path)
+}
+
+fn read(path: &Path) -> String {
+    fs::read_to_string(path).unwrap()
+}
+
+fn read_json(path: &Path) -> Value {
+    serde_json::from_str(&read(path)).unwrap()
+}
+
+/// Copies a sample into the working directory, under the name of its last component.
+fn copy(lifeboat: &Lifeboat, release: &str, path: &str) -> PathBuf {
+    fn copy_all(from: &Path, to: &Path) {
+        if from.is_file() {
+            fs::copy(from, to).unwrap();
+            return;
+        }
+        fs::create_dir(to).unwrap();
+        for entry in fs::read_dir(from).unwrap().map(Result::unwrap) {
+            copy_all(&entry.path(), &to.join(entry.file_name()));
+        }
+    }
+    let from = sample(release, path);
+    let to = lifeboat.home.path().join(from.file_name().unwrap());
+    copy_all(&from, &to);
+    to
+}
+
+fn replace_in(path: &Path, from: &str, to: &str) {
+    let text = read(path);
+    assert!(text.contains(from), "{from} is not in {}", path.display());
+    fs::write(path, text.replace(from, to)).unwrap();
+}
+
+fn report(lifeboat: &Lifeboat, path: &Path) -> String {
+    let called = lifeboat.call(&["report", path.to_str().unwrap(), "-o", "-"]);
+    called.expect_code(0).stdout
+}
+
+/// Checks that a document has all keys of an earlier one with their values, except for those of the `varying` keys.
+#[track_caller]
+fn expect_keys(earlier: &Value, current: &Value, varying: &[&str], path: &str) {
+    match earlier {
+        Value::Object(keys) => {
+            for (key, value) in keys {
+                let path = format!("{path}.{key}");
+                let now = current.get(key);
+                let now = now.unwrap_or_else(|| panic!("{path} is missing in {current:#}"));
+                if !varying.contains(&key.as_str()) {
+                    expect_keys(value, now, varying, &path);
+                }
+            }
+        }
+        Value::Array(items) => {
+            assert_eq!(current.as_array().unwrap().len(), items.len(), "{path}");
+            for (index, item) in items.iter().enumerate() {
+                expect_keys(item, &current[index], varying, &format!("{path}.{index}"));
+            }
+        }
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {
+            assert_eq!(current, earlier, "{path}");
+        }
+    }
+}
+
+/// Checks that each earlier series selects exactly one current series, with the same value unless it is a time.
+#[track_caller]
+fn expect_metrics(earlier: &str, current: &str) {
+    fn series(text: &str) -> impl Iterator<Item = (&str, BTreeSet<&str>, &str)> {
+        let lines = text.lines().filter(|line| !line.starts_with('#'));
+        lines.map(|line| {
+            let (name, rest) = line.split_once('{').unwrap();
+            let (labels, value) = rest.split_once("} ").unwrap();
+            // The server of the tests can be another one than that of the samples.
+            let labels = labels.split(',');
+            let labels = labels.filter(|label| !label.starts_with("server="));
+            (name, labels.collect(), value)
+        })
+    }
+    assert_ne!(series(earlier).count(), 0);
+    for (name, labels, value) in series(earlier) {
+        let selected = series(current).filter(|now| now.0 == name && labels.is_subset(&now.1));
+        let values: Vec<_> = selected.map(|now| now.2).collect();
+        assert_eq!(values.len(), 1, "{name} {labels:?}\n{current}");
+        assert!(
+            name.ends_with("_seconds") || values[0] == value,
+            "{name} {labels:?}\n{current}"
+        );
+    }
+}
+
+#[test]
+fn an_old_scenario_is_shown_in_current_words_with_one_note() {
+    let lifeboat = Lifeboat::new();
+    let [old, current] = [FIRST, SECOND].map(|release| {
+        let file = sample(release, "scenarios/every-word.toml");
+        let called = lifeboat.call(&["drill", "show", file.to_str().unwrap()]);
+        called.expect_code(0)
+    });
+    let expected = read(&sample(SECOND, "scenarios/every-word.toml"));
+    assert_eq!([&old.stdout, &current.stdout], [&expected; 2]);
+    assert_eq!(old.stderr.lines().count(), 1, "{}", old.stderr);
+    assert!(old.stderr.contains("lifeboat drill show"), "{}", old.stderr);
+    assert_eq!(current.stderr, "");
+}
+
+#[test]
+fn old_words_in_dotted_keys_mean_the_same() {
+    let lifeboat = Lifeboat::new();
+    let list = || {
+        let called = lifeboat.call(&["drill", "list", "every-word.toml", "--json"]);
+        called.expect_code(0).json()
+    };
+    let file = copy(&lifeboat, FIRST, "scenarios/every-word.toml");
+    let inline = list();
+    let dotted = "cut.node = \"n1\"\ncut.way = \"out\"";
+    replace_in(&file, r#"cut = { node = "n1", way = "out" }"#, dotted);
+    assert_eq!(list(), inline);
+}
+
+#[rstest]
+#[case::value(r#"way = "out""#, r#"way = "up""#, r#""up""#)]
+#[case::after_a_longer_name(r#"not = "n1""#, r#"not = "n9""#, r#""n9""#)]
+#[case::after_a_removed_key(r#""none", node = "n3""#, r#""none", node = "n9""#, r#""n9""#)]
+#[case::both_names(
+    "verdict = \"held\"",
+    "result = \"pass\"\nverdict = 'held'",
+    "verdict = 'held'"
+)]
+fn errors_in_old_scenarios_point_at_the_file(
+    #[case] from: &str,
+    #[case] to: &str,
+    #[case] wrong: &str,
+) {
+    let lifeboat = Lifeboat::new();
+    let file = copy(&lifeboat, FIRST, "scenarios/every-word.toml");
+    replace_in(&file, from, to);
+    let text = read(&file);
+    let mut lines = (1..).zip(text.lines());
+    let found = lines.find_map(|(number, line)| Some((number, line.find(wrong)? + 1)));
+    let (line, column) = found.unwrap();
+    let error = lifeboat.call(&["drill", "check", "every-word.toml"]);
+    let error = error.expect_code(2).stderr;
+    assert!(
+        error.contains(&format!("every-word.toml:{line}:{column}: ")),
+        "{error}"
+    );
+}
+
+#[test]
+fn drills_are_selected_and_listed_by_their_old_guarantee() {
+    let called = Lifeboat::new().call(&["drill", "list", "M12", "--json"]);
+    let called = called.expect_code(0);
+    assert_eq!(
+        called.stderr,
+        "note: `M12` is now `config-backup` and `config-restore`\n"
+    );
+    let drills = called.json();
+    for (name, guarantee) in [
+        ("config-saved-with-data", "config-backup"),
+        ("config-saved-without-data", "config-restore"),
+    ] {
+        let mut drills = drills.as_array().unwrap().iter();
+        let drill = drills.find(|drill| drill["name"] == name).unwrap();
+        assert_eq!([&drill["promise"], &drill["guarantee"]], ["M12", guarantee]);
+    }
+}
+
+#[rstest]
+#[case(FIRST, "lab-restored", "pass", "nightly")]
+#[case(FIRST, "lab-rolled-back", "fail", "lost-suffix")]
+#[case(FIRST, "lab-step-failed", "fail", "step-failed")]
+#[case(FIRST, "lab-not-run", "inconclusive", "ORDERS has no follower")]
+#[case(SECOND, "rolled-back", "fail", "lost-suffix")]
+fn checkers_reach_the_stored_result_of_a_drill(
+    #[case] release: &str,
+    #[case] drill: &str,
+    #[case] result: &str,
+    #[case] text: &str,
+) {
+    let html = report(
+        &Lifeboat::new(),
+        &sample(release, &format!("drill/{drill}")),
+    );
+    assert!(html.contains(&format!("{drill} on nats-server 2.15.1: {result}")));
+    assert!(html.contains(text));
+    for problem in ["in the history", "scenario is invalid", "truncated:"] {
+        assert!(!html.contains(problem), "{problem}");
+    }
+}
+
+#[test]
+fn a_stored_result_that_differs_from_an_old_history_is_reported() {
+    let lifeboat = Lifeboat::new();
+    let run = copy(&lifeboat, FIRST, "drill/lab-rolled-back");
+    replace_in(&run.join("verdict.json"), "\"lost\": 2", "\"lost\": 7");
+    let html = report(&lifeboat, &run);
+    assert!(html.contains("lost is 7") && html.contains("but 2 in the history"));
+}
+
+/// The sample has a line for each kind of event, outcome and fault, and its counterpart has the same in current words.
+#[test]
+fn every_old_event_is_read_as_its_current_kind() {
+    let [old, current] = [
+        (FIRST, "drill/every-event.jsonl"),
+        (SECOND, "drill/every-event.jsonl"),
+    ]
+    .map(|(release, file)| read_history(&sample(release, file)).unwrap());
+    assert!(old.len() > 36);
+    assert_eq!(old, current);
+}
+
+#[rstest]
+fn a_restore_test_is_reported_with_its_checks(#[values(FIRST, SECOND)] release: &str) {
+    let html = report(&Lifeboat::new(), &sample(release, "restore-test/run"));
+    let stored = read_json(&sample(release, "restore-test/output.json"));
+    let mut checks = stored["checks"].as_array().unwrap().iter();
+    let fresh = checks.find(|check| check["name"] == "fresh").unwrap();
+    let explanation = fresh.get("means").or(fresh.get("explanation")).unwrap();
+    for text in ["ORDERS", "fail", &explanation.as_str().unwrap()[1..30]] {
+        assert!(html.contains(text), "{text}");
+    }
+}
+
+#[test]
+fn a_restore_test_prints_the_keys_and_metrics_of_both_releases() {
+    let lifeboat = Lifeboat::new();
+    copy(&lifeboat, SECOND, "restore-test/nightly");
+    let arguments = "restore test nightly --max-age 1s --json --metrics test.prom";
+    let called = lifeboat.call(&arguments.split(' ').collect::<Vec<_>>());
+    let output = called.expect_code(10).json();
+    expect_valid("restore-test", &output);
+    let varying = "backup server server_sha256 runtime began_at taken_at detail means explanation timing \
+                   recovery_seconds elapsed_seconds evidence artifacts";
+    for release in [FIRST, SECOND] {
+        let earlier = read_json(&sample(release, "restore-test/output.json"));
+        expect_keys(
+            &earlier,
+            &output,
+            &varying.split(' ').collect::<Vec<_>>(),
+            release,
+        );
+        let earlier = read(&sample(release, "restore-test/output.prom"));
+        let earlier = earlier.replace("/example/nightly", "nightly");
+        expect_metrics(&earlier, &read(&lifeboat.home.path().join("test.prom")));
+    }
+}
+
+/// The drill fails, so that the output has findings.
+#[test]
+fn an_old_scenario_runs_and_prints_the_keys_and_metrics_of_both_releases() {
+    let lifeboat = Lifeboat::new();
+    copy(&lifeboat, FIRST, "scenarios/rolled-back.toml");
+    let arguments = "drill run rolled-back.toml --json --metrics run.prom --junit junit.xml";
+    let called = lifeboat.call(&arguments.split(' ').collect::<Vec<_>>());
+    let called = called.expect_code(10);
+    assert_eq!(called.stderr.matches("earlier release").count(), 1);
+    let output = called.json();
+    expect_valid("runs", &output);
+    let varying = "server server_sha256 runtime seed text recovery_seconds write_outage_seconds elapsed_seconds \
+                   evidence artifacts";
+    // The first sample is of a lab with the same steps. For `expected` and `kind`, the releases have different values.
+    for (release, others) in [(FIRST, "scenario promise expected kind"), (SECOND, "")] {
+        let varying: Vec<_> = varying.split(' ').chain(others.split(' ')).collect();
+        let earlier = read_json(&sample(release, "drill/output.json"));
+        expect_keys(&earlier, &output, &varying, release);
+    }
+    assert_eq!(output["runs"][0]["promise"], "M3");
+    let metrics = read(&lifeboat.home.path().join("run.prom"));
+    expect_metrics(&read(&sample(SECOND, "drill/output.prom")), &metrics);
+    let first = [
+        r#"lifeboat_drill_verdict{drill="rolled-back",promise="M3",verdict="held"} 0.0"#,
+        r#"lifeboat_drill_verdict{drill="rolled-back",promise="M3",verdict="broken"} 1.0"#,
+        r#"lifeboat_drill_as_expected{drill="rolled-back",promise="M3"} 0.0"#,
+        r#"lifeboat_drill_lost_messages{drill="rolled-back",promise="M3"} 2.0"#,
+    ];
+    expect_metrics(&first.join("\n"), &metrics);
+    assert!(read(&lifeboat.home.path().join("junit.xml")).contains("name=\"evidence\""));
+}
+
+#[test]
+fn a_lab_starts_with_an_old_scenario_and_prints_old_keys() {
+    let lifeboat = Lifeboat::new();
+    copy(&lifeboat, FIRST, "scenarios/rolled-back.toml");
+    let commands = [
+        "up --scenario rolled-back.toml",
+        "next",
+        "status --json",
+        "down --json",
+    ];
+    // The lab ends before anything is checked.
+    let [up, next, status, down] = commands.map(|command| {
+        lifeboat.call(
+            &["lab"]
+                .into_iter()
+                .chain(command.split(' '))
+                .collect::<Vec<_>>(),
+        )
+    });
+    let _started = (up.expect_code(0), next.expect_code(0));
+    let status = status.expect_code(0).json();
+    assert_eq!(
+        status["evidence"].as_str(),
+        Some(status["artifacts"].as_str().unwrap())
+    );
+    assert_eq!(status["load"]["refused"], 0);
+    assert_eq!(status["steps"][0]["end"], "done");
+    assert!(status["planned"].to_string().contains("wait_replicas"));
+    // The other steps of the scenario did not run.
+    let run = &down.expect_code(11).json()["runs"][0];
+    assert_eq!(
+        [&run["verdict"], &run["result"], &run["promise"]],
+        ["inconclusive", "inconclusive", "M3"]
+    );
+}
+
+#[rstest]
+fn a_matrix_is_summarized_with_the_keys_of_both_releases(#[values(FIRST, SECOND)] release: &str) {
+    let lifeboat = Lifeboat::new();
+    let matrix = copy(&lifeboat, release, "matrix");
+    let merge = |options: &[&str]| {
+        let called = lifeboat.call(&[&["maintain", "merge", "matrix"], options].concat());
+        called.expect_code(10)
+    };
+    let output = merge(&["--json", "--out", "merged"]).json();
+    expect_valid("matrix", &output);
+    let varying = [
+        "at",
+        "recovery_seconds",
+        "elapsed_seconds",
+        "reason",
+        "artifacts",
+        "about",
+    ];
+    expect_keys(
+        &read_json(&sample(SECOND, "matrix/matrix.json")),
+        &output,
+        &varying,
+        release,
+    );
+    let cell = &output["rows"][0]["cells"]["2.15.1"];
+    let first = json!({
+        "held": 0,
+        "broken": 1,
+        "expected": { "verdict": "held" },
+        "history": [{ "verdict": "broken", "broken_by": ["lost-tail"] }],
+        "lost": { "least": 2.0, "most": 2.0 },
+        "evidence": cell["artifacts"].as_str().unwrap(),
+    });
+    expect_keys(&first, cell, &[], release);
+    assert_eq!(output["rows"][0]["promise"], "lab");
+
+    let merged = lifeboat.home.path().join("merged/matrix.json");
+    assert_eq!(read_json(&merged), output);
+    let unchanged = merge(&["--against", "merged"]).stdout;
+    assert!(
+        !unchanged.contains("(new)") && !unchanged.contains("(was"),
+        "{unchanged}"
+    );
+    for path in [matrix, merged] {
+        assert!(
+            report(&lifeboat, &path).contains("lost-suffix"),
+            "{}",
+            path.display()
+        );
+    }
+}
+
+#[rstest]
+#[case(FIRST, &["offline-extract", "restore-conflict", "lost-suffix", "nats-server#5382"])]
+#[case(SECOND, &["lab-rolled-back", "lost-suffix"])]
+fn a_track_record_is_reported_in_current_words(#[case] release: &str, #[case] texts: &[&str]) {
+    let html = report(
+        &Lifeboat::new(),
+        &sample(release, "record/track-record.json"),
+    );
+    for text in texts {
+        assert!(html.contains(text), "{text}");
+    }
+}
+
+#[test]
+fn runs_of_both_releases_are_merged_as_one_drill() {
+    let lifeboat = Lifeboat::new();
+    let results = copy(&lifeboat, SECOND, "matrix").join("results.jsonl");
+    replace_in(&results, "\"round\":1", "\"round\":2");
+    let first = sample(FIRST, "matrix");
+    let merge = [
+        "maintain",
+        "merge",
+        "matrix",
+        first.to_str().unwrap(),
+        "--json",
+    ];
+    let rows = &lifeboat.call(&merge).expect_code(10).json()["rows"];
+    assert_eq!(rows.as_array().unwrap().len(), 1);
+    assert_eq!(rows[0]["cells"]["2.15.1"]["runs"], 2);
+}
+
+#[test]
+fn an_old_track_record_keeps_its_runs_when_new_ones_are_added() {
+    let lifeboat = Lifeboat::new();
+    let record = copy(&lifeboat, FIRST, "record/track-record.json");
+    // The five runs that passed become runs of the drill in the matrix.
+    let run = read_json(&sample(FIRST, "drill/lab-rolled-back/verdict.json"));
+    let digest = read_json(&record)["rows"][1]["cells"]["2.15.1"]["drill_digest"].to_string();
+    replace_in(&record, &digest, &run["drill_digest"].to_string());
+    replace_in(&record, "r3-restored-in-place", "lab-rolled-back");
+    copy(&lifeboat, SECOND, "matrix");
+    let merge = [
+        "maintain",
+        "merge",
+        "matrix",
+        "--record",
+        "track-record.json",
+    ];
+    let _merged = lifeboat.call(&merge).expect_code(10);
+    let cells = json!({ "rows": [
+        { "scenario": "lab-rolled-back", "cells": { "2.15.1": { "passed": 5, "failed": 1 } } },
+        { "guarantee": "offline-extract", "cells": { "2.15.1": { "failed": 5, "lost": { "min": 2557.0 } } } },
+    ] });
+    expect_keys(&cells, &read_json(&record), &[], "record");
+}
+
+/// Runs a matrix on the server of the samples, and makes the stored runs in `file` runs of this machine's binary.
+fn continue_matrix(lifeboat: &Lifeboat, file: &Path, arguments: &str) -> Called {
+    let mut request = ServerRequest::from_env().unwrap();
+    (request.path, request.version) = (None, Some("2.15.1".parse().unwrap()));
+    let stored = read_json(&sample(SECOND, "matrix/matrix.json"));
+    let stored = stored["servers"][0]["sha256"].as_str().unwrap();
+    replace_in(file, stored, &request.locate().unwrap().sha256);
+    let command = "drill matrix --server-version 2.15.1 --runtime process --out matrix";
+    lifeboat.call(
+        &command
+            .split(' ')
+            .chain(arguments.split(' '))
+            .collect::<Vec<_>>(),
+    )
+}
+
+/// The scenario is in current words, and the artifacts are gone, so only its content identifies the old run.
+#[rstest]
+fn a_resumed_matrix_does_not_repeat_stored_runs(#[values(FIRST, SECOND)] release: &str) {
+    let lifeboat = Lifeboat::new();
+    copy(&lifeboat, SECOND, "scenarios/lab-rolled-back.toml");
+    let matrix = copy(&lifeboat, release, "matrix");
+    fs::remove_dir_all(matrix.join("runs")).unwrap();
+    let arguments = "lab-rolled-back.toml --resume --json";
+    let resumed =
+        continue_matrix(&lifeboat, &matrix.join("results.jsonl"), arguments).expect_code(10);
+    assert!(
+        resumed.stderr.contains("1 of them done already"),
+        "{}",
+        resumed.stderr
+    );
+    assert_eq!(resumed.json()["rows"][0]["cells"]["2.15.1"]["failed"], 1);
+}
+
+#[rstest]
+#[case(FIRST, "r3-restored-in-place.toml")]
+#[case(SECOND, "lab-rolled-back.toml")]
+fn recorded_runs_are_not_repeated(#[case] release: &str, #[case] scenario: &str) {
+    let lifeboat = Lifeboat::new();
+    copy(&lifeboat, release, &format!("scenarios/{scenario}"));
+    let record = copy(&lifeboat, release, "record/track-record.json");
+    let arguments = format!("{scenario} --record track-record.json");
+    let status = continue_matrix(&lifeboat, &record, &arguments)
+        .expect_code(0)
+        .stderr;
+    assert!(status.contains("nothing to run"), "{status}");
+}
+
+#[rstest]
+#[case::scenario("newer.toml", "format = 2\nsteps = 1", "drill check newer.toml")]
+#[case::scenario_of_a_lab("newer.toml", "format = 2", "lab up --scenario newer.toml")]
+#[case::history(
+    "history.jsonl",
+    "{\"format\":2,\"at_us\":1,\"event\":\"ready\"}\n",
+    "report ."
+)]
+#[case::result("result.json", "{\"format\":2}", "report .")]
+#[case::restore_test("restore-test.json", "{\"format\":2}", "report .")]
+#[case::matrix("matrix.json", "{\"format\":2,\"servers\":[],\"rows\":[]}", "report .")]
+#[case::earlier_matrix("matrix.json", "{\"format\":2}", "maintain merge . --against .")]
+#[case::record(
+    "record.json",
+    "{\"format\":2}",
+    "maintain merge . --record record.json"
+)]
+#[case::runs("results.jsonl", "{\"format\":2}\n", "maintain merge .")]
+#[case::reported_runs("results.jsonl", "{\"format\":2}\n", "report .")]
+#[case::exploration("exploration.json", "{\"format\":2}", "report .")]
+#[case::continued_exploration(
+    "exploration.json",
+    "{\"format\":2}",
+    "drill explore --out . --drills 1"
+)]
+fn a_newer_format_is_unsupported(#[case] file: &str, #[case] content: &str, #[case] command: &str) {
+    let lifeboat = Lifeboat::new();
+    let path = lifeboat.scenario(file, content);
+    let called = lifeboat.call(&command.split(' ').collect::<Vec<_>>());
+    let error = called.expect_code(16).stderr;
+    for text in [file, "unsupported format 2", "upgrade Lifeboat"] {
+        assert!(error.contains(text), "{error}");
+    }
+    assert_eq!(read(Path::new(&path)), content);
+}
