@@ -109,6 +109,9 @@ async fn clients_can_use_tls() {
     let lines =
         format!("tls {{ cert_file: {certificate:?}, key_file: {key:?} }}\nallow_non_tls: true");
     let cluster = start(Cluster::builder().nodes(1).extra_config(lines)).await;
+    // The harness leaves the choice of a provider to the program.
+    let provider = async_nats::rustls::crypto::ring::default_provider();
+    provider.install_default().unwrap();
     let options = options(cluster.credentials())
         .require_tls(true)
         .add_root_certificates(certificate);

@@ -11,6 +11,7 @@ use serde_json::{Map, Value};
 
 use super::{Failure, interruption};
 use crate::ui::{self, TransferProgress};
+use lifeboat_archive::model::decode_text;
 use lifeboat_archive::offline::OfflineError;
 use lifeboat_archive::{ReadCallback, is_valid_name};
 use lifeboat_engine::backup::{BackupError, Progress as _};
@@ -74,8 +75,9 @@ pub(super) fn read_stream_config(
         Failure::from(OfflineError::InvalidArgument { what, reason })
     };
     let text = std::fs::read(path).map_err(|error| invalid(error.to_string()))?;
+    let text = decode_text(&text).map_err(|error| invalid(error.to_string()))?;
     let mut config: Map<String, Value> =
-        serde_json::from_slice(&text).map_err(|error| invalid(error.to_string()))?;
+        serde_json::from_str(&text).map_err(|error| invalid(error.to_string()))?;
     if let Some(Value::Object(inner)) = config.remove("config") {
         config = inner;
     }

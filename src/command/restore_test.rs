@@ -102,7 +102,9 @@ async fn test_backup(directory: &Path, options: &Options) -> Result<RestoreTest,
 async fn test_live(stream: Option<&str>, options: &Options) -> Result<RestoreTest, Failure> {
     let names = live_names(stream, options)?;
     let connection = connect::open(&options.connect).await?;
-    let mut settings = settings(&options.test, connection.server_version(), false).await?;
+    // Invalid options and missing servers are reported before the backup loads the account.
+    let connected = connection.server_version();
+    let mut settings = settings(&options.test, connected.clone(), false).await?;
     let label = format!("live-{}", stream.unwrap_or("account"));
     let run =
         RunDirectory::create(&options.test.artifacts, &label).map_err(RestoreTestError::from)?;
@@ -129,6 +131,13 @@ async fn test_live(stream: Option<&str>, options: &Options) -> Result<RestoreTes
     // Measured before the restore test, which is not part of a recovery.
     let seconds = summary.elapsed.as_secs_f64();
     let live = recovery_points(&connection, &backup, &account.names, seconds).await;
+    if let Some(version) = backup.server()
+        && Some(version) != connected.as_ref()
+    {
+        // The streams are on other servers than the connected one.
+        let version = Some(version.clone());
+        (settings.server, settings.runtime) = choose_server(&options.test, version, false).await?;
+    }
     settings.run_directory = Some(run.path().to_owned());
     let progress = AccountBars::new(draw);
     let tested = run_restore_test(&backup, &settings, &progress).await;

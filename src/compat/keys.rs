@@ -35,7 +35,7 @@ pub(super) fn upgrade(document: &mut Value, table: &[Key]) {
             let Some(mut value) = object.shift_remove(key.old) else {
                 return;
             };
-            translate(&mut value, key.values.iter().copied());
+            translate(&mut value, &key.values.iter().copied());
             object.entry(key.new).or_insert(value);
         });
     }
@@ -49,7 +49,7 @@ pub(super) fn add_old_keys(document: &mut Value, table: &[Key]) {
             let Some(mut value) = object.get(key.new).cloned() else {
                 return;
             };
-            translate(&mut value, key.values.iter().map(|&(old, new)| (new, old)));
+            translate(&mut value, &key.values.iter().map(|&(old, new)| (new, old)));
             object.entry(key.old).or_insert(value);
         });
     }
@@ -79,9 +79,12 @@ pub(super) fn for_each_object(
     }
 }
 
-fn translate(value: &mut Value, pairs: impl Iterator<Item = (&'static str, &'static str)> + Clone) {
+fn translate(
+    value: &mut Value,
+    pairs: &(impl Iterator<Item = (&'static str, &'static str)> + Clone),
+) {
     if let Value::Array(items) = value {
-        (items.iter_mut()).for_each(|item| translate(item, pairs.clone()));
+        (items.iter_mut()).for_each(|item| translate(item, pairs));
     } else if let Some((_, to)) = pairs.clone().find(|(from, _)| value == from) {
         *value = Value::from(to);
     }

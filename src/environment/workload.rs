@@ -12,10 +12,11 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval};
 
+use super::clients::Clients;
 use super::consumer::consume;
 use super::progress::LoadCounters;
 use super::recorder::{ANSWER_WITHIN, RETRY_DELAY, Recorder};
-use crate::history::{Event, PubAck, PublishOutcome};
+use crate::history::{Event, HistoryWriter, PubAck, PublishOutcome};
 use crate::spec::{Setup, StreamSpec, Workload};
 use lifeboat_archive::model::Digest;
 use lifeboat_engine::jetstream::{Acknowledgement, Connection, OutgoingMessage, RequestError};

@@ -91,7 +91,11 @@ impl ConnectOptions {
     /// Returns a command for a backup, between backticks, and the variable that it needs.
     pub(super) fn command(&self, command: &str, backup: &Path) -> String {
         // The variable would take precedence over the context.
-        let unset = if self.has("--server") { "" } else { "NATS_URL= " };
+        let unset = if self.has("--server") {
+            ""
+        } else {
+            "NATS_URL= "
+        };
         let mut line = format!("`{unset}lifeboat {command} {}", quote(&absolute(backup)));
         for (name, value) in &self.options {
             line.extend([" ", name]);

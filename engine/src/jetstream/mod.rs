@@ -49,6 +49,6 @@ pub use snapshot::{Snapshot, SnapshotOptions};
 pub use stored::StoredSequences;
 pub use stream::{ClusterInfo, ExternalApi, PeerInfo, StreamInfo, StreamState, UpstreamInfo};
 pub use system::{ReplicaState, ServerReport};
+pub use tls::Tls;
 pub(crate) use turn::Turn;
 pub(crate) use versions::{SERVER_PING, Server};
-pub use tls::Tls;

@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use testcontainers::bollard::Docker;
 use testcontainers::bollard::errors::Error as BollardError;
-use testcontainers::core::client::docker_client_instance;
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::RwLock;
 
+use super::client::docker_client;
 use crate::error::{Error, Result};
 
 /// How long the engine may take to respond to the first request.
@@ -57,9 +57,9 @@ impl Engine {
     /// Connects to the engine at `DOCKER_HOST`, or else at the usual sockets.
     pub(super) async fn connect() -> Result<Self> {
         let connecting = engine_runtime()?.spawn(async {
-            let docker = docker_client_instance()
+            let docker = docker_client()
                 .await
-                .map_err(|error| unreachable(&error))?;
+                .map_err(|error| unreachable(&*error))?;
             let ping = tokio::time::timeout(PING_TIMEOUT, docker.ping());
             match ping.await {
                 Ok(Ok(_)) => Ok(docker),

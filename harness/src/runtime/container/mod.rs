@@ -5,6 +5,7 @@
 //! proxies, as local processes do, so that network faults can be injected. Otherwise, they connect directly.
 
 mod archive;
+mod client;
 mod context;
 mod engine;
 mod host;

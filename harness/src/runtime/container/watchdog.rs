@@ -11,9 +11,9 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use ctor::ctor;
-use testcontainers::core::client::docker_client_instance;
 use tokio::signal::unix::{SignalKind, signal};
 
+use super::client::docker_client;
 use super::engine::failed;
 use super::ownership::{Owner, remove_all};
 use crate::error::Result;
@@ -141,7 +141,7 @@ fn remove_after_exit(owner: &str) {
     };
     runtime.block_on(async {
         for _ in 0..2 {
-            if let Ok(docker) = docker_client_instance().await {
+            if let Ok(docker) = docker_client().await {
                 // If this fails, the next start of a cluster retries.
                 let _removed = remove_all(&docker, owner.label()).await;
             }
