@@ -5,7 +5,6 @@ mod rewrite;
 
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;
-use std::path::Path;
 
 use self::rewrite::Arguments;
 
@@ -31,15 +30,13 @@ enum Rule {
     Removed(&'static str, &'static str),
     /// A flag, one of its old values, and the current one.
     Value(&'static str, &'static str, &'static str),
-    /// Old values of positional arguments with the current ones, if a condition holds for the value.
-    Names(Names, fn(&OsStr) -> bool),
+    /// An old value of the first positional argument, and the current one.
+    Name(&'static str, &'static str),
     /// Positional arguments from this index on are now values of a flag.
     Positional(usize, &'static str),
     /// A flag that is now required, and the value that it had by default.
     Required(&'static str, Option<&'static str>),
 }
-
-type Names = &'static [(&'static str, &'static [&'static str])];
 
 const EVIDENCE: Rule = Rule::Flag("--evidence", "--artifacts");
 const SERVER: Rule = Rule::Flag("--server", "--server-binary");
@@ -47,19 +44,6 @@ const SEED: Rule = Rule::Flag("--seed", "--sample-seed");
 const RESET_CONSUMERS: Rule = Rule::Removed(
     "--reset-consumers",
     "consumers that are ahead of their stream are always set back",
-);
-/// Since release 5561f18, an argument such as `M3` can be a scenario file.
-const PROMISES: Rule = Rule::Names(
-    &[
-        ("M2", &["replica-repair"]),
-        ("M3", &["restore-r1"]),
-        ("M4", &["backup-contents"]),
-        ("M6", &["consistent-backup"]),
-        ("M8", &["restore-anywhere", "restore-conflict"]),
-        ("M10", &["offline-extract"]),
-        ("M12", &["config-backup", "config-restore"]),
-    ],
-    |name| !Path::new(name).is_file(),
 );
 
 const COMMANDS: &[Command] = &[
@@ -70,8 +54,6 @@ const COMMANDS: &[Command] = &[
         &[EVIDENCE, SERVER, SEED, RESET_CONSUMERS],
     )
     .with_new_variables(&["NATS_"]),
-    kept("drill check", &[PROMISES]),
-    kept("drill list", &[PROMISES]),
     renamed(
         "drill live",
         "restore test",
@@ -88,15 +70,15 @@ const COMMANDS: &[Command] = &[
     .with_new_variables(&["LIFEBOAT_SERVER", "NATS_JWT", "NATS_SEED"]),
     kept(
         "drill matrix",
-        &[Rule::Flag("--server", "--server-version"), PROMISES],
+        &[Rule::Flag("--server", "--server-version")],
     ),
     renamed("drill merge", "maintain merge", &[]),
     renamed(
         "drill prove",
         "maintain negative-control",
-        &[EVIDENCE, SERVER, PROMISES],
+        &[EVIDENCE, SERVER],
     ),
-    kept("drill run", &[EVIDENCE, SERVER, PROMISES]),
+    kept("drill run", &[EVIDENCE, SERVER]),
     renamed("lab add", "lab add-node", &[]),
     kept(
         "lab corrupt",
@@ -123,10 +105,7 @@ const COMMANDS: &[Command] = &[
         "restore test",
         &[Rule::FlagIf("--seed", "--sample-seed", is_sample_seed)],
     ),
-    kept(
-        "schema",
-        &[Rule::Names(&[("rehearsal", &["restore-test"])], |_| true)],
-    ),
+    kept("schema", &[Rule::Name("rehearsal", "restore-test")]),
 ];
 
 /// Commands that no current one replaces with the same arguments. They are hidden commands of their own.

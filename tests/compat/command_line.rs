@@ -51,21 +51,12 @@ fn old_commands_and_flags_are_accepted_and_name_the_current_ones() {
 }
 
 #[test]
-fn old_values_select_what_the_current_ones_do() {
-    let lifeboat = Lifeboat::new();
-    for (old, current) in [
-        ("schema rehearsal", "schema restore-test"),
-        ("drill list M12", "drill list config-backup config-restore"),
-    ] {
-        let [old, current] = [old, current].map(|line| call(&lifeboat, line).expect_code(0));
-        assert_eq!(old.stdout, current.stdout);
-        assert!(note(&old).contains("is now"));
-        assert_eq!(current.stderr, "");
-    }
-    // A file is not an old name.
-    let _path = lifeboat.scenario("M3", "invalid");
-    let file = call(&lifeboat, "drill check M3").expect_code(2).stderr;
-    assert!(!file.contains("note:"), "{file}");
+fn old_name_of_a_schema_prints_the_current_one() {
+    let lines = ["schema rehearsal", "schema restore-test"];
+    let [old, current] = lines.map(|line| call(&Lifeboat::new(), line).expect_code(0));
+    assert_eq!(old.stdout, current.stdout);
+    assert_eq!(note(&old), "note: `rehearsal` is now `restore-test`");
+    assert_eq!(current.stderr, "");
 }
 
 #[test]

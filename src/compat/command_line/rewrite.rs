@@ -152,8 +152,8 @@ impl Arguments {
     }
 
     /// Applies a rule, and returns what it has changed.
-    fn apply(&mut self, rule: &Rule) -> Vec<String> {
-        let change = match *rule {
+    fn apply(&mut self, rule: &Rule) -> Option<String> {
+        match *rule {
             Rule::Flag(old, new) => self.rename(old, new, |_, _| true),
             Rule::FlagIf(old, new, applies) => self.rename(old, new, applies),
             Rule::Removed(old, reason) => {
@@ -169,9 +169,12 @@ impl Arguments {
                     format!("`{flag} {old}` is now `{flag} {new}`")
                 })
             }
-            Rule::Names(names, applies) => {
-                let names = names.iter().filter(|(old, _)| applies(OsStr::new(old)));
-                return (names.filter_map(|(old, new)| self.replace(old, new))).collect();
+            Rule::Name(old, new) => {
+                let found = self.positional.first_mut().filter(|word| *word == old);
+                found.map(|word| {
+                    *word = new.into();
+                    format!("`{old}` is now `{new}`")
+                })
             }
             Rule::Positional(from, flag) => self.move_to_flag(from, flag),
             Rule::Required(flag, value) => (!self.has(flag)).then(|| {
@@ -179,8 +182,7 @@ impl Arguments {
                 let value = value.map(|value| format!(" '{value}'"));
                 format!("add `{flag}{}`", value.unwrap_or_default())
             }),
-        };
-        Vec::from_iter(change)
+        }
     }
 
     fn rename(
@@ -196,15 +198,6 @@ impl Arguments {
                 self.flags[index].0 = new.into();
                 change = Some(format!("`{old}` is now `{new}`"));
             }
-        }
-        change
-    }
-
-    fn replace(&mut self, old: &str, new: &[&str]) -> Option<String> {
-        let mut change = None;
-        while let Some(at) = self.positional.iter().position(|word| word == old) {
-            (self.positional).splice(at..=at, new.iter().map(OsString::from));
-            change = Some(format!("`{old}` is now `{}`", new.join(" ")));
         }
         change
     }
@@ -238,8 +231,8 @@ mod tests {
     #[test]
     fn old_spellings_become_current_ones() {
         for line in [
-            "drill run M8 --evidence M3 -j 2 => drill run --artifacts=M3 -j=2 -- restore-anywhere restore-conflict",
-            "drill run --server=a=b -- M3 --evidence => drill run --server-binary=a=b -- M3 --evidence",
+            "drill run a --evidence b -j 2 => drill run --artifacts=b -j=2 -- a",
+            "drill run --server=a=b -- c --evidence => drill run --server-binary=a=b -- c --evidence",
             "drill matrix --server 2.12,2.14 => drill matrix --server-version=2.12,2.14 --",
             "--verbose drill --verbose merge a --verbose b => maintain merge --verbose --verbose --verbose -- a b",
             "help drill prove => maintain negative-control --help --",
@@ -264,8 +257,8 @@ mod tests {
         for typed in [
             "backup stream drill backup",
             "convert tar tar --to block --rename tar",
-            "drill run --artifacts M3 --junit=--evidence -- M3 --server",
-            "drill show M3",
+            "drill run --artifacts evidence --junit=--evidence -- --server",
+            "schema -- rehearsal",
             "info drill merge",
             "lab heal --node n1 --name add",
             "lab kill cut --name remove",
