@@ -36,10 +36,7 @@ pub(super) async fn run(options: DrillMatrix) -> Outcome {
         .parse()
         .map_err(|text: String| Failure::new(Exit::Usage, text))?;
     let destination = Destination::open(&options.table, Some(&options.out))?;
-    let record = options.record.as_deref();
-    let record = record
-        .map(|path| TrackRecord::open(path, &sources))
-        .transpose()?;
+    let record = TrackRecord::open(options.record.as_deref(), &sources)?;
     let runtime = find_runtime(&options.runtime).await?;
     let servers = find_servers(&versions, options.offline).await?;
     let runnable = runnable(&sources, runtime);

@@ -40,13 +40,16 @@ pub(super) struct TrackRecord {
 
 impl TrackRecord {
     /// Reads the file, if it exists, and checks that it can be written. `sources` are the drills whose runs are counted.
-    pub(super) fn open(path: &Path, sources: &[Source]) -> Result<Self, Failure> {
+    pub(super) fn open(path: Option<&Path>, sources: &[Source]) -> Result<Option<Self>, Failure> {
+        let Some(path) = path else {
+            return Ok(None);
+        };
         temp_file_next_to(path)?;
         let path = path.to_owned();
         let mut digests = CurrentDigests::default();
         digests.add(sources);
         let so_far = Self::read(&path)?.map(|table| table.with_digests(&digests));
-        Ok(Self { path, so_far })
+        Ok(Some(Self { path, so_far }))
     }
 
     fn read(path: &Path) -> Result<Option<Table>, Failure> {

@@ -9,10 +9,7 @@ use crate::scenario::Catalog;
 
 pub(super) fn run(options: &Merge) -> Outcome {
     let destination = Destination::open(&options.table, options.out.as_deref())?;
-    let record = options.record.as_deref();
-    let record = record
-        .map(|path| TrackRecord::open(path, &[]))
-        .transpose()?;
+    let record = TrackRecord::open(options.record.as_deref(), &[])?;
     let mut results = Results::merge(&options.directories)?;
     results.update_expected_results(Catalog::built_in()?.all());
     if let Some(record) = &record {

@@ -5,4 +5,5 @@ pub(crate) mod format;
 pub(crate) mod history;
 pub(crate) mod metrics;
 pub(crate) mod scenario;
+mod toml_editor;
 pub(crate) mod words;

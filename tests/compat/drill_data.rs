@@ -136,6 +136,37 @@ fn old_words_in_dotted_keys_mean_the_same() {
     assert_eq!(list(), inline);
 }
 
+#[test]
+fn old_ways_to_name_nodes_are_rewritten() {
+    let lifeboat = Lifeboat::new();
+    let file = copy(&lifeboat, FIRST, "scenarios/every-word.toml");
+    let steps = "not = \"leader of ORDERS\" }\n[[step]]\nadd_node = { as = \"n4\" }\n[[step]]\nkill = { node = \"n4\" }";
+    replace_in(&file, "not = \"n1\" }", steps);
+    let call = |command| {
+        lifeboat
+            .call(&["drill", command, "every-word.toml"])
+            .expect_code(0)
+    };
+    let old = call("check").stdout;
+    let lines: Vec<_> = old.lines().skip(3).take(4).collect();
+    let parts = [
+        "the leader of ORDERS",
+        "leader-before-step-3",
+        "add",
+        "kill n4",
+    ];
+    assert!(
+        lines
+            .iter()
+            .zip(parts)
+            .all(|(line, part)| line.contains(part)),
+        "{old}"
+    );
+    fs::write(&file, call("show").stdout).unwrap();
+    let current = call("check");
+    assert_eq!((current.stdout, &*current.stderr), (old, ""));
+}
+
 #[rstest]
 #[case::value(r#"way = "out""#, r#"way = "up""#, r#""up""#)]
 #[case::after_a_longer_name(r#"not = "n1""#, r#"not = "n9""#, r#""n9""#)]

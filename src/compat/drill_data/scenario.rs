@@ -3,11 +3,12 @@
 use std::ops::Range;
 
 use serde::Deserialize as _;
-use toml::de::{DeTable, DeValue, Deserializer};
+use toml::de::{DeArray, DeTable, DeValue, Deserializer};
 use toml::{Spanned, Table};
 
 use super::super::keys::{Key, for_each_object};
 use super::format::{self, NewerFormat};
+use super::toml_editor::{Editor, for_each_table, text_of};
 use super::words::{FINDINGS, GUARANTEE_KEY, RESULTS, current, current_guarantee, old};
 
 const fn step(old: &'static str, new: &'static str) -> Key {
@@ -63,9 +64,7 @@ const TRIMMED: &[(&str, &[&str])] = &[
 pub(crate) struct Upgrade<'a> {
     /// The document. Its spans are those of the user's file, so that errors point at it.
     pub(crate) document: Spanned<DeTable<'a>>,
-    /// The changes of the file's text.
-    edits: Vec<(Range<usize>, String)>,
-    original: &'a str,
+    editor: Editor<'a>,
 }
 
 impl<'a> Upgrade<'a> {
@@ -78,41 +77,23 @@ impl<'a> Upgrade<'a> {
             return Ok(None);
         };
         let root = document.get_mut();
-        let mut editor = Editor {
-            text,
-            edits: Vec::new(),
-        };
+        let mut editor = Editor::new(text);
         if let Some((span, number)) = format_of(root) {
             if number > format::NEWEST {
                 return Err(Spanned::new(span, NewerFormat(number)));
             }
             editor.remove(root, format::KEY);
         }
-        editor.upgrade(root);
-        Ok((!editor.edits.is_empty()).then_some(Self {
-            document,
-            edits: editor.edits,
-            original: text,
-        }))
+        upgrade(&mut editor, root);
+        Ok(editor.has_edits().then_some(Self { document, editor }))
     }
 
     /// The text in current words, with the comments and the layout of the file where that is possible.
     pub(crate) fn text(&self) -> String {
         let table = Table::deserialize(Deserializer::from(self.document.clone()));
         let table = table.unwrap_or_default();
-        let mut edits: Vec<_> = self.edits.iter().collect();
-        // Of two edits of one value, the later one counts.
-        edits.reverse();
-        edits.sort_by_key(|(span, _)| span.start);
-        let (mut text, mut end) = (String::new(), 0);
-        for (span, replacement) in edits {
-            if let Some(kept) = self.original.get(end..span.start) {
-                text.extend([kept, replacement]);
-                end = span.end;
-            }
-        }
-        text.push_str(self.original.get(end..).unwrap_or_default());
-        // Dotted keys repeat a word, but the parser reports only its first position.
+        let text = self.editor.edited_text();
+        // Dotted keys repeat a word, but the parser reports only its first position. Added steps have no edit.
         if text.parse::<Table>().is_ok_and(|edited| edited == table) {
             text
         } else {
@@ -142,127 +123,103 @@ pub(crate) fn in_old_words(scenario: &Table) -> Option<Table> {
 /// The old name of the key `guarantee`, which is no part of a digest.
 pub(crate) const OLD_GUARANTEE_KEY: &str = GUARANTEE_KEY.0;
 
+fn number_of(value: &DeValue<'_>) -> Option<u64> {
+    let number = value.as_integer()?;
+    u64::from_str_radix(number.as_str(), number.radix()).ok()
+}
+
 fn format_of(root: &DeTable<'_>) -> Option<(Range<usize>, u64)> {
     let value = root.get(format::KEY)?;
-    let number = value.get_ref().as_integer()?;
-    let number = u64::from_str_radix(number.as_str(), number.radix()).ok()?;
+    let number = number_of(value.get_ref())?;
     (number > 0).then(|| (value.span(), number))
 }
 
-/// Changes a document, and collects the same changes of its text.
-struct Editor<'a> {
-    text: &'a str,
-    edits: Vec<(Range<usize>, String)>,
-}
-
-impl Editor<'_> {
-    fn upgrade(&mut self, root: &mut DeTable<'_>) {
-        let is_old = root.contains_key(GUARANTEE_KEY.0);
-        for key in KEYS {
-            for_each_table(root, key.at, &mut |table| {
-                self.rename(table, key.old, key.new);
-                self.replace(table, key.new, &|word| current(key.values, word));
-            });
-        }
-        // In a current file, these are mistakes.
-        if is_old {
-            for (at, keys) in TRIMMED {
-                for_each_table(root, at, &mut |table| {
-                    (keys.iter()).for_each(|key| self.replace(table, key, &str::trim));
-                });
-            }
-            for at in IGNORED_NAMES {
-                for_each_table(root, at, &mut |step| self.remove(step, "as"));
-            }
-            let drill = text_of(root, "name").unwrap_or_default().to_owned();
-            let guarantee = GUARANTEE_KEY.1;
-            self.replace(root, guarantee, &|word| current_guarantee(&drill, word));
-        }
-        let (at, key, value) = NO_MEMORY_LIMIT;
-        for_each_table(root, at, &mut |step| {
-            if text_of(step, key) == Some(value) {
-                self.remove(step, key);
-            }
+/// Replaces all old words.
+fn upgrade(editor: &mut Editor<'_>, root: &mut DeTable<'_>) {
+    let is_old = root.contains_key(GUARANTEE_KEY.0);
+    for key in KEYS {
+        for_each_table(root, key.at, &mut |table| {
+            editor.rename(table, key.old, key.new);
+            editor.replace(table, key.new, &|word| current(key.values, word));
         });
     }
-
-    /// Renames a key. If the table has both names, the old one stays and is reported as unknown.
-    fn rename(&mut self, table: &mut DeTable<'_>, old: &str, new: &'static str) {
-        if !table.contains_key(new)
-            && let Some((key, value)) = table.remove_entry(old)
-        {
-            self.edits.push((key.span(), new.to_owned()));
-            table.insert(Spanned::new(key.span(), new.into()), value);
+    // In a current file, these are mistakes.
+    if is_old {
+        for (at, keys) in TRIMMED {
+            for_each_table(root, at, &mut |table| {
+                (keys.iter()).for_each(|key| editor.replace(table, key, &str::trim));
+            });
         }
-    }
-
-    /// Changes a string, or the strings of an array.
-    fn replace(&mut self, table: &mut DeTable<'_>, key: &str, change: &dyn Fn(&str) -> &str) {
-        let Some(value) = table.get_mut(key) else {
-            return;
-        };
-        let values = if let DeValue::Array(items) = value.get_mut() {
-            items.as_mut()
-        } else {
-            std::slice::from_mut(value)
-        };
-        for value in values {
-            let span = value.span();
-            if let DeValue::String(word) = value.get_mut()
-                && change(word) != word
-            {
-                *word = change(word).to_owned().into();
-                let quoted = toml::Value::from(&**word).to_string();
-                self.edits.push((span, quoted));
-            }
+        for at in IGNORED_NAMES {
+            for_each_table(root, at, &mut |step| editor.remove(step, "as"));
         }
+        name_leaders(root);
+        remove_own_names(editor, root);
+        let drill = text_of(root, "name").unwrap_or_default().to_owned();
+        let guarantee = GUARANTEE_KEY.1;
+        editor.replace(root, guarantee, &|word| current_guarantee(&drill, word));
     }
-
-    /// Removes a key, with one of the commas next to it.
-    fn remove(&mut self, table: &mut DeTable<'_>, key: &str) {
-        let Some((key, value)) = table.remove_entry(key) else {
-            return;
-        };
-        let (mut start, mut end) = (key.span().start, value.span().end);
-        let before = self.text.get(..start).unwrap_or_default();
-        let after = self.text.get(end..).unwrap_or_default();
-        if let Some(rest) = before.trim_end_matches(' ').strip_suffix(',') {
-            start = rest.len();
-        } else if let Some(rest) = after.trim_start_matches(' ').strip_prefix(',') {
-            end = self.text.len() - rest.trim_start_matches(' ').len();
+    let (at, key, value) = NO_MEMORY_LIMIT;
+    for_each_table(root, at, &mut |step| {
+        if text_of(step, key) == Some(value) {
+            editor.remove(step, key);
         }
-        self.edits.push((start..end, String::new()));
-    }
+    });
 }
 
-fn text_of<'a>(table: &'a DeTable<'_>, key: &str) -> Option<&'a str> {
-    table.get(key)?.get_ref().as_str()
+/// `wait_leader_change` took a role, and now takes the name that an earlier step gave to its node.
+fn name_leaders(root: &mut DeTable<'_>) {
+    let Some(DeValue::Array(steps)) = root.get_mut("step").map(Spanned::get_mut) else {
+        return;
+    };
+    let mut named = DeArray::new();
+    for (number, mut step) in (1..).zip(steps.clone()) {
+        if let DeValue::Table(table) = step.get_mut() {
+            for_each_table(table, "wait_leader_change", &mut |wait| {
+                // Names have no spaces.
+                let is_role = text_of(wait, "not").is_some_and(|node| node.trim().contains(' '));
+                let Some(node) = wait.get_mut("not").filter(|_| is_role) else {
+                    return;
+                };
+                let span = node.span();
+                let entry = |key: &'static str, value| {
+                    (
+                        Spanned::new(span.clone(), key.into()),
+                        Spanned::new(span.clone(), value),
+                    )
+                };
+                let name = DeValue::String(format!("leader-before-step-{number}").into());
+                let role = std::mem::replace(node.get_mut(), name.clone());
+                let fields = DeTable::from_iter([entry("node", role), entry("as", name)]);
+                let step = DeTable::from_iter([entry("name_node", DeValue::Table(fields))]);
+                named.push(Spanned::new(span, DeValue::Table(step)));
+            });
+        }
+        named.push(step);
+    }
+    *steps = named;
 }
 
-/// Calls `change` for each table at a path, see [`Key::at`].
-fn for_each_table<'a>(
-    table: &mut DeTable<'a>,
-    path: &str,
-    change: &mut dyn FnMut(&mut DeTable<'a>),
-) {
-    if path.is_empty() {
-        return change(table);
-    }
-    let (first, rest) = path.split_once('.').unwrap_or((path, ""));
-    for (key, value) in table.iter_mut() {
-        if first != "*" && first != key.get_ref() {
-            continue;
+/// Later steps could name an added node only by `as`, so `as = "n4"` was valid. Now the node has that name already.
+fn remove_own_names(editor: &mut Editor<'_>, root: &mut DeTable<'_>) {
+    let nodes = |cluster: &str| {
+        let nodes = root
+            .get(cluster)
+            .and_then(|table| table.get_ref().get("nodes"));
+        nodes
+            .and_then(|nodes| number_of(nodes.get_ref()))
+            .unwrap_or(3)
+    };
+    let (mut cluster, recovery) = (("n", nodes("cluster")), ("r", nodes("recovery_cluster")));
+    for_each_table(root, "step.*", &mut |step| {
+        if step.contains_key("fail_over") {
+            cluster = recovery;
         }
-        if let DeValue::Table(inner) = value.get_mut() {
-            for_each_table(inner, rest, change);
-        } else if let DeValue::Array(items) = value.get_mut()
-            && let Some(rest) = rest.strip_prefix('*')
-        {
-            for item in items.iter_mut() {
-                if let DeValue::Table(inner) = item.get_mut() {
-                    for_each_table(inner, rest.trim_start_matches('.'), change);
-                }
+        for_each_table(step, "add_node", &mut |added| {
+            cluster.1 = cluster.1.saturating_add(1);
+            if text_of(added, "as") == Some(&format!("{}{}", cluster.0, cluster.1)) {
+                editor.remove(added, "as");
             }
-        }
-    }
+        });
+    });
 }
