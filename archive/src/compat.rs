@@ -3,6 +3,8 @@
 //! That release also wrote version 1, but under the key `format`. Each function converts a file to the current
 //! layout, and leaves a file in the current layout unchanged.
 
+mod rust_api;
+
 use std::path::Path;
 
 use serde_json::{Map, Value};

@@ -7,5 +7,6 @@
 
 pub mod audit;
 pub mod backup;
+mod compat;
 pub mod config_files;
 pub mod jetstream;

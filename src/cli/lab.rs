@@ -8,7 +8,7 @@ use clap::{Arg, ArgAction, ArgMatches, Args, Command, Error, FromArgMatches, Sub
 use toml::{Table, Value};
 
 use super::{RuntimeArgs, ServerArgs};
-use crate::compat::command_line::WRITTEN_STEP;
+use crate::compat::command_line::{WRITTEN_STEP, upgrade_step};
 use crate::scenario::{
     FieldDocumentation, StepDocumentation, TypedStep, ValueKind, describe_steps,
 };
@@ -169,6 +169,7 @@ impl FromArgMatches for LabStep {
                 .get_one::<String>("TEXT")
                 .ok_or_else(unknown)?
                 .clone();
+            let text = upgrade_step(&text).unwrap_or(text);
             return Ok(Self { text, lab });
         }
         let steps = describe_steps();
@@ -316,6 +317,10 @@ mod tests {
             (
                 &["kill", "leader of ORDERS", "--wipe"][..],
                 "kill = { node = \"leader of ORDERS\", wipe = true }",
+            ),
+            (
+                &["step", "cut = { node = 'n1', way = 'in' }"],
+                "partition = { node = \"n1\", direction = \"in\" }",
             ),
             (&["run", "2s"], "run = \"2s\""),
             (&["start-all"], "start_all = {}"),

@@ -6,7 +6,11 @@ mod rewrite;
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;
 
+use toml::{Table, Value};
+
 use self::rewrite::Arguments;
+use super::drill_data::scenario::Upgrade;
+use crate::scenario::TypedStep;
 
 pub(crate) use catalogue::{add_catalogue, run_catalogue};
 pub(crate) use rewrite::rewrite;
@@ -143,6 +147,15 @@ impl Command {
             ..self
         }
     }
+}
+
+/// Returns a written step in current words, if it has old ones.
+pub(crate) fn upgrade_step(text: &str) -> Option<String> {
+    let steps = Value::from(vec![text.parse::<Table>().ok()?]);
+    let scenario = Table::from_iter([(String::from("step"), steps)]).to_string();
+    let scenario: Table = Upgrade::of(&scenario).ok()??.text().parse().ok()?;
+    let step = scenario.get("step")?.get(0)?.as_table()?;
+    Some(TypedStep::parse(&step.to_string()).ok()?.text())
 }
 
 fn is_path(value: &OsStr, _: &Arguments) -> bool {

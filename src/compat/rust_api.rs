@@ -24,6 +24,7 @@ macro_rules! functions {
     )*};
 }
 
+pub(crate) mod kept_modules;
 mod members;
 
 #[doc(hidden)]

@@ -9,6 +9,7 @@ mod results;
 mod sample;
 mod table;
 
+pub use crate::compat::rust_api::kept_modules::matrix::*;
 pub use cell::{Cell, Change, Range, RunSummary};
 pub(crate) use digests::CurrentDigests;
 pub use plan::{Partition, PlannedRun, plan};

@@ -6,6 +6,7 @@ mod shell;
 mod stream_source;
 mod test_result;
 
+pub use crate::compat::rust_api::kept_modules::model::*;
 pub use finding::{FindingKind, Safety};
 pub use guarantee::{GUARANTEES, Guarantee};
 pub(crate) use shell::{quote, quote_path};

@@ -17,6 +17,7 @@ mod reference;
 mod restore_test;
 mod text;
 
+pub use crate::compat::rust_api::kept_modules::report::*;
 pub use account::{account_text, account_verification_json, account_verification_text};
 pub use audit::{AuditView, audit_json, audit_text};
 pub use backup::{info_json, info_text, message_line, verification_json, verification_text};

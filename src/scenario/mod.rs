@@ -7,6 +7,7 @@ mod negative_control;
 mod recorder;
 mod upgrade;
 
+pub use crate::compat::rust_api::kept_modules::scenario::*;
 pub use catalog::{Catalog, Source};
 pub use documentation::{
     FieldDocumentation, StepDocumentation, TableDocumentation, ValueKind, describe_steps,

@@ -17,6 +17,7 @@ use serde_json::{Value, json};
 use self::printable::printable;
 use crate::exit::Exit;
 
+pub use crate::compat::rust_api::kept_modules::ui::*;
 pub use drill::DrillProgress;
 pub(crate) use exploration::ExplorationProgress;
 pub use terminal_frame::TerminalFrame;

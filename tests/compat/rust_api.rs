@@ -7,7 +7,7 @@ use lifeboat::backup::{self, RestoreOptions, StreamBackup};
 use lifeboat::exit::Exit;
 use lifeboat::judge::{FindingKind, Judgement, Rules, judge, write_gap};
 use lifeboat::ledger::{Event, Ledger, LossScope, Stamped, read_ledger};
-use lifeboat::model::TestResult;
+use lifeboat::model::{TestResult, Verdict as RunVerdict};
 use lifeboat::offline::{ConvertOptions, Look, Verdict, convert, verify};
 use lifeboat::scenario::Catalog;
 use lifeboat::{audit, page};
@@ -23,11 +23,11 @@ async fn old_modules_read_convert_and_plan_a_backup() {
     let (path, target) = (context.path("backup"), context.path("converted"));
     let _saved = (context.call(&["backup", "stream", "S", path.to_str().unwrap()])).expect_code(0);
 
-    let look = Look::open(&path).unwrap();
+    let look = Look::at(&path).unwrap();
     let report = verify(&look, Level::Content, None).unwrap();
     assert_eq!(report.result, Verdict::Sound);
     let options = ConvertOptions {
-        format: Form::Block,
+        format: Form::Tar,
         rename: None,
         config: None,
         file_storage: false,
@@ -35,7 +35,7 @@ async fn old_modules_read_convert_and_plan_a_backup() {
     let converted = convert(&look, &target, &options, None).unwrap();
     assert_eq!((converted.manifest.messages, converted.lacks.len()), (5, 0));
     let archive = Archive::open(&converted.directory.join("stream.tar.s2")).unwrap();
-    let survey: Survey = archive.scan(Level::Content).unwrap();
+    let survey: Survey = archive.survey(Level::Content).unwrap();
     assert_eq!(survey.last_sequence, 5);
     let found = audit::find_backups(std::slice::from_ref(&path)).unwrap();
     assert_eq!(found.newest["S"].messages, 5);
@@ -78,10 +78,11 @@ fn old_modules_write_and_check_a_history() {
 #[test]
 fn old_variants_and_methods_are_the_current_ones() {
     assert_eq!(Exit::Broken as u8, 10);
+    assert_eq!(backup::IfExists::Refuse, backup::IfExists::Fail);
     assert_eq!(FindingKind::LostHole.id(), "lost-middle");
     // The match is exhaustive.
     let passed = [TestResult::Pass, TestResult::Fail].map(|result| match result {
-        TestResult::Held => true,
+        RunVerdict::Held => true,
         TestResult::Broken | TestResult::Inconclusive => false,
     });
     assert_eq!(passed, [true, false]);

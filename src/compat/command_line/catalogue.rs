@@ -6,6 +6,8 @@ use std::path::{Path, PathBuf};
 
 use clap::{ArgMatches, Args, Command, FromArgMatches as _};
 
+use crate::compat::drill_data::documents::MATRIX;
+use crate::compat::drill_data::format::check_format;
 use crate::exit::Exit;
 use crate::matrix::Table;
 use crate::report::catalogue;
@@ -66,8 +68,14 @@ fn read_table(path: &Path) -> Result<Table, Failure> {
         true => path.join("matrix.json"),
         false => path.to_owned(),
     };
-    let text = fs::read_to_string(&file).map_err(|error| invalid(&file, &error))?;
-    serde_json::from_str(&text).map_err(|error| invalid(&file, &error))
+    let text = fs::read(&file).map_err(|error| invalid(&file, &error))?;
+    check_format(&text).map_err(|newer| {
+        (
+            Exit::Unsupported,
+            format!("{}: {newer}", file.display()).into(),
+        )
+    })?;
+    MATRIX.parse(&text).map_err(|error| invalid(&file, &error))
 }
 
 fn write_into(page: &Path, text: &str) -> Result<(), Box<dyn Error>> {
