@@ -24,7 +24,7 @@ pub enum Exit {
     NotReady = 14,
     /// A precondition is not met, such as a stream that exists.
     Refused = 15,
-    /// An unsupported archive format.
+    /// An unsupported format, such as that of a newer release.
     Unsupported = 16,
     /// Interrupted by Ctrl-C.
     Interrupted = 130,

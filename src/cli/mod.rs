@@ -49,7 +49,7 @@ Exit codes:
    13  a backup is damaged, or was interrupted while it was written
    14  server unreachable, or nats-server binary not found
    15  a precondition is not met, such as a stream that exists
-   16  unsupported archive format
+   16  unsupported format, such as that of a newer release
   130  interrupted";
 
 pub(crate) const FIRST_STEPS: &str = "\

@@ -31,10 +31,8 @@ const JUNIT: &str = "junit.xml";
 pub(super) async fn run(options: DrillMatrix) -> Outcome {
     let sources = select(&options.scenarios, |_| true)?;
     let versions = versions(&options.server_version)?;
-    let partition: Partition = options
-        .partition
-        .parse()
-        .map_err(|text: String| Failure::new(Exit::Usage, text))?;
+    let partition = options.partition.parse::<Partition>();
+    let partition = partition.map_err(|text| Failure::new(Exit::Usage, text))?;
     let destination = Destination::open(&options.table, Some(&options.out))?;
     let record = TrackRecord::open(options.record.as_deref(), &sources)?;
     let runtime = find_runtime(&options.runtime).await?;

@@ -13,10 +13,12 @@ use tokio::process::{Child, Command};
 use tokio::time::timeout;
 
 use super::drill::find_server;
+use super::drill::report_old_words;
 use super::lab::progress_text;
 use super::output::print_result;
 use super::{Failure, Outcome, interruption};
 use crate::cli::LabUp;
+use crate::compat::drill_data::documents::lab_status_with_old_keys;
 use crate::exit::Exit;
 use crate::lab::{LabStatus, Response, RuntimeDir};
 use crate::report::{lab_welcome, summary};
@@ -66,7 +68,8 @@ pub(super) async fn run(options: LabUp) -> Outcome {
     };
     match outcome {
         Ok(status) => {
-            print_result(options.json, || &status, || lab_welcome(&status))?;
+            let document = lab_status_with_old_keys(&status)?;
+            print_result(options.json, || document, || lab_welcome(&status))?;
             Ok(Exit::Done)
         }
         Err(failure) => {
@@ -78,7 +81,11 @@ pub(super) async fn run(options: LabUp) -> Outcome {
 
 fn scenario(options: &LabUp) -> Result<(PathBuf, String), Failure> {
     if let Some(name) = &options.scenario {
-        return Ok(Catalog::built_in()?.find_text(name)?);
+        let catalog = Catalog::built_in()?;
+        if let Ok(source) = catalog.find(name) {
+            report_old_words(&source.path, &source.scenario);
+        }
+        return Ok(catalog.find_text(name)?);
     }
     let regions = regions(options)?;
     let (nodes, cluster) = match &*regions {
