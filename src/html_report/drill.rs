@@ -269,13 +269,9 @@ fn scenario(run: &RunArtifacts) -> Markup {
 /// Renders the command that repeats the run. It names the scenario if the program still contains the same one,
 /// and the stored scenario file otherwise.
 fn run_again(run: &RunArtifacts, info: &RunInfo) -> Markup {
-    let built_in = Catalog::built_in().ok().and_then(|catalog| {
-        let mut sources = catalog.all().iter();
-        let same = sources.find(|source| {
-            source.scenario.name == info.scenario && source.text == run.scenario_text
-        });
-        same.map(|source| source.scenario.name.clone())
-    });
+    let built_in = Catalog::built_in_with_text(&run.scenario_text);
+    let built_in = built_in.map(|source| source.scenario.name);
+    let built_in = built_in.filter(|name| *name == info.scenario);
     let is_built_in = built_in.is_some();
     let has_server = !info.server.is_empty();
     let directory = run.directory.canonicalize();

@@ -98,6 +98,12 @@ impl Catalog {
         Ok(Self { sources })
     }
 
+    /// Returns the built-in scenario with this text, without loading the others.
+    pub(crate) fn built_in_with_text(text: &str) -> Option<Source> {
+        let (path, _) = BUILT_IN.iter().find(|(_, built_in)| *built_in == text)?;
+        source(Path::new(path), text.to_owned()).ok()
+    }
+
     /// All scenarios.
     pub fn all(&self) -> &[Source] {
         &self.sources
