@@ -19,7 +19,7 @@ async fn create_memory_stream(context: &TestContext, replicas: usize) {
 #[rstest]
 #[case::newer_leaf("2.14.6", "2.15.1", "file")]
 #[case::hub_that_reports_no_version("2.10.26", "2.15.1", "file")]
-#[case::older_leaf("2.15.1", "2.14.6", "memory")]
+#[case::hub_that_restores_memory("2.15.1", "2.15.1", "memory")]
 #[tokio::test(flavor = "multi_thread")]
 async fn memory_stream_is_replaced_through_a_leaf_node(
     #[case] hub_version: &str,

@@ -13,7 +13,6 @@ use bytes::Bytes;
 use futures_util::StreamExt as _;
 use lifeboat_wait::pause_for;
 use semver::Version;
-use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::Value;
 use tokio::sync::Mutex;
@@ -22,6 +21,7 @@ use tracing::debug;
 
 use super::command_line::ConnectOptions;
 use super::error::{RequestError, Result};
+use super::response::decode;
 use super::settings::ConnectSettings;
 use super::tls_first::wait_tls_first;
 use super::transfers::Transfers;
@@ -39,8 +39,6 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const UNREACHABLE_AFTER: Duration = Duration::from_secs(30);
 /// The client library delivers violations that it has received within this time.
 const VIOLATION_DELAY: Duration = Duration::from_millis(20);
-/// The number of characters of an invalid response that an error contains.
-const EXCERPT_CHARS: usize = 300;
 
 /// A connection to an account.
 #[derive(Debug, Clone)]
@@ -385,31 +383,4 @@ fn belongs_to_transfer(published: &str, transfer: &str) -> bool {
     let acknowledged = published.strip_prefix("$JS.SNAPSHOT.ACK.");
     published == transfer
         || acknowledged.is_some_and(|rest| rest.split('.').next() == transfer.rsplit('.').next())
-}
-
-/// Decodes the response to an API call. Returns an error if it contains one.
-pub(super) fn decode<T: DeserializeOwned>(subject: &str, response: &[u8]) -> Result<T> {
-    #[derive(Deserialize)]
-    struct ApiError {
-        code: u16,
-        #[serde(default)]
-        err_code: u32,
-        #[serde(default)]
-        description: String,
-    }
-    let response: Value =
-        serde_json::from_slice(response).map_err(RequestError::unreadable(subject))?;
-    if let Some(error) = response.get("error") {
-        let error = ApiError::deserialize(error).map_err(RequestError::unreadable(subject))?;
-        return Err(RequestError::Rejected {
-            subject: subject.to_owned(),
-            code: error.code,
-            err_code: error.err_code,
-            description: error.description,
-        });
-    }
-    T::deserialize(&response).map_err(|error| {
-        let excerpt: String = response.to_string().chars().take(EXCERPT_CHARS).collect();
-        RequestError::unreadable(subject)(format!("{error}: {excerpt}"))
-    })
 }

@@ -17,6 +17,7 @@ mod name_lock;
 mod pages;
 mod publish;
 mod pull_consumer;
+mod response;
 mod restore;
 mod settings;
 mod snapshot;

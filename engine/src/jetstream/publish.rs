@@ -6,8 +6,9 @@ use async_nats::{HeaderMap, HeaderName, HeaderValue};
 use bytes::Bytes;
 use serde::Deserialize;
 
-use super::connection::{Connection, decode};
+use super::connection::Connection;
 use super::error::{RequestError, Result};
+use super::response::decode;
 
 /// A message to publish.
 #[derive(Debug, Clone)]

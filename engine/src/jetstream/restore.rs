@@ -16,8 +16,9 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 use tracing::debug;
 
-use super::connection::{Connection, decode};
+use super::connection::Connection;
 use super::error::{RequestError, Result};
+use super::response::decode;
 use super::stream::StreamInfo;
 
 /// The chunk size and concurrency of a restore.

@@ -48,6 +48,7 @@ struct Response {
 
 #[derive(Deserialize)]
 struct State {
+    messages: u64,
     first_seq: u64,
     last_seq: u64,
     #[serde(default)]
@@ -59,7 +60,9 @@ struct State {
 impl State {
     fn range(&self) -> Sequences {
         let mut range = Sequences::default();
-        range.insert_range(self.first_seq.max(1)..=self.last_seq);
+        if self.messages > 0 {
+            range.insert_range(self.first_seq.max(1)..=self.last_seq);
+        }
         range
     }
 }
@@ -72,10 +75,12 @@ impl Connection {
     pub async fn stored_sequences(&self, stream: &str) -> Result<StoredSequences> {
         let state = self.state(stream, false).await?;
         let stored = self.stored_among(stream, state.range(), u64::MAX).await?;
+        let mut deleted = Sequences::default();
+        deleted.insert_range(state.first_seq.max(1)..=state.last_seq);
         Ok(StoredSequences {
             first_seq: state.first_seq,
             last_seq: state.last_seq,
-            deleted: (state.range() - stored).iter().collect(),
+            deleted: (deleted - stored).iter().collect(),
         })
     }
 

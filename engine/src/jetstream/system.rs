@@ -10,8 +10,9 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::time::{Instant, timeout_at};
 
-use super::connection::{Connection, decode};
+use super::connection::Connection;
 use super::error::{RequestError, Result};
+use super::response::decode;
 
 /// Returns the account of a connection as `{"data":{"account":…}}`.
 const USER_INFO: &str = "$SYS.REQ.USER.INFO";
