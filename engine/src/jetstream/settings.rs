@@ -38,7 +38,8 @@ pub struct ConnectSettings {
 impl fmt::Debug for ConnectSettings {
     /// Omits secrets.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} as {:?}", self.redacted_servers(), self.login)
+        let login = self.effective_login();
+        write!(f, "{} as {login:?}", self.redacted_servers())
     }
 }
 
@@ -105,6 +106,13 @@ impl ConnectSettings {
     pub(super) fn explain(&self, error: &ConnectError) -> String {
         if let Some(remedy) = remedy(&error.to_string()) {
             return format!("{error}; {remedy}");
+        }
+        if error.kind() == ConnectErrorKind::AuthorizationViolation
+            && matches!(self.login, Login::Token(_))
+        {
+            return format!(
+                "{error}; a token was sent, so a user needs --password or NATS_PASSWORD"
+            );
         }
         let is_handshake = matches!(error.kind(), ConnectErrorKind::Tls | ConnectErrorKind::Io);
         let hint = match self.tls.handshake_first && is_handshake {
