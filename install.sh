@@ -24,7 +24,7 @@ case "$(uname -s) $(uname -m)" in
 "Linux aarch64") target=aarch64-unknown-linux-musl ;;
 "Darwin x86_64") target=x86_64-apple-darwin ;;
 "Darwin arm64") target=aarch64-apple-darwin ;;
-*) fail "there is no release for $(uname -sm); with Rust, run: cargo install --path ." ;;
+*) fail "there is no release for $(uname -sm); with Rust, run: cargo install --path . --locked" ;;
 esac
 # This script changes the working directory.
 case $directory in
