@@ -39,9 +39,9 @@ async fn mirror_lacks_what_a_lost_region_could_not_send() {
     assert_eq!(created.unwrap()["cluster"]["name"], "west");
     wait_mirror(&cluster, 10).await;
 
-    // The region still accepts messages while it is isolated.
+    // The region still accepts messages while it is isolated. A partition would deliver them to the mirror when it heals.
     let network = east.network().unwrap();
-    network.partition().await.unwrap();
+    network.reject().await.unwrap();
     publish(&in_east, "S", 5).await;
     east.kill().await.unwrap();
     network.heal().await.unwrap();
