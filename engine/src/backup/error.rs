@@ -323,3 +323,12 @@ impl BackupError {
         matches!(self, Self::Request { source, .. } if source.is_missing_consumer_state())
     }
 }
+
+pub(super) fn check_name(stream: &str) -> Result<()> {
+    if lifeboat_archive::is_valid_name(stream) {
+        return Ok(());
+    }
+    Err(BackupError::InvalidInput(format!(
+        "invalid stream name: {stream}"
+    )))
+}

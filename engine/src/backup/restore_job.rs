@@ -6,8 +6,8 @@ use tokio::sync::Mutex;
 use super::Progress;
 use super::error::{BackupError, Result};
 use super::options::RestoreOptions;
-use super::restore_plan::RestorePlan;
-use super::stream_backup::StreamBackup;
+use super::plan::restore_plan::RestorePlan;
+use super::plan::stream_backup::StreamBackup;
 use crate::jetstream::{Connection, Turn};
 
 /// Is ready when the user stops a restore.

@@ -1,0 +1,163 @@
+//! Finds the messages of a work queue or interest stream that the server may remove, because consumers have
+//! acknowledged them.
+
+use crate::jetstream::ConsumerInfo;
+use lifeboat_archive::model::{RetentionPolicy, SubjectPattern, filter_subjects};
+use lifeboat_archive::{Consumer, ConsumerState, Message};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Acknowledged {
+    No,
+    /// The message was delivered. Servers do not report which messages wait for an acknowledgement.
+    Unknown,
+    Yes,
+}
+
+#[derive(Debug)]
+pub(super) struct Acknowledgements {
+    policy: RetentionPolicy,
+    consumers: Vec<Position>,
+}
+
+#[derive(Debug)]
+struct Position {
+    filters: Vec<SubjectPattern>,
+    /// The state in the backup, with every message that waited for an acknowledgement.
+    restored: ConsumerState,
+    ack_floor: u64,
+    delivered: u64,
+    /// Whether messages currently wait for an acknowledgement.
+    has_pending: bool,
+}
+
+impl Acknowledgements {
+    /// Combines the consumers of a backup with their current state.
+    pub(crate) fn of(
+        policy: RetentionPolicy,
+        restored: &[Consumer],
+        current: &[ConsumerInfo],
+    ) -> Self {
+        let positions = current.iter().map(|info| {
+            let restored = restored.iter().find(|consumer| consumer.name == info.name);
+            let filters = filter_subjects(&info.config);
+            let filters = filters.filter_map(|filter| filter.parse().ok());
+            Position {
+                filters: filters.collect(),
+                restored: restored
+                    .map(|consumer| consumer.state.clone())
+                    .unwrap_or_default(),
+                ack_floor: info.ack_floor.stream,
+                delivered: info.delivered.stream,
+                has_pending: info.num_ack_pending > 0,
+            }
+        });
+        Self {
+            policy,
+            consumers: positions.collect(),
+        }
+    }
+
+    /// Whether every consumer that receives the message has acknowledged it, so that the server may remove it.
+    pub(super) fn by_all(&self, message: &Message<'_>) -> Acknowledged {
+        let receivers = self.consumers.iter();
+        let receivers = receivers.filter(|consumer| consumer.receives(message));
+        let acknowledged = receivers.map(|consumer| consumer.has_acknowledged(message.sequence));
+        match (self.policy, acknowledged.min()) {
+            // Without a consumer, the stream kept the message for another stream that has it as a source.
+            (RetentionPolicy::Limits, _) | (_, None) => Acknowledged::No,
+            (RetentionPolicy::Interest | RetentionPolicy::WorkQueue, Some(least)) => least,
+        }
+    }
+}
+
+impl Position {
+    fn receives(&self, message: &Message<'_>) -> bool {
+        let mut filters = self.filters.iter();
+        self.filters.is_empty() || filters.any(|filter| filter.matches(message.subject))
+    }
+
+    fn has_acknowledged(&self, sequence: u64) -> Acknowledged {
+        let restored = &self.restored;
+        let was_acknowledged = sequence <= restored.ack_floor.stream
+            || (sequence <= restored.delivered.stream && !restored.pending.contains_key(&sequence));
+        if was_acknowledged || sequence <= self.ack_floor {
+            Acknowledged::Yes
+        } else if sequence > self.delivered {
+            Acknowledged::No
+        } else if self.has_pending {
+            Acknowledged::Unknown
+        } else {
+            Acknowledged::Yes
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn info(name: &str, filter: &str, floor: u64, delivered: u64, pending: u64) -> ConsumerInfo {
+        serde_json::from_value(json!({
+            "name": name,
+            "config": { "filter_subject": filter },
+            "ack_floor": { "consumer_seq": floor, "stream_seq": floor },
+            "delivered": { "consumer_seq": delivered, "stream_seq": delivered },
+            "num_ack_pending": pending,
+        }))
+        .unwrap()
+    }
+
+    fn message(sequence: u64) -> Message<'static> {
+        Message {
+            sequence,
+            subject: b"a.b",
+            headers: b"",
+            payload: b"",
+            time_ns: 0,
+        }
+    }
+
+    /// A consumer for which messages 6 and 8 waited for an acknowledgement in the backup.
+    fn restored(name: &str) -> Consumer {
+        let state = json!({
+            "delivered": { "consumer_seq": 9, "stream_seq": 9 },
+            "ack_floor": { "consumer_seq": 5, "stream_seq": 5 },
+            "pending": { "6": { "Sequence": 6, "Timestamp": 0 }, "8": { "Sequence": 8, "Timestamp": 0 } },
+        });
+        Consumer {
+            name: name.to_owned(),
+            config: serde_json::Map::<String, Value>::new(),
+            created: None,
+            state: serde_json::from_value(state).unwrap(),
+        }
+    }
+
+    #[test]
+    fn requires_acknowledgements_of_all_consumers_that_receive_a_message() {
+        let of = |policy, current: &[ConsumerInfo]| {
+            Acknowledgements::of(policy, &[restored("slow")], current)
+        };
+        let slow = info("slow", "", 5, 9, 2);
+        let fast = info("fast", "a.>", 20, 20, 0);
+        let interest = of(RetentionPolicy::Interest, &[slow.clone(), fast.clone()]);
+        let acknowledged = [5, 6, 7, 8, 10].map(|sequence| interest.by_all(&message(sequence)));
+        let expected = [
+            Acknowledged::Yes,
+            Acknowledged::Unknown,
+            Acknowledged::Yes,
+            Acknowledged::Unknown,
+            Acknowledged::No,
+        ];
+        assert_eq!(acknowledged, expected);
+        // A consumer with another filter is ignored.
+        let other = info("slow", "x.>", 5, 9, 2);
+        let interest = of(RetentionPolicy::Interest, &[other.clone(), fast]);
+        assert_eq!(interest.by_all(&message(10)), Acknowledged::Yes);
+        let queue = of(RetentionPolicy::WorkQueue, &[other]);
+        assert_eq!(queue.by_all(&message(1)), Acknowledged::No);
+        let limits = of(RetentionPolicy::Limits, &[slow]);
+        assert_eq!(limits.by_all(&message(1)), Acknowledged::No);
+    }
+}

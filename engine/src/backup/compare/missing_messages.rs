@@ -1,0 +1,232 @@
+//! Explains the messages of a backup that a restored stream lacks. The server may have removed them for a valid
+//! reason, or they are lost.
+
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use serde_json::Value;
+use time::OffsetDateTime;
+
+use super::acknowledgements::{Acknowledged, Acknowledgements};
+use crate::backup::blocking::run_blocking;
+use crate::backup::error::{BackupError, Result};
+use crate::backup::restore_job::RestoreJob;
+use crate::jetstream::{Connection, read_messages};
+use lifeboat_archive::model::Retention;
+use lifeboat_archive::{Expiry, Message, Sequences};
+
+/// Tolerance for expired messages. Clocks differ, and servers do not expire messages at the exact time.
+const CLOCK_SKEW: Duration = Duration::from_secs(5);
+
+/// The header with the time at which a scheduled message is sent (ADR-51).
+const SCHEDULE_HEADER: &str = "nats-schedule";
+
+/// Number of messages that the server removed after the restore, by reason.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct MissingMessages {
+    /// Messages that expired.
+    pub expired: u64,
+    /// Messages of a work queue or interest stream that consumers acknowledged.
+    pub consumed: u64,
+    /// Messages that were evicted by newer ones.
+    pub evicted: u64,
+    /// Scheduled messages that the server has sent.
+    pub sent: u64,
+}
+
+enum Reason {
+    Expired,
+    Consumed,
+    /// The message was delivered, but the server does not report whether it was acknowledged.
+    PossiblyConsumed,
+    Evicted,
+    Sent,
+}
+
+impl MissingMessages {
+    /// Returns the larger number for each reason.
+    pub(crate) fn max(self, other: Self) -> Self {
+        Self {
+            expired: self.expired.max(other.expired),
+            consumed: self.consumed.max(other.consumed),
+            evicted: self.evicted.max(other.evicted),
+            sent: self.sent.max(other.sent),
+        }
+    }
+
+    /// Returns the total number of messages.
+    pub fn total(&self) -> u64 {
+        self.expired + self.consumed + self.evicted + self.sent
+    }
+
+    /// Describes what happened to the messages, in sentences.
+    pub fn notes(&self) -> Vec<String> {
+        let counts = [
+            (self.expired, "have expired since the backup"),
+            (self.consumed, "were acknowledged by all consumers"),
+            (self.evicted, "were evicted by newer ones"),
+            (self.sent, "were scheduled and have been sent"),
+        ];
+        let counts = counts.iter().filter(|(count, _)| *count > 0);
+        counts
+            .map(|(count, what)| format!("{count} messages {what}"))
+            .collect()
+    }
+
+    /// Finds the reason for each missing message.
+    ///
+    /// # Errors
+    /// - [`BackupError::ContentMismatch`] if a message was lost.
+    /// - [`BackupError::ComparisonIncomplete`] if the reason for a message is unknown.
+    pub(super) async fn explain(job: &RestoreJob<'_>, missing: Sequences) -> Result<Self> {
+        let mut explained = Self::default();
+        if missing.is_empty() {
+            return Ok(explained);
+        }
+        let rules = RemovalRules::fetch(job).await?;
+        let (max_evicted, may_be_deleted) = (rules.max_evicted, rules.may_be_deleted);
+        let archive = job.backup.archive.clone();
+        let find_reasons = move || {
+            let mut reasons = Vec::new();
+            let read = archive.messages(Some(&missing), &mut |message| {
+                reasons.push((message.sequence, rules.reason(message)));
+                Ok(())
+            });
+            read.map(|()| reasons)
+        };
+        let reasons = run_blocking(find_reasons).await??;
+        let (mut unexplained, mut unclear) = (Vec::new(), 0);
+        for (sequence, reason) in reasons {
+            match reason {
+                Some(Reason::Expired) => explained.expired += 1,
+                Some(Reason::Consumed) => explained.consumed += 1,
+                Some(Reason::Sent) => explained.sent += 1,
+                Some(Reason::Evicted) if explained.evicted < max_evicted => explained.evicted += 1,
+                Some(Reason::PossiblyConsumed) => unclear += 1,
+                Some(Reason::Evicted) | None => unexplained.push(sequence),
+            }
+        }
+        let stream = &job.plan.stream;
+        check_stored(job.connection, stream, unexplained, may_be_deleted).await?;
+        if unclear > 0 {
+            let reason = format!(
+                "{unclear} messages were delivered and removed, but it is unknown whether they were acknowledged"
+            );
+            return Err(BackupError::comparison_incomplete(stream, &reason));
+        }
+        Ok(explained)
+    }
+}
+
+/// Reads messages that a snapshot lacked. If the stream has them, only the snapshot was incomplete.
+async fn check_stored(
+    connection: &Connection,
+    stream: &str,
+    sequences: Vec<u64>,
+    may_be_deleted: bool,
+) -> Result<()> {
+    let total = sequences.len();
+    let mut stored = std::pin::pin!(read_messages(connection, stream, sequences.clone()));
+    let mut index = 0;
+    while let Some(found) = stored.next().await {
+        match found {
+            Ok(_) => index += 1,
+            Err(error) if error.is_message_not_found() => {
+                let first = sequences.get(index).copied().unwrap_or_default();
+                let difference = format!("message {first} is missing, and up to {total} in total");
+                if may_be_deleted {
+                    let reason = format!("{difference}; clients may have deleted them");
+                    return Err(BackupError::comparison_incomplete(stream, &reason));
+                }
+                return Err(BackupError::ContentMismatch {
+                    stream: stream.to_owned(),
+                    difference,
+                });
+            }
+            Err(error) => return Err(BackupError::comparison_incomplete(stream, &error)),
+        }
+    }
+    if total > 0 {
+        // The messages exist, but their content was not compared.
+        let reason = format!("the server's snapshot left out {total} messages");
+        return Err(BackupError::comparison_incomplete(stream, &reason));
+    }
+    Ok(())
+}
+
+/// The rules and the state by which the server may have removed messages.
+struct RemovalRules {
+    /// The current time plus the tolerance, in nanoseconds since 1970.
+    now_ns: i64,
+    /// Whether the server sends scheduled messages and then removes them.
+    has_schedules: bool,
+    expiry: Expiry,
+    acknowledgements: Acknowledgements,
+    first_sequence: u64,
+    /// Whether the stream has reached one of its limits.
+    is_full: bool,
+    /// Whether new messages can evict older ones with the same subject.
+    evicts_per_subject: bool,
+    max_evicted: u64,
+    /// Whether clients use the stream as a bucket. Each new version of an object deletes the messages of the old one.
+    may_be_deleted: bool,
+}
+
+impl RemovalRules {
+    async fn fetch(job: &RestoreJob<'_>) -> Result<Self> {
+        let (connection, plan) = (job.connection, job.plan);
+        let failed = |error| BackupError::comparison_incomplete(&plan.stream, &error);
+        let retention = Retention::from_config(&plan.config);
+        let consumers = connection.list_consumers(&plan.stream).await;
+        let consumers = consumers.map_err(failed)?;
+        let info = connection.stream_info(&plan.stream).await.map_err(failed)?;
+        let state = info.state;
+        let newer = state.last_seq.saturating_sub(job.backup.last_sequence());
+        let reaches = |limit: Option<u64>, stored: u64| limit.is_some_and(|limit| stored >= limit);
+        // The stream counts as full if another message of average size would not fit.
+        let average = state.bytes / state.messages.max(1);
+        let is_full_of_bytes = reaches(retention.bytes, state.bytes + 2 * average);
+        let is_set = |field: &str| plan.config.get(field) == Some(&Value::Bool(true));
+        let now_ns = OffsetDateTime::now_utc().unix_timestamp_nanos();
+        let skew_ns = i64::try_from(CLOCK_SKEW.as_nanos()).unwrap_or(0);
+        Ok(Self {
+            now_ns: i64::try_from(now_ns).unwrap_or(i64::MAX) + skew_ns,
+            has_schedules: is_set("allow_msg_schedules"),
+            expiry: Expiry::from_config(&plan.config),
+            acknowledgements: Acknowledgements::of(
+                retention.policy,
+                &plan.consumers,
+                &consumers.infos,
+            ),
+            first_sequence: state.first_seq,
+            is_full: newer > 0 && (reaches(retention.messages, state.messages) || is_full_of_bytes),
+            evicts_per_subject: newer > 0 && retention.per_subject.is_some(),
+            // Each new message evicts at most one, unless the size is limited: then a large message may evict
+            // several.
+            max_evicted: if is_full_of_bytes { u64::MAX } else { newer },
+            may_be_deleted: newer > 0 && is_set("allow_rollup_hdrs") && !job.is_copy(),
+        })
+    }
+
+    /// Returns why the server may have removed the message, or `None` if there is no valid reason.
+    fn reason(&self, message: &Message<'_>) -> Option<Reason> {
+        if self.expiry.is_expired(message, self.now_ns) {
+            return Some(Reason::Expired);
+        }
+        if self.has_schedules && message.header(SCHEDULE_HEADER).is_some() {
+            return Some(Reason::Sent);
+        }
+        let acknowledged = self.acknowledgements.by_all(message);
+        if acknowledged == Acknowledged::Yes {
+            Some(Reason::Consumed)
+        } else if self.evicts_per_subject
+            || (self.is_full && message.sequence < self.first_sequence)
+        {
+            Some(Reason::Evicted)
+        } else if acknowledged == Acknowledged::Unknown {
+            Some(Reason::PossiblyConsumed)
+        } else {
+            None
+        }
+    }
+}

@@ -1,0 +1,7 @@
+//! Compares a restored stream with its backup.
+
+mod acknowledgements;
+mod compare_archives;
+pub(super) mod compare_replicas;
+pub(super) mod missing_messages;
+mod verify_consumers;

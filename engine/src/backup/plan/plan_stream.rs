@@ -1,0 +1,166 @@
+//! Plans a restore before anything is changed, and collects all of its obstacles instead of stopping at the first.
+
+use std::path::Path;
+use std::time::Duration;
+
+use tracing::debug;
+
+use super::account_limits::exceeded_limits;
+use super::permissions::check_permissions;
+use super::restore_plan::{Action, RestorePlan, subjects_of};
+use super::stream_backup::StreamBackup;
+use super::target_account::TargetAccount;
+use crate::backup::blocking::run_blocking;
+use crate::backup::error::{Result, check_name};
+use crate::backup::options::RestoreOptions;
+use crate::backup::overrides::{StoredAmount, eviction_obstacles};
+use crate::jetstream::Connection;
+use lifeboat_archive::model::SubjectPattern;
+use lifeboat_archive::offline::{BackupFiles, raise_size_limit};
+
+/// How long to listen for publishers.
+const LISTEN_FOR: Duration = Duration::from_millis(250);
+/// Maximum number of subjects to listen on.
+const MAX_SUBJECTS: usize = 100;
+
+/// Opens a backup and plans its restore. The plan contains what prevents the restore: see [`RestorePlan::check`].
+///
+/// # Errors
+/// When the backup is damaged, a server does not respond, or the options contradict each other.
+pub async fn plan_restore(
+    connection: &Connection,
+    directory: &Path,
+    options: &RestoreOptions,
+) -> Result<(StreamBackup, RestorePlan)> {
+    // Both take some time: listening for publishers, and reading a large archive.
+    let (backup, published) = tokio::join!(
+        StreamBackup::open(directory),
+        detect_publisher_of_backup(connection, directory)
+    );
+    let backup = backup?;
+    let target = TargetAccount::fetch(connection).await?;
+    let mut plan = plan_restore_into(&target, &backup, options).await?;
+    if plan.sends_messages() {
+        let limits = exceeded_limits(&[&plan], &target.totals);
+        plan.obstacles.extend(limits);
+        plan.warn_about_publisher(published.as_deref());
+        check_permissions(connection, vec![&mut plan]).await?;
+    }
+    Ok((backup, plan))
+}
+
+/// Returns the first subject of the backed up stream on which a message arrives.
+async fn detect_publisher_of_backup(connection: &Connection, directory: &Path) -> Option<String> {
+    let directory = directory.to_owned();
+    let files = run_blocking(move || BackupFiles::open(&directory)).await;
+    let files = files.ok()?.ok()?;
+    detect_publisher(connection, subjects_of(files.config()?)).await
+}
+
+/// Listens on subjects for a moment, and returns the first on which a message arrives.
+pub(crate) async fn detect_publisher(
+    connection: &Connection,
+    subjects: impl IntoIterator<Item = &str>,
+) -> Option<String> {
+    let subjects = subjects.into_iter().take(MAX_SUBJECTS);
+    let subjects: Vec<String> = subjects.map(str::to_owned).collect();
+    connection.detect_publisher(&subjects, LISTEN_FOR).await
+}
+
+/// Plans the restore of one of several streams. Like [`plan_restore`], but the caller has to check the
+/// permissions, the limits of the account, and whether clients publish.
+///
+/// # Errors
+/// When the options contradict each other, or no server responds for an existing stream.
+pub async fn plan_restore_into(
+    target: &TargetAccount,
+    backup: &StreamBackup,
+    options: &RestoreOptions,
+) -> Result<RestorePlan> {
+    let original = backup.config()?;
+    let overrides = &options.overrides;
+    let config = overrides.apply(original)?;
+    let stream = overrides
+        .rename
+        .as_deref()
+        .unwrap_or(backup.stream())
+        .to_owned();
+    check_name(&stream)?;
+    let (messages, bytes) = (backup.scan.live.len(), backup.bytes());
+    let stored = StoredAmount {
+        messages,
+        bytes,
+        age_ns: if messages > 0 { backup.age_ns() } else { 0 },
+    };
+    let mut plan = RestorePlan {
+        obstacles: eviction_obstacles(original, &config, stored),
+        missing: backup.missing.clone(),
+        messages,
+        last_sequence: backup.scan.last_sequence,
+        bytes,
+        ..RestorePlan::new(stream, config)
+    };
+    let manifest = backup.files.manifest.as_ref();
+    if manifest.is_some_and(|manifest| manifest.replaced) {
+        plan.notes.push(String::from(
+            "this backup was created automatically by --if-exists replace",
+        ));
+    }
+    let version = match plan.depends_on_version(backup) {
+        true => target.version(&plan.config).await,
+        false => None,
+    };
+    plan.choose_storage(version.as_ref(), overrides);
+    let was_in_memory = original
+        .get("storage")
+        .is_some_and(|storage| storage == "memory");
+    if was_in_memory && plan.text("storage") != Some("memory") {
+        raise_size_limit(&mut plan.config, plan.bytes);
+    }
+    plan.choose_consumers(backup, version.as_ref());
+    plan.choose_format(backup, version.as_ref(), overrides);
+    plan.check_name(target, options.if_exists).await?;
+    if plan.action == Action::Skip {
+        plan.obstacles.clear();
+    }
+    if plan.sends_messages() {
+        plan.check_servers(target).await;
+        plan.check_api_level(target, backup);
+    }
+    if plan.action == Action::Replace {
+        plan.check_replacement(target).await;
+    }
+    debug!(
+        stream = plan.stream,
+        action = ?plan.action,
+        format = ?plan.format,
+        rewritten = plan.rewrite_reason,
+        oldest_server = version.map(|version| version.to_string()),
+        "planned the restore"
+    );
+    Ok(plan)
+}
+
+impl RestorePlan {
+    /// Adds a warning if a message was published to one of the stream's subjects.
+    pub(crate) fn warn_about_publisher(&mut self, published: Option<&str>) {
+        let Some(published) = published else {
+            return;
+        };
+        let matches = |subject: &&str| {
+            let pattern = subject.parse::<SubjectPattern>();
+            pattern.is_ok_and(|pattern| pattern.matches(published.as_bytes()))
+        };
+        if !self.subjects().iter().any(matches) {
+            return;
+        }
+        self.warning = Some(if self.action == Action::Replace {
+            format!("clients publish to {published}: they get errors until the stream is replaced")
+        } else {
+            format!(
+                "clients publish to {published}: messages published during the restore are lost or mixed with \
+                 the restored ones; stop the publishers"
+            )
+        });
+    }
+}

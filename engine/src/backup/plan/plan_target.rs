@@ -1,0 +1,163 @@
+//! Checks a planned restore against its target: the existing stream, the subjects, the servers and the API level.
+
+use serde_json::{Map, Value};
+
+use super::placement::Placement;
+use super::restore_plan::{Action, ExistingStream, RestorePlan, replicas_of};
+use super::stream_backup::StreamBackup;
+use super::target_account::TargetAccount;
+use crate::backup::error::{BackupError, Result};
+use crate::backup::options::IfExists;
+use crate::backup::restore_marker::{has_marker, is_abandoned};
+use crate::backup::subject_guard::{placeholder_of, withdrawn_subjects};
+use crate::jetstream::{RequestError, StreamInfo};
+
+/// The metadata key for the API level that the settings of a stream require (ADR-44).
+const REQUIRED_LEVEL: &str = "_nats.req.level";
+
+impl ExistingStream {
+    /// Describes an existing stream, and how its configuration differs from the planned one.
+    pub(crate) fn of(info: &StreamInfo, planned: &Map<String, Value>) -> Self {
+        let is_set = |value: &&Value| !value.is_null() && **value != "";
+        let differs = |field: &&String| {
+            let current = info.config.get(*field).filter(is_set);
+            current != planned.get(*field).filter(is_set)
+        };
+        let fields = info.config.as_object().into_iter().flatten();
+        let fields = fields.map(|(field, _)| field);
+        let fields = fields.filter(|field| !["metadata", "name"].contains(&field.as_str()));
+        Self {
+            messages: info.state.messages,
+            bytes: info.state.bytes,
+            replicas: replicas_of(info.config.get("num_replicas")),
+            last_sequence: info.state.last_seq,
+            changed_fields: fields.filter(differs).cloned().collect(),
+        }
+    }
+
+    /// Whether the restore moves the stream between memory and file storage.
+    pub(super) fn changes_storage(&self) -> bool {
+        self.changed_fields.iter().any(|field| field == "storage")
+    }
+}
+
+impl RestorePlan {
+    /// Decides what happens to an existing stream with the same name.
+    ///
+    /// # Errors
+    /// When no server responds for the stream. Its nodes may be down, so it must not be treated as missing and
+    /// deleted later.
+    pub(crate) async fn check_name(
+        &mut self,
+        target: &TargetAccount,
+        if_exists: IfExists,
+    ) -> Result<()> {
+        let listing = &target.streams;
+        let mut unavailable = listing.unresponsive.iter();
+        if let Some(unavailable) = unavailable.find(|stream| stream.name == self.stream) {
+            return Err(BackupError::StreamUnavailable {
+                stream: self.stream.clone(),
+                source: RequestError::Disconnected {
+                    subject: format!("STREAM.INFO.{}", self.stream),
+                    reason: unavailable.reason.clone(),
+                },
+            });
+        }
+        if listing.reserved.contains(&self.stream) {
+            self.obstacles.push(String::from(
+                "another restore reserved its name; if that restore was aborted, delete the stream first",
+            ));
+        }
+        self.has_placeholder = target.stream(&placeholder_of(&self.stream)).is_some();
+        let Some(info) = target.stream(&self.stream) else {
+            return Ok(());
+        };
+        self.existing = Some(ExistingStream::of(info, &self.config));
+        let is_marked = has_marker(&info.config);
+        if let Some(subjects) = withdrawn_subjects(&info.config)
+            && !is_marked
+            && if_exists != IfExists::Replace
+        {
+            self.notes.push(format!(
+                "a restore was killed while it replaced the existing stream, which therefore lacks its subjects \
+                 {subjects}; use --if-exists replace, or set them with `nats stream edit`"
+            ));
+        }
+        if is_marked {
+            if !is_abandoned(&target.connection, &info.config).await {
+                let stream = self.stream.clone();
+                let reasons = String::from("another restore of the stream is running");
+                return Err(BackupError::NotRestorable { stream, reasons });
+            }
+            if if_exists != IfExists::Replace {
+                self.continue_restore(info);
+                return Ok(());
+            }
+        }
+        self.action = match if_exists {
+            IfExists::Fail => Action::NameInUse,
+            IfExists::Skip => Action::Skip,
+            IfExists::Replace => Action::Replace,
+        };
+        Ok(())
+    }
+
+    fn continue_restore(&mut self, info: &StreamInfo) {
+        let (action, note) = if info.state.last_seq == 0 {
+            (
+                Action::DeleteLeftover,
+                "a killed restore left an empty stream, which is deleted first",
+            )
+        } else {
+            (
+                Action::VerifyExisting,
+                "a killed restore had sent all data: the existing stream is compared with the backup",
+            )
+        };
+        self.action = action;
+        self.notes.push(String::from(note));
+    }
+
+    /// Finds the reasons for which servers would reject the stream.
+    pub(super) async fn check_servers(&mut self, target: &TargetAccount) {
+        let subjects = self.subjects();
+        self.obstacles
+            .extend(target.overlaps(&self.stream, &subjects));
+        let replicas = self.replicas();
+        if target.connection.is_standalone() {
+            if replicas > 1 {
+                self.obstacles.push(format!(
+                    "it has {replicas} replicas, but the server is not clustered; use --replicas 1"
+                ));
+            }
+        } else if let Some(placement) = Placement::of(&self.config, replicas)
+            && let Some(reason) = target.placement_error(placement).await
+        {
+            self.obstacles.push(format!(
+                "the cluster has no suitable servers for it; use --cluster, --tag or --replicas ({reason})"
+            ));
+        }
+        self.obstacles
+            .extend(self.exceeded_stream_limits(&target.totals));
+    }
+
+    /// Adds a note if the server does not support all settings. Servers before 2.12 silently drop settings that
+    /// they do not support.
+    pub(super) fn check_api_level(&mut self, target: &TargetAccount, backup: &StreamBackup) {
+        let metadata = self.config.get("metadata");
+        let required = metadata.and_then(|metadata| metadata[REQUIRED_LEVEL].as_str());
+        let required = required.and_then(|level| level.parse::<u64>().ok());
+        let required = required.unwrap_or(0);
+        let level = target.totals.api.level;
+        if required <= level {
+            return;
+        }
+        let manifest = backup.files.manifest.as_ref();
+        let origin = manifest.and_then(|manifest| manifest.server.as_ref());
+        let origin = origin.map_or_else(String::new, |version| format!(" (created on {version})"));
+        self.notes.push(format!(
+            "the stream{origin} uses features of API level {required}, but the target has level {level}: it drops \
+             those settings or rejects them"
+        ));
+    }
+}

@@ -1,0 +1,106 @@
+//! Checks, before a stream is replaced, that the target takes both the backup and the existing stream. Otherwise a failed
+//! restore would leave neither in service.
+
+use serde_json::{Value, json};
+
+use super::account_limits::exceeded_limits;
+use super::restore_plan::{Action, ExistingStream, RestorePlan};
+use super::target_account::TargetAccount;
+use crate::backup::overrides::Overrides;
+use crate::backup::subject_guard::restore_subjects;
+use crate::jetstream::{Connection, RequestError, RestoreTuning, StreamInfo};
+use lifeboat_archive::offline::raise_size_limit;
+
+/// JetStream's error numbers that the existing stream or a placeholder causes: name in use (two numbers), too many
+/// streams, and overlapping subjects.
+const CAUSED_BY_EXISTING: [u32; 4] = [10130, 10058, 10027, 10065];
+/// JetStream's error numbers for exhausted storage. The existing stream's reservation counts for them.
+const NO_STORAGE: [u32; 4] = [10002, 10023, 10028, 10047];
+
+impl RestorePlan {
+    /// Adds the obstacles of a replacement.
+    pub(super) async fn check_replacement(&mut self, target: &TargetAccount) {
+        let Some(existing) = target.stream(&self.stream) else {
+            return;
+        };
+        if self.obstacles.is_empty() {
+            let rejection = self.ask_server(&target.connection).await;
+            self.obstacles.extend(rejection);
+        }
+        if !self.obstacles.is_empty() {
+            return;
+        }
+        let way_back = Self::way_back(existing, target).await;
+        if !way_back.obstacles.is_empty() {
+            self.obstacles.push(format!(
+                "the existing stream could not be put back if the restore fails ({}); to restore anyway, back it up \
+                 and delete it first",
+                way_back.obstacles.join("; ")
+            ));
+        }
+    }
+
+    /// Plans the restore of the existing stream.
+    async fn way_back(existing: &StreamInfo, target: &TargetAccount) -> Self {
+        let mut config = existing.config.as_object().cloned().unwrap_or_default();
+        restore_subjects(&mut config);
+        let mut plan = Self {
+            action: Action::Replace,
+            bytes: existing.state.bytes,
+            ..Self::new(existing.name().to_owned(), config)
+        };
+        if plan.text("storage") == Some("memory") {
+            let version = target.version(&plan.config).await;
+            plan.choose_storage(version.as_ref(), &Overrides::default());
+        }
+        let is_converted = plan.config.get("storage") != existing.config.get("storage");
+        if is_converted {
+            raise_size_limit(&mut plan.config, plan.bytes);
+        }
+        plan.existing = Some(ExistingStream::of(existing, &plan.config));
+        plan.check_servers(target).await;
+        let limits = exceeded_limits(&[&plan], &target.totals);
+        plan.obstacles.extend(limits);
+        if is_converted && plan.obstacles.is_empty() {
+            let rejection = plan.ask_server(&target.connection).await;
+            plan.obstacles.extend(rejection);
+        }
+        plan
+    }
+
+    /// Requests the restore while the name is in use, which changes nothing: servers check the name last. Returns why the
+    /// server would reject the stream.
+    async fn ask_server(&self, connection: &Connection) -> Option<String> {
+        let mut config = self.named_config();
+        let changes_storage = (self.existing.as_ref()).is_some_and(ExistingStream::changes_storage);
+        if changes_storage && config.get("max_bytes").and_then(Value::as_u64) <= Some(0) {
+            // Servers compare only this limit with their free storage.
+            config.insert(String::from("max_bytes"), json!(self.bytes.max(1)));
+        }
+        let (config, tuning) = (json!(config), RestoreTuning::for_connection(connection));
+        let state = json!({});
+        let error = match connection
+            .restore(&self.stream, &config, &state, tuning)
+            .await
+        {
+            Ok(mut transfer) => {
+                // The stream was deleted meanwhile. Without data, the server ends the restore in any case.
+                let _aborted = transfer.abort().await;
+                return Some(String::from(
+                    "the existing stream was just deleted; try again",
+                ));
+            }
+            // The check of the permissions lists it.
+            Err(RequestError::PublishDenied(_)) => return None,
+            Err(error) => error,
+        };
+        match error.err_code() {
+            Some(code) if CAUSED_BY_EXISTING.contains(&code) => None,
+            Some(code) if NO_STORAGE.contains(&code) && !changes_storage => None,
+            _ if error.is_rejection() => Some(format!("the server rejects it: {error}")),
+            _ => Some(format!(
+                "it is unknown whether the server accepts it: {error}"
+            )),
+        }
+    }
+}

@@ -1,0 +1,172 @@
+//! The plan of a restore: what happens to the name of the stream, what is sent, and what prevents the restore.
+
+use serde::Serialize;
+use serde_json::{Map, Value};
+
+use crate::backup::error::{BackupError, Result};
+use lifeboat_archive::model::{Retention, RetentionPolicy};
+use lifeboat_archive::{ArchiveFormat, Consumer, Expiry};
+
+/// What a restore would do.
+#[derive(Debug, Clone)]
+pub struct RestorePlan {
+    /// Name of the restored stream.
+    pub stream: String,
+    /// What happens to the name.
+    pub action: Action,
+    /// The stream that already has the name.
+    pub existing: Option<ExistingStream>,
+    /// Whether a killed restore left a placeholder that has the subjects.
+    pub(crate) has_placeholder: bool,
+    /// Configuration of the restored stream.
+    pub config: Map<String, Value>,
+    /// Format of the archive that is sent.
+    pub format: ArchiveFormat,
+    /// Why the archive is rewritten while it is sent. `None` if it is sent as it is.
+    pub rewrite_reason: Option<&'static str>,
+    /// Consumers of the restored stream.
+    pub consumers: Vec<Consumer>,
+    /// Number of messages.
+    pub messages: u64,
+    /// The last sequence.
+    pub last_sequence: u64,
+    /// Size of the messages in the stream, in bytes.
+    pub bytes: u64,
+    /// What the original stream had and the backup lacks, in sentences.
+    pub missing: Vec<String>,
+    /// What prevents the restore, in sentences.
+    pub obstacles: Vec<String>,
+    /// Additional information, in sentences.
+    pub notes: Vec<String>,
+    /// What happens to clients that publish during the restore.
+    pub warning: Option<String>,
+}
+
+/// A stream on the server that has the name of the restored one.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct ExistingStream {
+    /// Number of messages.
+    pub messages: u64,
+    /// Size in bytes.
+    pub bytes: u64,
+    /// Number of replicas.
+    pub replicas: u64,
+    /// The last sequence.
+    pub last_sequence: u64,
+    /// Configuration fields that the restore would change.
+    pub changed_fields: Vec<String>,
+}
+
+/// What happens to the name of a restored stream.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Action {
+    /// The name is free. The stream is created.
+    Create,
+    /// The name is in use, and the options do not allow to skip or replace the stream. The restore fails.
+    NameInUse,
+    /// The existing stream is kept.
+    Skip,
+    /// The existing stream is backed up, deleted, and replaced.
+    Replace,
+    /// A killed restore left an empty stream. It is deleted first.
+    DeleteLeftover,
+    /// A killed restore had sent all data. The existing stream is compared with the backup.
+    VerifyExisting,
+}
+
+impl RestorePlan {
+    /// Creates a plan for an empty stream.
+    pub(crate) fn new(stream: String, config: Map<String, Value>) -> Self {
+        Self {
+            stream,
+            config,
+            action: Action::Create,
+            existing: None,
+            has_placeholder: false,
+            format: ArchiveFormat::Block,
+            rewrite_reason: None,
+            consumers: Vec::new(),
+            messages: 0,
+            last_sequence: 0,
+            bytes: 0,
+            missing: Vec::new(),
+            obstacles: Vec::new(),
+            notes: Vec::new(),
+            warning: None,
+        }
+    }
+
+    /// Checks that nothing prevents the restore.
+    ///
+    /// # Errors
+    /// [`BackupError::StreamExists`] if the name is in use, otherwise [`BackupError::NotRestorable`] with all
+    /// obstacles.
+    pub fn check(&self) -> Result<()> {
+        if self.action == Action::NameInUse {
+            let stream = self.stream.clone();
+            return Err(BackupError::StreamExists(stream));
+        }
+        if self.obstacles.is_empty() {
+            return Ok(());
+        }
+        Err(BackupError::NotRestorable {
+            stream: self.stream.clone(),
+            reasons: self.obstacles.join("; "),
+        })
+    }
+
+    /// Returns the configuration with the name of the restored stream.
+    pub fn named_config(&self) -> Map<String, Value> {
+        let mut config = self.config.clone();
+        config.insert(String::from("name"), Value::from(self.stream.as_str()));
+        config
+    }
+
+    /// Returns the number of replicas.
+    pub fn replicas(&self) -> u64 {
+        replicas_of(self.config.get("num_replicas"))
+    }
+
+    /// Returns a text field of the configuration.
+    pub(crate) fn text(&self, field: &str) -> Option<&str> {
+        self.config.get(field)?.as_str()
+    }
+
+    pub(crate) fn subjects(&self) -> Vec<&str> {
+        subjects_of(&self.config)
+    }
+
+    /// Returns the consumers that must exist after the restore.
+    pub(crate) fn durable_consumers(&self) -> impl Iterator<Item = &Consumer> {
+        let consumers = self.consumers.iter();
+        consumers.filter(|consumer| !consumer.is_short_lived())
+    }
+
+    /// Whether the restore sends the archive to the server.
+    pub(crate) fn sends_messages(&self) -> bool {
+        !matches!(self.action, Action::Skip | Action::VerifyExisting)
+    }
+
+    /// Whether the server may remove messages right after the restore.
+    pub(crate) fn may_remove_messages(&self) -> bool {
+        let retention = Retention::from_config(&self.config);
+        retention.policy != RetentionPolicy::Limits || Expiry::from_config(&self.config).is_set()
+    }
+
+    /// Whether new messages may evict old ones.
+    pub(crate) fn has_limits(&self) -> bool {
+        Retention::from_config(&self.config).evicts_messages()
+    }
+}
+
+/// Returns the number of replicas for a value of `num_replicas`.
+pub(super) fn replicas_of(value: Option<&Value>) -> u64 {
+    value.and_then(Value::as_u64).unwrap_or(1).max(1)
+}
+
+pub(super) fn subjects_of(config: &Map<String, Value>) -> Vec<&str> {
+    let subjects = config.get("subjects").and_then(Value::as_array);
+    let subjects = subjects.into_iter().flatten();
+    subjects.filter_map(Value::as_str).collect()
+}

@@ -1,0 +1,124 @@
+//! Opens the backup of a stream, verifies it, and provides its content.
+
+use std::path::Path;
+
+use serde_json::{Map, Value};
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
+
+use crate::backup::blocking::run_blocking;
+use crate::backup::error::{BackupError, Result};
+use lifeboat_archive::offline::{BackupFiles, assess};
+use lifeboat_archive::{Archive, ArchiveError, Consumer, DefectKind, Level, Scan};
+
+/// A verified backup.
+#[derive(Debug)]
+pub struct StreamBackup {
+    /// Whether a manifest proves that the backup is complete.
+    pub sealed: bool,
+    /// What the stream had and the backup lacks, in sentences.
+    pub missing: Vec<String>,
+    /// The archive.
+    pub archive: Archive,
+    /// The content of the archive.
+    pub scan: Scan,
+    /// The consumers that a restore creates.
+    pub consumers: Vec<Consumer>,
+    /// The files of the backup. Those of other tools have no manifest, so their completeness cannot be proven.
+    pub files: BackupFiles,
+}
+
+impl StreamBackup {
+    /// Opens the backup in a directory, or a single archive file, and reads it to its end.
+    ///
+    /// # Errors
+    /// - [`BackupError::NotABackup`] if a file is missing, duplicate or changed.
+    /// - [`BackupError::Archive`] if the archive is damaged.
+    pub async fn open(path: &Path) -> Result<Self> {
+        let path = path.to_owned();
+        run_blocking(move || Self::read(&path)).await?
+    }
+
+    fn read(path: &Path) -> Result<Self> {
+        let invalid = |reason: String| BackupError::NotABackup {
+            path: path.to_owned(),
+            reason,
+        };
+        let files = BackupFiles::open(path)?;
+        if let Some(defect) = files.defects.iter().find(|defect| defect.is_damage()) {
+            return Err(invalid(defect.to_string()));
+        }
+        let assessment = assess(&files, Level::Content, None)?;
+        // A contradiction between the manifest and the files is reported before defects inside the archive.
+        let mut defects = assessment.defects.kept().iter();
+        if let Some(defect) = defects.find(|defect| defect.kind == DefectKind::Manifest) {
+            return Err(invalid(defect.to_string()));
+        }
+        if let Some(defect) = assessment.defects.first_damage() {
+            return Err(ArchiveError::Damaged(defect.clone()).into());
+        }
+        let missing = assessment.missing();
+        let (Some(archive), Some(scan)) = (files.archive.clone(), assessment.scan) else {
+            return Err(invalid(String::from("it has no archive")));
+        };
+        Ok(Self {
+            missing,
+            sealed: assessment.sealed,
+            archive,
+            scan,
+            consumers: assessment.consumers,
+            files,
+        })
+    }
+
+    /// Returns the configuration of the stream, from `backup.json` or from the archive.
+    ///
+    /// # Errors
+    /// [`BackupError::NotABackup`] for a message archive without `backup.json`.
+    pub fn config(&self) -> Result<&Map<String, Value>> {
+        let archived = self.scan.meta.as_ref().map(|meta| &meta.config);
+        self.files
+            .config()
+            .or(archived)
+            .ok_or_else(|| BackupError::NotABackup {
+                path: self.files.path.clone(),
+                reason: String::from(
+                    "a message archive does not contain the stream's configuration; put its backup.json in the \
+                     same directory",
+                ),
+            })
+    }
+
+    /// Returns the name of the stream.
+    pub fn stream(&self) -> &str {
+        let archived = self.scan.meta.as_ref().map(|meta| meta.name.as_str());
+        self.files.stream().or(archived).unwrap_or_default()
+    }
+
+    /// Returns the highest last sequence that a stream can have right after its restore: that of the archive or of
+    /// its index.
+    pub(crate) fn last_sequence(&self) -> u64 {
+        self.scan.last_sequence.max(self.scan.indexed_sequence)
+    }
+
+    /// Returns the age of the first message in nanoseconds, or 0 if it is unknown.
+    pub(crate) fn age_ns(&self) -> u64 {
+        let first = self.scan.totals.and_then(|sums| sums.first_time_ns);
+        let first = first.or_else(|| {
+            let text = self.files.state()?.first_ts;
+            let time = OffsetDateTime::parse(&text, &Rfc3339).ok()?;
+            i64::try_from(time.unix_timestamp_nanos()).ok()
+        });
+        let now = OffsetDateTime::now_utc().unix_timestamp_nanos();
+        let age = first.map(|first| now - i128::from(first));
+        age.and_then(|age| u64::try_from(age).ok()).unwrap_or(0)
+    }
+
+    /// Returns the size of the messages in the stream. It is an estimate if the archive would have to be read
+    /// again.
+    pub fn bytes(&self) -> u64 {
+        let counted = self.scan.totals.map(|sums| sums.bytes);
+        let reported = self.files.state().map(|state| state.bytes);
+        counted.or(reported).unwrap_or(self.scan.stats.bytes)
+    }
+}

@@ -1,0 +1,190 @@
+//! The account that a restore writes to. Its streams and limits are fetched once, so that all streams can be
+//! planned without further requests.
+
+use std::collections::{BTreeMap, HashMap};
+
+use semver::Version;
+use serde_json::{Map, Value};
+use tokio::sync::{Mutex, OnceCell};
+
+use super::placement::{Placement, check_placement};
+use crate::backup::error::{BackupError, Result};
+use crate::backup::subject_guard::placeholder_of;
+use crate::jetstream::{AccountTotals, Connection, Server, StreamInfo, StreamListing};
+use lifeboat_archive::model::SubjectPattern;
+
+/// The state of an account before a restore.
+#[derive(Debug)]
+pub struct TargetAccount {
+    pub(crate) connection: Connection,
+    pub(crate) streams: StreamListing,
+    pub(crate) totals: AccountTotals,
+    subjects: SubjectIndex,
+    /// The placements that were checked, with the reason if the cluster rejects them.
+    placements: Mutex<BTreeMap<Placement, Option<String>>>,
+    /// The servers that can get a stream. They are only asked if a plan depends on their versions.
+    servers: OnceCell<Vec<Server>>,
+}
+
+impl TargetAccount {
+    /// Fetches the streams and limits of the account.
+    ///
+    /// # Errors
+    /// [`BackupError::Request`] when the server does not respond.
+    pub async fn fetch(connection: &Connection) -> Result<Self> {
+        let failed = || BackupError::request("reading the streams and limits of the account");
+        let totals = connection.account_totals().await.map_err(failed())?;
+        let streams = connection.list_streams(|_| true).await.map_err(failed())?;
+        Ok(Self {
+            subjects: SubjectIndex::of(&streams.infos),
+            connection: connection.clone(),
+            streams,
+            totals,
+            placements: Mutex::default(),
+            servers: OnceCell::new(),
+        })
+    }
+
+    pub(crate) fn stream(&self, name: &str) -> Option<&StreamInfo> {
+        self.streams.infos.iter().find(|info| info.name() == name)
+    }
+
+    /// Returns the oldest version among the servers that can get a stream with this configuration, if it is known.
+    pub(super) async fn version(&self, config: &Map<String, Value>) -> Option<Version> {
+        let placement = config.get("placement");
+        let cluster = placement.and_then(|placement| placement["cluster"].as_str());
+        let cluster = cluster.filter(|cluster| !cluster.is_empty());
+        let servers = self
+            .servers
+            .get_or_init(|| self.connection.storage_servers());
+        // A standalone server ignores the placement.
+        let is_suitable = |server: &&Server| match (cluster, &server.cluster) {
+            (Some(wanted), Some(own)) => wanted == own,
+            _ => true,
+        };
+        let servers = servers.await.iter().filter(is_suitable);
+        servers.map(|server| server.version.clone()).min()
+    }
+
+    /// Makes plans use only what every version accepts.
+    pub(crate) fn ignore_versions(&mut self) {
+        self.servers = OnceCell::from(Vec::new());
+    }
+
+    /// Describes the streams whose subjects overlap with those of `stream`.
+    pub(super) fn overlaps(&self, stream: &str, subjects: &[&str]) -> Vec<String> {
+        let placeholder = placeholder_of(stream);
+        let mut overlaps = BTreeMap::<&str, (&str, u64)>::new();
+        for subject in subjects {
+            for other in self.subjects.overlapping(subject) {
+                if other != stream && other != placeholder {
+                    overlaps.entry(other).or_insert((subject, 0)).1 += 1;
+                }
+            }
+        }
+        let describe = |(other, (subject, count)): (&str, (&str, u64))| {
+            let more = match count {
+                1 => String::new(),
+                count => format!(" (and {} more)", count - 1),
+            };
+            format!("its subjects overlap with stream {other}: {subject}{more}")
+        };
+        overlaps.into_iter().map(describe).collect()
+    }
+
+    /// Returns why the cluster rejects a placement, or `None` if it accepts it.
+    pub(super) async fn placement_error(&self, placement: Placement) -> Option<String> {
+        let mut checked = self.placements.lock().await;
+        if let Some(error) = checked.get(&placement) {
+            return error.clone();
+        }
+        let error = check_placement(&self.connection, &placement).await;
+        checked.insert(placement, error.clone());
+        error
+    }
+}
+
+#[derive(Debug, Default)]
+struct SubjectIndex {
+    /// The stream of each subject without wildcards.
+    literals: HashMap<String, String>,
+    /// Subjects with wildcards, and their streams.
+    patterns: Vec<(SubjectPattern, String)>,
+}
+
+fn has_wildcard(subject: &str) -> bool {
+    subject.split('.').any(|token| token == "*" || token == ">")
+}
+
+impl SubjectIndex {
+    fn of(streams: &[StreamInfo]) -> Self {
+        let mut index = Self::default();
+        for info in streams {
+            let subjects = info.config["subjects"].as_array().into_iter().flatten();
+            for subject in subjects.filter_map(Value::as_str) {
+                let stream = info.name().to_owned();
+                if !has_wildcard(subject) {
+                    index.literals.insert(subject.to_owned(), stream);
+                } else if let Ok(pattern) = subject.parse() {
+                    index.patterns.push((pattern, stream));
+                }
+            }
+        }
+        index
+    }
+
+    /// Returns the streams with a subject that overlaps with this one.
+    fn overlapping(&self, subject: &str) -> Vec<&str> {
+        let mut streams = Vec::new();
+        let Ok(pattern) = subject.parse::<SubjectPattern>() else {
+            return streams;
+        };
+        let others = self
+            .patterns
+            .iter()
+            .filter(|(other, _)| other.overlaps(&pattern));
+        streams.extend(others.map(|(_, stream)| stream.as_str()));
+        if has_wildcard(subject) {
+            let literals = self.literals.iter();
+            let matching = literals.filter(|(literal, _)| pattern.matches(literal.as_bytes()));
+            streams.extend(matching.map(|(_, stream)| stream.as_str()));
+        } else {
+            streams.extend(self.literals.get(subject).map(String::as_str));
+        }
+        streams.sort_unstable();
+        streams.dedup();
+        streams
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn finds_streams_with_overlapping_subjects() {
+        let stream = |name: &str, subjects: Value| -> StreamInfo {
+            let state = json!({ "messages": 0, "bytes": 0, "first_seq": 0, "last_seq": 0 });
+            let config = json!({ "name": name, "subjects": subjects });
+            serde_json::from_value(json!({ "config": config, "state": state })).unwrap()
+        };
+        let index = SubjectIndex::of(&[
+            stream("A", json!(["a.b", "a.c"])),
+            stream("B", json!(["b.*", "c.>"])),
+            stream("M", Value::Null),
+        ]);
+        for (subject, expected) in [
+            ("a.b", vec!["A"]),
+            ("a.>", vec!["A"]),
+            ("*.b", vec!["A", "B"]),
+            ("b.x", vec!["B"]),
+            ("b.x.y", vec![]),
+            ("c.d.>", vec!["B"]),
+            ("x", vec![]),
+        ] {
+            assert_eq!(index.overlapping(subject), expected, "{subject}");
+        }
+    }
+}

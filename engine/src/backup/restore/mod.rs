@@ -1,0 +1,11 @@
+//! Executes the plans of restores, and undoes those that fail.
+
+mod replace;
+pub(super) mod restore_account;
+pub(super) mod restore_stream;
+mod rollback;
+mod rollback_scope;
+mod staged_config;
+mod upload;
+mod upload_source;
+mod verify;

@@ -1,0 +1,169 @@
+//! Restores a stream: plans the restore, locks the name, uploads the archive, and compares the result with the
+//! backup.
+
+use std::future::Future;
+use std::path::{Path, PathBuf};
+use std::time::Instant;
+
+use futures_util::FutureExt as _;
+
+use super::upload_source::UploadSource;
+use crate::backup::Progress;
+use crate::backup::compare::compare_replicas::Comparison;
+use crate::backup::delete_stream::{DELETE_TIMEOUT, delete_stream};
+use crate::backup::error::{BackupError, Result};
+use crate::backup::options::RestoreOptions;
+use crate::backup::plan::plan_stream::plan_restore;
+use crate::backup::plan::restore_plan::{Action, RestorePlan};
+use crate::backup::plan::stream_backup::StreamBackup;
+use crate::backup::restore_job::{JobTurn, RestoreJob, run_until};
+use crate::backup::restore_marker::{has_marker, is_abandoned};
+use crate::backup::subject_guard::SubjectGuard;
+use crate::backup::summary::RestoreSummary;
+use crate::jetstream::Connection;
+
+/// Restores the stream of a backup.
+///
+/// The restore succeeds if every replica has each message of the archive with the same sequence, subject, headers,
+/// payload and time, and every durable consumer exists. If it fails after the upload has started, or `stop` is
+/// ready, the partial stream is deleted. If the future is dropped instead, a partial stream with a restore marker
+/// may remain. The next restore recognizes it.
+///
+/// # Errors
+/// - [`BackupError::StreamExists`] if the name is in use. Nothing was changed.
+/// - [`BackupError::ConcurrentRestore`] if another client is restoring the stream.
+/// - [`BackupError::NotRestorable`] with all obstacles.
+/// - [`BackupError::Interrupted`] if `stop` was ready.
+pub async fn restore_stream(
+    connection: &Connection,
+    directory: &Path,
+    options: &RestoreOptions,
+    progress: &dyn Progress,
+    stop: impl Future<Output = ()> + Send,
+) -> Result<RestoreSummary> {
+    let began = Instant::now();
+    let stop = stop.boxed().shared();
+    progress.phase("reading", None);
+    let planning = plan_restore(connection, directory, options);
+    let (backup, plan) = run_until(&stop, planning).await?;
+    plan.check()?;
+    let summary = restore_as_planned(connection, &backup, plan, options, progress, stop).await?;
+    Ok(RestoreSummary {
+        elapsed: began.elapsed(),
+        ..summary
+    })
+}
+
+/// Executes a plan from [`plan_restore`] that passed [`RestorePlan::check`]. See [`restore_stream`].
+///
+/// # Errors
+/// See [`restore_stream`].
+pub async fn restore_as_planned(
+    connection: &Connection,
+    backup: &StreamBackup,
+    plan: RestorePlan,
+    options: &RestoreOptions,
+    progress: &dyn Progress,
+    stop: impl Future<Output = ()> + Send,
+) -> Result<RestoreSummary> {
+    let mut summary = RestoreSummary {
+        stream: plan.stream.clone(),
+        skipped: plan.action == Action::Skip,
+        messages: plan.messages,
+        last_sequence: plan.last_sequence,
+        consumers: plan.durable_consumers().count(),
+        sealed: backup.sealed,
+        missing: plan.missing.clone(),
+        notes: plan.notes.clone(),
+        ..RestoreSummary::default()
+    };
+    if summary.skipped {
+        return Ok(summary);
+    }
+    if let Some(warning) = &plan.warning {
+        progress.note(&format!("warning: {}: {warning}", plan.stream));
+    }
+    let began = Instant::now();
+    let locking = format!("locking the name {}", plan.stream);
+    let lock = connection.lock_name(&plan.stream).await;
+    let Some(lock) = lock.map_err(BackupError::request(locking))? else {
+        let stream = plan.stream.clone();
+        return Err(BackupError::ConcurrentRestore(stream));
+    };
+    let turn = JobTurn::new(
+        lock.is_effective(),
+        plan.action == Action::Replace || plan.has_placeholder,
+    );
+    let job = RestoreJob {
+        turn: &turn,
+        connection,
+        backup,
+        plan: &plan,
+        options,
+        progress,
+        stop: stop.boxed().shared(),
+    };
+    let result = execute(&job).await;
+    turn.end().await;
+    lock.release().await;
+    let (comparison, replaced_backup) = result?;
+    summary.replaced_backup = replaced_backup;
+    summary.notes.extend(comparison.missing_messages.notes());
+    summary.replicas = comparison.replicas;
+    summary.missing_messages = comparison.missing_messages;
+    (summary.missing).extend_from_slice(&comparison.misplaced_consumers);
+    summary.misplaced_consumers = comparison.misplaced_consumers;
+    summary.elapsed = began.elapsed();
+    Ok(summary)
+}
+
+/// Executes a plan while the name is locked. Also returns where a replaced stream is saved.
+async fn execute(job: &RestoreJob<'_>) -> Result<(Comparison, Option<PathBuf>)> {
+    let (connection, plan) = (job.connection, job.plan);
+    // A restore that was killed while it replaced the stream left this placeholder.
+    let adopt = || SubjectGuard::adopt(connection, &plan.stream);
+    let guard = plan.has_placeholder.then(adopt);
+    let guard = guard.as_ref();
+    if guard.is_some() {
+        job.take_turn().await?;
+    }
+    let restored = match plan.action {
+        Action::VerifyExisting => job.run(job.verify(guard)).await,
+        Action::Replace => {
+            let (comparison, directory) = job.replace().await?;
+            return Ok((comparison, Some(directory)));
+        }
+        Action::NameInUse => Err(BackupError::StreamExists(plan.stream.clone())),
+        Action::Create | Action::DeleteLeftover | Action::Skip => {
+            let source = job.run(UploadSource::prepare(job)).await?;
+            if plan.action == Action::DeleteLeftover {
+                job.take_turn().await?;
+                delete_leftover(connection, &plan.stream).await?;
+            }
+            job.upload(source, guard).await
+        }
+    };
+    if let (Err(_), Some(guard)) = (&restored, guard)
+        && let Err(error) = guard.release().await
+    {
+        job.progress.note(&error.to_string());
+    }
+    Ok((restored?, None))
+}
+
+/// Deletes the empty stream that a killed restore left.
+async fn delete_leftover(connection: &Connection, stream: &str) -> Result<()> {
+    let failed = BackupError::request(format!("reading the state of stream {stream}"));
+    let info = match connection.stream_info(stream).await {
+        Err(error) if error.is_stream_not_found() => return Ok(()),
+        info => info.map_err(failed)?,
+    };
+    let is_leftover = info.state.messages == 0
+        && has_marker(&info.config)
+        && is_abandoned(connection, &info.config).await;
+    if !is_leftover {
+        let stream = stream.to_owned();
+        return Err(BackupError::StreamExists(stream));
+    }
+    delete_stream(connection, stream, DELETE_TIMEOUT).await
+}

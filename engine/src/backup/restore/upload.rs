@@ -1,0 +1,279 @@
+//! Restores a stream to a free name: requests the restore, uploads the archive in chunks, compares the stream with
+//! the backup, and deletes it if that fails.
+//!
+//! The meta leader picks a random replica to receive the data, even one whose node is down (`setPreferred` in
+//! `jetstream_cluster.go`; later servers exclude nodes that they know to be down). In that case there is no
+//! response, or servers up to 2.14 create an empty stream instead. With one of three nodes down, each request
+//! fails with a probability of one third.
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::{Duration, Instant};
+
+use futures_util::FutureExt as _;
+use lifeboat_wait::pause_for;
+use serde_json::{Value, json};
+use time::OffsetDateTime;
+
+use super::rollback::PartialRestore;
+use super::rollback_scope::{RollbackScope, Stage, rollback_scope};
+use super::staged_config::staged_config;
+use super::upload_source::UploadSource;
+use crate::backup::compare::compare_replicas::Comparison;
+use crate::backup::error::{BackupError, Result};
+use crate::backup::plan::placement::retry_while_offline;
+use crate::backup::restore_job::RestoreJob;
+use crate::backup::restore_marker::RestoreMarker;
+use crate::backup::subject_guard::SubjectGuard;
+use crate::jetstream::{RequestError, RestoreTransfer, RestoreTuning, StreamInfo};
+
+/// Number of requests, if there is no response or the server creates an empty stream instead.
+const MAX_ATTEMPTS: u32 = 5;
+/// Number of uploads, if the server aborts them.
+const MAX_UPLOADS: u32 = 3;
+/// JetStream's error numbers for a name in use: 10130 when a restore starts, 10058 when it ends and another client
+/// has created the stream in the meantime.
+const NAME_IN_USE: [u32; 2] = [10130, 10058];
+/// How often to report that the server is still loading the stream.
+const REPORT_INTERVAL: Duration = Duration::from_secs(15);
+
+impl RestoreJob<'_> {
+    /// Restores the stream to a free name and compares it with the backup. With a guard, the stream gets its
+    /// subjects after the comparison.
+    pub(super) async fn upload(
+        &self,
+        mut source: UploadSource,
+        guard: Option<&SubjectGuard<'_>>,
+    ) -> Result<Comparison> {
+        let marker = RestoreMarker::prepare(self.connection, &self.plan.config).await?;
+        if let Some(guard) = guard
+            && !marker.is_set()
+        {
+            // A sealed stream cannot get its subjects later.
+            guard.release().await?;
+        }
+        let config = json!(staged_config(self.plan, &marker, guard));
+        let mut attempt = 1;
+        loop {
+            let failure = match self.upload_once(source, guard, &marker, &config).await {
+                Ok(comparison) => return Ok(comparison),
+                Err(failure) => failure,
+            };
+            // The partial stream is deleted: a failed rollback has another error.
+            let is_aborted = matches!(
+                failure,
+                BackupError::Request {
+                    source: RequestError::RestoreAborted { .. },
+                    ..
+                }
+            );
+            if !is_aborted || attempt == MAX_UPLOADS {
+                return Err(failure);
+            }
+            attempt += 1;
+            self.progress
+                .note(&format!("{failure}: restoring it again"));
+            source = self.run(UploadSource::prepare(self)).await?;
+        }
+    }
+
+    /// Restores the stream and compares it. After a failure, deletes what this restore has created.
+    async fn upload_once(
+        &self,
+        source: UploadSource,
+        guard: Option<&SubjectGuard<'_>>,
+        marker: &RestoreMarker,
+        config: &Value,
+    ) -> Result<Comparison> {
+        self.take_turn().await?;
+        let link = self.connection.reserve_link(self.plan.bytes).await;
+        let began_at = OffsetDateTime::now_utc();
+        let mut transfer = self.request(marker, config, &source.state).await?;
+        let restoring = async {
+            let restored = self.send(source, &mut transfer).await?;
+            drop(link);
+            self.check_state(&restored)?;
+            self.pass_turn().await;
+            self.verify(guard).await
+        };
+        let failure = match self.run(restoring).await {
+            Ok(comparison) => return Ok(comparison),
+            Err(error) => error,
+        };
+        if rollback_scope(&failure, Stage::Accepted) == RollbackScope::Nothing {
+            return Err(failure);
+        }
+        // If this fails, the server receives nothing more either and ends the restore.
+        let _aborted = transfer.abort().await;
+        self.take_turn_to_roll_back().await;
+        // With a placeholder, clients cannot publish. New messages come only from sources and schedules.
+        let has_placeholder = guard.is_some_and(SubjectGuard::has_placeholder);
+        let last_sequence = match has_placeholder {
+            true => u64::MAX,
+            false => self.backup.last_sequence(),
+        };
+        let partial = PartialRestore {
+            job: self,
+            marker,
+            last_sequence,
+            // The messages of a copy are not lost with it.
+            began_at: Some(began_at).filter(|_| !has_placeholder && !self.is_copy()),
+            owns_name: true,
+        };
+        Err(partial.roll_back(failure).await)
+    }
+
+    /// Asks the server to start the restore, which reserves the name of the stream. Repeats the request if it was
+    /// probably assigned to a node that is down, after everything that it created is deleted.
+    async fn request(
+        &self,
+        marker: &RestoreMarker,
+        config: &Value,
+        state: &Value,
+    ) -> Result<RestoreTransfer> {
+        let (connection, stream) = (self.connection, &self.plan.stream);
+        let tuning = self.options.tuning;
+        let tuning = tuning.unwrap_or_else(|| RestoreTuning::for_connection(connection));
+        let request = || connection.restore(stream, config, state, tuning);
+        self.progress.phase("requesting", None);
+        let mut attempt = 1;
+        loop {
+            let began = Instant::now();
+            // `stop` does not cancel the request: without its response, the owner of the name is unknown.
+            let failure = match retry_while_offline(request).await {
+                Ok(transfer) => return Ok(transfer),
+                Err(error) => restore_error(stream, "requesting the restore of", error),
+            };
+            let elapsed = began.elapsed();
+            let scope = rollback_scope(&failure, Stage::Requested { attempt, elapsed });
+            if scope == RollbackScope::Nothing {
+                return Err(failure);
+            }
+            let partial = PartialRestore {
+                job: self,
+                marker,
+                last_sequence: self.last_sequence_without_data(),
+                began_at: None,
+                owns_name: scope == RollbackScope::StreamOrName,
+            };
+            let failure = partial.roll_back(failure).await;
+            let is_rolled_back = !matches!(failure, BackupError::RollbackFailed { .. });
+            if is_rolled_back && self.stop.clone().now_or_never().is_some() {
+                return Err(BackupError::Interrupted);
+            }
+            // Without a marker, a stream of this restore cannot be distinguished from others next time.
+            if !self.is_retryable(&failure) || !marker.is_set() {
+                return Err(failure);
+            }
+            if attempt == MAX_ATTEMPTS {
+                return Err(BackupError::RetriesExhausted {
+                    attempts: attempt,
+                    failure: Box::new(failure),
+                });
+            }
+            attempt += 1;
+            self.progress.note(&format!(
+                "{failure}; the request may have been assigned to a node that is down: retrying"
+            ));
+        }
+    }
+
+    fn is_retryable(&self, failure: &BackupError) -> bool {
+        let BackupError::Request { source, .. } = failure else {
+            return matches!(failure, BackupError::StreamExists { .. });
+        };
+        matches!(source, RequestError::EmptyStreamCreated { .. })
+            || (matches!(source, RequestError::TimedOut { .. }) && !self.connection.is_standalone())
+    }
+
+    /// Returns the highest sequence that the stream can have before any data was sent. All messages of such a stream
+    /// are new, unless it is a mirror or has sources.
+    fn last_sequence_without_data(&self) -> u64 {
+        if self.is_copy() {
+            return self.backup.last_sequence();
+        }
+        let first = self.plan.config.get("first_seq").and_then(Value::as_u64);
+        first.unwrap_or(0).saturating_sub(1)
+    }
+
+    /// Whether the stream is a mirror or has sources.
+    pub(crate) fn is_copy(&self) -> bool {
+        let is_empty = |value: &Value| value.is_null() || value == &json!([]);
+        let has = |key: &str| (self.plan.config.get(key)).is_some_and(|value| !is_empty(value));
+        has("mirror") || has("sources")
+    }
+
+    /// Sends the archive with several chunks in flight. Returns the stream as the server has loaded it.
+    async fn send(
+        &self,
+        source: UploadSource,
+        transfer: &mut RestoreTransfer,
+    ) -> Result<StreamInfo> {
+        let (stream, progress) = (&self.plan.stream, self.progress);
+        let failed = |error| restore_error(stream, "sending", error);
+        progress.phase("sending", source.total);
+        let chunk_bytes = Arc::new(AtomicUsize::new(transfer.chunk_bytes()));
+        let mut chunks = source.start(Arc::clone(&chunk_bytes));
+        let mut sent = 0;
+        while let Some(chunk) = chunks.recv().await {
+            let chunk = chunk.map_err(|source| BackupError::Io {
+                what: String::from("reading the backup"),
+                source,
+            })?;
+            sent += chunk.len() as u64;
+            transfer.send(chunk).await.map_err(failed)?;
+            chunk_bytes.store(transfer.chunk_bytes(), Ordering::Relaxed);
+            progress.done(sent);
+        }
+        progress.phase("loading", None);
+        let mut loaded = pin!(transfer.finish());
+        let began = Instant::now();
+        loop {
+            tokio::select! {
+                loaded = &mut loaded => return loaded.map_err(failed),
+                () = pause_for(REPORT_INTERVAL) => progress.note(&format!(
+                    "{stream}: the server received everything but has not responded for {:.0?}: it is loading the \
+                     stream, or the node of a replica is down",
+                    began.elapsed()
+                )),
+            }
+        }
+    }
+
+    /// Compares the message count and last sequence that the server reports right after loading.
+    ///
+    /// The last sequence may be that of the archive or that of its index, which older servers ignore. Clients may
+    /// already have published, which increases count and sequence equally.
+    fn check_state(&self, restored: &StreamInfo) -> Result<()> {
+        let (plan, scan, found) = (self.plan, &self.backup.scan, &restored.state);
+        let messages = scan.live.len();
+        let (first, last) = (scan.last_sequence, scan.indexed_sequence);
+        let is_expected = found.messages.checked_sub(messages).is_some_and(|newer| {
+            (first.saturating_add(newer)..=last.saturating_add(newer)).contains(&found.last_seq)
+        });
+        // The server may already have removed messages. The comparison explains which ones.
+        let may_lack_messages =
+            plan.may_remove_messages() || (plan.has_limits() && found.last_seq > last);
+        if is_expected || (may_lack_messages && found.last_seq >= first.min(last)) {
+            return Ok(());
+        }
+        Err(BackupError::ContentMismatch {
+            stream: plan.stream.clone(),
+            difference: format!(
+                "it has {} messages up to sequence {}, the backup {messages} up to {first}",
+                found.messages, found.last_seq
+            ),
+        })
+    }
+}
+
+/// Converts the error of a restore request. Distinguishes a name in use from all other failures.
+fn restore_error(stream: &str, doing: &str, error: RequestError) -> BackupError {
+    let code = error.err_code();
+    if code.is_some_and(|code| NAME_IN_USE.contains(&code)) {
+        let stream = stream.to_owned();
+        return BackupError::StreamExists(stream);
+    }
+    BackupError::request(format!("{doing} {stream}"))(error)
+}

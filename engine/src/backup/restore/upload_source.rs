@@ -1,0 +1,144 @@
+//! The data of a restore as chunks: the archive as it is, or rewritten in a separate thread.
+
+use std::fs::File;
+use std::io::{self, Read as _, Write};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use bytes::Bytes;
+use serde_json::Value;
+use tokio::sync::mpsc::{self, Receiver, Sender};
+
+use crate::backup::blocking::run_blocking;
+use crate::backup::error::{BackupError, Result};
+use crate::backup::restore_job::RestoreJob;
+use lifeboat_archive::ArchiveFormat;
+use lifeboat_archive::offline::{RewriteOptions, RewriteSource};
+
+/// Number of chunks that are prepared in advance.
+const CHUNKS_AHEAD: usize = 8;
+
+/// The data of a restore, and what its request contains.
+pub(super) struct UploadSource {
+    pub(crate) state: Value,
+    /// The size of the data in bytes, if known.
+    pub(crate) total: Option<u64>,
+    data: Data,
+}
+
+enum Data {
+    File(File),
+    Rewritten(Box<RewriteSource>, ArchiveFormat),
+}
+
+impl UploadSource {
+    /// Opens the archive. An archive that is rewritten may have to be read once before.
+    pub(crate) async fn prepare(job: &RestoreJob<'_>) -> Result<Self> {
+        let (backup, plan) = (job.backup, job.plan);
+        if plan.rewrite_reason.is_none() {
+            let path = &backup.files.archive_path;
+            let file = File::open(path).map_err(BackupError::io("reading", path))?;
+            let metadata = backup.files.metadata.as_ref();
+            return Ok(Self {
+                state: metadata.map_or(Value::Null, |metadata| metadata.state.clone()),
+                total: file.metadata().ok().map(|meta| meta.len()),
+                data: Data::File(file),
+            });
+        }
+        let options = RewriteOptions {
+            format: plan.format,
+            rename: (plan.stream != backup.stream()).then(|| plan.stream.clone()),
+            config: Some(plan.config.clone()),
+            file_storage: false,
+        };
+        let (files, mut scan) = (backup.files.clone(), backup.scan.clone());
+        scan.consumers.clone_from(&plan.consumers);
+        let read = move || RewriteSource::new(&files, scan, &options, None);
+        let source = run_blocking(read).await??;
+        let state = serde_json::to_value(&source.state).map_err(|error| BackupError::Io {
+            what: String::from("encoding the state of the stream"),
+            source: error.into(),
+        })?;
+        Ok(Self {
+            state,
+            total: None,
+            data: Data::Rewritten(Box::new(source), plan.format),
+        })
+    }
+
+    /// Starts to produce chunks. Each chunk has the size that `chunk_bytes` has at that moment.
+    pub(crate) fn start(self, chunk_bytes: Arc<AtomicUsize>) -> Receiver<io::Result<Bytes>> {
+        let (send, chunks) = mpsc::channel(CHUNKS_AHEAD);
+        let mut output = ChunkWriter {
+            send: send.clone(),
+            chunk: Vec::new(),
+            chunk_bytes,
+        };
+        tokio::task::spawn_blocking(move || {
+            let result = match self.data {
+                Data::File(mut file) => output.copy(&mut file).and_then(|()| output.send_chunk()),
+                Data::Rewritten(source, format) => source
+                    .write(format, output, &mut |_| {})
+                    .map_err(io::Error::other)
+                    .and_then(|mut output| output.send_chunk()),
+            };
+            if let Err(error) = result {
+                // The receiver may have been dropped, which ends up here as an error too.
+                let _dropped = send.blocking_send(Err(error));
+            }
+        });
+        chunks
+    }
+}
+
+struct ChunkWriter {
+    send: Sender<io::Result<Bytes>>,
+    chunk: Vec<u8>,
+    chunk_bytes: Arc<AtomicUsize>,
+}
+
+impl ChunkWriter {
+    fn size(&self) -> usize {
+        self.chunk_bytes.load(Ordering::Relaxed).max(1)
+    }
+
+    fn copy(&mut self, file: &mut File) -> io::Result<()> {
+        loop {
+            let size = self.size() as u64;
+            let read = io::Read::by_ref(file)
+                .take(size)
+                .read_to_end(&mut self.chunk)?;
+            if read == 0 {
+                return Ok(());
+            }
+            self.send_chunk()?;
+        }
+    }
+
+    /// Sends the buffered bytes.
+    fn send_chunk(&mut self) -> io::Result<()> {
+        if self.chunk.is_empty() {
+            return Ok(());
+        }
+        let chunk = Bytes::from(std::mem::take(&mut self.chunk));
+        self.send
+            .blocking_send(Ok(chunk))
+            .map_err(|_| io::Error::other("the restore has ended"))
+    }
+}
+
+impl Write for ChunkWriter {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let free = self.size().saturating_sub(self.chunk.len());
+        let count = bytes.len().min(free.max(1));
+        self.chunk.extend_from_slice(&bytes[..count]);
+        if self.chunk.len() >= self.size() {
+            self.send_chunk()?;
+        }
+        Ok(count)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}

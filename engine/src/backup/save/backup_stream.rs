@@ -1,0 +1,234 @@
+//! Backs up a single stream. The archive is received and checked in a temporary directory, requested again if the
+//! server sent incomplete data, and renamed to its target when it is complete.
+
+use std::fs;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use lifeboat_wait::pause_for;
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
+
+use super::message_export::export_messages;
+use super::preflight::{ConsumerGaps, SourceState, check_completeness, find_consumer_gaps};
+use super::receive::{ReceivedArchive, receive};
+use super::retry::RetryState;
+use crate::backup::Progress;
+use crate::backup::error::{BackupError, Result, check_name};
+use crate::backup::options::BackupOptions;
+use crate::backup::summary::BackupSummary;
+use crate::jetstream::{Connection, SnapshotOptions};
+use lifeboat_archive::model::Retention;
+use lifeboat_archive::offline::{
+    BackupFiles, BackupMethod, Manifest, SaveReason, SavedConsumer, Staging, assess_scan,
+};
+use lifeboat_archive::{ArchiveError, BackupLayout, CONSUMERS_FILE, Level, MANIFEST_FILE, Scan};
+
+/// Backs up a stream to a new directory.
+///
+/// The directory appears only when the backup is complete: every record was decoded and checked, the messages were
+/// compared with the stream, and all files were synced. A snapshot that fails or lacks messages is requested
+/// again.
+///
+/// # Errors
+/// [`BackupError::TargetExists`] before the first request. After any error, no files are left.
+pub async fn back_up_stream(
+    connection: &Connection,
+    stream: &str,
+    target: &Path,
+    options: BackupOptions,
+    progress: Arc<dyn Progress>,
+) -> Result<BackupSummary> {
+    let began = Instant::now();
+    check_name(stream)?;
+    Staging::check_target(target)?;
+    let mut retry = RetryState::new(options);
+    loop {
+        retry.attempts += 1;
+        let staging = Staging::create(target)?;
+        match attempt(connection, stream, staging, &mut retry, &progress).await {
+            Ok(scan) => {
+                let mut summary = summarize(target, scan)?;
+                summary.attempts = retry.attempts;
+                summary.elapsed = began.elapsed();
+                return Ok(summary);
+            }
+            Err(error) if retry.has_existed && error.is_stream_not_found() => {
+                let stream = stream.to_owned();
+                return Err(BackupError::StreamDeleted(stream));
+            }
+            Err(error) if !error.is_transient() => return Err(error),
+            Err(error) => {
+                let pause = retry.pause_after(error, connection, stream, &*progress)?;
+                pause_for(pause).await;
+            }
+        }
+    }
+}
+
+/// Makes one attempt, and renames the backup to its target if it is complete.
+async fn attempt(
+    connection: &Connection,
+    stream: &str,
+    staging: Staging,
+    retry: &mut RetryState,
+    progress: &Arc<dyn Progress>,
+) -> Result<Scan> {
+    // A cluster does not respond to snapshot requests for streams that do not exist or have no leader, so this is
+    // checked first.
+    let mut before = SourceState::fetch(connection, stream).await?;
+    retry.has_existed = true;
+    let mut options = retry.options.snapshot;
+    let link = connection.reserve_snapshot(&before.info, options).await;
+    if link.has_waited {
+        before = SourceState::fetch(connection, stream).await?;
+    }
+    options.no_consumers |= retry.separate_consumers;
+    progress.phase("receiving", Some(before.info.state.bytes));
+    let received =
+        receive_archive(connection, stream, &before, &staging, options, progress).await?;
+    progress.phase("checking", None);
+    if let Some(defect) = received.scan.defects.first_damage() {
+        return Err(BackupError::DamagedSnapshot {
+            stream: stream.to_owned(),
+            defect: ArchiveError::Damaged(defect.clone()),
+        });
+    }
+    let removed_meanwhile = check_completeness(connection, stream, &received).await?;
+    drop(link);
+    let gaps = if retry.options.snapshot.no_consumers {
+        ConsumerGaps::default()
+    } else {
+        let names = connection.consumer_names(stream).await;
+        let names = names.map_err(BackupError::request("listing the consumers"))?;
+        find_consumer_gaps(&before.consumers, &names, &received.scan)
+    };
+
+    let archive = BackupLayout::at(staging.path()).archive(received.scan.format);
+    fs::rename(&received.path, &archive).map_err(BackupError::io("renaming", &archive))?;
+    let metadata_sha256 = staging.write_metadata(&received.config, &received.state)?;
+    let saved_consumers_sha256 = match &gaps.saved[..] {
+        [] => None,
+        saved => Some(staging.write_json(CONSUMERS_FILE, &saved)?),
+    };
+    let manifest = Manifest {
+        metadata_sha256,
+        missing_consumers: gaps.missing,
+        saved_consumers_sha256,
+        removed_meanwhile,
+        stream_created: before.info.created.clone(),
+        without_consumers: retry.options.snapshot.no_consumers,
+        method: received.method,
+        server: before.server,
+        taken_at: now(),
+        ..Manifest::for_archive(stream, &received.scan, received.bytes, received.sha256)
+    };
+    staging.write_json(MANIFEST_FILE, &manifest)?;
+    staging.commit(None)?;
+    Ok(received.scan)
+}
+
+/// Returns the current time in RFC 3339.
+pub(crate) fn now() -> String {
+    let now = OffsetDateTime::now_utc();
+    now.format(&Rfc3339).unwrap_or_default()
+}
+
+/// Summarizes a sealed backup with the same assessment that all other commands use.
+fn summarize(directory: &Path, scan: Scan) -> Result<BackupSummary> {
+    let files = BackupFiles::open(directory)?;
+    let assessment = assess_scan(&files, Some(scan), Level::Content);
+    assessment.defects.check()?;
+    let missing = assessment.missing();
+    let decoded_bytes = assessment.scan.map_or(0, |scan| scan.stats.bytes);
+    let retention = files.config().map(Retention::from_config);
+    let has_subject_limit = retention.is_some_and(|retention| retention.per_subject.is_some());
+    let manifest = files.manifest.ok_or_else(|| BackupError::NotABackup {
+        path: directory.to_owned(),
+        reason: format!("{MANIFEST_FILE} is missing"),
+    })?;
+    let is_saved = |name: &str| {
+        let mut saved = files.saved_consumers.iter();
+        saved.any(|consumer| consumer.name == name)
+    };
+    let consumers = manifest.missing_consumers.iter();
+    let unsaved_consumers = consumers.filter(|name| !is_saved(name)).cloned().collect();
+    Ok(BackupSummary {
+        directory: directory.to_owned(),
+        consumers: assessment.consumers,
+        unsaved_consumers,
+        missing,
+        notes: notes(&manifest, &files.saved_consumers, has_subject_limit),
+        manifest,
+        attempts: 0,
+        decoded_bytes,
+        elapsed: Duration::ZERO,
+    })
+}
+
+fn notes(manifest: &Manifest, saved: &[SavedConsumer], has_subject_limit: bool) -> Vec<String> {
+    let mut notes = Vec::new();
+    let saved = saved.iter();
+    let rolled_back = saved.filter(|consumer| consumer.reason == SaveReason::ResetToAckFloor);
+    let rolled_back: Vec<&str> = rolled_back.map(|consumer| &*consumer.name).collect();
+    if !rolled_back.is_empty() {
+        notes.push(format!(
+            "clusters of 2.15 save consumers at their ack floor: after a restore, {} will receive some \
+             acknowledged messages again",
+            rolled_back.join(", ")
+        ));
+    }
+    if manifest.removed_meanwhile > 0 {
+        notes.push(format!(
+            "{} messages were removed from the stream during the backup and are not in it",
+            manifest.removed_meanwhile
+        ));
+        if has_subject_limit {
+            notes.push(String::from(
+                "subjects or keys that were updated during the backup can be missing from it entirely; \
+                 pause the publishers and back up again if you need all of them",
+            ));
+        }
+    }
+    if manifest.method == BackupMethod::Messages {
+        notes.push(String::from(
+            "messages were read one by one, because the server creates no snapshots of memory streams",
+        ));
+    }
+    notes
+}
+
+/// Receives a snapshot. If the server creates none of this stream, exports its messages.
+async fn receive_archive(
+    connection: &Connection,
+    stream: &str,
+    before: &SourceState,
+    staging: &Staging,
+    options: SnapshotOptions,
+    progress: &Arc<dyn Progress>,
+) -> Result<ReceivedArchive> {
+    let directory = staging.path();
+    match connection.snapshot(stream, options).await {
+        Ok(snapshot) => {
+            let chunk = options.chunk(connection);
+            receive(snapshot, stream, directory, chunk, progress).await
+        }
+        Err(error) if before.is_in_memory() && error.is_snapshot_error() => {
+            let with_consumers = !options.no_consumers;
+            let exporting = export_messages(
+                connection,
+                stream,
+                before,
+                with_consumers,
+                directory,
+                progress,
+            );
+            exporting.await
+        }
+        Err(error) => {
+            let doing = format!("requesting a snapshot of {stream}");
+            Err(BackupError::request(doing)(error))
+        }
+    }
+}

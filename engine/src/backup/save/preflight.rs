@@ -1,0 +1,151 @@
+//! Reads the state of a stream before its backup, and finds out afterwards what the archive lacks.
+
+use semver::Version;
+use serde::Deserialize as _;
+use serde_json::Value;
+
+use super::receive::ReceivedArchive;
+use crate::backup::error::{BackupError, Result};
+use crate::jetstream::{Connection, ConsumerInfo, ConsumerList, StreamInfo};
+use lifeboat_archive::model::did_you_mean;
+use lifeboat_archive::offline::{SaveReason, SavedConsumer};
+use lifeboat_archive::{Scan, Sequences};
+
+/// The number of lost messages after which the search for more may stop.
+const MAX_COUNTED: u64 = 1000;
+
+/// The state of a stream before its backup.
+pub(super) struct SourceState {
+    /// The message counts and sequences, as the server sent them.
+    pub(crate) state: Value,
+    pub(crate) info: StreamInfo,
+    pub(crate) consumers: ConsumerList,
+    /// The version of the server that leads the stream.
+    pub(crate) server: Option<Version>,
+}
+
+impl SourceState {
+    pub(crate) async fn fetch(connection: &Connection, stream: &str) -> Result<Self> {
+        let failed = || BackupError::request(format!("reading the state of stream {stream}"));
+        let response = match connection.stream_info_json(stream).await {
+            Err(error) if error.is_stream_not_found() => {
+                // The names are only needed for a suggestion.
+                let names = connection.stream_names().await.unwrap_or_default();
+                return Err(BackupError::StreamNotFound {
+                    stream: stream.to_owned(),
+                    hint: did_you_mean(stream, &names),
+                });
+            }
+            response => response.map_err(failed())?,
+        };
+        let info = StreamInfo::deserialize(&response).map_err(|error| BackupError::Io {
+            what: format!("decoding the state of stream {stream}"),
+            source: error.into(),
+        })?;
+        if info.cluster.is_some() && info.leader().is_none() {
+            return Err(BackupError::NoLeader(stream.to_owned()));
+        }
+        let consumers = connection.list_consumers(stream).await.map_err(failed())?;
+        Ok(Self {
+            state: response["state"].clone(),
+            server: connection.leader_version(&info).await,
+            info,
+            consumers,
+        })
+    }
+
+    /// Whether the stream has memory storage. Servers up to 2.14 create no snapshots of such streams.
+    pub(crate) fn is_in_memory(&self) -> bool {
+        self.info.config["storage"] == "memory"
+    }
+}
+
+/// The consumers that an archive lacks or has at an earlier position.
+#[derive(Debug, Default)]
+pub(super) struct ConsumerGaps {
+    /// The names of the consumers that the archive lacks.
+    pub(crate) missing: Vec<String>,
+    /// The consumers whose position is known, to be saved next to the archive.
+    pub(crate) saved: Vec<SavedConsumer>,
+}
+
+/// Compares the consumers before the backup with those in the archive. `names` are the consumers that still exist:
+/// a consumer that was deleted during the backup is not missing.
+pub(super) fn find_consumer_gaps(
+    before: &ConsumerList,
+    names: &[String],
+    scan: &Scan,
+) -> ConsumerGaps {
+    let mut gaps = ConsumerGaps::default();
+    let find = |name: &str| {
+        let mut archived = scan.consumers.iter();
+        archived.find(|consumer| consumer.name == name)
+    };
+    for info in &before.infos {
+        let reason = match find(&info.name) {
+            None if names.contains(&info.name) => {
+                gaps.missing.push(info.name.clone());
+                SaveReason::NotInArchive
+            }
+            Some(archived) if archived.state.delivered.stream < info.delivered.stream => {
+                SaveReason::ResetToAckFloor
+            }
+            _ => continue,
+        };
+        gaps.saved.push(saved_consumer(info, reason));
+    }
+    for name in &before.unresponsive {
+        if find(name).is_none() && names.contains(name) {
+            gaps.missing.push(name.clone());
+        }
+    }
+    gaps
+}
+
+/// Converts a consumer to the form in which it is saved next to the archive.
+pub(super) fn saved_consumer(info: &ConsumerInfo, reason: SaveReason) -> SavedConsumer {
+    SavedConsumer {
+        name: info.name.clone(),
+        reason,
+        created: info.created.clone(),
+        config: info.config.clone(),
+        delivered: info.delivered,
+        ack_floor: info.ack_floor,
+        num_ack_pending: info.num_ack_pending,
+    }
+}
+
+/// Compares an archive with its stream. Returns the number of messages that were removed from the stream during
+/// the backup and are not in the archive.
+///
+/// Servers up to 2.14 silently leave out messages from a snapshot while others are evicted or purged
+/// (`filestore.go`, the loop over `fs.blks` in `streamSnapshot`), and restore the incomplete archive without an
+/// error. Version 2.15 leaves out messages that it cannot read.
+pub(super) async fn check_completeness(
+    connection: &Connection,
+    stream: &str,
+    received: &ReceivedArchive,
+) -> Result<u64> {
+    let (before, scan) = (&received.decoded_state, &received.scan);
+    // A block archive may also contain messages that were published during the backup. They do not count here.
+    // Messages that were evicted during the backup are in the archive.
+    let found = scan.live.rank(before.last_seq) + scan.evicted.rank(before.last_seq);
+    let missing = before.messages.saturating_sub(found);
+    if missing == 0 {
+        return Ok(0);
+    }
+    let mut absent = Sequences::default();
+    absent.insert_range(before.first_seq.max(1)..=before.last_seq);
+    let absent = absent - &scan.live - &scan.evicted;
+    let failed = BackupError::request(format!("checking which messages {stream} still has"));
+    let lost = connection.stored_among(stream, absent, MAX_COUNTED).await;
+    let lost = lost.map_err(failed)?;
+    match lost.min() {
+        None => Ok(missing),
+        Some(first) => Err(BackupError::IncompleteSnapshot {
+            stream: stream.to_owned(),
+            lost: lost.len(),
+            first,
+        }),
+    }
+}

@@ -1,0 +1,136 @@
+//! Receives a snapshot. One thread writes the chunks to disk while another one decodes and checks them, so the
+//! backup is verified shortly after the last chunk arrives.
+
+use std::fs::File;
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::thread;
+
+use bytes::Bytes;
+use serde_json::Value;
+use tokio::sync::mpsc::{self, Receiver};
+
+use crate::backup::Progress;
+use crate::backup::blocking::{ChunkReader, join, run_blocking};
+use crate::backup::error::{BackupError, Result};
+use crate::jetstream::{Snapshot, StreamState};
+use lifeboat_archive::offline::{BackupMethod, DigestWriter};
+use lifeboat_archive::{Archive, ReadCallback, Scan};
+
+/// Maximum number of bytes that wait for the disk or the decoder. It is more than a server sends without an
+/// acknowledgement. At the limit chunks are no longer acknowledged, which slows down the server.
+const MAX_BUFFERED_BYTES: usize = 64 << 20;
+
+/// Number of written bytes after which the file is synced.
+const SYNC_INTERVAL: usize = 32 << 20;
+
+/// An archive that was received and scanned, with what the server reported about the stream.
+pub(super) struct ReceivedArchive {
+    pub(crate) path: PathBuf,
+    pub(crate) bytes: u64,
+    pub(super) sha256: String,
+    pub(crate) scan: Scan,
+    pub(crate) config: Value,
+    pub(crate) state: Value,
+    pub(super) decoded_state: StreamState,
+    pub(super) method: BackupMethod,
+}
+
+/// Receives a snapshot into a new file in `directory`, and scans it at the same time.
+pub(super) async fn receive(
+    mut snapshot: Snapshot,
+    stream: &str,
+    directory: &Path,
+    chunk_bytes: usize,
+    progress: &Arc<dyn Progress>,
+) -> Result<ReceivedArchive> {
+    let path = directory.join("received.s2");
+    let file = File::create_new(&path).map_err(BackupError::io("creating", &path))?;
+    let capacity = (MAX_BUFFERED_BYTES / chunk_bytes.max(1)).clamp(4, 4096);
+    let (to_disk, chunks) = mpsc::channel(capacity);
+    let writing = tokio::task::spawn_blocking(move || write_chunks(file, chunks));
+    let (to_scan, chunks) = mpsc::channel(capacity);
+    let on_decoded = report_decoded(Arc::clone(progress));
+    let scanning = tokio::task::spawn_blocking(move || {
+        let input = ChunkReader::new(chunks);
+        Archive::scan_reader(input, on_decoded, &mut |_| {})
+    });
+    let received = async {
+        while let Some(chunk) = snapshot.next_chunk().await? {
+            // If the scan has failed, its result below contains the reason.
+            let _ended = to_scan.send(chunk.clone()).await;
+            if to_disk.send(chunk).await.is_err() {
+                break;
+            }
+        }
+        Ok(())
+    }
+    .await;
+    drop((to_disk, to_scan));
+    let written = join(writing).await;
+    let scan = join(scanning).await;
+    received.map_err(BackupError::request(format!("receiving {stream}")))?;
+    let (sha256, bytes) = written?.map_err(BackupError::io("writing", &path))?;
+    let mut scan = scan?.map_err(|defect| BackupError::DamagedSnapshot {
+        stream: stream.to_owned(),
+        defect,
+    })?;
+    let state = snapshot.stream_state();
+    let state = state.map_err(BackupError::request("reading the state of the stream"))?;
+    if !scan.is_exact {
+        let archive = Archive::open(&path)?.starting_at(state.first_seq);
+        scan = run_blocking(move || archive.complete_scan(&mut scan).map(|()| scan)).await??;
+    }
+    Ok(ReceivedArchive {
+        path,
+        bytes,
+        sha256,
+        scan,
+        config: snapshot.config,
+        state: snapshot.state,
+        decoded_state: state,
+        method: BackupMethod::Snapshot,
+    })
+}
+
+/// Writes chunks to a file and syncs it. A separate thread syncs the file repeatedly while more chunks arrive, so
+/// the last sync is short. Returns the SHA-256 and the size.
+fn write_chunks(file: File, mut chunks: Receiver<Bytes>) -> io::Result<(String, u64)> {
+    let to_sync = file.try_clone()?;
+    thread::scope(|scope| {
+        let (request_sync, requests) = std::sync::mpsc::sync_channel(1);
+        let syncing = scope.spawn(move || {
+            while requests.recv().is_ok() {
+                to_sync.sync_data()?;
+            }
+            Ok(())
+        });
+        let mut output = DigestWriter::new(file);
+        let mut unsynced = 0;
+        while let Some(chunk) = chunks.blocking_recv() {
+            output.write_all(&chunk)?;
+            unsynced += chunk.len();
+            // If the previous sync is still running, the next one covers more.
+            if unsynced >= SYNC_INTERVAL && request_sync.try_send(()).is_ok() {
+                unsynced = 0;
+            }
+        }
+        drop(request_sync);
+        let synced = syncing.join();
+        synced.unwrap_or_else(|_| Err(io::Error::other("the sync thread panicked")))?;
+        let (file, sha256, bytes) = output.finish();
+        file.sync_all()?;
+        Ok((sha256, bytes))
+    })
+}
+
+/// Returns a callback that reports the total number of decoded bytes.
+fn report_decoded(progress: Arc<dyn Progress>) -> ReadCallback {
+    let decoded = AtomicU64::new(0);
+    Arc::new(move |bytes| {
+        progress.done(decoded.fetch_add(bytes, Ordering::Relaxed) + bytes);
+        Ok(())
+    })
+}

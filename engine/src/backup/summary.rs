@@ -1,0 +1,63 @@
+//! The results of backing up and restoring a stream.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use super::compare::missing_messages::MissingMessages;
+use lifeboat_archive::Consumer;
+use lifeboat_archive::offline::Manifest;
+
+/// The result of a successful backup.
+#[derive(Debug, Clone)]
+pub struct BackupSummary {
+    /// The directory of the backup.
+    pub directory: PathBuf,
+    /// The manifest.
+    pub manifest: Manifest,
+    /// The consumers that a restore creates.
+    pub consumers: Vec<Consumer>,
+    /// Names of the consumers that could not be saved, because they had no leader.
+    pub unsaved_consumers: BTreeSet<String>,
+    /// What the stream had and the backup does not have, in sentences.
+    pub missing: Vec<String>,
+    /// Additional information, in sentences. It does not make the backup incomplete.
+    pub notes: Vec<String>,
+    /// Number of snapshots that were requested, including the last one.
+    pub attempts: u32,
+    /// Size of the archive after decompression, in bytes.
+    pub decoded_bytes: u64,
+    /// How long the backup took.
+    pub elapsed: Duration,
+}
+
+/// The result of a successful restore.
+#[derive(Debug, Clone, Default)]
+pub struct RestoreSummary {
+    /// Name of the stream.
+    pub stream: String,
+    /// Whether the stream existed and was kept.
+    pub skipped: bool,
+    /// Number of restored messages.
+    pub messages: u64,
+    /// The last sequence.
+    pub last_sequence: u64,
+    /// Number of restored durable consumers.
+    pub consumers: usize,
+    /// The servers whose replicas were compared. The name of a standalone server is empty.
+    pub replicas: Vec<String>,
+    /// Messages that the server has already removed again.
+    pub missing_messages: MissingMessages,
+    /// Whether a manifest proves that the backup is complete.
+    pub sealed: bool,
+    /// What the original stream had and the restored stream lacks, in sentences.
+    pub missing: Vec<String>,
+    /// Durable consumers that lost their position, in sentences.
+    pub misplaced_consumers: Vec<String>,
+    /// Additional information, in sentences.
+    pub notes: Vec<String>,
+    /// The backup of the stream that was replaced.
+    pub replaced_backup: Option<PathBuf>,
+    /// How long the restore took.
+    pub elapsed: Duration,
+}
