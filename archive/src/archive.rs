@@ -4,6 +4,7 @@ use std::fmt;
 use std::fs;
 use std::io::Read;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use bytes::{Buf as _, Bytes};
 
@@ -16,6 +17,7 @@ use super::message::Message;
 use super::message_archive;
 use super::read_callback::{CountingReader, ReadCallback};
 use super::sequences::Sequences;
+use super::supplement::Supplement;
 use super::visitor::{Item, VisitResult, VisitStop, Visitor};
 use crate::files;
 
@@ -24,6 +26,7 @@ use crate::files;
 pub struct Archive {
     source: Source,
     on_read: Option<ReadCallback>,
+    supplement: Option<Arc<Supplement>>,
     /// First sequence of the stream when its backup began, or 0 if unknown.
     pub(super) first_sequence: u64,
 }
@@ -76,6 +79,7 @@ impl Archive {
         Self {
             source,
             on_read: None,
+            supplement: None,
             first_sequence: 0,
         }
     }
@@ -100,6 +104,15 @@ impl Archive {
     pub fn with_read_callback(&self, on_read: Option<&ReadCallback>) -> Self {
         Self {
             on_read: on_read.cloned(),
+            ..self.clone()
+        }
+    }
+
+    /// Returns the same archive with additional messages. [`Archive::messages`] reads both; a scan ignores them.
+    #[must_use]
+    pub fn with_supplement(&self, supplement: Supplement) -> Self {
+        Self {
+            supplement: Some(Arc::new(supplement)),
             ..self.clone()
         }
     }
@@ -145,11 +158,20 @@ impl Archive {
         on_message: &mut dyn FnMut(&Message<'_>) -> VisitResult,
     ) -> Result<()> {
         let is_live = |sequence| live.is_none_or(|live| live.contains(sequence));
+        let supplement = self.supplement.as_ref();
+        let mut supplement = supplement.map(|supplement| supplement.reader(live));
         let mut visitor = |item: Item<'_>| {
             if let Item::Message(message) = &item
                 && is_live(message.sequence)
             {
-                return on_message(message);
+                let before = (supplement.as_mut()).map_or(Ok(()), |added| {
+                    added.read_before(message.sequence, on_message)
+                });
+                let visited = before.and_then(|()| on_message(message));
+                if visited.is_err() {
+                    supplement = None;
+                }
+                return visited;
             }
             if let Item::Defect(defect) = item
                 && stop_at_damage
@@ -160,7 +182,11 @@ impl Archive {
             Ok(())
         };
         self.open_reader(Level::Checksums)?
-            .walk(Level::Checksums, &mut visitor)
+            .walk(Level::Checksums, &mut visitor)?;
+        match supplement.map(|mut added| added.read_before(u64::MAX, on_message)) {
+            Some(Err(VisitStop::Error(error))) => Err(error),
+            Some(Ok(()) | Err(VisitStop::EndedEarly)) | None => Ok(()),
+        }
     }
 
     /// Opens the archive and detects its format and compression.

@@ -40,6 +40,7 @@ mod sequences;
 mod stats;
 mod stream_directory;
 mod stream_state;
+mod supplement;
 mod visitor;
 mod write;
 
@@ -61,6 +62,7 @@ pub use sequences::Sequences;
 pub use stats::{MessageTotals, Stats};
 pub use stream_directory::{StreamDirectory, read_stream_directory};
 pub use stream_state::{StreamState, time_text};
+pub use supplement::Supplement;
 pub use visitor::{StreamMeta, VisitResult, VisitStop};
 pub use write::{
     Stream, copy_blocks, write_directory, write_gzipped, write_message_archive, write_tar,

@@ -52,7 +52,16 @@ impl Archive {
     /// # Errors
     /// Fails only if the archive can't be read or its format is not supported. Damage is part of the scan.
     pub fn scan(&self, level: Level) -> Result<Scan> {
-        let mut scan = scan_all(self.open_reader(level)?, level, &mut |_| {})?;
+        self.scan_with(level, &mut |_| {})
+    }
+
+    /// Like [`Archive::scan`]. Passes every message to `on_message`, including messages that turn out to be deleted.
+    pub(super) fn scan_with(
+        &self,
+        level: Level,
+        on_message: &mut dyn FnMut(&Message<'_>),
+    ) -> Result<Scan> {
+        let mut scan = scan_all(self.open_reader(level)?, level, on_message)?;
         self.complete_scan(&mut scan)?;
         Ok(scan)
     }

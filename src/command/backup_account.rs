@@ -4,13 +4,15 @@ use bytesize::ByteSize;
 use serde_json::{Map, Value, json};
 
 use super::interrupt::supervise;
-use super::output::{add_counts, print_result, report_missing, start_output};
+use super::output::{
+    add_counts, print_result, report_missing, report_notes, start_output, with_notes,
+};
 use super::{Outcome, backup, connect, interruption};
 use crate::cli::BackupAccount;
 use crate::compat::backup_output::BACKUP_ACCOUNT;
 use crate::ui::{self, AccountBars};
 use lifeboat_archive::model::count;
-use lifeboat_archive::offline::{StreamRecord, resumable_path};
+use lifeboat_archive::offline::{StreamRecord, read_notes, resumable_path};
 use lifeboat_engine::backup::{AccountOptions, AccountSummary, BackupError, back_up_account};
 
 pub(super) async fn run(options: BackupAccount) -> Outcome {
@@ -41,14 +43,16 @@ pub(super) async fn run(options: BackupAccount) -> Outcome {
     };
     bars.clear();
     let summary = summary?;
+    let notes = read_notes(directory);
     print_result(
         options.output.json,
-        || BACKUP_ACCOUNT.add_to(summary_json(&summary)),
+        || BACKUP_ACCOUNT.add_to(with_notes(summary_json(&summary), &notes)),
         || summary_text(&summary),
     )?;
     if summary.record.streams.is_empty() {
         ui::status("note: the account has no streams");
     }
+    report_notes(&notes);
     Ok(report_missing(&summary.record.missing()))
 }
 

@@ -12,12 +12,13 @@ use crate::cli::Cat;
 use crate::{report, ui};
 use lifeboat_archive::ArchiveError;
 use lifeboat_archive::offline::{
-    BackupFiles, MessageFilter, OfflineError, ReadSummary, read_messages,
+    BackupFiles, MessageFilter, OfflineError, ReadSummary, read_messages, read_notes,
 };
 
 pub(super) async fn run(options: Cat) -> Outcome {
     let filter = filter(&options)?;
     let backup = options.backup;
+    let notes = read_notes(&backup);
     // On a terminal, the progress bar would overwrite messages.
     let no_progress = options.no_progress || ui::output_is_terminal();
     let summary = run_with_progress("reading", no_progress, move |on_read| {
@@ -45,6 +46,7 @@ pub(super) async fn run(options: Cat) -> Outcome {
         }
     })
     .await?;
+    report_notes(&notes);
     Ok(report_missing(&summary.missing))
 }
 

@@ -4,12 +4,12 @@ use serde_json::json;
 
 use super::Outcome;
 use super::offline::{read_stream_config, run_with_progress};
-use super::output::{print_result, report_missing, start_output};
+use super::output::{print_result, report_missing, report_notes, start_output};
 use crate::cli::Convert;
 use crate::compat::backup_output::CONVERT;
 use lifeboat_archive::ArchiveFormat;
 use lifeboat_archive::model::count;
-use lifeboat_archive::offline::{BackupFiles, RewriteOptions, convert};
+use lifeboat_archive::offline::{BackupFiles, RewriteOptions, convert, read_notes};
 
 pub(super) async fn run(options: Convert) -> Outcome {
     start_output(&options.output);
@@ -30,11 +30,13 @@ pub(super) async fn run(options: Convert) -> Outcome {
         convert(&files, &target, &rewrite_options, Some(&on_read))
     })
     .await?;
+    let notes = read_notes(&directory);
     let json = || {
         json!({
             "directory": directory,
             "manifest": manifest,
             "missing": manifest.missing,
+            "notes": notes,
         })
     };
     let text = || {
@@ -49,5 +51,6 @@ pub(super) async fn run(options: Convert) -> Outcome {
         )
     };
     print_result(options.output.json, || CONVERT.add_to(json()), text)?;
+    report_notes(&notes);
     Ok(report_missing(&manifest.missing))
 }

@@ -4,11 +4,11 @@ use serde_json::json;
 
 use super::Outcome;
 use super::offline::{read_stream_config, run_with_progress};
-use super::output::{print_result, report_missing, start_output};
+use super::output::{print_result, report_missing, report_notes, start_output};
 use crate::cli::Extract;
 use crate::compat::backup_output::EXTRACT;
 use lifeboat_archive::model::count;
-use lifeboat_archive::offline::{BackupFiles, ExtractOptions, extract};
+use lifeboat_archive::offline::{BackupFiles, ExtractOptions, extract, read_notes};
 
 pub(super) async fn run(options: Extract) -> Outcome {
     start_output(&options.output);
@@ -20,6 +20,7 @@ pub(super) async fn run(options: Extract) -> Outcome {
         stopped: options.stopped,
     };
     let (backup, data) = (options.backup, options.data_dir);
+    let notes = read_notes(&backup);
     let extracted = run_with_progress("extracting", options.output.no_progress, move |on_read| {
         let files = BackupFiles::open(&backup)?;
         extract(&files, &data, &extract_options, Some(&on_read))
@@ -32,6 +33,7 @@ pub(super) async fn run(options: Extract) -> Outcome {
             "messages": extracted.messages,
             "consumers": extracted.consumers,
             "missing": extracted.missing,
+            "notes": notes,
         })
     };
     let text = || {
@@ -45,5 +47,6 @@ pub(super) async fn run(options: Extract) -> Outcome {
         )
     };
     print_result(options.output.json, || EXTRACT.add_to(json()), text)?;
+    report_notes(&notes);
     Ok(report_missing(&extracted.missing))
 }

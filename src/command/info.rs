@@ -4,14 +4,14 @@ use serde_json::json;
 
 use super::Outcome;
 use super::offline::run_with_progress;
-use super::output::{print_result, report_missing, start_output};
+use super::output::{print_result, report_missing, report_notes, start_output, with_notes};
 use crate::cli::Info;
 use crate::compat::backup_output;
 use crate::exit::Exit;
 use crate::model::quote_path;
 use crate::{report, ui};
 use lifeboat_archive::Severity;
-use lifeboat_archive::offline::{AccountFiles, BackupFiles, inspect, inspect_account};
+use lifeboat_archive::offline::{AccountFiles, BackupFiles, inspect, inspect_account, read_notes};
 
 pub(super) async fn run(options: Info) -> Outcome {
     start_output(&options.output);
@@ -27,12 +27,15 @@ pub(super) async fn run(options: Info) -> Outcome {
         0 => usize::MAX,
         subjects => subjects,
     };
+    let notes = read_notes(&options.backup);
     let text = if options.output.json {
-        report::info_json(&mut info, subjects)?
+        let info = serde_json::from_str(&report::info_json(&mut info, subjects)?)?;
+        serde_json::to_string_pretty(&with_notes(info, &notes))?
     } else {
         report::info_text(&info, subjects)
     };
     ui::print(&text)?;
+    report_notes(&notes);
     if info.defects > 0 {
         ui::status(&format!(
             "warning: the backup has {} defects; `lifeboat verify {}` lists them",
@@ -53,11 +56,13 @@ async fn show_account(options: &Info) -> Outcome {
         inspect_account(&AccountFiles::open(&backup)?, Some(&on_read))
     })
     .await?;
+    let notes = read_notes(&options.backup);
     print_result(
         options.output.json,
-        || backup_output::account_info(json!(info), &options.backup),
+        || backup_output::account_info(with_notes(json!(info), &notes), &options.backup),
         || report::account_text(&info),
     )?;
+    report_notes(&notes);
     for damage in &info.damage {
         ui::status(&format!("damaged: {damage}"));
     }

@@ -1,6 +1,7 @@
 //! The output that the commands have in common.
 
 use serde::Serialize;
+use serde_json::Value;
 
 use super::Failure;
 use crate::cli::Output;
@@ -51,4 +52,10 @@ pub(super) fn report_notes(notes: &[String]) {
     for note in notes {
         ui::status(&format!("note: {note}"));
     }
+}
+
+/// Adds the notes of a backup to the JSON object of a result.
+pub(super) fn with_notes(mut result: Value, notes: &[String]) -> Value {
+    result["notes"] = Value::from(notes);
+    result
 }

@@ -2,13 +2,15 @@
 
 use super::Outcome;
 use super::offline::run_with_progress;
-use super::output::{print_result, start_output};
+use super::output::{print_result, report_notes, start_output, with_notes};
 use crate::cli::Verify;
 use crate::compat::backup_output::{VERIFY_ACCOUNT, VERIFY_STREAM};
 use crate::exit::Exit;
 use crate::report;
 use lifeboat_archive::Level;
-use lifeboat_archive::offline::{AccountFiles, BackupFiles, VerifyResult, verify, verify_account};
+use lifeboat_archive::offline::{
+    AccountFiles, BackupFiles, VerifyResult, read_notes, verify, verify_account,
+};
 
 pub(super) async fn run(options: Verify) -> Outcome {
     start_output(&options.output);
@@ -18,6 +20,7 @@ pub(super) async fn run(options: Verify) -> Outcome {
         _ => Level::Content,
     };
     let (backup, no_progress) = (options.backup, options.output.no_progress);
+    let notes = read_notes(&backup);
     let result = if AccountFiles::is_account(&backup) {
         let report = run_with_progress("verifying", no_progress, move |on_read| {
             verify_account(&AccountFiles::open(&backup)?, level, Some(&on_read))
@@ -25,7 +28,12 @@ pub(super) async fn run(options: Verify) -> Outcome {
         .await?;
         print_result(
             options.output.json,
-            || VERIFY_ACCOUNT.add_to(report::account_verification_json(&report)),
+            || {
+                VERIFY_ACCOUNT.add_to(with_notes(
+                    report::account_verification_json(&report),
+                    &notes,
+                ))
+            },
             || report::account_verification_text(&report),
         )?;
         report.result
@@ -36,11 +44,12 @@ pub(super) async fn run(options: Verify) -> Outcome {
         .await?;
         print_result(
             options.output.json,
-            || VERIFY_STREAM.add_to(report::verification_json(&report)),
+            || VERIFY_STREAM.add_to(with_notes(report::verification_json(&report), &notes)),
             || report::verification_text(&report),
         )?;
         report.result
     };
+    report_notes(&notes);
     Ok(result.into())
 }
 

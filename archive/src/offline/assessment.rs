@@ -199,8 +199,12 @@ fn compare_metadata(backup: &BackupFiles, scan: &Scan) -> Vec<Defect> {
             let detail = "its content differs from the manifest";
             defects.push(DefectKind::Manifest.at("the archive", detail));
         }
+        let place = match manifest.converted_from {
+            Some(_) => "the original",
+            None => "the backup",
+        };
         let missing = manifest.missing.iter();
-        defects.extend(missing.map(|part| DefectKind::FewerMessages.at("the original", part)));
+        defects.extend(missing.map(|part| DefectKind::FewerMessages.at(place, part)));
         let missing = backup.missing_consumers().into_iter();
         defects.extend(missing.map(|part| DefectKind::FewerConsumers.at("the backup", part)));
     }

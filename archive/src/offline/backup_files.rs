@@ -121,6 +121,12 @@ impl BackupFiles {
         describe_missing(&manifest.missing_consumers, &self.saved_consumers)
     }
 
+    /// Describes what is missing from the backup according to its manifest.
+    pub fn missing(&self) -> Vec<String> {
+        let recorded = self.manifest.iter().flat_map(|manifest| &manifest.missing);
+        recorded.cloned().chain(self.missing_consumers()).collect()
+    }
+
     /// Returns the number of messages that were removed from the stream during the backup.
     pub(super) fn removed_meanwhile(&self) -> u64 {
         self.manifest

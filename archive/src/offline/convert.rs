@@ -3,18 +3,16 @@
 //! The new backup gets its name only when it is complete: it is written to a hidden directory, read to its end,
 //! compared with the original message by message, and described by a manifest.
 
-use std::fs::File;
-use std::io::BufWriter;
 use std::path::Path;
 
 use super::assessment::assess;
 use super::backup_files::BackupFiles;
-use super::digest::{DigestWriter, MessageDigest, sha256_of_file};
+use super::digest::sha256_of_file;
 use super::error::{OfflineError, Result};
 use super::manifest::{Manifest, SourceArchive};
 use super::rewrite_source::{RewriteOptions, RewriteSource};
 use super::staging::Staging;
-use crate::{Archive, BackupLayout, Level, MANIFEST_FILE, ReadCallback, Scan, time_text};
+use crate::{BackupLayout, Level, ReadCallback, Scan, time_text};
 
 /// Converts a backup into a new directory, in the layout of the `nats` CLI, and returns its manifest.
 ///
@@ -41,16 +39,7 @@ pub fn convert(
     let staging = Staging::create(target)?;
     let layout = BackupLayout::at(staging.path());
     let path = layout.archive(options.format);
-    let file = File::create_new(&path).map_err(OfflineError::io("creating", &path))?;
-    let output = DigestWriter::new(BufWriter::new(file));
-    let mut digest = MessageDigest::new();
-    let output = source.write(options.format, output, &mut |message| digest.add(message))?;
-    let (output, archive_sha256, archive_bytes) = output.finish();
-    let file = output.into_inner().map_err(|error| error.into_error());
-    file.and_then(|file| file.sync_all())
-        .map_err(OfflineError::io("writing", &path))?;
-    let written = Archive::open(&path)?.with_read_callback(on_read);
-    source.compare_written(digest.finish(), &written)?;
+    let (_, archive_sha256, archive_bytes) = source.write_file(options.format, &path, on_read)?;
     let metadata_sha256 = staging.write_metadata(&source.meta.config, &source.state)?;
     let original = backup.manifest.as_ref();
     let manifest = Manifest {
@@ -72,7 +61,7 @@ pub fn convert(
             archive_sha256,
         )
     };
-    staging.write_json(MANIFEST_FILE, &manifest)?;
+    manifest.write(&staging, backup.notes())?;
     staging.commit(on_read)?;
     Ok(manifest)
 }

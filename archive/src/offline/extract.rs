@@ -126,7 +126,7 @@ fn write_store(
         write_directory(stream, directory, &mut |message| digest.add(message))?;
     }
     let written = Archive::open(directory)?.with_read_callback(on_read);
-    source.compare_written(digest.finish(), &written)
+    source.compare_written(digest.finish(), &written).map(drop)
 }
 
 /// Syncs the entries of a directory and of all directories below it.

@@ -7,12 +7,28 @@ use serde_json::{Map, Value};
 
 use super::document::{DocumentError, read_document};
 use super::error::{OfflineError, Result};
-use super::staging::replace_json;
+use super::staging::{Staging, replace_json};
 use crate::model::ConsumerPosition;
-use crate::{ArchiveFormat, BackupLayout, Consumer, Scan, compat, files};
+use crate::{ArchiveFormat, BackupLayout, Consumer, MANIFEST_FILE, Scan, compat, files};
 
-/// The manifest version that we write.
-const VERSION: u32 = 1;
+/// The manifest version that we write. Version 2 added the notes.
+const VERSION: u32 = 2;
+
+/// The content of the file. The notes are not a field of [`Manifest`], which other programs construct.
+#[derive(Serialize, Deserialize)]
+pub(super) struct ManifestFile {
+    #[serde(flatten)]
+    manifest: Manifest,
+    /// Absent in version 1.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) notes: Option<Vec<String>>,
+}
+
+impl ManifestFile {
+    pub(super) fn read(path: &Path) -> Result<Self, DocumentError> {
+        read_document(path, VERSION, compat::upgrade_manifest).map(|(file, _)| file)
+    }
+}
 
 /// What a backup contains, with the checksums to verify it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -62,7 +78,7 @@ pub struct Manifest {
     /// The archive that this one was converted from.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub converted_from: Option<SourceArchive>,
-    /// Descriptions of what was missing from the archive that this one was converted from.
+    /// Descriptions of the messages that could not be saved, or that the original of a converted backup lacked.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub missing: Vec<String>,
     /// Version of the server that the backup was taken from. A converted backup keeps that of its original.
@@ -97,7 +113,19 @@ impl Manifest {
     }
 
     pub(super) fn read(path: &Path) -> Result<Self, DocumentError> {
-        read_document(path, VERSION, compat::upgrade_manifest).map(|(manifest, _)| manifest)
+        ManifestFile::read(path).map(|file| file.manifest)
+    }
+
+    /// Writes the manifest with the notes of the backup. This seals it, so all other files have to be written.
+    ///
+    /// # Errors
+    /// Fails if the file can't be written.
+    pub fn write(&self, staging: &Staging, notes: Vec<String>) -> Result<()> {
+        let file = ManifestFile {
+            manifest: self.clone(),
+            notes: Some(notes),
+        };
+        staging.write_json(MANIFEST_FILE, &file).map(drop)
     }
 
     /// Whether the manifest proves that the backup is complete. It does not if the backup was converted from one
@@ -134,9 +162,9 @@ pub fn mark_replaced(directory: &Path, replaced: bool) -> Result<()> {
 
 fn update_manifest(directory: &Path, update: impl FnOnce(&mut Manifest)) -> Result<()> {
     let path = BackupLayout::at(directory).manifest();
-    let mut manifest = Manifest::read(&path).map_err(|error| error.into_error(&path))?;
-    update(&mut manifest);
-    replace_json(&path, &manifest).map(drop)
+    let mut file = ManifestFile::read(&path).map_err(|error| error.into_error(&path))?;
+    update(&mut file.manifest);
+    replace_json(&path, &file).map(drop)
 }
 
 /// How the messages of a backup were read.

@@ -15,6 +15,7 @@ mod extract;
 mod info;
 mod manifest;
 mod messages;
+mod notes;
 mod ownership;
 mod packed;
 mod rewrite_source;
@@ -36,6 +37,7 @@ pub use extract::{ExtractOptions, ExtractSummary, extract};
 pub use info::{BackupInfo, inspect};
 pub use manifest::{BackupMethod, Manifest, SourceArchive, mark_replaced, set_saved_config};
 pub use messages::{MessageFilter, ReadSummary, read_messages};
+pub use notes::read_notes;
 pub use rewrite_source::{RewriteOptions, RewriteSource, is_mirror, raise_size_limit};
 pub use staging::{
     PARTIAL_PREFIX, Staging, commit_directory, lock_directory, remove_abandoned, remove_unfinished,

@@ -1,12 +1,15 @@
 //! A backup that is written again in another archive format, under another name or with another configuration.
 
-use std::io::Write;
+use std::fs::File;
+use std::io::{self, BufWriter, Write};
+use std::path::Path;
+use std::thread;
 
 use serde_json::{Map, Value};
 use time::OffsetDateTime;
 
 use super::backup_files::BackupFiles;
-use super::digest::MessageDigest;
+use super::digest::{DigestWriter, MessageDigest};
 use super::error::{OfflineError, Result};
 use super::info::deleted;
 use crate::{
@@ -122,6 +125,35 @@ impl RewriteSource {
         })
     }
 
+    /// Writes an archive to a new file, syncs it, and compares it with this backup. Returns its scan, its SHA-256 and its
+    /// size.
+    ///
+    /// # Errors
+    /// Fails if the file can't be written, or differs from this backup when it is read.
+    pub fn write_file(
+        &self,
+        format: ArchiveFormat,
+        path: &Path,
+        on_read: Option<&ReadCallback>,
+    ) -> Result<(Scan, String, u64)> {
+        let file = File::create_new(path).map_err(OfflineError::io("creating", path))?;
+        let output = DigestWriter::new(BufWriter::new(file));
+        let mut digest = MessageDigest::new();
+        let output = self.write(format, output, &mut |message| digest.add(message))?;
+        let (output, sha256, bytes) = output.finish();
+        let file = output.into_inner().map_err(|error| error.into_error());
+        let file = file.map_err(OfflineError::io("writing", path))?;
+        let written = Archive::open(path)?.with_read_callback(on_read);
+        let (synced, scan) = thread::scope(|scope| {
+            let syncing = scope.spawn(|| file.sync_all());
+            let scan = self.compare_written(digest.finish(), &written);
+            (syncing.join(), scan)
+        });
+        let synced = synced.unwrap_or_else(|_| Err(io::Error::other("the sync thread panicked")));
+        synced.map_err(OfflineError::io("writing", path))?;
+        Ok((scan?, sha256, bytes))
+    }
+
     /// Returns the stream in the form that the archive writers accept.
     pub(super) fn stream(&self) -> Stream<'_> {
         Stream {
@@ -136,12 +168,13 @@ impl RewriteSource {
     }
 
     /// Reads the written archive and compares it with this backup. `digest` is the digest of all messages that
-    /// were written.
-    pub(super) fn compare_written(&self, digest: [u64; 4], written: &Archive) -> Result<()> {
+    /// were written. Returns its scan.
+    pub(super) fn compare_written(&self, digest: [u64; 4], written: &Archive) -> Result<Scan> {
         let differs = |difference: String| Err(OfflineError::WrittenDiffers { difference });
         // The first sequence is known, so messages that have expired since are not left out.
         let written = written.clone().starting_at(self.state.first_seq);
-        let scan = written.scan(Level::Content)?;
+        let mut written_digest = MessageDigest::new();
+        let scan = written.scan_with(Level::Content, &mut |message| written_digest.add(message))?;
         if let Some(defect) = scan.defects.serious().next() {
             return differs(defect.to_string());
         }
@@ -158,15 +191,18 @@ impl RewriteSource {
         if positions(&scan.consumers) != positions(&self.scan.consumers) {
             return differs(String::from("a consumer has another position"));
         }
-        let mut written_digest = MessageDigest::new();
-        written.messages(Some(&scan.live), &mut |message| {
-            written_digest.add(message);
-            Ok(())
-        })?;
+        // Copied blocks also contain deleted messages.
+        if scan.stats.messages != scan.live.len() {
+            written_digest = MessageDigest::new();
+            written.messages(Some(&scan.live), &mut |message| {
+                written_digest.add(message);
+                Ok(())
+            })?;
+        }
         if written_digest.finish() != digest {
             return differs(String::from("a message has other content"));
         }
-        Ok(())
+        Ok(scan)
     }
 }
 

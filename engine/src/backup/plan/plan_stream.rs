@@ -95,6 +95,7 @@ pub async fn plan_restore_into(
     let mut plan = RestorePlan {
         obstacles: eviction_obstacles(original, &config, stored),
         missing: backup.missing.clone(),
+        notes: backup.files.notes(),
         messages,
         last_sequence: backup.scan.last_sequence,
         bytes,

@@ -1,0 +1,83 @@
+//! The notes of a backup: what its users should know, although nothing is missing. They are part of the manifest, so
+//! that every command shows the same ones.
+
+use std::path::Path;
+
+use super::account::AccountFiles;
+use super::account_streams::open_streams;
+use super::backup_files::BackupFiles;
+use super::consumers::{SaveReason, SavedConsumer};
+use super::manifest::{BackupMethod, Manifest, ManifestFile};
+use crate::BackupLayout;
+use crate::model::Retention;
+
+impl BackupFiles {
+    /// Returns the notes of the backup, in sentences. A backup without a manifest has none.
+    pub fn notes(&self) -> Vec<String> {
+        let Some(manifest) = &self.manifest else {
+            return Vec::new();
+        };
+        let directory = self.archive_path.parent().unwrap_or(Path::new(""));
+        let file = ManifestFile::read(&BackupLayout::at(directory).manifest());
+        match file.ok().and_then(|file| file.notes) {
+            Some(notes) => notes,
+            None => self.notes_of_version_1(manifest),
+        }
+    }
+
+    /// Such manifests have no notes, and their backups were not repaired.
+    fn notes_of_version_1(&self, manifest: &Manifest) -> Vec<String> {
+        let mut notes = manifest.describe(&self.saved_consumers);
+        let retention = self.config().map(Retention::from_config);
+        let has_keys = retention.is_some_and(|retention| retention.per_subject.is_some());
+        if manifest.removed_meanwhile > 0 && has_keys {
+            notes.push(String::from(
+                "an earlier release made this backup: keys and subjects that were updated meanwhile can be missing",
+            ));
+        }
+        notes
+    }
+}
+
+impl Manifest {
+    /// Returns the notes that follow from the manifest and the consumers that were saved beside the archive.
+    pub fn describe(&self, saved: &[SavedConsumer]) -> Vec<String> {
+        let mut notes = Vec::new();
+        let saved = saved.iter();
+        let rolled_back = saved.filter(|consumer| consumer.reason == SaveReason::ResetToAckFloor);
+        let rolled_back: Vec<&str> = rolled_back.map(|consumer| &*consumer.name).collect();
+        if !rolled_back.is_empty() {
+            notes.push(format!(
+                "clusters of 2.15 save consumers at their ack floor: after a restore, {} will receive some \
+                 acknowledged messages again",
+                rolled_back.join(", ")
+            ));
+        }
+        if self.removed_meanwhile > 0 {
+            notes.push(format!(
+                "{} messages were removed from the stream during the backup and are not in it",
+                self.removed_meanwhile
+            ));
+        }
+        if self.method == BackupMethod::Messages {
+            notes.push(String::from(
+                "messages were read one by one, because the server creates no snapshots of memory streams",
+            ));
+        }
+        notes
+    }
+}
+
+/// Returns the notes of the backup of a stream, or those of all streams of an account, each after the name of its
+/// stream. What can't be opened has no notes: [`verify`](super::verify()) reports why.
+pub fn read_notes(path: &Path) -> Vec<String> {
+    if !AccountFiles::is_account(path) {
+        return BackupFiles::open(path).map_or_else(|_| Vec::new(), |backup| backup.notes());
+    }
+    let streams = AccountFiles::open(path).and_then(|account| open_streams(&account));
+    let mut notes = Vec::new();
+    for (name, backup) in streams.map(|(backups, _)| backups).unwrap_or_default() {
+        notes.extend(backup.notes().iter().map(|note| format!("{name}: {note}")));
+    }
+    notes
+}
