@@ -39,6 +39,7 @@ pub use restore::restore_account::{
     AccountPlan, AccountRestoreSummary, plan_account, restore_account,
 };
 pub use restore::restore_stream::{restore_as_planned, restore_stream};
-pub use save::backup_account::{AccountSummary, back_up_account};
+pub use save::account_run::AccountSummary;
+pub use save::backup_account::back_up_account;
 pub use save::backup_stream::back_up_stream;
 pub use summary::{BackupSummary, RestoreSummary};

@@ -22,14 +22,14 @@ const MAX_REQUESTS: usize = 64;
 const MAX_RESPONSE_BYTES: usize = 48 << 20;
 
 /// Decides how many messages are requested at the same time, by the size of the earlier ones.
-pub(super) struct ReadAhead<'a> {
+pub(crate) struct ReadAhead<'a> {
     connection: &'a Connection,
     responses: usize,
     largest: usize,
 }
 
 impl<'a> ReadAhead<'a> {
-    pub(super) fn new(connection: &'a Connection) -> Self {
+    pub(crate) fn new(connection: &'a Connection) -> Self {
         Self {
             connection,
             responses: 0,
@@ -42,6 +42,15 @@ impl<'a> ReadAhead<'a> {
         self.connection.transfers().record(bytes);
         self.largest = self.largest.max(bytes);
         self.responses += 1;
+    }
+
+    /// Estimates the bytes in flight while this many messages are read.
+    pub(crate) fn expected_bytes(&self, messages: u64) -> u64 {
+        let each = match self.responses {
+            0 => self.connection.max_payload(),
+            _ => self.largest,
+        };
+        messages.min(MAX_REQUESTS as u64) * each as u64
     }
 
     pub(super) fn requests(&self) -> usize {
@@ -120,15 +129,14 @@ impl Connection {
         self.get_message(stream, &json!({ "seq": sequence })).await
     }
 
-    /// Returns the first message of a stream at or after a sequence, if there is one.
-    pub(super) async fn next_message(
+    /// Returns the message that a request selects, if there is one. The request is repeated during an election.
+    pub(super) async fn read_message(
         &self,
         stream: &str,
-        sequence: u64,
+        body: &Value,
     ) -> Result<Option<StoredMessage>> {
         let call = format!("STREAM.MSG.GET.{stream}");
-        let body = json!({ "seq": sequence, "next_by_subj": ">" });
-        optional_message(&call, self.read(&call, &body).await)
+        optional_message(&call, self.read(&call, body).await)
     }
 
     /// Waits until the link has room for [`read_messages`], or for a restore, of this many bytes.

@@ -14,7 +14,9 @@ use serde_json::json;
 use super::connection::Connection;
 use super::error::{RequestError, Result};
 use super::messages::ReadAhead;
+use super::stream::ClusterInfo;
 use lifeboat_archive::Sequences;
+use lifeboat_archive::model::StoredMessage;
 
 /// The longest list of deleted sequences that is requested: about 1 MB.
 const MAX_LISTED: u64 = 100_000;
@@ -41,9 +43,20 @@ impl StoredSequences {
     }
 }
 
+/// The sequences of a stream at one instant.
+pub(crate) struct SequenceListing {
+    pub(crate) last_sequence: u64,
+    /// Those with a message.
+    pub(crate) sequences: Sequences,
+    /// If not, the deleted sequences were too many to list, and are included.
+    pub(crate) is_exact: bool,
+}
+
 #[derive(Deserialize)]
 struct Response {
     state: State,
+    #[serde(default)]
+    cluster: Option<ClusterInfo>,
 }
 
 #[derive(Deserialize)]
@@ -94,7 +107,12 @@ impl Connection {
         let mut state = self.state(stream, false).await?;
         candidates &= state.range();
         if state.num_deleted > MAX_LISTED {
-            match self.probe(stream, candidates.clone(), enough).await {
+            let (mut read_ahead, mut found) = (ReadAhead::new(self), 0);
+            let probing = self.probe(stream, (candidates.clone(), ">"), &mut read_ahead, |_| {
+                found += 1;
+                found < enough
+            });
+            match probing.await {
                 Err(RequestError::PublishDenied(_))
                     if state.num_deleted <= MAX_LISTED_WITHOUT_PROBES => {}
                 probed => return probed,
@@ -106,21 +124,46 @@ impl Connection {
         Ok((candidates & state.range()) - state.deleted.into_iter().collect::<Sequences>())
     }
 
-    async fn state(&self, stream: &str, with_deleted: bool) -> Result<State> {
-        let call = format!("STREAM.INFO.{stream}");
-        let body = json!({ "deleted_details": with_deleted });
-        let response = self.read_within::<Response>(&call, &body, self.list_timeout());
-        Ok(response.await?.state)
+    /// Lists the sequences of a stream. Returns `None` if it has no leader.
+    pub(crate) async fn list_sequences(&self, stream: &str) -> Result<Option<SequenceListing>> {
+        let mut info = self.info(stream, false).await?;
+        if (1..=MAX_LISTED).contains(&info.state.num_deleted) {
+            info = self.info(stream, true).await?;
+        }
+        if info.cluster.is_some_and(|group| group.leader().is_none()) {
+            return Ok(None);
+        }
+        Ok(Some(SequenceListing {
+            last_sequence: info.state.last_seq,
+            is_exact: info.state.num_deleted == info.state.deleted.len() as u64,
+            sequences: info.state.range() - info.state.deleted.into_iter().collect::<Sequences>(),
+        }))
     }
 
-    /// Asks for the next message after the start of each range of candidates. One response rules out a whole gap.
-    async fn probe(&self, stream: &str, mut open: Sequences, enough: u64) -> Result<Sequences> {
-        let mut stored = Sequences::default();
+    async fn state(&self, stream: &str, with_deleted: bool) -> Result<State> {
+        Ok(self.info(stream, with_deleted).await?.state)
+    }
+
+    async fn info(&self, stream: &str, with_deleted: bool) -> Result<Response> {
+        let call = format!("STREAM.INFO.{stream}");
+        let body = json!({ "deleted_details": with_deleted });
+        self.read_within(&call, &body, self.list_timeout()).await
+    }
+
+    /// Reads the candidates that are stored and match a subject filter, in any order, while `on_message` returns `true`. It
+    /// asks for the next message after the start of each range of candidates, so one response rules out a whole gap.
+    pub(crate) async fn probe(
+        &self,
+        stream: &str,
+        (candidates, filter): (Sequences, &str),
+        read_ahead: &mut ReadAhead<'_>,
+        mut on_message: impl FnMut(&StoredMessage) -> bool,
+    ) -> Result<Sequences> {
+        let (mut open, mut stored) = (candidates.clone(), Sequences::default());
         let mut ranges = Vec::<RangeInclusive<u64>>::new();
         let mut probes = FuturesUnordered::new();
-        let mut read_ahead = ReadAhead::new(self);
         ranges.extend(open.min().zip(open.max()).map(|(first, last)| first..=last));
-        while stored.len() < enough {
+        loop {
             while probes.len() < read_ahead.requests()
                 && let Some(range) = ranges.pop()
             {
@@ -135,17 +178,21 @@ impl Connection {
                     ranges.push(middle + 1..=last);
                     last = middle;
                 }
-                probes.push(async move { (last, self.next_message(stream, first).await) });
+                let body = json!({ "seq": first, "next_by_subj": filter });
+                probes.push(async move { (first, last, self.read_message(stream, &body).await) });
             }
-            let Some((last, found)) = probes.next().await else {
+            let Some((first, last, found)) = probes.next().await else {
                 break;
             };
             let Some(message) = found? else {
+                open.remove_range(first..);
                 continue;
             };
             read_ahead.record(&message);
-            if open.remove(message.sequence) {
-                stored.insert(message.sequence);
+            open.remove_range(first..=message.sequence);
+            let is_new = candidates.contains(message.sequence) && stored.insert(message.sequence);
+            if is_new && !on_message(&message) {
+                break;
             }
             if message.sequence < last {
                 ranges.push(message.sequence + 1..=last);

@@ -38,7 +38,7 @@ pub(crate) struct Server {
 
 impl StreamInfo {
     /// Returns the version of the server that sent this response to `STREAM.INFO`, if it is 2.11 or newer.
-    pub(super) fn reported_version(&self) -> Option<Version> {
+    pub(crate) fn reported_version(&self) -> Option<Version> {
         self.config.get(FIELD_SINCE_2_11)?;
         self.config["metadata"][VERSION_KEY].as_str()?.parse().ok()
     }

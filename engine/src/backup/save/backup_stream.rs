@@ -1,10 +1,9 @@
 //! Backs up a single stream. The archive is received and checked in a temporary directory, requested again if the
 //! server sent incomplete data, and renamed to its target when it is complete.
 
-use std::fs;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use lifeboat_wait::pause_for;
 use time::OffsetDateTime;
@@ -13,23 +12,23 @@ use time::format_description::well_known::Rfc3339;
 use super::message_export::export_messages;
 use super::preflight::{ConsumerGaps, SourceState, check_completeness, find_consumer_gaps};
 use super::receive::{ReceivedArchive, receive};
+use super::repair::repair;
 use super::retry::RetryState;
+use super::seal::{seal, summarize};
 use crate::backup::Progress;
 use crate::backup::error::{BackupError, Result, check_name};
 use crate::backup::options::BackupOptions;
 use crate::backup::summary::BackupSummary;
 use crate::jetstream::{Connection, SnapshotOptions};
-use lifeboat_archive::model::Retention;
-use lifeboat_archive::offline::{
-    BackupFiles, BackupMethod, Manifest, SaveReason, SavedConsumer, Staging, assess_scan,
-};
-use lifeboat_archive::{ArchiveError, BackupLayout, CONSUMERS_FILE, Level, MANIFEST_FILE, Scan};
+use lifeboat_archive::offline::{Manifest, Staging};
+use lifeboat_archive::{ArchiveError, CONSUMERS_FILE, Scan};
 
 /// Backs up a stream to a new directory.
 ///
 /// The directory appears only when the backup is complete: every record was decoded and checked, the messages were
 /// compared with the stream, and all files were synced. A snapshot that fails or lacks messages is requested
-/// again.
+/// again. Keys, objects and jobs that were replaced during the snapshot are read afterwards; callers should check
+/// [`BackupSummary::missing`] for those that could not be.
 ///
 /// # Errors
 /// [`BackupError::TargetExists`] before the first request. After any error, no files are left.
@@ -53,6 +52,10 @@ pub async fn back_up_stream(
                 summary.attempts = retry.attempts;
                 summary.elapsed = began.elapsed();
                 return Ok(summary);
+            }
+            // A repair found another stream of the same name.
+            Err(error @ BackupError::StreamDeleted(_)) => {
+                pause_for(retry.pause_after(error, connection, stream, &*progress)?).await;
             }
             Err(error) if retry.has_existed && error.is_stream_not_found() => {
                 let stream = stream.to_owned();
@@ -86,7 +89,7 @@ async fn attempt(
     }
     options.no_consumers |= retry.separate_consumers;
     progress.phase("receiving", Some(before.info.state.bytes));
-    let received =
+    let mut received =
         receive_archive(connection, stream, &before, &staging, options, progress).await?;
     progress.phase("checking", None);
     if let Some(defect) = received.scan.defects.first_damage() {
@@ -97,6 +100,8 @@ async fn attempt(
     }
     let removed_meanwhile = check_completeness(connection, stream, &received).await?;
     drop(link);
+    let snapshot = (&mut received, removed_meanwhile);
+    let remarks = repair(connection, &before, snapshot, staging.path()).await?;
     let gaps = if retry.options.snapshot.no_consumers {
         ConsumerGaps::default()
     } else {
@@ -105,15 +110,13 @@ async fn attempt(
         find_consumer_gaps(&before.consumers, &names, &received.scan)
     };
 
-    let archive = BackupLayout::at(staging.path()).archive(received.scan.format);
-    fs::rename(&received.path, &archive).map_err(BackupError::io("renaming", &archive))?;
-    let metadata_sha256 = staging.write_metadata(&received.config, &received.state)?;
     let saved_consumers_sha256 = match &gaps.saved[..] {
         [] => None,
         saved => Some(staging.write_json(CONSUMERS_FILE, &saved)?),
     };
     let manifest = Manifest {
-        metadata_sha256,
+        stream: stream.to_owned(),
+        missing: remarks.missing,
         missing_consumers: gaps.missing,
         saved_consumers_sha256,
         removed_meanwhile,
@@ -122,9 +125,10 @@ async fn attempt(
         method: received.method,
         server: before.server,
         taken_at: now(),
-        ..Manifest::for_archive(stream, &received.scan, received.bytes, received.sha256)
+        ..Manifest::default()
     };
-    staging.write_json(MANIFEST_FILE, &manifest)?;
+    let notes = [manifest.describe(&gaps.saved), remarks.notes].concat();
+    seal(&staging, &received, manifest, notes)?;
     staging.commit(None)?;
     Ok(received.scan)
 }
@@ -133,70 +137,6 @@ async fn attempt(
 pub(crate) fn now() -> String {
     let now = OffsetDateTime::now_utc();
     now.format(&Rfc3339).unwrap_or_default()
-}
-
-/// Summarizes a sealed backup with the same assessment that all other commands use.
-fn summarize(directory: &Path, scan: Scan) -> Result<BackupSummary> {
-    let files = BackupFiles::open(directory)?;
-    let assessment = assess_scan(&files, Some(scan), Level::Content);
-    assessment.defects.check()?;
-    let missing = assessment.missing();
-    let decoded_bytes = assessment.scan.map_or(0, |scan| scan.stats.bytes);
-    let retention = files.config().map(Retention::from_config);
-    let has_subject_limit = retention.is_some_and(|retention| retention.per_subject.is_some());
-    let manifest = files.manifest.ok_or_else(|| BackupError::NotABackup {
-        path: directory.to_owned(),
-        reason: format!("{MANIFEST_FILE} is missing"),
-    })?;
-    let is_saved = |name: &str| {
-        let mut saved = files.saved_consumers.iter();
-        saved.any(|consumer| consumer.name == name)
-    };
-    let consumers = manifest.missing_consumers.iter();
-    let unsaved_consumers = consumers.filter(|name| !is_saved(name)).cloned().collect();
-    Ok(BackupSummary {
-        directory: directory.to_owned(),
-        consumers: assessment.consumers,
-        unsaved_consumers,
-        missing,
-        notes: notes(&manifest, &files.saved_consumers, has_subject_limit),
-        manifest,
-        attempts: 0,
-        decoded_bytes,
-        elapsed: Duration::ZERO,
-    })
-}
-
-fn notes(manifest: &Manifest, saved: &[SavedConsumer], has_subject_limit: bool) -> Vec<String> {
-    let mut notes = Vec::new();
-    let saved = saved.iter();
-    let rolled_back = saved.filter(|consumer| consumer.reason == SaveReason::ResetToAckFloor);
-    let rolled_back: Vec<&str> = rolled_back.map(|consumer| &*consumer.name).collect();
-    if !rolled_back.is_empty() {
-        notes.push(format!(
-            "clusters of 2.15 save consumers at their ack floor: after a restore, {} will receive some \
-             acknowledged messages again",
-            rolled_back.join(", ")
-        ));
-    }
-    if manifest.removed_meanwhile > 0 {
-        notes.push(format!(
-            "{} messages were removed from the stream during the backup and are not in it",
-            manifest.removed_meanwhile
-        ));
-        if has_subject_limit {
-            notes.push(String::from(
-                "subjects or keys that were updated during the backup can be missing from it entirely; \
-                 pause the publishers and back up again if you need all of them",
-            ));
-        }
-    }
-    if manifest.method == BackupMethod::Messages {
-        notes.push(String::from(
-            "messages were read one by one, because the server creates no snapshots of memory streams",
-        ));
-    }
-    notes
 }
 
 /// Receives a snapshot. If the server creates none of this stream, exports its messages.

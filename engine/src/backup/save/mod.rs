@@ -1,10 +1,15 @@
 //! Backs up streams and accounts.
 
+mod account_copies;
+mod account_order;
+mod account_queues;
+pub(super) mod account_run;
 mod account_staging;
 pub(super) mod backup_account;
 pub(super) mod backup_stream;
 mod message_export;
-mod mirrors_ahead;
 mod preflight;
 mod receive;
+mod repair;
 mod retry;
+mod seal;

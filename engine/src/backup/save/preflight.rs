@@ -42,9 +42,7 @@ impl SourceState {
             what: format!("decoding the state of stream {stream}"),
             source: error.into(),
         })?;
-        if info.cluster.is_some() && info.leader().is_none() {
-            return Err(BackupError::NoLeader(stream.to_owned()));
-        }
+        let info = require_leader(info)?;
         let consumers = connection.list_consumers(stream).await.map_err(failed())?;
         Ok(Self {
             state: response["state"].clone(),
@@ -57,6 +55,20 @@ impl SourceState {
     /// Whether the stream has memory storage. Servers up to 2.14 create no snapshots of such streams.
     pub(crate) fn is_in_memory(&self) -> bool {
         self.info.config["storage"] == "memory"
+    }
+}
+
+/// Returns the configuration and state of a stream, as its leader reports them.
+pub(super) async fn fetch_info(connection: &Connection, stream: &str) -> Result<StreamInfo> {
+    let failed = BackupError::request(format!("reading the state of stream {stream}"));
+    require_leader(connection.stream_info(stream).await.map_err(failed)?)
+}
+
+/// Without a leader, a follower responds, whose state can be old.
+fn require_leader(info: StreamInfo) -> Result<StreamInfo> {
+    match info.cluster.is_some() && info.leader().is_none() {
+        true => Err(BackupError::NoLeader(info.name().to_owned())),
+        false => Ok(info),
     }
 }
 

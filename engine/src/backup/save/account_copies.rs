@@ -1,0 +1,208 @@
+//! Makes the backups of mirrors and streams with sources fit those of their upstreams.
+//!
+//! A copy that was saved earlier than its upstream lacks what it received in between, and the upstream may have removed
+//! that. A copy that was saved later is ahead, and would skip the next messages of its upstream after a restore.
+
+use std::collections::BTreeSet;
+use std::fs;
+
+use futures_util::StreamExt as _;
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
+
+use super::account_run::AccountRun;
+use super::preflight::fetch_info;
+use super::repair::{Additions, Repair};
+use super::seal::SealedBackup;
+use crate::backup::error::{BackupError, Result};
+use crate::jetstream::read_messages;
+use lifeboat_archive::model::{StoredMessage, upstreams};
+use lifeboat_archive::offline::{Manifest, is_mirror};
+
+/// The number of messages of a copy that are searched for the next one from an upstream.
+const MAX_SEARCHED: u64 = 1000;
+
+/// A stream that copies another one of the account.
+struct Link {
+    copy: String,
+    upstream: String,
+    is_mirror: bool,
+}
+
+impl AccountRun<'_> {
+    /// Saves copies again that lack messages, and extends the upstreams of copies that are ahead.
+    pub(super) async fn align_copies(&mut self) {
+        let links = self.links();
+        for link in &links {
+            if let Err(error) = self.close_gap(link).await {
+                self.report_failure(link, &error);
+            }
+        }
+        let mut extended = BTreeSet::new();
+        for link in &links {
+            let is_moved = link.is_mirror && extended.contains(&link.copy);
+            match self.extend_upstream(link, is_moved).await {
+                Ok(true) => drop(extended.insert(link.upstream.clone())),
+                Ok(false) => {}
+                Err(error) => self.report_failure(link, &error),
+            }
+        }
+    }
+
+    /// Returns the links between the selected streams. Those of a copy come before those of its upstream.
+    fn links(&self) -> Vec<Link> {
+        let mut links = Vec::new();
+        for name in self.selection.groups.iter().flatten() {
+            let info = self.selection.infos.get(name);
+            let Some(config) = info.and_then(|info| info.config.as_object()) else {
+                continue;
+            };
+            let names: BTreeSet<&str> = upstreams(config).collect();
+            links.extend(names.into_iter().map(|upstream| Link {
+                copy: name.clone(),
+                upstream: upstream.to_owned(),
+                is_mirror: is_mirror(config),
+            }));
+        }
+        links
+    }
+
+    fn report_failure(&mut self, Link { copy, upstream, .. }: &Link, error: &BackupError) {
+        if !error.is_stream_not_found() {
+            self.report(format!(
+                "it is unknown whether the backups of {copy} and its upstream {upstream} fit together: {error}"
+            ));
+        }
+    }
+
+    fn manifests(&self, link: &Link) -> Option<(Manifest, Manifest)> {
+        self.manifest(&link.copy).zip(self.manifest(&link.upstream))
+    }
+
+    /// Saves a copy again if it has received a message since its backup that the later backup of its upstream lacks.
+    async fn close_gap(&mut self, link: &Link) -> Result<()> {
+        let Some((copy, upstream)) = self.manifests(link) else {
+            return Ok(());
+        };
+        let Some(start) = self.selection.infos.get(&link.upstream) else {
+            return Ok(());
+        };
+        let is_resumed = self.summary.kept.contains(&link.copy);
+        let are_queues = [&link.copy, &link.upstream].map(|name| self.selection.is_queue(name));
+        let first = match upstream.messages {
+            0 => upstream.last_sequence + 1,
+            _ => upstream.first_sequence,
+        };
+        if !is_later(&upstream, &copy)
+            || !self.summary.streams.contains_key(&link.upstream)
+            || (are_queues == [true; 2] && self.may_change(&link.copy))
+            || (!is_resumed && first <= start.state.first_seq)
+        {
+            return Ok(());
+        }
+        // Messages that were published after the start need not be in the backup.
+        let Some(next) = self.next_copied(link, &copy).await? else {
+            return Ok(());
+        };
+        if next > start.state.last_seq || (next >= first && !are_queues[1]) {
+            return Ok(());
+        }
+        // A finished backup may be in use, and a later queue would lack the jobs that left it.
+        if !self.may_change(&link.copy) || self.selection.is_queue(&link.copy) {
+            self.report(format!(
+                "messages moved from {} to {} between their backups, and are in neither. Back up both to a new directory",
+                link.upstream, link.copy
+            ));
+            return Ok(());
+        }
+        let path = self.directory.join(&link.copy);
+        fs::remove_dir_all(&path).map_err(BackupError::io("removing", &path))?;
+        self.summary.kept.retain(|name| *name != link.copy);
+        self.summary.streams.remove(&link.copy);
+        self.save(vec![link.copy.clone()]).await;
+        Ok(())
+    }
+
+    /// Returns the upstream's sequence of the first message that a copy has received from it since its backup. It is 0 if
+    /// there are too many others to find it.
+    async fn next_copied(&self, link: &Link, copy: &Manifest) -> Result<Option<u64>> {
+        let now = fetch_info(self.connection, &link.copy).await?.state;
+        let first = copy.last_sequence + 1;
+        if link.is_mirror {
+            return Ok((first <= now.last_seq).then_some(first));
+        }
+        let first = first.max(now.first_seq);
+        let last = now.last_seq.min(first + MAX_SEARCHED);
+        let _link = self.connection.reserve_link(now.bytes).await;
+        let mut messages = std::pin::pin!(read_messages(self.connection, &link.copy, first..=last));
+        while let Some(message) = messages.next().await {
+            match message {
+                Ok(message) => match source_of(&message) {
+                    Some((name, sequence)) if name == link.upstream => return Ok(Some(sequence)),
+                    Some(_) | None => {}
+                },
+                Err(error) if error.is_message_not_found() => {}
+                Err(error) => {
+                    return Err(BackupError::request(format!("reading {}", link.copy))(
+                        error,
+                    ));
+                }
+            }
+        }
+        Ok((last < now.last_seq).then_some(0))
+    }
+
+    /// Marks all sequences that a copy can have as used in the backup of its upstream. Returns whether that changed it.
+    async fn extend_upstream(&mut self, link: &Link, is_moved: bool) -> Result<bool> {
+        let Some((copy, upstream)) = self.manifests(link) else {
+            return Ok(false);
+        };
+        // Queues are completed after their backups.
+        let are_queues = [&link.copy, &link.upstream].map(|name| self.selection.is_queue(name));
+        if !is_moved && !is_later(&copy, &upstream) && are_queues != [true; 2] {
+            return Ok(false);
+        }
+        let last = match link.is_mirror {
+            true => copy.last_sequence,
+            // A finished backup was checked when its copy was saved.
+            false if !self.may_change(&link.copy) => return Ok(false),
+            false => (fetch_info(self.connection, &link.upstream).await?.state).last_seq,
+        };
+        let ahead = last.saturating_sub(upstream.last_sequence);
+        if ahead == 0 {
+            return Ok(false);
+        }
+        let (name, copy) = (&link.upstream, &link.copy);
+        if !self.may_change(name) {
+            let (kind, bound) = if link.is_mirror {
+                ("mirror", "")
+            } else {
+                ("stream", "up to ")
+            };
+            self.report(format!(
+                "{kind} {copy} was saved later than its upstream {name}, and has {bound}{ahead} more messages: after a \
+                 restore, it would skip as many new ones. Back up both to a new directory"
+            ));
+            return Ok(false);
+        }
+        let backup = SealedBackup::open(&self.directory.join(name)).await?;
+        let additions = Additions::new(self.connection, name, &self.directory);
+        let mut repair = Repair::new(&backup.received, additions)?;
+        repair.extend_to(last);
+        if let Some(changed) = backup.replace(repair).await? {
+            self.record_change(name, changed);
+        }
+        Ok(true)
+    }
+}
+
+fn is_later(manifest: &Manifest, other: &Manifest) -> bool {
+    let time = |manifest: &Manifest| OffsetDateTime::parse(&manifest.taken_at, &Rfc3339).ok();
+    time(manifest) > time(other)
+}
+
+/// Returns the stream that a message was sourced from, and its sequence there.
+fn source_of(message: &StoredMessage) -> Option<(&str, u64)> {
+    let mut fields = message.header("Nats-Stream-Source")?.split(' ');
+    Some((fields.next()?, fields.next()?.parse().ok()?))
+}

@@ -1,0 +1,90 @@
+//! Selects the streams of an account, and orders them by the way in which messages move.
+//!
+//! Queues come first: a message that leaves one is then in the backup of the queue, or in that of the stream it went
+//! to. Among the other streams, mirrors and streams with sources come before their upstreams. Otherwise they would be
+//! ahead, and skip the next messages after a restore.
+
+use std::collections::BTreeMap;
+
+use serde_json::Map;
+
+use super::repair::is_queue;
+use crate::backup::error::{BackupError, Result};
+use crate::backup::options::AccountOptions;
+use crate::jetstream::{Connection, StreamInfo};
+use lifeboat_archive::model::group_upstreams_first;
+use lifeboat_archive::offline::AccountCounts;
+
+/// The streams of the account, and which of them to back up.
+pub(super) struct StreamSelection {
+    pub(super) counts: AccountCounts,
+    pub(super) all: Vec<String>,
+    /// The streams that responded at the start of the backup.
+    pub(super) infos: BTreeMap<String, StreamInfo>,
+    /// The selected streams in groups. Copies are in earlier groups than their upstreams.
+    pub(super) groups: Vec<Vec<String>>,
+}
+
+impl StreamSelection {
+    pub(super) async fn fetch(connection: &Connection, options: &AccountOptions) -> Result<Self> {
+        let (counts, all) = fetch_overview(connection).await?;
+        let selected = all.iter().filter(|name| options.names.matches(name));
+        let selected: Vec<&String> = selected.collect();
+        if selected.is_empty() && options.names.has_patterns() && !all.is_empty() {
+            return Err(BackupError::InvalidInput(
+                options.names.no_match_message(&all),
+            ));
+        }
+        let infos = fetch_infos(connection).await?;
+        let unknown = Map::new();
+        let streams = selected.into_iter().map(|name| {
+            let config = infos.get(name).and_then(|info| info.config.as_object());
+            (name.clone(), config.unwrap_or(&unknown))
+        });
+        let groups =
+            group_upstreams_first(streams.collect(), |(name, config)| (name.as_str(), config));
+        let groups = groups.into_iter().rev();
+        let groups = groups.map(|group| group.into_iter().map(|(name, _)| name).collect());
+        Ok(Self {
+            counts,
+            groups: groups.collect(),
+            all,
+            infos,
+        })
+    }
+
+    pub(super) fn is_queue(&self, name: &str) -> bool {
+        let config = self
+            .infos
+            .get(name)
+            .and_then(|info| info.config.as_object());
+        config.is_some_and(is_queue)
+    }
+
+    /// Returns the groups with only the queues, or only the other streams.
+    pub(super) fn groups_of(&self, queues: bool) -> impl Iterator<Item = Vec<String>> {
+        self.groups.iter().map(move |group| {
+            let names = group.iter().filter(|name| self.is_queue(name) == queues);
+            names.cloned().collect()
+        })
+    }
+}
+
+/// Fetches the streams whose leader responds, by name.
+pub(super) async fn fetch_infos(connection: &Connection) -> Result<BTreeMap<String, StreamInfo>> {
+    let failed = BackupError::request("listing the streams");
+    connection.stream_infos().await.map_err(failed)
+}
+
+/// Fetches the size of the account and the names of its streams.
+pub(super) async fn fetch_overview(
+    connection: &Connection,
+) -> Result<(AccountCounts, Vec<String>)> {
+    let failed = BackupError::request("listing the streams of the account");
+    let (totals, names) = connection.account_overview().await.map_err(failed)?;
+    let counts = AccountCounts {
+        streams: totals.usage.streams,
+        consumers: totals.usage.consumers,
+    };
+    Ok((counts, names))
+}

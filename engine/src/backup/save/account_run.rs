@@ -1,0 +1,219 @@
+//! One run of an account backup: saves streams, keeps those of an earlier run, and records the outcomes.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+
+use super::account_order::StreamSelection;
+use super::backup_stream::back_up_stream;
+use crate::backup::account_progress::AccountProgress;
+use crate::backup::error::{BackupError, Result, check_name};
+use crate::backup::options::AccountOptions;
+use crate::backup::summary::BackupSummary;
+use crate::jetstream::Connection;
+use lifeboat_archive::offline::{AccountRecord, BackupFiles, Manifest, StreamRecord};
+
+/// Marks the backup of a stream that was created again since.
+pub(super) const NOT_CURRENT: &str = "the current stream was not saved";
+
+/// The result of an account backup.
+#[derive(Debug, Clone)]
+pub struct AccountSummary {
+    /// The directory of the backup.
+    pub directory: PathBuf,
+    /// The streams of the account and their outcomes.
+    pub record: AccountRecord,
+    /// The streams that were backed up now, by name.
+    pub streams: BTreeMap<String, BackupSummary>,
+    /// The streams that an earlier run had backed up.
+    pub kept: Vec<String>,
+    /// How long the backup took.
+    pub elapsed: Duration,
+}
+
+pub(super) struct AccountRun<'a> {
+    pub(super) connection: &'a Connection,
+    pub(super) options: &'a AccountOptions,
+    pub(super) progress: &'a dyn AccountProgress,
+    pub(super) selection: &'a StreamSelection,
+    /// The directory that has the streams during the run.
+    pub(super) directory: PathBuf,
+    /// Whether the backup is unfinished, so that the streams of an earlier run may be changed.
+    pub(super) is_new: bool,
+    pub(super) summary: AccountSummary,
+    pub(super) first_failure: Option<BackupError>,
+}
+
+impl AccountRun<'_> {
+    /// Backs up streams in parallel.
+    pub(super) async fn save(&mut self, names: Vec<String>) {
+        let (connection, options, progress) = (self.connection, self.options, self.progress);
+        let (directory, is_new) = (&self.directory, self.is_new);
+        let backups = names.into_iter().map(|name| async move {
+            let path = directory.join(&name);
+            let outcome = back_up_or_keep(connection, &name, (&path, is_new), options, progress);
+            let outcome = outcome.await;
+            (name, outcome)
+        });
+        let mut backups = futures_util::stream::iter(backups).buffer_unordered(options.jobs.max(1));
+        while let Some((name, outcome)) = backups.next().await {
+            let has_earlier = directory.join(&name).is_dir();
+            if let Err(error) =
+                record_outcome(&mut self.summary, name, outcome, has_earlier, progress)
+            {
+                self.first_failure.get_or_insert(error);
+            }
+        }
+    }
+
+    /// Returns the manifest of a saved stream.
+    pub(super) fn manifest(&self, name: &str) -> Option<Manifest> {
+        let record = self.summary.record.streams.get(name);
+        record.filter(|record| matches!(record, StreamRecord::Saved { .. }))?;
+        BackupFiles::open(&self.directory.join(name)).ok()?.manifest
+    }
+
+    /// Whether the backup of a stream may still be changed.
+    pub(super) fn may_change(&self, name: &str) -> bool {
+        self.is_new || self.summary.streams.contains_key(name)
+    }
+
+    /// Records that a saved stream got another archive.
+    pub(super) fn record_change(&mut self, name: &str, changed: BackupSummary) {
+        let record = saved_record(&changed.manifest, changed.missing.clone());
+        self.summary.record.streams.insert(name.to_owned(), record);
+        if let Some(saved) = self.summary.streams.get_mut(name) {
+            *saved = BackupSummary {
+                directory: saved.directory.clone(),
+                attempts: saved.attempts,
+                elapsed: saved.elapsed,
+                ..changed
+            };
+        }
+    }
+
+    /// Records that the backup lacks something that is not part of a single stream.
+    pub(super) fn report(&mut self, missing: String) {
+        self.summary.record.unexplained.push(missing);
+    }
+}
+
+/// Records the outcome of one stream. Returns the error if the stream could not be backed up. `has_earlier` is set if an
+/// earlier run saved a stream of this name.
+fn record_outcome(
+    summary: &mut AccountSummary,
+    name: String,
+    outcome: Result<Outcome>,
+    has_earlier: bool,
+    progress: &dyn AccountProgress,
+) -> Result<()> {
+    let (streams, newest) = (&mut summary.record.streams, &mut summary.record.server);
+    // Streams can be on servers of several versions. The newest one restores all of them.
+    let mut add_server = |manifest: &Manifest| *newest = newest.take().max(manifest.server.clone());
+    match outcome {
+        Ok(Outcome::Saved(mut saved)) => {
+            saved.directory = summary.directory.join(&name);
+            progress.saved(&saved);
+            add_server(&saved.manifest);
+            let record = saved_record(&saved.manifest, saved.missing.clone());
+            streams.insert(name.clone(), record);
+            summary.streams.insert(name, *saved);
+        }
+        Ok(Outcome::Kept(manifest, missing)) => {
+            progress.kept(&name);
+            add_server(&manifest);
+            streams.insert(name.clone(), saved_record(&manifest, missing));
+            summary.kept.push(name);
+        }
+        Err(error) if error.is_stream_not_found() => {
+            if !has_earlier {
+                streams.insert(name, StreamRecord::Deleted);
+            }
+        }
+        Err(error) => {
+            progress.failed(&name, &error);
+            match streams.get_mut(&name) {
+                // The application has created the stream again. Its earlier backup can still be restored.
+                Some(StreamRecord::Saved { missing, .. }) if has_earlier => {
+                    missing.push(format!("{NOT_CURRENT}: {error}"));
+                }
+                Some(_) | None => {
+                    let reason = error.to_string();
+                    streams.insert(name, StreamRecord::Failed { reason });
+                }
+            }
+            return Err(error);
+        }
+    }
+    Ok(())
+}
+
+enum Outcome {
+    Saved(Box<BackupSummary>),
+    /// An earlier run had backed up the stream. Contains the manifest and what the backup lacks.
+    Kept(Box<Manifest>, Vec<String>),
+}
+
+/// Backs up a stream, unless an earlier run did.
+async fn back_up_or_keep(
+    connection: &Connection,
+    name: &str,
+    (path, is_new): (&Path, bool),
+    options: &AccountOptions,
+    progress: &dyn AccountProgress,
+) -> Result<Outcome> {
+    // The name comes from the server and becomes part of a path.
+    check_name(name)?;
+    if path.exists() {
+        // Backups get their name when they are complete.
+        let files = BackupFiles::open(path)?;
+        match &files.manifest {
+            Some(manifest) if is_current(connection, name, manifest, options).await? => {
+                let missing = files.missing();
+                return Ok(Outcome::Kept(Box::new(manifest.clone()), missing));
+            }
+            // The backup is of a deleted stream with the same name, or lacks the consumers. It may be removed,
+            // because the backup of the account is not finished, so it is not in use yet.
+            Some(_) if is_new => {
+                fs::remove_dir_all(path).map_err(BackupError::io("removing", path))?;
+            }
+            Some(_) | None => {
+                let path = path.to_owned();
+                return Err(BackupError::TargetExists(path));
+            }
+        }
+    }
+    let stream_progress = progress.stream(name);
+    let saved = back_up_stream(connection, name, path, options.stream, stream_progress).await?;
+    Ok(Outcome::Saved(Box::new(saved)))
+}
+
+/// Whether an existing backup is of the current stream, and contains its consumers if they are requested.
+async fn is_current(
+    connection: &Connection,
+    name: &str,
+    manifest: &Manifest,
+    options: &AccountOptions,
+) -> Result<bool> {
+    let failed = BackupError::request(format!("reading the state of stream {name}"));
+    let created = match connection.stream_info(name).await {
+        Ok(info) => info.created,
+        Err(error) if error.is_stream_not_found() => return Err(failed(error)),
+        // The stream is not available, so it cannot be backed up again either.
+        Err(_) => return Ok(true),
+    };
+    let has_consumers = !manifest.without_consumers || options.stream.snapshot.no_consumers;
+    Ok(has_consumers && created.is_some() && created == manifest.stream_created)
+}
+
+pub(super) fn saved_record(manifest: &Manifest, missing: Vec<String>) -> StreamRecord {
+    StreamRecord::Saved {
+        archive_sha256: manifest.archive_sha256.clone(),
+        consumers: (manifest.consumers.len() + manifest.missing_consumers.len()) as u64,
+        taken_at: manifest.taken_at.clone(),
+        missing,
+    }
+}

@@ -1,0 +1,163 @@
+//! Reads the messages that a repair adds to an archive, and keeps them on disk.
+
+use std::collections::{BTreeSet, HashSet};
+use std::path::{Path, PathBuf};
+
+use crate::backup::error::{BackupError, Result};
+use crate::jetstream::{Connection, Lookup, ReadAhead, RequestError};
+use lifeboat_archive::model::StoredMessage;
+use lifeboat_archive::{ArchiveError, Sequences, Supplement};
+
+/// The number of missing parts that are named.
+const MAX_NAMED: usize = 20;
+
+/// The messages that were read from a stream after its snapshot.
+pub(crate) struct Additions<'a> {
+    pub(super) connection: &'a Connection,
+    pub(super) stream: String,
+    read_ahead: ReadAhead<'a>,
+    pub(super) saved: Saved,
+}
+
+/// The messages on disk, and those that can't be saved.
+#[derive(Default)]
+pub(super) struct Saved {
+    directory: PathBuf,
+    /// Created with the first message, because an account can have more queues than a process may open files.
+    pub(super) supplement: Option<Supplement>,
+    pub(super) sequences: Sequences,
+    /// The subjects of the messages, if the repair needs them.
+    pub(super) subjects: Option<HashSet<String>>,
+    missing: BTreeSet<String>,
+    unnamed: u64,
+    failure: Option<ArchiveError>,
+}
+
+impl Saved {
+    /// Saves a message. Returns whether that was possible.
+    fn add(&mut self, message: &StoredMessage) -> bool {
+        // The server replaces bytes that JSON cannot represent with this character.
+        if message.subject.contains(char::REPLACEMENT_CHARACTER) {
+            self.report_unreadable(&message.subject);
+            return false;
+        }
+        if let Err(error) = self.write(message) {
+            self.failure.get_or_insert(error);
+        }
+        self.sequences.insert(message.sequence);
+        if let Some(subjects) = &mut self.subjects {
+            subjects.insert(message.subject.clone());
+        }
+        true
+    }
+
+    fn write(&mut self, message: &StoredMessage) -> Result<(), ArchiveError> {
+        let supplement = match &mut self.supplement {
+            Some(supplement) => supplement,
+            absent => absent.insert(Supplement::create_in(&self.directory)?),
+        };
+        supplement.add(&message.into())
+    }
+
+    /// Records something that the stream has and the backup lacks.
+    pub(super) fn report(&mut self, missing: String) {
+        if self.missing.len() < MAX_NAMED {
+            self.missing.insert(missing);
+        } else {
+            self.unnamed += 1;
+        }
+    }
+
+    pub(super) fn report_unreadable(&mut self, subject: &str) {
+        self.report(format!(
+            "subject {subject:?} changed during the backup, and can't be read because it is no valid subject; \
+             pause its publishers and back up again"
+        ));
+    }
+
+    pub(super) fn missing(&self) -> Vec<String> {
+        let more = (self.unnamed > 0).then(|| format!("{} more parts are missing", self.unnamed));
+        self.missing.iter().cloned().chain(more).collect()
+    }
+}
+
+impl<'a> Additions<'a> {
+    /// The messages wait in `directory`.
+    pub(crate) fn new(connection: &'a Connection, stream: &str, directory: &Path) -> Self {
+        Self {
+            connection,
+            stream: stream.to_owned(),
+            read_ahead: ReadAhead::new(connection),
+            saved: Saved {
+                directory: directory.to_owned(),
+                ..Saved::default()
+            },
+        }
+    }
+
+    pub(super) fn failed(&self) -> impl FnOnce(RequestError) -> BackupError + use<> {
+        BackupError::request(format!(
+            "reading what changed in {} during its backup",
+            self.stream
+        ))
+    }
+
+    /// Saves the candidates that are stored and match a subject filter. Returns the sequences that were found.
+    pub(super) async fn read(&mut self, candidates: Sequences, filter: &str) -> Result<Sequences> {
+        if candidates.is_empty() {
+            return Ok(candidates);
+        }
+        let _link = self.reserve(candidates.len()).await;
+        let (saved, read_ahead) = (&mut self.saved, &mut self.read_ahead);
+        let found = (self.connection)
+            .probe(&self.stream, (candidates, filter), read_ahead, |message| {
+                saved.add(message);
+                saved.failure.is_none()
+            })
+            .await;
+        self.check(found)
+    }
+
+    /// Saves one message for each lookup. `on_message` receives the index of each lookup that found one.
+    pub(super) async fn look_up(
+        &mut self,
+        lookups: &[(&str, Lookup)],
+        mut on_message: impl FnMut(usize, &StoredMessage),
+    ) -> Result<()> {
+        let _link = self.reserve(lookups.len() as u64).await;
+        let (saved, read_ahead) = (&mut self.saved, &mut self.read_ahead);
+        let found = (self.connection)
+            .look_up(&self.stream, lookups, read_ahead, |index, message| {
+                let (subject, _) = lookups[index];
+                match message {
+                    // The subject contains a wildcard, which matched another one.
+                    Some(message) if message.subject != subject => saved.report_unreadable(subject),
+                    Some(message) if saved.add(&message) => on_message(index, &message),
+                    Some(_) | None => {}
+                }
+            })
+            .await;
+        self.check(found)
+    }
+
+    /// Returns the candidates that the stream still has.
+    pub(super) async fn stored_among(&self, candidates: Sequences) -> Result<Sequences> {
+        if candidates.is_empty() {
+            return Ok(candidates);
+        }
+        let stored = (self.connection).stored_among(&self.stream, candidates, u64::MAX);
+        stored.await.map_err(self.failed())
+    }
+
+    fn reserve(&self, messages: u64) -> impl Future<Output: Send> + Send + use<'a> {
+        let bytes = self.read_ahead.expected_bytes(messages);
+        self.connection.reserve_link(bytes)
+    }
+
+    fn check<T>(&mut self, result: Result<T, RequestError>) -> Result<T> {
+        match self.saved.failure.take() {
+            Some(error) => Err(error.into()),
+            None => result.map_err(self.failed()),
+        }
+    }
+}

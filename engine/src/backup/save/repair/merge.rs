@@ -1,0 +1,247 @@
+//! An archive under repair: which of its messages and of the added ones are kept, and how the result is written.
+
+use std::collections::HashMap;
+use std::path::Path;
+
+use serde_json::{Map, Value};
+use tracing::debug;
+
+use super::Remarks;
+use super::additions::Additions;
+use super::subject_index::SubjectHasher;
+use crate::backup::blocking::run_blocking;
+use crate::backup::error::{BackupError, Result};
+use crate::backup::save::receive::ReceivedArchive;
+use lifeboat_archive::model::count;
+use lifeboat_archive::offline::{BackupFiles, Metadata, RewriteOptions, RewriteSource};
+use lifeboat_archive::{Archive, Consumer, Message, Scan, Sequences, VisitResult, VisitStop};
+
+/// The bytes that a stream with memory storage counts for a message, in addition to its content.
+const MEMORY_OVERHEAD: usize = 16;
+
+/// An archive, and the changes that complete it.
+pub(crate) struct Repair<'a> {
+    pub(super) received: &'a ReceivedArchive,
+    pub(super) config: Map<String, Value>,
+    archive: Archive,
+    pub(super) additions: Additions<'a>,
+    /// The messages of the result.
+    pub(super) kept: Sequences,
+    /// The last sequence of the result.
+    pub(super) last_sequence: u64,
+    pub(super) notes: Vec<String>,
+}
+
+impl<'a> Repair<'a> {
+    pub(crate) fn new(received: &'a ReceivedArchive, additions: Additions<'a>) -> Result<Self> {
+        Ok(Self {
+            received,
+            config: received.config.as_object().cloned().unwrap_or_default(),
+            archive: Archive::open(&received.path)?,
+            additions,
+            kept: received.scan.live.clone(),
+            last_sequence: received.scan.last_sequence,
+            notes: Vec::new(),
+        })
+    }
+
+    /// Marks the sequences up to `last` as used.
+    pub(crate) fn extend_to(&mut self, last: u64) {
+        self.last_sequence = self.last_sequence.max(last);
+    }
+
+    /// Keeps messages that were added.
+    pub(super) fn keep(&mut self, added: &Sequences) {
+        self.kept |= added & &self.additions.saved.sequences;
+        self.extend_to(self.kept.max().unwrap_or(0));
+    }
+
+    fn merged(&self) -> Archive {
+        match &self.additions.saved.supplement {
+            Some(supplement) => self.archive.with_supplement(supplement.clone()),
+            None => self.archive.clone(),
+        }
+    }
+
+    /// Passes each kept message to `visit`, in another thread.
+    pub(super) async fn fold<T: Send + 'static>(
+        &self,
+        mut state: T,
+        visit: impl Fn(&mut T, &Message<'_>) -> VisitResult + Send + 'static,
+    ) -> Result<T> {
+        let (archive, kept) = (self.merged(), self.kept.clone());
+        let read = move || {
+            let read = archive.messages(Some(&kept), &mut |message| visit(&mut state, message));
+            read.map(|()| state)
+        };
+        Ok(run_blocking(read).await??)
+    }
+
+    /// Returns the messages that a server would evict from the result, because it exceeds a limit. The stream itself never
+    /// did, but the result combines several of its instants. A restore also applies limits that reject new messages.
+    pub(super) async fn excess(&self) -> Result<Sequences> {
+        let limit = |field: &str| self.config.get(field)?.as_u64().filter(|limit| *limit > 0);
+        let mut excess = Sequences::default();
+        // Repairs by key stay within this limit.
+        if let Some(limit) = limit("max_msgs_per_subject").filter(|_| super::is_queue(&self.config))
+        {
+            excess |= self.excess_per_subject(limit).await?;
+        }
+        if let Some(limit) = limit("max_bytes") {
+            excess |= self.excess_bytes(limit).await?;
+        }
+        if let Some(limit) = limit("max_msgs") {
+            let remaining = &self.kept - &excess;
+            let number = remaining.len().saturating_sub(limit);
+            excess.extend(
+                remaining
+                    .iter()
+                    .zip(0..number)
+                    .map(|(sequence, _)| sequence),
+            );
+        }
+        Ok(excess)
+    }
+
+    async fn excess_per_subject(&self, limit: u64) -> Result<Sequences> {
+        let hasher = SubjectHasher::default();
+        let subjects = self.fold(HashMap::<u64, Vec<u64>>::new(), move |subjects, message| {
+            let sequences = subjects.entry(hasher.hash(message.subject)).or_default();
+            sequences.push(message.sequence);
+            Ok(())
+        });
+        let limit = usize::try_from(limit).unwrap_or(usize::MAX);
+        let subjects = subjects.await?.into_values();
+        Ok(subjects
+            .flat_map(|sequences| sequences.into_iter().rev().skip(limit))
+            .collect())
+    }
+
+    async fn excess_bytes(&self, limit: u64) -> Result<Sequences> {
+        let is_in_memory = self
+            .config
+            .get("storage")
+            .is_some_and(|kind| kind == "memory");
+        let size = move |message: &Message<'_>| {
+            let content = message.subject.len() + message.headers.len() + message.payload.len();
+            match is_in_memory {
+                true => (content + MEMORY_OVERHEAD) as u64,
+                false => message.stored_bytes(),
+            }
+        };
+        let total = self.fold(0, move |total: &mut u64, message| {
+            *total += size(message);
+            Ok(())
+        });
+        let start = (total.await?, Sequences::default());
+        let evicted = self.fold(start, move |(total, evicted), message| {
+            if *total <= limit {
+                return Err(VisitStop::EndedEarly);
+            }
+            *total -= size(message);
+            evicted.insert(message.sequence);
+            Ok(())
+        });
+        Ok(evicted.await?.1)
+    }
+
+    /// Leaves out the messages that exceed a limit. Those that the stream still has are missing.
+    pub(super) async fn apply_limits(&mut self) -> Result<()> {
+        let excess = self.excess().await?;
+        self.kept -= &excess;
+        let stored = self.additions.stored_among(excess).await?;
+        if let Some(first) = stored.min() {
+            self.additions.saved.report(format!(
+                "{} from sequence {first} on did not fit into the limits of the stream, together with those that \
+                 were published during the backup; raise the limits or pause the publishers, and back up again",
+                count(stored.len(), "message")
+            ));
+        }
+        Ok(())
+    }
+
+    /// Writes the result to a directory, unless it equals the archive.
+    pub(crate) async fn write(
+        mut self,
+        directory: &Path,
+    ) -> Result<(Option<ReceivedArchive>, Remarks)> {
+        let original = &self.received.scan;
+        let added = (&self.kept - &original.live).len();
+        if added > 0 {
+            let note =
+                "the snapshot was completed with messages that were published during the backup";
+            self.notes.insert(0, String::from(note));
+        }
+        let remarks = Remarks {
+            missing: self.additions.saved.missing(),
+            notes: std::mem::take(&mut self.notes),
+        };
+        if self.kept == original.live && self.last_sequence == original.last_sequence {
+            return Ok((None, remarks));
+        }
+        debug!(
+            stream = self.additions.stream,
+            added, "writing the repaired archive"
+        );
+        Ok((Some(self.write_archive(directory).await?), remarks))
+    }
+
+    async fn write_archive(&self, directory: &Path) -> Result<ReceivedArchive> {
+        let received = self.received;
+        let mut scan = Scan {
+            live: self.kept.clone(),
+            last_sequence: self.last_sequence,
+            indexed_sequence: self.last_sequence,
+            totals: None,
+            ..received.scan.clone()
+        };
+        for consumer in &mut scan.consumers {
+            forget_removed(consumer, &self.kept);
+        }
+        let files = BackupFiles {
+            archive: Some(self.merged()),
+            metadata: Some(Metadata {
+                config: self.config.clone(),
+                state: received.state.clone(),
+            }),
+            ..BackupFiles::default()
+        };
+        let options = RewriteOptions {
+            format: scan.format,
+            rename: None,
+            config: None,
+            file_storage: false,
+        };
+        let path = directory.join("repaired.s2");
+        let target = path.clone();
+        let write = move || -> Result<_> {
+            let source = RewriteSource::new(&files, scan, &options, None)?;
+            let written = source.write_file(options.format, &target, None)?;
+            Ok((written, source.state))
+        };
+        let ((scan, sha256, bytes), state) = run_blocking(write).await??;
+        let invalid = |error: serde_json::Error| BackupError::io("writing", &path)(error.into());
+        let state = serde_json::to_value(state).map_err(invalid)?;
+        Ok(ReceivedArchive {
+            decoded_state: serde_json::from_value(state.clone()).map_err(invalid)?,
+            config: received.config.clone(),
+            method: received.method,
+            path,
+            bytes,
+            sha256,
+            scan,
+            state,
+        })
+    }
+}
+
+/// Removes the deliveries of messages that are not kept, as the server does when it removes a message.
+fn forget_removed(consumer: &mut Consumer, kept: &Sequences) {
+    let state = &mut consumer.state;
+    let had_pending = !state.pending.is_empty();
+    state.pending.retain(|sequence, _| kept.contains(*sequence));
+    (state.redelivered).retain(|sequence, _| kept.contains(*sequence));
+    if had_pending && state.pending.is_empty() {
+        state.ack_floor = state.delivered;
+    }
+}

@@ -1,0 +1,198 @@
+//! Repairs queues, whose workers can publish a job again before they acknowledge it.
+//!
+//! Each round lists the messages of a queue and reads the new ones. If none of them was removed before it was read, the
+//! result has everything that the queue had at the instant of the list. Jobs also move between queues, and lists of
+//! different queues share no instant. Several queues are therefore followed together, and keep the messages of
+//! several lists.
+
+use std::collections::VecDeque;
+use std::time::{Duration, Instant};
+
+use futures_util::StreamExt as _;
+use lifeboat_wait::{Probe, until};
+use tracing::debug;
+
+use super::additions::Additions;
+use super::merge::Repair;
+use crate::backup::error::{BackupError, Result};
+use crate::jetstream::SequenceListing;
+use lifeboat_archive::Sequences;
+
+/// The number of lists whose messages are kept, unless one list is enough.
+const WINDOW: usize = 3;
+/// The most rounds. A queue whose jobs last less than a round trip may never have a complete one.
+const MAX_ROUNDS: usize = 40;
+/// The time after which no more rounds begin than a window needs.
+const FOLLOW_FOR: Duration = Duration::from_secs(10);
+/// How long a queue may be without a leader. An election takes up to nine seconds.
+const ELECTED_WITHIN: Duration = Duration::from_secs(15);
+/// The number of queues that are read at the same time.
+const PARALLEL: usize = 32;
+
+/// The messages that a stream received after its archive ended.
+pub(crate) struct Tail {
+    /// The last sequence of the archive.
+    archived: u64,
+    /// The last sequence of the latest list.
+    last_sequence: u64,
+    /// Sequences after the archive that are known to have no message.
+    removed: Sequences,
+    rounds: VecDeque<Round>,
+}
+
+struct Round {
+    /// The sequences that had a message, and possibly others.
+    listed: Sequences,
+    /// Whether all listed messages were read.
+    is_complete: bool,
+    /// Whether messages came and went since the previous round.
+    has_gaps: bool,
+}
+
+impl Tail {
+    pub(crate) fn after(archived: u64) -> Self {
+        Self {
+            archived,
+            last_sequence: archived,
+            removed: Sequences::default(),
+            rounds: VecDeque::new(),
+        }
+    }
+
+    /// Whether the stream has received no message since its archive ended.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.last_sequence == self.archived
+    }
+
+    async fn read_round(&mut self, additions: &mut Additions<'_>) -> Result<()> {
+        let listing = list(additions).await?;
+        if listing.last_sequence < self.last_sequence {
+            return Err(BackupError::StreamDeleted(additions.stream.clone()));
+        }
+        let mut unread = &listing.sequences - &additions.saved.sequences;
+        if !listing.is_exact {
+            unread -= &self.removed;
+        }
+        unread.remove_range(..=self.archived);
+        let found = additions.read(unread.clone(), ">").await?;
+        let mut new = Sequences::default();
+        new.insert_range(self.last_sequence + 1..=listing.last_sequence);
+        if self.rounds.len() == WINDOW {
+            self.rounds.pop_front();
+        }
+        self.rounds.push_back(Round {
+            is_complete: found.len() == unread.len(),
+            has_gaps: !new.is_subset(&found),
+            listed: listing.sequences,
+        });
+        self.removed |= unread - found;
+        self.last_sequence = listing.last_sequence;
+        Ok(())
+    }
+
+    /// Whether every message that the stream had between its last `lists` lists was read.
+    fn is_complete(&self, lists: usize) -> bool {
+        let rounds = || self.rounds.iter().rev();
+        self.rounds.len() >= lists
+            && rounds().take(lists).all(|round| round.is_complete)
+            && rounds().take(lists - 1).all(|round| !round.has_gaps)
+    }
+
+    fn listed(&self, lists: usize) -> Sequences {
+        let rounds = self.rounds.iter().rev().take(lists);
+        rounds.fold(Sequences::default(), |all, round| all | &round.listed)
+    }
+}
+
+async fn list(additions: &Additions<'_>) -> Result<SequenceListing> {
+    let listing = until(ELECTED_WITHIN, || async {
+        match additions.connection.list_sequences(&additions.stream).await {
+            Ok(None) => Probe::Pending(String::new()),
+            Ok(Some(listing)) => Probe::Ready(Ok(listing)),
+            Err(error) => Probe::Ready(Err(additions.failed()(error))),
+        }
+    });
+    let listing = listing.await;
+    listing.unwrap_or_else(|_| Err(BackupError::NoLeader(additions.stream.clone())))
+}
+
+fn may_continue(rounds: usize, began: Instant) -> bool {
+    rounds < WINDOW || (rounds < MAX_ROUNDS && began.elapsed() < FOLLOW_FOR)
+}
+
+/// Follows queues until all messages that they had at one instant were read, or for a limited time. The result of a queue
+/// that fails becomes its error.
+pub(crate) async fn follow_together(queues: &mut [(Additions<'_>, Result<Tail>)]) {
+    let (began, mut rounds) = (Instant::now(), 0);
+    while may_continue(rounds, began) {
+        rounds += 1;
+        let mut reads = Vec::new();
+        for (additions, result) in queues.iter_mut() {
+            reads.push(async move {
+                if let Ok(tail) = result
+                    && let Err(error) = tail.read_round(additions).await
+                {
+                    *result = Err(error);
+                }
+            });
+        }
+        let reads = futures_util::stream::iter(reads).buffer_unordered(PARALLEL);
+        reads.count().await;
+        let mut tails = queues.iter().filter_map(|(_, tail)| tail.as_ref().ok());
+        if tails.all(|tail| tail.is_complete(WINDOW)) {
+            break;
+        }
+    }
+    debug!(rounds, queues = queues.len(), "followed the queues");
+}
+
+impl Repair<'_> {
+    /// Gives the result the messages that the stream had at one instant.
+    pub(super) async fn follow_tail(&mut self) -> Result<()> {
+        let mut tail = Tail::after(self.last_sequence);
+        let (began, mut rounds) = (Instant::now(), 0);
+        while !tail.is_complete(1) && may_continue(rounds, began) {
+            tail.read_round(&mut self.additions).await?;
+            rounds += 1;
+        }
+        debug!(
+            stream = self.additions.stream,
+            rounds, "followed the stream"
+        );
+        self.keep_lists(&tail, 1).await
+    }
+
+    /// Gives the result the messages that its queue had while it was followed together with others.
+    pub(crate) async fn add_tail(&mut self, tail: &Tail) -> Result<()> {
+        self.keep_lists(tail, WINDOW).await
+    }
+
+    async fn keep_lists(&mut self, tail: &Tail, lists: usize) -> Result<()> {
+        let is_complete = tail.is_complete(lists);
+        let lists = if is_complete { lists } else { WINDOW };
+        self.kept |= &self.additions.saved.sequences;
+        self.kept &= tail.listed(lists);
+        self.extend_to(tail.last_sequence);
+        let fits = self.excess().await?.is_empty();
+        if !fits && let Some(middle) = tail.rounds.iter().rev().take(lists).nth(lists / 2) {
+            // The other queues have an earlier and a later list, so this one still has what moves between them.
+            self.kept &= &middle.listed;
+        }
+        if !is_complete {
+            let lacking = self.lacking_subjects().await?;
+            let found = self.read_subjects(&lacking).await?;
+            self.keep(&found);
+            if super::is_queue(&self.config) {
+                self.notes.push(String::from(SHORT_JOBS));
+            }
+        }
+        if !(fits && is_complete) && !self.excess().await?.is_empty() {
+            self.kept = self.additions.stored_among(self.kept.clone()).await?;
+            self.apply_limits().await?;
+        }
+        Ok(())
+    }
+}
+
+const SHORT_JOBS: &str = "some jobs were published and acknowledged faster than they could be read; they count as \
+                          finished, even if their worker published another such job";

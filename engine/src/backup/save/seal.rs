@@ -1,0 +1,141 @@
+//! Seals the backup of a stream, summarizes it, and replaces its archive while the backup of its account is unfinished.
+
+use std::fs;
+use std::path::Path;
+use std::time::Duration;
+
+use serde::Deserialize as _;
+use serde_json::Value;
+
+use super::receive::ReceivedArchive;
+use super::repair::Repair;
+use crate::backup::blocking::run_blocking;
+use crate::backup::error::{BackupError, Result};
+use crate::backup::summary::BackupSummary;
+use crate::jetstream::StreamState;
+use lifeboat_archive::offline::{BackupFiles, Manifest, Staging, assess_scan, commit_directory};
+use lifeboat_archive::{BackupLayout, CONSUMERS_FILE, Level, MANIFEST_FILE, Scan};
+
+/// Gives the archive its name, and writes `backup.json` and the manifest. The fields of the manifest that describe these
+/// files are set here.
+pub(super) fn seal(
+    staging: &Staging,
+    received: &ReceivedArchive,
+    manifest: Manifest,
+    notes: Vec<String>,
+) -> Result<()> {
+    let archive = BackupLayout::at(staging.path()).archive(received.scan.format);
+    fs::rename(&received.path, &archive).map_err(BackupError::io("renaming", &archive))?;
+    let sha256 = received.sha256.clone();
+    let found = Manifest::for_archive(&manifest.stream, &received.scan, received.bytes, sha256);
+    let manifest = Manifest {
+        metadata_sha256: staging.write_metadata(&received.config, &received.state)?,
+        method: received.method,
+        missing_consumers: manifest.missing_consumers,
+        saved_consumers_sha256: manifest.saved_consumers_sha256,
+        removed_meanwhile: manifest.removed_meanwhile,
+        stream_created: manifest.stream_created,
+        without_consumers: manifest.without_consumers,
+        missing: manifest.missing,
+        server: manifest.server,
+        taken_at: manifest.taken_at,
+        ..found
+    };
+    Ok(manifest.write(staging, notes)?)
+}
+
+/// Summarizes a sealed backup with the same assessment that all other commands use.
+pub(super) fn summarize(directory: &Path, scan: Scan) -> Result<BackupSummary> {
+    let files = BackupFiles::open(directory)?;
+    let assessment = assess_scan(&files, Some(scan), Level::Content);
+    assessment.defects.check()?;
+    let missing = assessment.missing();
+    let decoded_bytes = assessment.scan.map_or(0, |scan| scan.stats.bytes);
+    let manifest = require_manifest(&files)?.clone();
+    let is_saved = |name: &str| {
+        let mut saved = files.saved_consumers.iter();
+        saved.any(|consumer| consumer.name == name)
+    };
+    let consumers = manifest.missing_consumers.iter();
+    let unsaved_consumers = consumers.filter(|name| !is_saved(name)).cloned().collect();
+    Ok(BackupSummary {
+        directory: directory.to_owned(),
+        consumers: assessment.consumers,
+        unsaved_consumers,
+        missing,
+        notes: files.notes(),
+        manifest,
+        attempts: 0,
+        decoded_bytes,
+        elapsed: Duration::ZERO,
+    })
+}
+
+fn require_manifest(files: &BackupFiles) -> Result<&Manifest> {
+    let manifest = files.manifest.as_ref();
+    manifest.ok_or_else(|| BackupError::NotABackup {
+        path: files.path.clone(),
+        reason: format!("{MANIFEST_FILE} is missing"),
+    })
+}
+
+/// A sealed backup that gets another archive.
+pub(super) struct SealedBackup {
+    files: BackupFiles,
+    pub(super) received: ReceivedArchive,
+}
+
+impl SealedBackup {
+    pub(super) async fn open(directory: &Path) -> Result<Self> {
+        let files = BackupFiles::open(directory)?;
+        let (manifest, archive) = (require_manifest(&files)?, files.require_archive()?.clone());
+        let scan = run_blocking(move || archive.scan(Level::Content)).await??;
+        scan.defects.check()?;
+        let metadata = files.metadata.clone().unwrap_or_default();
+        let received = ReceivedArchive {
+            path: files.archive_path.clone(),
+            bytes: manifest.archive_bytes,
+            sha256: manifest.archive_sha256.clone(),
+            scan,
+            config: Value::Object(metadata.config),
+            decoded_state: StreamState::deserialize(&metadata.state).unwrap_or_default(),
+            state: metadata.state,
+            method: manifest.method,
+        };
+        Ok(Self { files, received })
+    }
+
+    /// Replaces the backup by the result of a repair, unless that is the same. If the process is killed in between, the stream
+    /// has no backup, and a resumed run saves it again.
+    pub(super) async fn replace(&self, repair: Repair<'_>) -> Result<Option<BackupSummary>> {
+        let staging = &create_staging(&self.files.path)?;
+        let (Some(repaired), remarks) = repair.write(staging.path()).await? else {
+            return Ok(None);
+        };
+        let directory = &self.files.path;
+        let mut manifest = require_manifest(&self.files)?.clone();
+        manifest.missing.extend(remarks.missing);
+        let mut notes = self.files.notes();
+        for note in remarks.notes {
+            if !notes.contains(&note) {
+                notes.push(note);
+            }
+        }
+        if manifest.saved_consumers_sha256.is_some() {
+            let written = staging.write_json(CONSUMERS_FILE, &self.files.saved_consumers);
+            manifest.saved_consumers_sha256 = Some(written?);
+        }
+        seal(staging, &repaired, manifest, notes)?;
+        let removed = create_staging(directory)?;
+        let moved = fs::rename(directory, removed.path().join("replaced"));
+        moved.map_err(BackupError::io("replacing", directory))?;
+        commit_directory(staging.path(), directory)?;
+        summarize(directory, repaired.scan).map(Some)
+    }
+}
+
+/// Creates a hidden directory next to a backup.
+fn create_staging(backup: &Path) -> Result<Staging> {
+    // Names of streams have no dots, so this target never exists.
+    Ok(Staging::create(&backup.with_extension("new"))?)
+}
