@@ -2,10 +2,12 @@
 //!
 //! `cargo bench --bench transfer -- [MIB] [VERSION]...` fills a stream with messages of 1 KiB: 1024 MiB on the default
 //! server version, unless arguments are given. The baseline of a backup receives the chunks and discards them. The
-//! baseline of a restore only sends them. Further measurements use a connection with a round-trip time of 20 ms, and
-//! 200 small streams. Compare only results of the same run.
+//! baseline of a restore only sends them. Further measurements use a connection with a round-trip time of 20 ms, a busy
+//! bucket, and 200 small streams. Compare only results of the same run.
 
 #![expect(clippy::print_stdout, clippy::unwrap_used, reason = "a benchmark")]
+
+mod bucket;
 
 use std::fs::{self, File};
 use std::future::pending;
@@ -19,8 +21,8 @@ use lifeboat_archive::model::NameFilter;
 use lifeboat_archive::offline::{BackupFiles, RewriteOptions, convert};
 use lifeboat_archive::{ArchiveFormat, BackupLayout};
 use lifeboat_engine::backup::{
-    AccountOptions, BackupOptions, RestoreOptions, back_up_account, back_up_stream, delete_stream,
-    restore_stream,
+    AccountOptions, BackupOptions, BackupSummary, RestoreOptions, back_up_account, back_up_stream,
+    delete_stream, restore_stream,
 };
 use lifeboat_engine::jetstream::{
     ConnectSettings, Connection, Login, RestoreTuning, SnapshotOptions,
@@ -81,6 +83,7 @@ async fn run(builder: ClusterBuilder, bytes: u64) {
         directory: tempfile::tempdir_in(parent).unwrap(),
         cluster,
     };
+    bench.measure_bucket().await;
     bench.fill(STREAM, bytes / PAYLOAD as u64).await;
     let backup = bench.directory.path().join("backup");
     bench.measure_backups(&backup).await;
@@ -138,10 +141,13 @@ impl Bench {
     }
 
     async fn back_up(&self, target: &Path) {
+        self.back_up_stream(STREAM, target).await;
+    }
+
+    async fn back_up_stream(&self, stream: &str, target: &Path) -> BackupSummary {
         let options = BackupOptions::default();
-        back_up_stream(&self.connection, STREAM, target, options, Arc::new(()))
-            .await
-            .unwrap();
+        let summary = back_up_stream(&self.connection, stream, target, options, Arc::new(()));
+        summary.await.unwrap()
     }
 
     fn print(&self, step: &str, cost: Cost, baseline: Cost) {
