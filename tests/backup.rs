@@ -13,6 +13,7 @@ mod parallel;
 mod peculiar;
 mod printed;
 mod refused;
+mod repaired;
 mod replaced;
 mod restores;
 mod roundtrip;

@@ -13,8 +13,8 @@ use tokio::net::{TcpListener, TcpStream};
 use super::context::{STREAM, TestContext};
 use crate::support::{Lifeboat, read_archive};
 
-/// Forwards one connection to a server, and at most 32 Mbit/s back. Returns the address.
-async fn start_slow_link(server: String) -> String {
+/// Forwards connections to a server. Each number of bytes takes `delay` on the way back. Returns the address.
+pub(super) async fn start_link(server: String, delay: fn(u64) -> Duration) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
     tokio::spawn(async move {
@@ -25,10 +25,11 @@ async fn start_slow_link(server: String) -> String {
             tokio::spawn(async move { tokio::io::copy(&mut from_client, &mut to_server).await });
             tokio::spawn(async move {
                 let mut buffer = vec![0; 64 << 10];
-                while let Ok(count @ 1..) = from_server.read(&mut buffer).await
-                    && to_client.write_all(&buffer[..count]).await.is_ok()
-                {
-                    pause_for(Duration::from_micros(count as u64 / 4)).await;
+                while let Ok(count @ 1..) = from_server.read(&mut buffer).await {
+                    pause_for(delay(count as u64)).await;
+                    if to_client.write_all(&buffer[..count]).await.is_err() {
+                        break;
+                    }
                 }
             });
         }
@@ -49,7 +50,8 @@ async fn account_is_saved_over_a_slow_link(#[case] version: &str) {
         context.publish_bulk(stream, 14, 512 << 10).await;
     }
     let mut connect = context.connect_arguments();
-    connect[1] = start_slow_link(connect[1].clone()).await;
+    // 32 Mbit/s.
+    connect[1] = start_link(connect[1].clone(), |bytes| Duration::from_micros(bytes / 4)).await;
     let lifeboat = Lifeboat::new();
     // Responses wait behind a window for longer than this timeout.
     let backup = ["backup", "account", "b", "--retries=0", "--timeout=1s"].map(String::from);

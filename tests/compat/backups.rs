@@ -236,6 +236,22 @@ fn an_old_backup_of_a_busy_stream_is_sound() {
     assert_eq!(report["read"]["messages"], counted.unwrap() - 10);
 }
 
+#[test]
+fn notes_are_read_from_both_versions_of_the_manifest() {
+    let notes = |samples: &Samples, backup: &str| {
+        let report = samples.call(&format!("verify {backup} --json"));
+        report.expect_code(0).json()["notes"].to_string()
+    };
+    let repaired = notes(&Samples::of("manifest-2"), "bucket");
+    assert!(repaired.contains("was completed"), "{repaired}");
+    let samples = Samples::of("5561f18");
+    assert_eq!(notes(&samples, "block"), "[]");
+    samples.edit("block/lifeboat.json", |manifest| {
+        manifest["removed_meanwhile"] = json!(3)
+    });
+    assert!(notes(&samples, "block").contains("3 messages were removed"));
+}
+
 #[tokio::test]
 async fn files_of_a_newer_format_are_unsupported() {
     let context = TestContext::start(1).await;
@@ -245,7 +261,7 @@ async fn files_of_a_newer_format_are_unsupported() {
         "account/ORDERS/lifeboat-consumers.json",
     ] {
         let samples = Samples::of("5561f18");
-        samples.edit(file, |document| *document = json!({ "version": 2 }));
+        samples.edit(file, |document| *document = json!({ "version": 99 }));
         let mut offline = vec!["verify account", "info account", "restore test account"];
         let mut online = vec![
             "restore account account --dry-run",

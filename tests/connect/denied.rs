@@ -1,5 +1,9 @@
 //! Servers report missing permissions immediately. The error contains the subject.
 
+use std::sync::Arc;
+
+use lifeboat_engine::backup::{BackupOptions, Progress, back_up_stream};
+use lifeboat_engine::jetstream::{ConnectSettings, Connection, Login};
 use serde_json::json;
 
 use super::{Server, write_certificates};
@@ -9,6 +13,7 @@ authorization { users: [
     { user: admin, password: p }
     { user: backup, password: p, permissions: { publish: { deny: "$JS.API.STREAM.SNAPSHOT.>" } } }
     { user: restore, password: p, permissions: { publish: { deny: "$JS.API.STREAM.RESTORE.>" } } }
+    { user: snapshot, password: p, permissions: { publish: { deny: "$JS.API.STREAM.MSG.GET.>" } } }
     { user: inbox, password: p, permissions: { subscribe: "_INBOX_me.>" } }
 ] }"#;
 
@@ -86,4 +91,49 @@ async fn suggests_tlsfirst_for_servers_that_require_it() {
     let arguments = ["-s", &*server.url, "--tlsca", &authority];
     let called = server.back_up(&arguments, &[]).expect_code(14);
     assert!(called.stderr.contains("--tlsfirst"), "{}", called.stderr);
+}
+
+/// Replaces the first job of a queue when the snapshot has arrived.
+struct Requeue(async_nats::Client);
+
+impl Progress for Requeue {
+    fn phase(&self, name: &'static str, _total: Option<u64>) {
+        let requeue = async {
+            self.0.request("jobs", "2".into()).await.unwrap();
+            let delete = self
+                .0
+                .request("$JS.API.STREAM.MSG.DELETE.JOBS", r#"{"seq":1}"#.into());
+            delete.await.unwrap();
+        };
+        if name == "checking" {
+            tokio::task::block_in_place(|| tokio::runtime::Handle::current().block_on(requeue));
+        }
+    }
+
+    fn done(&self, _steps: u64) {}
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn backup_is_incomplete_without_the_permission_to_repair_it() {
+    let server = Server::start(tempfile::tempdir().unwrap(), USERS).await;
+    let client = create_stream(&server).await;
+    let config = json!({ "name": "JOBS", "subjects": ["jobs"], "retention": "workqueue" });
+    let created = client.request("$JS.API.STREAM.CREATE.JOBS", config.to_string().into());
+    created.await.unwrap();
+    client.request("jobs", "1".into()).await.unwrap();
+    let settings = ConnectSettings {
+        servers: vec![server.url.clone()],
+        login: Login::Password {
+            user: String::from("snapshot"),
+            password: String::from("p"),
+        },
+        ..ConnectSettings::default()
+    };
+    let (connection, backup) = (Connection::open(&settings).await.unwrap(), server.path("b"));
+    let (options, progress) = (BackupOptions::default(), Arc::new(Requeue(client)));
+    let saved = back_up_stream(&connection, "JOBS", &backup, options, progress).await;
+    assert_eq!(saved.unwrap().missing.len(), 1);
+    let verified = server.lifeboat.call(&["verify", backup.to_str().unwrap()]);
+    let report = verified.expect_code(12).stdout;
+    assert!(report.contains("$JS.API.STREAM.MSG.GET.JOBS"), "{report}");
 }

@@ -208,17 +208,24 @@ impl Repair<'_> {
     pub(super) async fn lacking_subjects(&self) -> Result<Vec<String>> {
         let (connection, stream) = (self.additions.connection, &self.additions.stream);
         let info = connection.stream_info_json(stream).await;
-        let subjects = info.map_err(self.additions.failed())?["state"]["num_subjects"].as_u64();
-        if subjects.unwrap_or(0) > SUBJECTS_PER_PAGE {
+        let state = info.map_err(self.additions.failed())?["state"].take();
+        if state["num_subjects"].as_u64().unwrap_or(0) > SUBJECTS_PER_PAGE {
             return Ok(Vec::new());
         }
+        // If the eviction overtook the server's reader, an evicted message can be an old one of its subject.
+        let first = match self.received.scan.format {
+            ArchiveFormat::Block => 0,
+            ArchiveFormat::Message => state["first_seq"].as_u64().unwrap_or(0),
+        };
         let (hasher, mut listed) = (SubjectHasher::default(), HashMap::new());
         let listing = connection.list_subjects(stream, |subject| {
             listed.insert(hasher.hash(subject.as_bytes()), subject);
         });
         listing.await.map_err(self.additions.failed())?;
         let lacking = self.fold(listed, move |listed, message| {
-            listed.remove(&hasher.hash(message.subject));
+            if message.sequence >= first {
+                listed.remove(&hasher.hash(message.subject));
+            }
             match listed.is_empty() {
                 true => Err(VisitStop::EndedEarly),
                 false => Ok(()),

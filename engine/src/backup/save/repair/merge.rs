@@ -29,6 +29,7 @@ pub(crate) struct Repair<'a> {
     pub(super) kept: Sequences,
     /// The last sequence of the result.
     pub(super) last_sequence: u64,
+    pub(super) consumers: Vec<Consumer>,
     pub(super) notes: Vec<String>,
 }
 
@@ -41,6 +42,7 @@ impl<'a> Repair<'a> {
             additions,
             kept: received.scan.live.clone(),
             last_sequence: received.scan.last_sequence,
+            consumers: received.scan.consumers.clone(),
             notes: Vec::new(),
         })
     }
@@ -166,7 +168,7 @@ impl<'a> Repair<'a> {
         directory: &Path,
     ) -> Result<(Option<ReceivedArchive>, Remarks)> {
         let original = &self.received.scan;
-        let added = (&self.kept - &original.live).len();
+        let added = (&self.kept & &self.additions.saved.sequences).len();
         if added > 0 {
             let note =
                 "the snapshot was completed with messages that were published during the backup";
@@ -193,6 +195,7 @@ impl<'a> Repair<'a> {
             last_sequence: self.last_sequence,
             indexed_sequence: self.last_sequence,
             totals: None,
+            consumers: self.consumers.clone(),
             ..received.scan.clone()
         };
         for consumer in &mut scan.consumers {

@@ -19,8 +19,9 @@ use super::preflight::{SourceState, fetch_info};
 use super::receive::ReceivedArchive;
 use crate::backup::error::{BackupError, Result};
 use crate::jetstream::{Connection, RequestError, StreamInfo, StreamState};
+use lifeboat_archive::ArchiveFormat;
 use lifeboat_archive::model::{Retention, RetentionPolicy};
-use lifeboat_archive::{ArchiveFormat, Expiry};
+use tail::SnapshotStart;
 
 pub(super) use additions::Additions;
 pub(super) use merge::Repair;
@@ -88,7 +89,12 @@ pub(super) async fn repair(
     }
     let additions = Additions::new(connection, stream, directory);
     let mut repair = Repair::new(received, additions)?;
-    match complete(&mut repair, &config).await {
+    let is_evicted = is_explained_by_limits(&config, earlier, &now.state);
+    let start = SnapshotStart {
+        consumers: &before.consumers.infos,
+        is_instant,
+    };
+    match complete(&mut repair, start, is_evicted).await {
         Err(BackupError::Request {
             source: RequestError::PublishDenied(subject),
             ..
@@ -116,20 +122,37 @@ pub(super) async fn repair(
     Ok(remarks)
 }
 
-/// Chooses the method by the way in which the stream loses messages.
-async fn complete(repair: &mut Repair<'_>, config: &Map<String, Value>) -> Result<()> {
+/// Whether the limits of a stream can have removed all messages that it lost between two states.
+fn is_explained_by_limits(
+    config: &Map<String, Value>,
+    earlier: &StreamState,
+    now: &StreamState,
+) -> bool {
+    let gaps =
+        |state: &StreamState| removals(state).saturating_sub(state.first_seq.saturating_sub(1));
     let retention = Retention::from_config(config);
-    let has_keys = retention.per_subject.is_some()
+    let removes_oldest = retention.evicts_messages() || retention.age_ns.is_some();
+    config.get("allow_msg_ttl") == Some(&Value::Bool(true))
+        || (removes_oldest && gaps(now) <= gaps(earlier))
+}
+
+/// Chooses the method by the way in which the stream loses messages.
+async fn complete(
+    repair: &mut Repair<'_>,
+    start: SnapshotStart<'_>,
+    is_evicted: bool,
+) -> Result<()> {
+    let config = &repair.config;
+    let has_keys = Retention::from_config(config).per_subject.is_some()
         || config.get("allow_rollup_hdrs") == Some(&Value::Bool(true));
-    let evicts = retention.evicts_messages() || Expiry::from_config(config).is_set();
     if is_queue(config) {
-        repair.follow_tail().await
+        repair.follow_tail(start).await
     } else if has_keys {
         repair.fill_keys().await
-    } else if evicts && repair.lacking_subjects().await?.is_empty() {
+    } else if is_evicted && repair.lacking_subjects().await?.is_empty() {
         // The limits of a busy stream remove messages all the time. That alone is no reason to write its archive again.
         Ok(())
     } else {
-        repair.follow_tail().await
+        repair.follow_tail(start).await
     }
 }

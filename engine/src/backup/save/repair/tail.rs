@@ -15,7 +15,7 @@ use tracing::debug;
 use super::additions::Additions;
 use super::merge::Repair;
 use crate::backup::error::{BackupError, Result};
-use crate::jetstream::SequenceListing;
+use crate::jetstream::{ConsumerInfo, SequenceListing};
 use lifeboat_archive::Sequences;
 
 /// The number of lists whose messages are kept, unless one list is enough.
@@ -38,6 +38,15 @@ pub(crate) struct Tail {
     /// Sequences after the archive that are known to have no message.
     removed: Sequences,
     rounds: VecDeque<Round>,
+}
+
+/// What is known about the start of a snapshot.
+#[derive(Clone, Copy)]
+pub(super) struct SnapshotStart<'a> {
+    /// The consumers before it.
+    pub(super) consumers: &'a [ConsumerInfo],
+    /// Whether its archive has all messages of one instant.
+    pub(super) is_instant: bool,
 }
 
 struct Round {
@@ -148,7 +157,7 @@ pub(crate) async fn follow_together(queues: &mut [(Additions<'_>, Result<Tail>)]
 
 impl Repair<'_> {
     /// Gives the result the messages that the stream had at one instant.
-    pub(super) async fn follow_tail(&mut self) -> Result<()> {
+    pub(super) async fn follow_tail(&mut self, start: SnapshotStart<'_>) -> Result<()> {
         let mut tail = Tail::after(self.last_sequence);
         let (began, mut rounds) = (Instant::now(), 0);
         while !tail.is_complete(1) && may_continue(rounds, began) {
@@ -159,19 +168,47 @@ impl Repair<'_> {
             stream = self.additions.stream,
             rounds, "followed the stream"
         );
+        if !tail.is_complete(1) && super::is_queue(&self.config) {
+            self.reopen_jobs(start.consumers);
+            if !start.is_instant {
+                self.notes.push(String::from(SHORT_JOBS));
+            }
+        }
         self.keep_lists(&tail, 1).await
+    }
+
+    /// Makes the jobs of the archive unfinished again that were finished during the snapshot, because their successors may be
+    /// lost.
+    fn reopen_jobs(&mut self, earlier: &[ConsumerInfo]) {
+        let floors = earlier.iter().map(|info| info.ack_floor.stream);
+        let mut finished = self.received.scan.evicted.clone();
+        finished.remove_range(..=floors.min().unwrap_or(0));
+        self.kept |= finished;
+        for consumer in &mut self.consumers {
+            if let Some(info) = earlier.iter().find(|info| info.name == consumer.name) {
+                consumer.state.ack_floor = info.ack_floor;
+                consumer.resume_at_ack_floor();
+            }
+        }
     }
 
     /// Gives the result the messages that its queue had while it was followed together with others.
     pub(crate) async fn add_tail(&mut self, tail: &Tail) -> Result<()> {
+        if !tail.is_complete(WINDOW) {
+            self.notes.push(String::from(SHORT_JOBS));
+        }
         self.keep_lists(tail, WINDOW).await
     }
 
     async fn keep_lists(&mut self, tail: &Tail, lists: usize) -> Result<()> {
         let is_complete = tail.is_complete(lists);
         let lists = if is_complete { lists } else { WINDOW };
-        self.kept |= &self.additions.saved.sequences;
-        self.kept &= tail.listed(lists);
+        let listed = tail.listed(lists);
+        // Without a complete list, the archive is the best record of the jobs.
+        if tail.rounds.iter().any(|round| round.is_complete) || !super::is_queue(&self.config) {
+            self.kept &= &listed;
+        }
+        self.keep(&listed);
         self.extend_to(tail.last_sequence);
         let fits = self.excess().await?.is_empty();
         if !fits && let Some(middle) = tail.rounds.iter().rev().take(lists).nth(lists / 2) {
@@ -182,9 +219,6 @@ impl Repair<'_> {
             let lacking = self.lacking_subjects().await?;
             let found = self.read_subjects(&lacking).await?;
             self.keep(&found);
-            if super::is_queue(&self.config) {
-                self.notes.push(String::from(SHORT_JOBS));
-            }
         }
         if !(fits && is_complete) && !self.excess().await?.is_empty() {
             self.kept = self.additions.stored_among(self.kept.clone()).await?;

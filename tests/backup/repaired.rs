@@ -1,0 +1,132 @@
+//! Repairs that the property test of the engine does not reach, and the notes of backups in every command.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use rstest::rstest;
+use serde_json::json;
+use tokio::task::{JoinSet, block_in_place};
+
+use super::bounded::start_link;
+use super::context::{STREAM, TestContext, read_json};
+use crate::support::{Lifeboat, read_archive};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_command_shows_the_notes_of_the_manifest() {
+    let context = TestContext::start_version(1, "2.14.6").await;
+    let fields = json!({ "storage": "memory" });
+    context.create_stream(STREAM, 1, &fields).await;
+    context.publish_bulk(STREAM, 3, 10).await;
+    let (account, stream) = (context.path("b"), context.path("b").join(STREAM));
+    let converted = context.path("converted");
+    let [account, stream, converted] =
+        [&account, &stream, &converted].map(|path| path.to_str().unwrap());
+    let mut outputs = vec![context.call(&["backup", "account", account])];
+    let manifest = read_json(&context.path("b").join(STREAM).join("lifeboat.json"));
+    let note = manifest["notes"][0].as_str().unwrap();
+    assert!(note.contains("one by one"), "{note}");
+    for backup in [account, stream] {
+        for command in ["verify", "info"] {
+            let called = context.call_offline(&[command, backup, "--json"]);
+            assert!(called.json()["notes"][0].as_str().unwrap().ends_with(note));
+            outputs.push(called);
+        }
+    }
+    context.delete_stream(STREAM).await;
+    outputs.extend([
+        context.call_offline(&["cat", stream]),
+        context.call_offline(&["convert", stream, converted, "--to", "message"]),
+        context.call_offline(&["restore", "test", account]),
+        context.call(&["restore", "stream", converted, "--dry-run"]),
+        context.call(&["restore", "account", account]),
+    ]);
+    for called in outputs {
+        let called = called.expect_code(0);
+        let output = called.stdout + &called.stderr;
+        assert!(output.contains(note), "{output}");
+    }
+}
+
+/// No list of the queue is complete, because each message is gone before the request for it arrives.
+#[rstest]
+#[tokio::test(flavor = "multi_thread")]
+async fn jobs_that_last_less_than_a_round_trip_are_saved(
+    #[values("2.12.8", "2.15.1")] version: &str,
+) {
+    const JOBS: usize = 4;
+    const TIMEOUT: Duration = Duration::from_secs(5);
+    let context = TestContext::start_version(1, version).await;
+    let fields = json!({ "retention": "workqueue" });
+    context.create_stream(STREAM, 1, &fields).await;
+    let config = json!({ "durable_name": "worker", "ack_policy": "explicit" });
+    let connection = &context.connection;
+    connection.create_consumer(STREAM, &config).await.unwrap();
+    let mut workers = JoinSet::new();
+    for job in 0..JOBS {
+        let (client, consumer) = (
+            context.client.clone(),
+            connection.consumer(STREAM, "worker"),
+        );
+        let subject = format!("{STREAM}.{job}");
+        client.request(subject, "job".into()).await.unwrap();
+        workers.spawn(async move {
+            loop {
+                for delivery in consumer.pull(1, TIMEOUT).await.unwrap().deliveries {
+                    let subject = delivery.message.subject.clone();
+                    client.request(subject, "job".into()).await.unwrap();
+                    consumer.acknowledge(&delivery, TIMEOUT).await.unwrap();
+                }
+            }
+        });
+    }
+    let mut connect = context.connect_arguments();
+    connect[1] = start_link(connect[1].clone(), |_| Duration::from_millis(15)).await;
+    let directory = context.path("backup");
+    let backup = ["backup", "stream", STREAM, directory.to_str().unwrap()].map(String::from);
+    let called = block_in_place(|| Lifeboat::new().call(&[&backup[..], &connect].concat()));
+    let _saved = called.expect_code(0);
+    workers.shutdown().await;
+
+    context.delete_stream(STREAM).await;
+    let _restored = context.restore(&directory, None).await;
+    let (worker, mut delivered) = (connection.consumer(STREAM, "worker"), BTreeSet::new());
+    while delivered.len() < JOBS {
+        let deliveries = worker.pull(100, Duration::from_secs(1)).await.unwrap();
+        assert!(!deliveries.deliveries.is_empty(), "only {delivered:?}");
+        for delivery in deliveries.deliveries {
+            worker.acknowledge(&delivery, TIMEOUT).await.unwrap();
+            delivered.insert(delivery.message.subject);
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn resumed_backup_has_the_messages_that_left_a_queue_since_the_first_run() {
+    let context = TestContext::start_version(1, "2.15.1").await;
+    let queue = json!({ "retention": "workqueue" });
+    context.create_stream("INBOX", 1, &queue).await;
+    let copy = json!({ "subjects": [], "sources": [{ "name": "INBOX" }] });
+    context.create_stream("KEPT", 1, &copy).await;
+    let (finished, interrupted) = (context.path("finished"), context.path("interrupted"));
+    let back_up = |path: &std::path::Path, options: &[&str]| {
+        context.call(&[&["backup", "account", path.to_str().unwrap()], options].concat())
+    };
+    for path in [&finished, &interrupted] {
+        let _saved = back_up(path, &["--include", "KEPT"]).expect_code(0);
+    }
+    let hidden = context.path(".lifeboat-partial-interrupted");
+    std::fs::rename(&interrupted, hidden).unwrap();
+    context.publish_bulk("INBOX", 5, 10).await;
+    context.wait_messages("KEPT", 5).await;
+    context.wait_messages("INBOX", 0).await;
+
+    let resume = ["--include", "*", "--resume"];
+    let _resumed = back_up(&interrupted, &resume).expect_code(0);
+    let saved = read_archive(&interrupted.join("KEPT/stream.arc.s2")).unwrap();
+    assert_eq!(saved.messages.len(), 5);
+    // The streams of a finished backup stay as they are.
+    let stderr = back_up(&finished, &resume).expect_code(12).stderr;
+    assert!(stderr.contains("moved from INBOX to KEPT"), "{stderr}");
+    let verify = ["verify", finished.to_str().unwrap()];
+    let _incomplete = context.call_offline(&verify).expect_code(12);
+}
