@@ -15,8 +15,8 @@ pub(crate) enum Backup {
     /// Back up a stream to a directory, in the layout of the nats CLI
     ///
     /// The directory is created when the backup is complete: verified, compared with the stream, and synced to
-    /// disk. If messages are missing from the server's snapshot, another snapshot is requested. Clients can
-    /// publish and consume during the backup.
+    /// disk. Clients can publish and consume during the backup: keys, objects and jobs that they replace are
+    /// read after the snapshot.
     #[command(after_help = EXIT_CODES)]
     Stream(Box<BackupStream>),
     /// Back up all streams of an account, each to its own directory
