@@ -4,6 +4,7 @@ use std::fmt;
 use std::fs;
 use std::io::Read;
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, OnceLock};
 
 use bytes::{Buf as _, Bytes};
 
@@ -26,6 +27,8 @@ pub struct Archive {
     on_read: Option<ReadCallback>,
     /// First sequence of the stream when its backup began, or 0 if unknown.
     pub(super) first_sequence: u64,
+    /// The size of the largest message, including deleted ones, once a scan has read all of them.
+    pub(super) largest_message: Arc<OnceLock<u64>>,
 }
 
 #[derive(Clone)]
@@ -77,6 +80,7 @@ impl Archive {
             source,
             on_read: None,
             first_sequence: 0,
+            largest_message: Arc::default(),
         }
     }
 
@@ -124,6 +128,23 @@ impl Archive {
         on_message: &mut dyn FnMut(&Message<'_>) -> VisitResult,
     ) -> Result<()> {
         self.read_messages(live, true, on_message)
+    }
+
+    /// Returns the size of the largest of these messages, headers included, if it exceeds `limit`. After a scan, the
+    /// archive is only read again if it contains such a message.
+    ///
+    /// # Errors
+    /// Fails at the first damage.
+    pub fn largest_message_above(&self, limit: u64, live: &Sequences) -> Result<Option<u64>> {
+        let mut largest = 0;
+        let known = self.largest_message.get();
+        if known.is_none_or(|known| *known > limit) {
+            self.messages(Some(live), &mut |message| {
+                largest = largest.max(message.published_bytes());
+                Ok(())
+            })?;
+        }
+        Ok((largest > limit).then_some(largest))
     }
 
     /// Reads the messages with the given sequences and skips damaged parts of the archive.

@@ -29,6 +29,11 @@ impl<'a> Message<'a> {
         String::from_utf8_lossy(self.subject)
     }
 
+    /// Returns the size that servers compare with `max_payload`.
+    pub(crate) fn published_bytes(&self) -> u64 {
+        (self.headers.len() + self.payload.len()) as u64
+    }
+
     /// Returns the value of a header. The name is not case-sensitive.
     pub fn header(&self, name: &str) -> Option<&'a str> {
         header_value(self.headers, name)

@@ -52,7 +52,12 @@ impl Archive {
     /// # Errors
     /// Fails only if the archive can't be read or its format is not supported. Damage is part of the scan.
     pub fn scan(&self, level: Level) -> Result<Scan> {
-        let mut scan = scan_all(self.open_reader(level)?, level, &mut |_| {})?;
+        let mut largest = 0;
+        let mut measure = |message: &Message<'_>| largest = largest.max(message.published_bytes());
+        let mut scan = scan_all(self.open_reader(level)?, level, &mut measure)?;
+        if level == Level::Content {
+            self.largest_message.get_or_init(|| largest);
+        }
         self.complete_scan(&mut scan)?;
         Ok(scan)
     }

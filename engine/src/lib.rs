@@ -9,4 +9,5 @@ pub mod audit;
 pub mod backup;
 mod compat;
 pub mod config_files;
+mod copies;
 pub mod jetstream;

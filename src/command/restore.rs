@@ -137,17 +137,17 @@ fn summary_text(summary: &RestoreSummary) -> String {
 
 pub(super) fn plan_text(plan: &RestorePlan) -> String {
     let action = match plan.action {
-        Action::Create => "will be restored",
+        Action::Create => "will be restored:",
         Action::NameInUse => {
-            "exists already; use --if-exists skip to keep it, or --if-exists replace to replace it"
+            "exists already (use --if-exists skip to keep it, or --if-exists replace to replace it); the backup has"
         }
-        Action::Skip => "exists and is kept",
-        Action::Replace => "exists and will be saved, deleted and replaced",
-        Action::DeleteLeftover => "exists, empty, and will be deleted and restored",
-        Action::VerifyExisting => "was restored before and will be compared",
+        Action::Skip => "exists and is kept; the backup has",
+        Action::Replace => "exists and will be saved, deleted and replaced; the backup has",
+        Action::DeleteLeftover => "exists, empty, and will be deleted and restored; the backup has",
+        Action::VerifyExisting => "was restored before and will be compared; the backup has",
     };
     let mut lines = vec![format!(
-        "{}: {action}: {}, {}, {}, {}, as a {}",
+        "{}: {action} {}, {}, {}, {}, as a {}",
         plan.stream,
         count(plan.messages, "message"),
         ByteSize::b(plan.bytes),

@@ -10,14 +10,18 @@ use super::backup_input::StreamInput;
 use super::error::RestoreTestError;
 use super::settings::RestoreTestSettings;
 use crate::environment::connect;
+use lifeboat_engine::backup::StreamBackup;
 use lifeboat_engine::jetstream::Connection;
 
 /// The storage limits of the servers. Streams with large limits reserve storage that a production cluster has and
 /// this machine may not have. Servers only count reservations, so the limit can exceed the disk and the memory.
-const RESERVE_BYTES: u64 = 1 << 60;
+const RESERVE_BYTES: u64 = i64::MAX.unsigned_abs();
 /// Additional disk space for a restore, in percent of the messages.
 const OVERHEAD_PERCENT: u64 = 20;
 const MAX_REPLICAS: u64 = 5;
+/// The defaults of servers for `max_payload` and `max_pending`.
+const MAX_PAYLOAD: u64 = 1 << 20;
+const MAX_PENDING: u64 = 64 << 20;
 
 pub(super) struct TestCluster {
     pub(super) cluster: Cluster,
@@ -63,6 +67,27 @@ fn free_bytes(path: &Path) -> Option<u64> {
     Some(statistics.f_bavail.saturating_mul(statistics.f_frsize))
 }
 
+/// Returns the `max_payload` that the servers need, if their default is too small. They only enforce it when they
+/// restore a memory stream. Errors are ignored here, because the restore reports them.
+async fn needed_payload(streams: &[StreamInput], settings: &RestoreTestSettings) -> Option<u64> {
+    let mut needed = None;
+    for stream in streams {
+        let config = settings.overrides.apply(&stream.config).unwrap_or_default();
+        let is_in_memory = config.get("storage").is_some_and(|kind| kind == "memory");
+        if is_in_memory
+            && !(1..=MAX_PAYLOAD).contains(&stream.bytes)
+            && let Ok(backup) = StreamBackup::open(&stream.path).await
+        {
+            let measure =
+                move || (backup.archive).largest_message_above(MAX_PAYLOAD, &backup.scan.live);
+            if let Ok(Ok(largest)) = tokio::task::spawn_blocking(measure).await {
+                needed = needed.max(largest);
+            }
+        }
+    }
+    needed
+}
+
 impl TestCluster {
     /// Starts a cluster on which all streams can be restored.
     pub(super) async fn start(
@@ -76,6 +101,12 @@ impl TestCluster {
             .runtime(settings.runtime)
             .storage_limits(RESERVE_BYTES, RESERVE_BYTES)
             .server_binary(settings.server.clone());
+        if let Some(payload) = needed_payload(streams, settings).await {
+            // A response with a message is encoded in Base64, and has to fit into the buffer of its client.
+            let pending = MAX_PENDING.max(payload.saturating_mul(2));
+            builder =
+                builder.extra_config(format!("max_payload: {payload}\nmax_pending: {pending}"));
+        }
         if let Some(name) = streams.iter().find_map(StreamInput::placement_cluster) {
             builder = builder.name(name);
         }

@@ -2,6 +2,7 @@
 
 use super::facts::StreamFacts;
 use super::finding::{Finding, Kind, Severity};
+use crate::copies::skipped_messages;
 use crate::jetstream::ConsumerInfo;
 
 pub(super) fn check(stream: &StreamFacts, findings: &mut Vec<Finding>) {
@@ -13,6 +14,18 @@ pub(super) fn check(stream: &StreamFacts, findings: &mut Vec<Finding>) {
     for consumer in &stream.consumers {
         let finding = check_replicas(stream, consumer);
         findings.extend(finding.map(|finding| finding.with_consumer(&consumer.name)));
+    }
+    let last = stream.info.as_ref().map_or(0, |info| info.state.last_seq);
+    for (consumer, position) in stream.consumers_ahead() {
+        let harm = skipped_messages(position, last).unwrap_or_default();
+        let detail = format!(
+            "its position is sequence {position}, but its stream ends at {last}, so {harm}; delete the consumer and \
+             create it again with opt_start_seq {}",
+            last.min(consumer.ack_floor.stream) + 1
+        );
+        let finding = Finding::new(Severity::Warning, Kind::ConsumerAhead, detail);
+        let finding = finding.with_stream(&stream.name);
+        findings.push(finding.with_consumer(&consumer.name));
     }
 }
 

@@ -5,8 +5,7 @@ use std::time::Duration;
 use super::facts::StreamFacts;
 use super::finding::{Finding, Kind, Severity};
 use super::text::span_text;
-use super::upstreams::MirrorProgress;
-use lifeboat_archive::model::count;
+use crate::copies::skipped_messages;
 
 /// Upstreams send a heartbeat every second. After an interruption, servers wait up to two minutes before they connect
 /// again.
@@ -27,12 +26,13 @@ pub(super) fn check(stream: &StreamFacts, findings: &mut Vec<Finding>) {
             );
             warn(Kind::UpstreamUnresponsive, detail);
         }
-        let ahead = upstream.progress.map_or(0, MirrorProgress::ahead);
-        if ahead > 0 {
+        if let Some(progress) = upstream.progress
+            && let Some(harm) = skipped_messages(progress.before, progress.upstream)
+        {
             let detail = format!(
-                "its last sequence is {ahead} higher than that of its upstream {}, so it will not receive the next {}",
+                "its last sequence is {} higher than that of its upstream {}, so {harm}",
+                progress.ahead(),
                 upstream.label(),
-                count(ahead, "message")
             );
             warn(Kind::MirrorAhead, detail);
         }

@@ -52,6 +52,7 @@ pub async fn observe(
     let is_placeholder = |stream: &StreamFacts| stream.name.starts_with(PLACEHOLDER_PREFIX);
     facts.streams.retain(|stream| !is_placeholder(stream));
     collect_consumers(connection, &mut facts).await;
+    refresh_overtaken(connection, &mut facts).await;
     upstreams::collect(connection, &mut facts).await;
     let mut poller = None;
     match system {
@@ -131,6 +132,38 @@ async fn collect_consumers(connection: &Connection, facts: &mut Facts) {
             }
             Err(error) if error.is_stream_not_found() => {}
             Err(error) => facts.check_unanswered(format!("consumers of stream {name}: {error}")),
+        }
+    }
+}
+
+/// Requests the streams again that have a consumer beyond their end: on a busy stream, the consumer was only read later.
+async fn refresh_overtaken(connection: &Connection, facts: &mut Facts) {
+    let streams = facts.streams.iter().enumerate();
+    let overtaken = streams.filter(|(_, stream)| stream.consumers_ahead().next().is_some());
+    let overtaken: Vec<_> = overtaken
+        .map(|(index, stream)| (index, stream.name.clone()))
+        .collect();
+    let requests = overtaken
+        .into_iter()
+        .map(|(index, name)| async move { (index, connection.stream_info(&name).await) });
+    let mut responses = futures_util::stream::iter(requests).buffer_unordered(MAX_UNSETTLED);
+    while let Some((index, response)) = responses.next().await {
+        let stream = &mut facts.streams[index];
+        match response {
+            Ok(info) => {
+                // The consumers of a stream that was deleted meanwhile say nothing about its successor.
+                if stream.info.as_ref().map(|old| &old.created) != Some(&info.created) {
+                    stream.consumers.clear();
+                }
+                stream.info = Some(info);
+            }
+            Err(error) => {
+                stream.consumers.clear();
+                if !error.is_stream_not_found() {
+                    let check = format!("consumers of stream {}: {error}", stream.name);
+                    facts.check_unanswered(check);
+                }
+            }
         }
     }
 }

@@ -139,12 +139,27 @@ impl StreamFacts {
         followers.filter(|peer| !peer.offline && (!peer.current || peer.lag > 0))
     }
 
-    /// Whether another request may give a different result: a replica is catching up, or replicas differ because
-    /// they were not counted at the same moment. A server that does not respond cannot catch up.
+    /// Returns the consumers whose position is beyond the end of the stream, with that position.
+    pub(super) fn consumers_ahead(&self) -> impl Iterator<Item = (&ConsumerInfo, u64)> {
+        let info = self.info.as_ref().filter(|info| info.is_from_leader());
+        let last = info.map_or(u64::MAX, |info| info.state.last_seq);
+        self.consumers.iter().filter_map(move |consumer| {
+            let position = consumer.delivered.stream.max(consumer.ack_floor.stream);
+            let start = consumer.config.get("opt_start_seq");
+            // A consumer may be configured to start at a future sequence.
+            let is_waiting = start.and_then(serde_json::Value::as_u64) > Some(position);
+            (position > last && !is_waiting).then_some((consumer, position))
+        })
+    }
+
+    /// Whether another request may give a different result: a replica is catching up, replicas differ because they
+    /// were not counted at the same moment, or a consumer reads from a replica that is ahead of the leader. A server
+    /// that does not respond cannot catch up.
     pub(super) fn is_unsettled(&self, responding: Option<&BTreeSet<String>>) -> bool {
         let mut behind = self.behind();
         behind.any(|peer| responding.is_none_or(|names| names.contains(&peer.name)))
             || self.comparison.nodes(Agreement::Unequal).next().is_some()
+            || (!self.followers().is_empty() && self.consumers_ahead().next().is_some())
     }
 
     /// Records and compares the state of the replicas, as reported by their servers. A follower whose server

@@ -60,6 +60,7 @@ kinds! {
     OneRegion: "A stream whose messages, or the last of them, are in one region only.",
     UpstreamUnresponsive: "A mirror, or a stream with sources, that has not heard from its upstream for minutes.",
     MirrorAhead: "A mirror with a higher last sequence than its upstream.",
+    ConsumerAhead: "A consumer whose position is beyond the last sequence of its stream.",
 }
 
 /// A finding.

@@ -4,6 +4,7 @@
 use futures_util::StreamExt as _;
 
 use super::facts::{Facts, StreamFacts};
+use crate::copies::UpstreamName;
 use crate::jetstream::{Connection, RequestError, UpstreamInfo};
 
 /// The most concurrent requests. Each may take a whole timeout if a region is lost.
@@ -45,15 +46,14 @@ impl MirrorProgress {
 impl Upstream {
     /// Returns the name of the stream and, if it is in another domain or account, of its API.
     pub(super) fn label(&self) -> String {
-        let UpstreamInfo { name, external, .. } = &self.info;
-        let Some(external) = external else {
-            return name.clone();
-        };
-        let domain = external.api.strip_prefix("$JS.");
-        match domain.and_then(|api| api.strip_suffix(".API")) {
-            Some(domain) => format!("{name} in domain {domain}"),
-            None => format!("{name} at {}", external.api),
-        }
+        name_of(&self.info).label()
+    }
+}
+
+fn name_of(info: &UpstreamInfo) -> UpstreamName<'_> {
+    UpstreamName {
+        name: &info.name,
+        api: info.external.as_ref().map(|external| external.api.as_str()),
     }
 }
 
@@ -98,20 +98,15 @@ async fn compare(
     copy: &StreamFacts,
     upstream: &UpstreamInfo,
 ) -> Result<Option<MirrorProgress>, RequestError> {
-    let external = upstream.external.as_ref();
-    let upstream_connection = external.map(|external| connection.with_api(&external.api));
-    let upstream_connection = upstream_connection.as_ref().unwrap_or(connection);
-    let current = upstream_connection.stream_info(&upstream.name).await?;
-    // Without a leader, any replica responds, and it may be behind.
-    let has_leader = current.cluster.is_none() || current.leader().is_some();
+    let last = name_of(upstream).last_sequence(connection).await?;
     let mirror = copy.info.as_ref().filter(|info| info.is_full_mirror());
-    let Some(before) = mirror.filter(|_| has_leader) else {
+    let (Some(before), Some(last)) = (mirror, last) else {
         return Ok(None);
     };
     // New messages reach the mirror between the requests.
     let after = connection.stream_info(&copy.name).await?;
     Ok(Some(MirrorProgress {
-        upstream: current.state.last_seq,
+        upstream: last,
         before: before.state.last_seq,
         after: after.state.last_seq,
     }))

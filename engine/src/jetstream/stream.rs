@@ -148,6 +148,11 @@ impl StreamInfo {
         self.cluster.as_ref()?.leader()
     }
 
+    /// Whether the state is current. Without a leader, any replica responds, and it may be behind.
+    pub(crate) fn is_from_leader(&self) -> bool {
+        self.cluster.is_none() || self.leader().is_some()
+    }
+
     /// Whether the stream has the messages of another one at the same sequences, for all subjects.
     pub fn is_full_mirror(&self) -> bool {
         let mirror = &self.config["mirror"];

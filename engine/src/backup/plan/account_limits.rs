@@ -27,6 +27,11 @@ fn tier_name(replicas: u64) -> String {
     format!("R{replicas}")
 }
 
+/// Corrects a reported reservation. 2.10 counts -1 for each stream without `max_bytes`, and reports the sum unsigned.
+fn reserved(reported: u64) -> u64 {
+    i64::try_from(reported).map_or(0, |_| reported)
+}
+
 /// Storage that streams need. Servers compare what is stored, and what streams reserve with `max_bytes`, each with the
 /// limit (`checkBytesLimits`, `jetstream.go`).
 #[derive(Default)]
@@ -87,7 +92,7 @@ fn exceeded_by(
         (
             "reserved bytes of file storage",
             file.reserved,
-            usage.reserved_storage,
+            reserved(usage.reserved_storage),
             max_storage,
         ),
         (
@@ -99,7 +104,7 @@ fn exceeded_by(
         (
             "reserved bytes of memory storage",
             memory.reserved,
-            usage.reserved_memory,
+            reserved(usage.reserved_memory),
             max_memory,
         ),
     ] {

@@ -1,6 +1,8 @@
 //! Plans restores without changing anything.
 
-pub(super) mod account_limits;
+mod account_limits;
+mod message_size;
+mod mqtt_state;
 pub(super) mod permissions;
 pub(super) mod placement;
 pub(super) mod plan_archive;
@@ -8,5 +10,11 @@ pub(super) mod plan_stream;
 mod plan_target;
 mod replace_check;
 pub(super) mod restore_plan;
+mod source_position;
+mod store_limits;
+mod store_probe;
 pub(super) mod stream_backup;
+pub(super) mod surroundings;
+mod surviving_copies;
+mod surviving_upstreams;
 pub(super) mod target_account;

@@ -10,16 +10,20 @@ use tracing::debug;
 use crate::jetstream::{Connection, RequestError};
 
 /// JetStream's error number for a placement without suitable servers.
-const NO_SUITABLE_PEERS: u32 = 10005;
+pub(super) const NO_SUITABLE_PEERS: u32 = 10005;
 
 /// JetStream's error number for several replicas on a standalone server, such as one behind a leaf node.
-const NOT_CLUSTERED: u32 = 10074;
+pub(super) const NOT_CLUSTERED: u32 = 10074;
 
 /// Part of the error description if a server has not reported for a while. It may only be slow.
 const PEER_OFFLINE: &str = "peer offline";
 
 /// How long to wait for servers that are offline.
 const OFFLINE_TIMEOUT: Duration = Duration::from_secs(20);
+/// Part of the error description if a server has less room than the stream reserves.
+pub(super) const INSUFFICIENT_STORAGE: &str = "insufficient storage";
+/// How long the meta leader may still count the reservation of a deleted stream. Servers report once per second.
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(3);
 const PAUSE: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -33,40 +37,82 @@ pub(super) struct Placement {
 impl Placement {
     /// Reads the requirements from a stream configuration. Returns `None` if every server is suitable.
     pub(crate) fn of(config: &Map<String, Value>, replicas: u64) -> Option<Self> {
-        let placement = config.get("placement");
-        let cluster = placement.and_then(|placement| placement["cluster"].as_str());
-        let tags = placement.and_then(|placement| placement["tags"].as_array());
-        let tags = tags.into_iter().flatten().filter_map(Value::as_str);
-        let storage = config.get("storage").and_then(Value::as_str);
         let placement = Self {
             replicas,
-            storage: storage.unwrap_or("file").to_owned(),
-            cluster: cluster.unwrap_or_default().to_owned(),
-            tags: tags.map(str::to_owned).collect(),
+            ..Self::servers_of(config, false)
         };
         let is_unrestricted =
             replicas <= 1 && placement.cluster.is_empty() && placement.tags.is_empty();
         (!is_unrestricted).then_some(placement)
     }
+
+    /// Reads which servers and storage a stream can use. A standalone server ignores clusters and tags.
+    pub(super) fn servers_of(config: &Map<String, Value>, is_standalone: bool) -> Self {
+        let placement = config.get("placement").filter(|_| !is_standalone);
+        let cluster = placement.and_then(|placement| placement["cluster"].as_str());
+        let tags = placement.and_then(|placement| placement["tags"].as_array());
+        let tags = tags.into_iter().flatten().filter_map(Value::as_str);
+        let storage = config.get("storage").and_then(Value::as_str);
+        Self {
+            replicas: 1,
+            storage: storage.unwrap_or("file").to_owned(),
+            cluster: cluster.unwrap_or_default().to_owned(),
+            tags: tags.map(str::to_owned).collect(),
+        }
+    }
+
+    pub(super) fn storage(&self) -> &str {
+        &self.storage
+    }
+
+    pub(super) fn cluster(&self) -> Option<&str> {
+        Some(self.cluster.as_str()).filter(|cluster| !cluster.is_empty())
+    }
+
+    /// Returns the configuration of an empty stream on these servers.
+    pub(super) fn probe(&self, replicas: u64, max_bytes: Option<u64>) -> Value {
+        let name = format!("lifeboat-placement-{:08x}", fastrand::u32(..));
+        let mut config = json!({
+            "name": name,
+            "subjects": [name],
+            "storage": self.storage,
+            "max_msgs": 1,
+            "num_replicas": replicas,
+            "placement": { "tags": self.tags },
+        });
+        if let Some(cluster) = self.cluster() {
+            config["placement"]["cluster"] = Value::from(cluster);
+        }
+        if let Some(bytes) = max_bytes {
+            config["max_bytes"] = Value::from(i64::try_from(bytes).unwrap_or(i64::MAX));
+        }
+        config
+    }
 }
 
-/// Repeats a request that creates or restores a stream while servers are offline.
+/// Repeats a request that creates or restores a stream while servers are offline, or may not have reported free storage yet.
 pub(crate) async fn retry_while_offline<T, F>(request: impl Fn() -> F) -> Result<T, RequestError>
 where
     F: Future<Output = Result<T, RequestError>>,
 {
-    let deadline = Instant::now() + OFFLINE_TIMEOUT;
+    let began = Instant::now();
     loop {
         let response = request().await;
-        let is_offline = matches!(
-            &response,
-            Err(RequestError::Rejected { err_code: NO_SUITABLE_PEERS, description, .. })
-                if description.contains(PEER_OFFLINE)
-        );
-        if !is_offline || Instant::now() >= deadline {
+        let Err(RequestError::Rejected {
+            err_code: NO_SUITABLE_PEERS,
+            description,
+            ..
+        }) = &response
+        else {
+            return response;
+        };
+        let may_pass = |reason, timeout| description.contains(reason) && began.elapsed() < timeout;
+        if !may_pass(PEER_OFFLINE, OFFLINE_TIMEOUT)
+            && !may_pass(INSUFFICIENT_STORAGE, RELEASE_TIMEOUT)
+        {
             return response;
         }
-        debug!("retrying, because servers are offline");
+        debug!(description, "retrying, because no servers are suitable");
         pause_for(PAUSE).await;
     }
 }
@@ -81,30 +127,31 @@ pub(super) async fn check_placement(
     connection: &Connection,
     placement: &Placement,
 ) -> Option<String> {
-    let name = format!("lifeboat-placement-{:08x}", fastrand::u32(..));
-    let mut config = json!({
-        "name": name,
-        "subjects": [name],
-        "storage": placement.storage,
-        "max_msgs": 1,
-        "num_replicas": placement.replicas,
-        "placement": { "tags": placement.tags },
-    });
-    if !placement.cluster.is_empty() {
-        config["placement"]["cluster"] = Value::from(placement.cluster.as_str());
-    }
-    match retry_while_offline(|| connection.create_stream(&name, &config)).await {
+    let config = placement.probe(placement.replicas, None);
+    match retry_while_offline(|| create_and_delete(connection, &config)).await {
         Err(RequestError::Rejected {
             err_code: NO_SUITABLE_PEERS | NOT_CLUSTERED,
             description,
             ..
         }) => Some(description),
-        // Other rejections, such as an account limit, have nothing to do with the placement.
-        Err(RequestError::Rejected { .. }) => None,
-        // Without a response, the stream may exist.
-        Ok(_) | Err(_) => {
-            let _deleted = connection.delete_stream(&name).await;
-            None
-        }
+        // Other errors, such as an account limit, have nothing to do with the placement.
+        Ok(()) | Err(_) => None,
     }
+}
+
+/// Creates the stream of [`Placement::probe`] and deletes it again.
+pub(super) async fn create_and_delete(
+    connection: &Connection,
+    config: &Value,
+) -> Result<(), RequestError> {
+    let name = config["name"].as_str().unwrap_or_default();
+    let created = connection.create_stream(name, config).await;
+    // Without a response, the stream may exist.
+    if !matches!(
+        created,
+        Err(RequestError::Rejected { .. } | RequestError::PublishDenied(_))
+    ) {
+        let _deleted = connection.delete_stream(name).await;
+    }
+    created.map(drop)
 }

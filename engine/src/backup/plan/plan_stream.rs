@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use tracing::debug;
 
-use super::account_limits::exceeded_limits;
 use super::permissions::check_permissions;
 use super::restore_plan::{Action, RestorePlan, subjects_of};
 use super::stream_backup::StreamBackup;
+use super::surroundings::check_surroundings;
 use super::target_account::TargetAccount;
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::{Result, check_name};
@@ -40,9 +40,10 @@ pub async fn plan_restore(
     let backup = backup?;
     let target = TargetAccount::fetch(connection).await?;
     let mut plan = plan_restore_into(&target, &backup, options).await?;
+    let surroundings = check_surroundings(&target, vec![(&backup, &mut plan)]).await?;
+    plan.obstacles.extend(surroundings.exceeded_limits);
+    plan.notes.extend(surroundings.notes);
     if plan.sends_messages() {
-        let limits = exceeded_limits(&[&plan], &target.totals);
-        plan.obstacles.extend(limits);
         plan.warn_about_publisher(published.as_deref());
         check_permissions(connection, vec![&mut plan]).await?;
     }

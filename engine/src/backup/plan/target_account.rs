@@ -22,7 +22,7 @@ pub struct TargetAccount {
     subjects: SubjectIndex,
     /// The placements that were checked, with the reason if the cluster rejects them.
     placements: Mutex<BTreeMap<Placement, Option<String>>>,
-    /// The servers that can get a stream. They are only asked if a plan depends on their versions.
+    /// The servers that can get a stream. They are only asked if a plan depends on their versions or their number.
     servers: OnceCell<Vec<Server>>,
 }
 
@@ -54,6 +54,16 @@ impl TargetAccount {
         let placement = config.get("placement");
         let cluster = placement.and_then(|placement| placement["cluster"].as_str());
         let cluster = cluster.filter(|cluster| !cluster.is_empty());
+        let servers = self.servers_in(cluster).await.into_iter();
+        servers.map(|server| server.version.clone()).min()
+    }
+
+    /// Returns the number of servers in a cluster, or else in the domain, if it is known.
+    pub(super) async fn server_count(&self, cluster: Option<&str>) -> Option<usize> {
+        Some(self.servers_in(cluster).await.len()).filter(|count| *count > 0)
+    }
+
+    async fn servers_in(&self, cluster: Option<&str>) -> Vec<&Server> {
         let servers = self
             .servers
             .get_or_init(|| self.connection.storage_servers());
@@ -62,8 +72,7 @@ impl TargetAccount {
             (Some(wanted), Some(own)) => wanted == own,
             _ => true,
         };
-        let servers = servers.await.iter().filter(is_suitable);
-        servers.map(|server| server.version.clone()).min()
+        servers.await.iter().filter(is_suitable).collect()
     }
 
     /// Makes plans use only what every version accepts.

@@ -14,11 +14,11 @@ use super::restore_stream::restore_as_planned;
 use crate::backup::account_progress::AccountProgress;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::options::{AccountRestoreOptions, RestoreOptions};
-use crate::backup::plan::account_limits::exceeded_limits;
 use crate::backup::plan::permissions::check_permissions;
 use crate::backup::plan::plan_stream::{detect_publisher, plan_restore_into};
 use crate::backup::plan::restore_plan::RestorePlan;
 use crate::backup::plan::stream_backup::StreamBackup;
+use crate::backup::plan::surroundings::check_surroundings;
 use crate::backup::plan::target_account::TargetAccount;
 use crate::backup::restore_job::Stop;
 use crate::backup::summary::RestoreSummary;
@@ -38,7 +38,7 @@ pub struct AccountPlan {
     groups: Vec<Vec<PlannedStream>>,
     /// Streams that cannot be restored, by name.
     pub not_restorable: BTreeMap<String, BackupError>,
-    /// Limits of the account that the streams exceed together.
+    /// Limits of the account or its servers that the streams exceed together.
     pub exceeded_limits: Vec<String>,
     /// Streams that the account had and the backup lacks, in sentences.
     pub missing: Vec<String>,
@@ -135,9 +135,14 @@ pub async fn plan_account(
     let plans = streams.iter_mut().map(|stream| &mut stream.plan);
     check_permissions(connection, plans.collect()).await?;
     let mut streams = account.exclude_impossible(streams);
+    let planned = streams.iter_mut();
+    let planned = planned.map(|stream| (&stream.backup, &mut stream.plan));
+    let surroundings = check_surroundings(&target, planned.collect()).await?;
+    account.exceeded_limits = surroundings.exceeded_limits;
+    account.notes.extend(surroundings.notes);
+    let mut streams = account.exclude_impossible(streams);
     let plans = streams.iter().map(|stream| &stream.plan);
     let plans: Vec<&RestorePlan> = plans.filter(|plan| plan.sends_messages()).collect();
-    account.exceeded_limits = exceeded_limits(&plans, &target.totals);
     let subjects = plans.iter().flat_map(|plan| plan.subjects());
     let published = detect_publisher(connection, subjects).await;
     let plans = streams.iter_mut().map(|stream| &mut stream.plan);

@@ -1,0 +1,74 @@
+//! Finds out how far a stream on the target has copied one of its sources. Servers do not report it, so it is read from
+//! the header of the newest message from that source.
+
+use serde_json::Value;
+
+use crate::copies::{SOURCE_HEADER, SourcePosition};
+use crate::jetstream::{Connection, RequestError, StreamInfo};
+use lifeboat_archive::model::StoredMessage;
+
+/// The most subjects whose last message is requested.
+const MAX_SUBJECTS: usize = 32;
+/// The most sequences that are searched from the end, if other upstreams use the same subjects.
+const MAX_SEARCHED: usize = 256;
+
+/// How far a stream has copied a source.
+#[derive(Debug)]
+pub(super) enum Copied {
+    Nothing,
+    UpTo(SourcePosition),
+    /// The messages from the source were removed, are too far from the end, or cannot be read.
+    Unknown,
+}
+
+/// Searches `copy` for its newest message from `source`, a stream of the same account with these subjects.
+pub(super) async fn find_position(
+    connection: &Connection,
+    copy: &StreamInfo,
+    source: &Value,
+    subjects: &[&str],
+) -> Result<Copied, RequestError> {
+    let key = source["name"].as_str().unwrap_or_default();
+    let position =
+        |message: &StoredMessage| SourcePosition::parse(message.header(SOURCE_HEADER)?, key);
+    let state = copy.state;
+    let absent = match state.messages == state.last_seq {
+        true => Copied::Nothing,
+        false => Copied::Unknown,
+    };
+    let mut newest: Option<StoredMessage> = None;
+    for subject in stored_subjects(copy, source, subjects) {
+        let message = connection.last_message(copy.name(), &subject).await?;
+        let candidates = newest.into_iter().chain(message);
+        newest = candidates.max_by_key(|message| message.sequence);
+    }
+    let Some(newest) = newest else {
+        return Ok(absent);
+    };
+    if let Some(found) = position(&newest) {
+        return Ok(Copied::UpTo(found));
+    }
+    let earlier = state.first_seq.max(1)..newest.sequence;
+    for sequence in earlier.clone().rev().take(MAX_SEARCHED) {
+        let message = connection.message_at(copy.name(), sequence).await?;
+        if let Some(found) = message.as_ref().and_then(position) {
+            return Ok(Copied::UpTo(found));
+        }
+    }
+    let is_searched = earlier.end.saturating_sub(earlier.start) <= MAX_SEARCHED as u64;
+    Ok(if is_searched { absent } else { Copied::Unknown })
+}
+
+/// Returns patterns that match all subjects under which the copy stores the messages of the source.
+fn stored_subjects(copy: &StreamInfo, source: &Value, subjects: &[&str]) -> Vec<String> {
+    let is_transformed =
+        copy.config["subject_transform"].is_object() || source["subject_transforms"].is_array();
+    let filter = source["filter_subject"].as_str();
+    match filter.filter(|filter| !filter.is_empty()) {
+        Some(filter) if !is_transformed => vec![filter.to_owned()],
+        None if !is_transformed && (1..=MAX_SUBJECTS).contains(&subjects.len()) => {
+            subjects.iter().copied().map(str::to_owned).collect()
+        }
+        Some(_) | None => vec![String::from(">")],
+    }
+}

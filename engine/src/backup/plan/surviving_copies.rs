@@ -1,0 +1,184 @@
+//! Finds the mirrors, and the streams with sources, that stay on the target and are harmed by the restore of their
+//! upstream: they skip new messages if they are ahead, or copy old ones again if they notice the new stream.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures_util::StreamExt as _;
+use serde_json::Value;
+use tokio::time::{Instant, timeout_at};
+
+use super::restore_plan::RestorePlan;
+use super::source_position::{Copied, find_position};
+use super::stream_backup::StreamBackup;
+use super::surviving_upstreams::{CHECK_TIMEOUT, MAX_CONCURRENT, RECREATE_MIRROR, restart_source};
+use super::target_account::TargetAccount;
+use crate::copies::{short_hash, skipped_messages};
+use crate::jetstream::StreamInfo;
+use lifeboat_archive::model::{count, upstream_configs};
+use lifeboat_archive::offline::is_mirror;
+
+/// The API level of 2.15, from which on a stream with sources notices that an upstream was created again.
+const IDENTITIES_SINCE_LEVEL: u64 = 5;
+
+/// A restored stream and a copy of it that survives.
+struct Survivor<'a> {
+    target: &'a TargetAccount,
+    backup: &'a StreamBackup,
+    plan: &'a RestorePlan,
+    /// The last sequence that the restored stream reaches without new messages.
+    end: u64,
+    copy: &'a StreamInfo,
+    /// The configuration of the mirror or the source.
+    config: &'a Value,
+}
+
+/// Adds a note for each harmed copy to the plan of its upstream. A restored mirror catches up to its entry in
+/// `upstream_ends`. Returns a note about streams that could not be checked.
+pub(super) async fn check_copies(
+    target: &TargetAccount,
+    streams: &mut [(&StreamBackup, &mut RestorePlan)],
+    upstream_ends: &BTreeMap<String, u64>,
+) -> Option<String> {
+    let names = streams.iter().map(|(_, plan)| plan.stream.as_str());
+    let restored: BTreeMap<&str, usize> = names.zip(0..).collect();
+    let deadline = Instant::now() + CHECK_TIMEOUT;
+    let mut checks = Vec::new();
+    for copy in &target.streams.infos {
+        let config = copy.config.as_object();
+        let config = config.filter(|_| !restored.contains_key(copy.name()));
+        for (upstream, config) in config.into_iter().flat_map(upstream_configs) {
+            let Some(&index) = restored.get(upstream) else {
+                continue;
+            };
+            let (backup, plan) = &streams[index];
+            let end = match is_mirror(&plan.config) {
+                true => (plan.last_sequence).max(upstream_ends.get(upstream).map_or(0, |end| *end)),
+                false => backup.last_sequence(),
+            };
+            let survivor = Survivor {
+                target,
+                backup,
+                plan,
+                end,
+                copy,
+                config,
+            };
+            checks.push(async move { (index, survivor.harm(deadline).await) });
+        }
+    }
+    let checks = futures_util::stream::iter(checks).buffer_unordered(MAX_CONCURRENT);
+    let notes: BTreeSet<(usize, Option<String>)> = checks.collect().await;
+    for (index, note) in notes {
+        streams[index].1.notes.extend(note);
+    }
+    let unresponsive = target.streams.unresponsive.iter();
+    let unresponsive: Vec<&str> = unresponsive.map(|stream| stream.name.as_str()).collect();
+    (!unresponsive.is_empty() && !streams.is_empty()).then(|| {
+        format!(
+            "these streams do not respond, so it is unknown whether they copy a restored stream and are ahead of it: {}",
+            unresponsive.join(", ")
+        )
+    })
+}
+
+impl Survivor<'_> {
+    /// Describes the harm and its remedy. Returns `None` if there is no harm.
+    async fn harm(&self, deadline: Instant) -> Option<String> {
+        let (copy, end) = (self.copy.name(), self.end);
+        let last = self.copy.state.last_seq;
+        if self.copy.config["mirror"].is_object() {
+            let harm = skipped_messages(last, end)?;
+            return Some(format!(
+                "its mirror {copy} is at sequence {last}, but the restored stream ends at {end}, so {harm}; back up \
+                 the mirror, which may have the only copy of the later messages, then {RECREATE_MIRROR}"
+            ));
+        }
+        // A stream with sources also has their subjects.
+        let mut subjects = self.plan.subjects();
+        if self.plan.config.contains_key("sources") {
+            subjects.clear();
+        }
+        let search = find_position(&self.target.connection, self.copy, self.config, &subjects);
+        let found = match timeout_at(deadline, search).await {
+            Ok(Ok(Copied::UpTo(position))) => Some(position),
+            Ok(Ok(Copied::Nothing)) => return None,
+            _ if last == 0 => return None,
+            Ok(Ok(Copied::Unknown) | Err(_)) | Err(_) => None,
+        };
+        let (position, identity) = found.map(|found| (found.sequence, found.identity)).unzip();
+        // Consumers may have removed later messages from a queue.
+        let is_queue = self.copy.config["retention"] != "limits";
+        let position = position.filter(|position| !is_queue || *position > end);
+        if self.notices_new_stream(identity.flatten()) {
+            self.duplicates(position)
+        } else {
+            self.gap(position)
+        }
+    }
+
+    /// Whether the source will start again, because the restored stream has another creation time than the one that it
+    /// remembers from a header or from its last contact.
+    fn notices_new_stream(&self, recorded: Option<String>) -> bool {
+        if self.target.totals.api.level < IDENTITIES_SINCE_LEVEL {
+            return false;
+        }
+        let existing = self.target.stream(&self.plan.stream);
+        let current = existing.and_then(|info| info.created.as_deref());
+        let mut sources = self.copy.sources.iter();
+        let had_contact =
+            sources.any(|source| source.name == self.plan.stream && source.last_seen().is_some());
+        // Only a standalone server takes the creation time from the archive.
+        let meta = self.backup.scan.meta.as_ref();
+        let kept = meta.and_then(|meta| meta.created.as_deref());
+        let kept = kept.filter(|_| self.target.connection.is_standalone());
+        match current.map(short_hash).or(recorded) {
+            Some(remembered) => kept.map(short_hash) != Some(remembered),
+            None => had_contact && kept.is_none(),
+        }
+    }
+
+    /// Describes the messages that a source copies again.
+    fn duplicates(&self, position: Option<u64>) -> Option<String> {
+        let copied = position.unwrap_or(u64::MAX).min(self.end);
+        let start = self.config["opt_start_seq"].as_u64().unwrap_or(0);
+        let live = &self.backup.scan.live;
+        let again = (live.rank(copied)).saturating_sub(live.rank(start.saturating_sub(1)));
+        let start = match position {
+            Some(_) => copied.saturating_add(1).to_string(),
+            None => format!(
+                "the first sequence that it lacks, at most {},",
+                copied.saturating_add(1)
+            ),
+        };
+        (again > 0).then(|| {
+            format!(
+                "stream {} sources it, and will copy up to {} a second time, because servers from 2.15 on treat a \
+                 restored stream as a new one; set opt_start_seq of that source to {start} before the restore. \
+                 Afterwards, back up that stream, delete it and create it again",
+                self.copy.name(),
+                count(again, "message")
+            )
+        })
+    }
+
+    /// Describes the messages that a source skips.
+    fn gap(&self, position: Option<u64>) -> Option<String> {
+        let (copy, end) = (self.copy.name(), self.end);
+        let remedy = restart_source(end);
+        if let Some(position) = position {
+            let harm = skipped_messages(position, end)?;
+            return Some(format!(
+                "stream {copy} has sourced it up to sequence {position}, but the restored stream ends at {end}, so \
+                 {harm}; {remedy}"
+            ));
+        }
+        let existing = self.plan.existing.as_ref();
+        let may_be_ahead = existing.is_none_or(|existing| existing.last_sequence > end);
+        may_be_ahead.then(|| {
+            format!(
+                "stream {copy} sources it, and its position is unknown: if it has copied sequences after {end}, it \
+                 will skip as many new messages; in that case, {remedy}"
+            )
+        })
+    }
+}

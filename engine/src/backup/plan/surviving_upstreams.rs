@@ -1,0 +1,152 @@
+//! Finds restored mirrors, and restored streams with sources, that are ahead of an upstream that is not restored.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use serde_json::Value;
+use tokio::time::{Instant, timeout_at};
+
+use super::restore_plan::RestorePlan;
+use super::stream_backup::StreamBackup;
+use super::target_account::TargetAccount;
+use crate::backup::blocking::run_blocking;
+use crate::backup::error::Result;
+use crate::copies::{SOURCE_HEADER, SourcePosition, UpstreamName, skipped_messages};
+use lifeboat_archive::offline::is_mirror;
+
+pub(super) const MAX_CONCURRENT: usize = 16;
+/// How long the requests of one check may take together. A lost region must not delay a restore for long.
+pub(super) const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The remedy for a mirror that is ahead. A mirror cannot be moved back.
+pub(super) const RECREATE_MIRROR: &str = "delete the mirror and create it again";
+
+/// Returns the remedy for a source that is ahead. Servers keep one position for each filter of a source.
+pub(super) fn restart_source(upstream_last: u64) -> String {
+    format!(
+        "give that source another filter_subject and opt_start_seq {}, or delete the stream and create it again",
+        upstream_last.saturating_add(1)
+    )
+}
+
+/// An upstream of a restored stream, with its last sequence or the reason why that is unknown.
+struct Upstream {
+    label: String,
+    key: String,
+    last: Result<u64, String>,
+}
+
+/// Adds a note for each upstream that a stream is ahead of. Returns the last sequence of the upstream of each mirror.
+pub(super) async fn check_upstreams(
+    target: &TargetAccount,
+    streams: &mut [(&StreamBackup, &mut RestorePlan)],
+) -> Result<BTreeMap<String, u64>> {
+    let mut ends = BTreeMap::new();
+    for (index, upstreams) in find_upstreams(target, streams).await {
+        let (backup, plan) = &mut streams[index];
+        let is_mirror = is_mirror(&plan.config);
+        let positions = match is_mirror {
+            true => vec![plan.last_sequence],
+            false => source_positions(backup, &upstreams).await?,
+        };
+        for (Upstream { label, last, .. }, position) in upstreams.into_iter().zip(positions) {
+            let last = match last {
+                Ok(last) => last,
+                Err(_) if position == 0 => continue,
+                Err(reason) => {
+                    plan.notes.push(format!(
+                        "it is unknown whether it is ahead of its upstream {label} ({reason}); it skips messages if \
+                         that stream ends before sequence {position}"
+                    ));
+                    continue;
+                }
+            };
+            let remedy = if is_mirror {
+                ends.insert(plan.stream.clone(), last);
+                String::from(RECREATE_MIRROR)
+            } else {
+                restart_source(last)
+            };
+            plan.notes.extend(skipped_messages(position, last).map(|harm| {
+                format!(
+                    "it has copied {label} up to sequence {position}, but that stream ends at {last}, so {harm}; \
+                     restore a newer backup of {label}, or {remedy}"
+                )
+            }));
+        }
+    }
+    Ok(ends)
+}
+
+/// Requests the upstreams that are not restored. Returns those that may exist, by the index of their copy.
+async fn find_upstreams(
+    target: &TargetAccount,
+    streams: &[(&StreamBackup, &mut RestorePlan)],
+) -> BTreeMap<usize, Vec<Upstream>> {
+    let restored = streams.iter().map(|(_, plan)| plan.stream.as_str());
+    let restored: BTreeSet<&str> = restored.collect();
+    let deadline = Instant::now() + CHECK_TIMEOUT;
+    let mut requests = Vec::new();
+    for (index, (_, plan)) in streams.iter().enumerate() {
+        let sources = plan.config.get("sources").and_then(Value::as_array);
+        let configs = sources.into_iter().flatten();
+        let configs = configs.chain(plan.config.get("mirror"));
+        let mut keys = BTreeSet::new();
+        for name in configs.filter_map(UpstreamName::of) {
+            let is_restored = name.api.is_none() && restored.contains(name.name);
+            if !is_restored && keys.insert(name.header_key()) {
+                requests.push(async move { (index, request(target, name, deadline).await) });
+            }
+        }
+    }
+    let mut responses = futures_util::stream::iter(requests).buffered(MAX_CONCURRENT);
+    let mut upstreams = BTreeMap::<usize, Vec<Upstream>>::new();
+    while let Some((index, upstream)) = responses.next().await {
+        upstreams.entry(index).or_default().extend(upstream);
+    }
+    upstreams
+}
+
+async fn request(
+    target: &TargetAccount,
+    name: UpstreamName<'_>,
+    deadline: Instant,
+) -> Option<Upstream> {
+    let last = match timeout_at(deadline, name.last_sequence(&target.connection)).await {
+        Ok(Ok(Some(last))) => Ok(last),
+        Ok(Ok(None)) => Err(String::from("it has no leader")),
+        Ok(Err(error)) if error.is_stream_not_found() => return None,
+        Ok(Err(error)) => Err(error.to_string()),
+        Err(_) => Err(String::from("no response in time")),
+    };
+    Some(Upstream {
+        label: name.label(),
+        key: name.header_key(),
+        last,
+    })
+}
+
+/// Returns for each upstream the sequence of the last message that the backup has from it, or 0.
+async fn source_positions(backup: &StreamBackup, upstreams: &[Upstream]) -> Result<Vec<u64>> {
+    let keys = upstreams.iter().map(|upstream| upstream.key.clone());
+    let keys: Vec<String> = keys.collect();
+    let mut positions = vec![0; keys.len()];
+    if keys.is_empty() {
+        return Ok(positions);
+    }
+    let (archive, live) = (backup.archive.clone(), backup.scan.live.clone());
+    run_blocking(move || {
+        archive.messages(Some(&live), &mut |message| {
+            let header = message.header(SOURCE_HEADER).unwrap_or_default();
+            for (key, position) in keys.iter().zip(&mut positions) {
+                if let Some(found) = SourcePosition::parse(header, key) {
+                    *position = found.sequence;
+                }
+            }
+            Ok(())
+        })?;
+        Ok(positions)
+    })
+    .await?
+}

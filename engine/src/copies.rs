@@ -1,0 +1,100 @@
+//! How far a copy, which is a mirror or a stream with sources, has read its upstream. The audit and the plan of a
+//! restore use it to find copies that are ahead.
+
+use serde_json::Value;
+
+use crate::jetstream::{Connection, RequestError};
+use lifeboat_archive::model::count;
+use lifeboat_archive::offline::sha256;
+
+/// The header in which a stream with sources records where a message came from.
+pub(crate) const SOURCE_HEADER: &str = "Nats-Stream-Source";
+
+/// The stream that a copy reads.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct UpstreamName<'a> {
+    pub(crate) name: &'a str,
+    /// The prefix of its API, if it is in another domain or account.
+    pub(crate) api: Option<&'a str>,
+}
+
+/// Where a message of a stream with sources came from.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct SourcePosition {
+    /// Its sequence in the upstream.
+    pub(crate) sequence: u64,
+    /// The [`short_hash`] of the upstream's creation time. Servers record it from 2.15 on.
+    pub(crate) identity: Option<String>,
+}
+
+impl<'a> UpstreamName<'a> {
+    /// Reads the configuration of a mirror or of one source.
+    pub(crate) fn of(config: &'a Value) -> Option<Self> {
+        Some(Self {
+            name: config["name"].as_str()?,
+            api: config["external"]["api"].as_str(),
+        })
+    }
+
+    /// Returns the name of the stream and, if it is in another domain or account, of its API.
+    pub(crate) fn label(self) -> String {
+        let Self { name, api } = self;
+        let Some(api) = api else {
+            return name.to_owned();
+        };
+        let domain = api.strip_prefix("$JS.");
+        match domain.and_then(|api| api.strip_suffix(".API")) {
+            Some(domain) => format!("{name} in domain {domain}"),
+            None => format!("{name} at {api}"),
+        }
+    }
+
+    /// Requests the last sequence. Returns `None` without a leader: any replica responds then, and it may be behind.
+    pub(crate) async fn last_sequence(
+        self,
+        connection: &Connection,
+    ) -> Result<Option<u64>, RequestError> {
+        let external = self.api.map(|api| connection.with_api(api));
+        let connection = external.as_ref().unwrap_or(connection);
+        let info = connection.stream_info(self.name).await?;
+        Ok(info.is_from_leader().then_some(info.state.last_seq))
+    }
+
+    /// Returns how the [`SOURCE_HEADER`] names this upstream.
+    pub(crate) fn header_key(self) -> String {
+        match self.api {
+            Some(api) => format!("{}:{}", self.name, short_hash(api)),
+            None => self.name.to_owned(),
+        }
+    }
+}
+
+impl SourcePosition {
+    /// Parses a [`SOURCE_HEADER`], if it is from the upstream with this key. Its value is
+    /// `<key>[:C=<consumer>] <sequence> <filter> <transform> <subject> [<identity>]`.
+    pub(crate) fn parse(header: &str, key: &str) -> Option<Self> {
+        let mut fields = header.split(' ');
+        if fields.next()?.split(":C=").next()? != key {
+            return None;
+        }
+        Some(Self {
+            sequence: fields.next()?.parse().ok()?,
+            identity: fields.nth(3).map(str::to_owned),
+        })
+    }
+}
+
+/// Describes the harm to a copy that is ahead of its upstream. Returns `None` if it is not ahead.
+pub(crate) fn skipped_messages(position: u64, upstream_last: u64) -> Option<String> {
+    let ahead = position.saturating_sub(upstream_last);
+    (ahead > 0).then(|| format!("it will not receive the next {}", count(ahead, "message")))
+}
+
+/// Returns the eight characters by which servers abbreviate a text: the first bytes of its SHA-256, each modulo 62.
+pub(crate) fn short_hash(text: &str) -> String {
+    let alphabet: Vec<char> = ('0'..='9').chain('A'..='Z').chain('a'..='z').collect();
+    let hex = sha256(text.as_bytes());
+    let bytes = (0..8).filter_map(|index| hex.get(2 * index..2 * index + 2));
+    let bytes = bytes.filter_map(|byte| usize::from_str_radix(byte, 16).ok());
+    bytes.map(|byte| alphabet[byte % alphabet.len()]).collect()
+}
