@@ -16,4 +16,5 @@ mod refused;
 mod replaced;
 mod restores;
 mod roundtrip;
+mod surroundings;
 mod versions;

@@ -9,6 +9,7 @@
 mod action;
 mod archives;
 mod audit;
+mod audit_consumers;
 mod backup;
 mod browser;
 mod cli;

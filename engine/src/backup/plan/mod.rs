@@ -12,7 +12,7 @@ mod replace_check;
 pub(super) mod restore_plan;
 mod source_position;
 mod store_limits;
-mod store_probe;
+pub(super) mod store_probe;
 pub(super) mod stream_backup;
 pub(super) mod surroundings;
 mod surviving_copies;

@@ -37,6 +37,8 @@ struct Demand {
     added: u64,
     /// What it needs less.
     freed: u64,
+    /// What a server needs that does not have the replaced stream.
+    whole: u64,
 }
 
 /// The check of one measure, for the streams that have the same servers.
@@ -72,15 +74,16 @@ pub(super) async fn check_store_limits(
             let demands: Vec<Demand> = demands.collect();
             let total = total(&demands);
             match check.run(demands, plans).await {
-                Ok(None) => continue,
-                Ok(Some(limit)) => exceeded.push(limit),
-                Err(_) if total < NEGLIGIBLE_BYTES => continue,
-                Err(error) => notes.push(format!(
-                    "it is unknown whether the servers have room for {}: {error}",
-                    check.amount(total)
-                )),
+                Ok(limit) => exceeded.extend(limit),
+                Err(_) if total < NEGLIGIBLE_BYTES => {}
+                Err(error) => {
+                    notes.push(format!(
+                        "it is unknown whether the servers have room for {}: {error}",
+                        check.amount(total)
+                    ));
+                    break;
+                }
             }
-            break;
         }
     }
     (exceeded, notes)
@@ -146,6 +149,7 @@ impl StoreCheck<'_> {
             replicas: plan.replicas(),
             added: new.saturating_sub(old),
             freed: old.saturating_sub(new),
+            whole: new,
         }
     }
 
@@ -179,6 +183,12 @@ impl StoreCheck<'_> {
         plans: &mut [&mut RestorePlan],
     ) -> Result<Option<String>, RequestError> {
         let is_standalone = self.target.connection.is_standalone();
+        if !is_standalone && self.measure == Measure::Reservation {
+            for demand in demands.iter().filter(|demand| demand.added < demand.whole) {
+                self.check_replacement(demand, plans[demand.plan]).await?;
+            }
+            demands.retain(|demand| plans[demand.plan].obstacles.is_empty());
+        }
         let all = self.as_reservation(total(&demands));
         let is_negligible = all == 0 || (all < NEGLIGIBLE_BYTES && !is_standalone);
         if is_negligible || all_have_room(self.target, self.placement, all).await? {
@@ -213,6 +223,37 @@ impl StoreCheck<'_> {
             }
         }
         Ok(None)
+    }
+
+    /// Checks a stream that outgrows the one that it replaces. That one only makes room on its own servers.
+    async fn check_replacement(
+        &self,
+        demand: &Demand,
+        plan: &mut RestorePlan,
+    ) -> Result<(), RequestError> {
+        let (target, placement) = (self.target, self.placement);
+        let holders = plan.existing.as_ref().map_or(0, |old| old.replicas);
+        let others = demand.replicas.saturating_sub(holders);
+        if (others == 0 && demand.added == 0)
+            || all_have_room(target, placement, demand.whole).await?
+        {
+            return Ok(());
+        }
+        if others > 0 && !self.fits(others, demand.whole).await? {
+            let shortage = self.shortage(others, demand.whole);
+            plan.obstacles.push(format!("it needs {shortage}"));
+        } else if demand.added > 0
+            && !all_have_room(target, placement, demand.added).await?
+            && self.fits(demand.replicas, demand.added).await?
+            && !self.fits(demand.replicas, demand.whole).await?
+        {
+            plan.notes.push(format!(
+                "it only fits if the servers of the existing stream have {}, which some servers lack; otherwise the \
+                 restore fails and puts the existing stream back",
+                self.amount(demand.added)
+            ));
+        }
+        Ok(())
     }
 
     /// Returns how many of these streams fit, each on its own. They are sorted by size.
@@ -272,6 +313,7 @@ mod tests {
                 replicas,
                 added,
                 freed: 0,
+                whole: added,
             });
             fullest_server(&demands.collect::<Vec<_>>(), servers)
         };

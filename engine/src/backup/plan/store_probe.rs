@@ -11,7 +11,7 @@ use super::target_account::TargetAccount;
 use crate::jetstream::RequestError;
 
 /// JetStream's error numbers for exhausted memory and file storage, of the server or of the account.
-const NO_STORAGE: [u32; 2] = [10028, 10047];
+pub(crate) const NO_STORAGE: [u32; 2] = [10028, 10047];
 /// JetStream's error number for an invalid stream configuration.
 const INVALID_CONFIG: u32 = 10052;
 const MAX_REPLICAS: u64 = 5;

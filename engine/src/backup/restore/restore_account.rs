@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use futures_util::{FutureExt as _, StreamExt as _};
+use serde_json::Value;
 
 use super::replace::path_next_to;
 use super::restore_stream::restore_as_planned;
@@ -16,7 +17,8 @@ use crate::backup::error::{BackupError, Result};
 use crate::backup::options::{AccountRestoreOptions, RestoreOptions};
 use crate::backup::plan::permissions::check_permissions;
 use crate::backup::plan::plan_stream::{detect_publisher, plan_restore_into};
-use crate::backup::plan::restore_plan::RestorePlan;
+use crate::backup::plan::restore_plan::{Action, RestorePlan};
+use crate::backup::plan::store_probe::NO_STORAGE;
 use crate::backup::plan::stream_backup::StreamBackup;
 use crate::backup::plan::surroundings::check_surroundings;
 use crate::backup::plan::target_account::TargetAccount;
@@ -303,5 +305,24 @@ async fn restore_planned(
         keep_old: keep_old.map(|directory| directory.join(&plan.stream)),
         ..options.clone()
     };
-    restore_as_planned(connection, &backup, plan, &options, &*stream_progress, stop).await
+    let restore = || {
+        let (plan, stop) = (plan.clone(), stop.clone());
+        restore_as_planned(connection, &backup, plan, &options, &*stream_progress, stop)
+    };
+    match restore().await {
+        Err(error) if !connection.is_standalone() && is_misplaced(&plan, &error) => {
+            stream_progress.note(&format!("{error}; trying again"));
+            restore().await
+        }
+        result => result,
+    }
+}
+
+/// Whether a cluster chose a server without room for the stream's `max_bytes`. It learns of the reservation of the
+/// previous stream up to a second late, and may choose another server now.
+fn is_misplaced(plan: &RestorePlan, error: &BackupError) -> bool {
+    let reserves = plan.config.get("max_bytes").and_then(Value::as_u64) > Some(0);
+    let lacks_storage = matches!(error, BackupError::Request { source, .. }
+        if source.err_code().is_some_and(|code| NO_STORAGE.contains(&code)));
+    plan.action == Action::Create && reserves && lacks_storage
 }
