@@ -17,4 +17,5 @@ mod repaired;
 mod replaced;
 mod restores;
 mod roundtrip;
+mod surroundings;
 mod versions;

@@ -61,7 +61,15 @@ impl Archive {
         level: Level,
         on_message: &mut dyn FnMut(&Message<'_>),
     ) -> Result<Scan> {
-        let mut scan = scan_all(self.open_reader(level)?, level, on_message)?;
+        let mut largest = 0;
+        let mut measure = |message: &Message<'_>| {
+            largest = largest.max(message.published_bytes());
+            on_message(message);
+        };
+        let mut scan = scan_all(self.open_reader(level)?, level, &mut measure)?;
+        if level == Level::Content {
+            self.largest_message.get_or_init(|| largest);
+        }
         self.complete_scan(&mut scan)?;
         Ok(scan)
     }
