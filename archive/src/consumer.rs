@@ -31,7 +31,7 @@ pub struct ConsumerState {
     /// The last delivered message.
     #[serde(default)]
     pub delivered: SequencePair,
-    /// The ack floor: all messages up to this one were acknowledged.
+    /// The ack floor: all messages up to this one were acknowledged or reached `max_deliver`.
     #[serde(default)]
     pub ack_floor: SequencePair,
     /// Delivered messages without an acknowledgement, by stream sequence.
@@ -106,6 +106,28 @@ impl Consumer {
     /// Whether the consumer has memory storage, even if its stream has file storage.
     pub fn is_in_memory(&self) -> bool {
         self.config.get("mem_storage") == Some(&Value::Bool(true))
+    }
+
+    /// Whether another stream uses the consumer to source or mirror this one. Servers reset such a consumer to its
+    /// ack floor whenever that stream connects.
+    pub fn is_sourcing(&self) -> bool {
+        self.config.get("sourcing") == Some(&Value::Bool(true))
+            || (self.config.get("ack_policy")).is_some_and(|policy| policy == "flow_control")
+    }
+
+    /// Returns the number of deliveries after which the consumer gives up a message without an acknowledgement.
+    pub fn max_deliver(&self) -> Option<u64> {
+        let policy = self.config.get("ack_policy").and_then(Value::as_str);
+        let limit = self.config.get("max_deliver").and_then(Value::as_u64);
+        limit.filter(|limit| *limit > 0 && matches!(policy, Some("explicit" | "all")))
+    }
+
+    /// Whether the state shows that a message was delivered `max_deliver` times.
+    pub fn has_used_up_deliveries(&self, sequence: u64) -> bool {
+        let redeliveries = self.state.redelivered.get(&sequence).copied();
+        let is_pending = self.state.pending.contains_key(&sequence);
+        let redeliveries = redeliveries.or(is_pending.then_some(0));
+        (redeliveries.zip(self.max_deliver())).is_some_and(|(count, limit)| count >= limit - 1)
     }
 
     /// Returns the highest stream sequence that was delivered or acknowledged.

@@ -82,8 +82,8 @@ fn read(cursor: &mut Cursor<'_>, version: u8) -> Option<ConsumerState> {
     })
 }
 
-/// Encodes a state as servers do (`encodeConsumerState`). Messages up to the ack floor are acknowledged and are
-/// left out.
+/// Encodes a state as servers do (`encodeConsumerState`). Redeliveries below the ack floor are kept: they are
+/// the reason why servers do not remove a message that reached `max_deliver`.
 pub(super) fn encode(state: &ConsumerState) -> Vec<u8> {
     let (floor, delivered) = (state.ack_floor, state.delivered);
     let mut bytes = vec![MAGIC, VERSION_2];
@@ -114,14 +114,9 @@ pub(super) fn encode(state: &ConsumerState) -> Vec<u8> {
             );
         }
     }
-    let redelivered = state
-        .redelivered
-        .iter()
-        .filter(|(sequence, _)| above(sequence));
-    let redelivered: Vec<_> = redelivered.collect();
-    put_uvarint(&mut bytes, redelivered.len() as u64);
-    for (sequence, count) in redelivered {
-        put_uvarint(&mut bytes, sequence - floor.stream);
+    put_uvarint(&mut bytes, state.redelivered.len() as u64);
+    for (sequence, count) in &state.redelivered {
+        put_uvarint(&mut bytes, sequence.wrapping_sub(floor.stream));
         put_uvarint(&mut bytes, *count);
     }
     bytes
@@ -161,18 +156,16 @@ mod tests {
         }
     }
 
-    /// Servers 2.10.26 and 2.12.8 write such a state for messages that were redelivered and then acknowledged.
+    /// Servers write such a state for messages that reached `max_deliver`, and older ones also for acknowledged ones.
     #[test]
-    fn decodes_redelivered_messages_below_the_ack_floor() {
+    fn keeps_redelivered_messages_below_the_ack_floor() {
         let mut bytes = vec![MAGIC, VERSION_2];
         for value in [20, 10, 20, 10, 0, 1, 5_u64.wrapping_sub(10), 2] {
             put_uvarint(&mut bytes, value);
         }
         let state = decode(&bytes, "c").unwrap();
         assert_eq!(state.redelivered, BTreeMap::from([(5, 2)]));
-        let decoded = decode(&encode(&state), "c").unwrap();
-        assert_eq!(decoded.redelivered, BTreeMap::new());
-        assert_eq!(decoded.ack_floor, state.ack_floor);
+        assert_eq!(decode(&encode(&state), "c").unwrap(), state);
     }
 
     #[test]

@@ -19,9 +19,8 @@ pub fn index(bytes: &[u8]) {
 pub fn consumer(bytes: &[u8]) {
     if let Ok(mut state) = consumer_state::decode(bytes, "fuzzed") {
         let floor = state.ack_floor.stream;
-        // Messages up to the ack floor are not encoded.
+        // Pending messages up to the ack floor are not encoded.
         state.pending.retain(|sequence, _| *sequence > floor);
-        state.redelivered.retain(|sequence, _| *sequence > floor);
         let decoded = consumer_state::decode(&consumer_state::encode(&state), "fuzzed");
         assert_eq!(decoded.ok(), Some(state));
     }

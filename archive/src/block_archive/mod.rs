@@ -18,7 +18,7 @@ pub(super) use index::Index;
 pub use offsets::{HeaderLength, header_lengths, payload_ranges};
 pub(super) use tar_read::TarFiles;
 pub(super) use walk::walk;
-pub(super) use write::{BlockWriter, FileSink, append_file, create_file};
+pub(super) use write::{BlockWriter, FileSink, SOURCE_INDEX_KEY, append_file, create_file};
 
 /// Maximum size of a file. Blocks have at most 8 MiB and one message of 32 MiB. The index grows with the number of
 /// subjects. A larger index is ignored.

@@ -14,6 +14,7 @@ use tar::{Builder, EntryType, Header};
 
 use super::super::consumer::Consumer;
 use super::super::consumer_state;
+use super::super::cursor::put_uvarint;
 use super::super::error::{ArchiveError, Result};
 use super::super::message::Message;
 use super::super::visitor::StreamMeta;
@@ -27,6 +28,10 @@ const MAX_BLOCK_BYTES: usize = 4 << 20;
 /// Maximum gap between two sequences in a block. When servers start, they store each missing sequence inside a
 /// block in memory, but none between blocks (`maxDeletes` of `SkipMsgs`).
 const MAX_GAP: u64 = 64 << 10;
+
+/// The key in a stream's configuration with the positions of its sources. They are written to `sources.db`, and not
+/// to the metadata.
+pub(crate) const SOURCE_INDEX_KEY: &str = "lifeboat_source_index";
 
 /// Receives the files of a stream: their paths relative to the stream's directory, and their contents.
 pub(crate) type FileSink<'a> = dyn FnMut(&str, &[u8]) -> Result<()> + 'a;
@@ -43,11 +48,14 @@ pub(crate) struct BlockWriter<'a> {
     index: IndexWriter,
     /// Hash of the last record that the sink received.
     last_hash: [u8; 8],
+    source_index: Option<Value>,
 }
 
 impl<'a> BlockWriter<'a> {
     pub(crate) fn begin(sink: &'a mut FileSink<'a>, meta: &StreamMeta) -> Result<Self> {
-        let content = metadata(&meta.config, meta.created.as_deref(), None)?;
+        let mut config = meta.config.clone();
+        let source_index = config.shift_remove(SOURCE_INDEX_KEY);
+        let content = metadata(&config, meta.created.as_deref(), None)?;
         let sum = HashKey::of_stream(&meta.name).sum(&content);
         sink("meta.inf", &content)?;
         sink("meta.sum", sum.as_bytes())?;
@@ -61,6 +69,7 @@ impl<'a> BlockWriter<'a> {
             last_time: 0,
             index: IndexWriter::begin(&meta.config),
             last_hash: [0; 8],
+            source_index,
         })
     }
 
@@ -126,6 +135,9 @@ impl<'a> BlockWriter<'a> {
         if let Some(index) = self.index.finish(&self.stream, self.last_hash) {
             (self.sink)("msgs/index.db", &index)?;
         }
+        if let Some(Value::Object(positions)) = &self.source_index {
+            (self.sink)("sources.db", &source_index(positions, last_sequence))?;
+        }
         Ok(())
     }
 
@@ -142,6 +154,22 @@ impl<'a> BlockWriter<'a> {
         }
         Ok(())
     }
+}
+
+/// Encodes a `sources.db`: the version, the number of sources and the next sequence of the stream, then the name,
+/// the position and the upstream's identity for each source.
+fn source_index(positions: &Map<String, Value>, last_sequence: u64) -> Vec<u8> {
+    let mut bytes = vec![1];
+    bytes.extend((positions.len() as u64).to_le_bytes());
+    bytes.extend(last_sequence.saturating_add(1).to_le_bytes());
+    for (source, position) in positions {
+        put_uvarint(&mut bytes, source.len() as u64);
+        bytes.extend(source.as_bytes());
+        put_uvarint(&mut bytes, position.as_u64().unwrap_or(0));
+        // The identity is empty, because a restore changes it.
+        put_uvarint(&mut bytes, 0);
+    }
+    bytes
 }
 
 /// Encodes a `meta.inf` (`FileStreamInfo`, `FileConsumerInfo`): the configuration with the creation time and the

@@ -13,6 +13,7 @@ use super::digest::sha256;
 use super::error::{OfflineError, Result};
 use super::manifest::Manifest;
 use super::packed::check_unpacked;
+use super::source_positions;
 use super::staging::PARTIAL_PREFIX;
 use crate::files;
 use crate::{
@@ -189,6 +190,8 @@ impl BackupFiles {
         self.read_metadata(layout);
         self.read_manifest(layout)?;
         self.read_consumers(layout)?;
+        self.defects
+            .extend(source_positions::check(layout.directory())?);
         if let Some(state) = self.state()
             && let Some(archive) = self.archive.take()
         {

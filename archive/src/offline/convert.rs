@@ -52,6 +52,7 @@ pub fn convert(
     let written = Archive::open(&path)?.with_read_callback(on_read);
     source.compare_written(digest.finish(), &written)?;
     let metadata_sha256 = staging.write_metadata(&source.meta.config, &source.state)?;
+    backup.source_positions()?.write(&staging)?;
     let original = backup.manifest.as_ref();
     let manifest = Manifest {
         format: options.format,

@@ -11,7 +11,9 @@ use super::backup_files::BackupFiles;
 use super::digest::MessageDigest;
 use super::error::Result;
 use super::ownership::Owner;
+use super::resumption::Resumption;
 use super::rewrite_source::{RewriteOptions, RewriteSource};
+use super::source_resumption::SourceResumption;
 use super::staging::{Staging, sync};
 use super::{store_check, store_in_use};
 use crate::{Archive, ArchiveFormat, Level, ReadCallback, copy_blocks, write_directory};
@@ -71,6 +73,7 @@ pub fn extract(
     let missing = assessment.missing();
     let scan = assessment.into_scan(backup)?;
     let mut source = RewriteSource::new(backup, scan, &rewrite_options, on_read)?;
+    resume(backup, &mut source)?;
     source.adapt_to_store();
     let stream = source.meta.name.clone();
     let streams = store.join(&options.account).join("streams");
@@ -96,6 +99,18 @@ pub fn extract(
         consumers: source.scan.consumers.len(),
         missing,
     })
+}
+
+/// Lets consumers and sources continue where the original was, on a server of any version.
+fn resume(backup: &BackupFiles, source: &mut RewriteSource) -> Result<()> {
+    let (scan, config) = (&mut source.scan, &mut source.meta.config);
+    let (consumers, saved) = (scan.consumers.clone(), &backup.saved_consumers);
+    let resumption = Resumption::read(&source.archive, scan, config, consumers, saved)?;
+    scan.consumers = resumption.into_consumers(false);
+    let indexed = SourceResumption::plan(backup, scan, &mut config.clone(), true)?;
+    SourceResumption::plan(backup, scan, config, false)?;
+    indexed.add_index(config);
+    Ok(())
 }
 
 /// Writes the files of the stream, then reads them and compares them with the backup.

@@ -17,7 +17,10 @@ mod manifest;
 mod messages;
 mod ownership;
 mod packed;
+mod resumption;
 mod rewrite_source;
+mod source_positions;
+mod source_resumption;
 mod staging;
 mod store_check;
 mod store_in_use;
@@ -36,7 +39,10 @@ pub use extract::{ExtractOptions, ExtractSummary, extract};
 pub use info::{BackupInfo, inspect};
 pub use manifest::{BackupMethod, Manifest, SourceArchive, mark_replaced, set_saved_config};
 pub use messages::{MessageFilter, ReadSummary, read_messages};
+pub use resumption::{ResumedConsumer, Resumption, describe_repeated_deliveries};
 pub use rewrite_source::{RewriteOptions, RewriteSource, is_mirror, raise_size_limit};
+pub use source_positions::SourcePositions;
+pub use source_resumption::SourceResumption;
 pub use staging::{
     PARTIAL_PREFIX, Staging, commit_directory, lock_directory, remove_abandoned, remove_unfinished,
     resumable_path,

@@ -1,9 +1,10 @@
 //! Finds the messages of a work queue or interest stream that the server may remove, because consumers have
-//! acknowledged them.
+//! acknowledged them. An ack floor alone is no evidence: it also passes messages that reached `max_deliver`, and
+//! messages that the server has lost.
 
 use crate::jetstream::ConsumerInfo;
 use lifeboat_archive::model::{RetentionPolicy, SubjectPattern, filter_subjects};
-use lifeboat_archive::{Consumer, ConsumerState, Message};
+use lifeboat_archive::{Consumer, Message};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Acknowledged {
@@ -22,8 +23,10 @@ pub(super) struct Acknowledgements {
 #[derive(Debug)]
 struct Position {
     filters: Vec<SubjectPattern>,
-    /// The state in the backup, with every message that waited for an acknowledgement.
-    restored: ConsumerState,
+    /// The consumer as it was restored, with every message that waited for an acknowledgement or was given up.
+    restored: Option<Consumer>,
+    /// Whether it has delivered messages since the restore.
+    has_delivered: bool,
     ack_floor: u64,
     delivered: u64,
     /// Whether messages currently wait for an acknowledgement.
@@ -43,9 +46,14 @@ impl Acknowledgements {
             let filters = filters.filter_map(|filter| filter.parse().ok());
             Position {
                 filters: filters.collect(),
-                restored: restored
-                    .map(|consumer| consumer.state.clone())
-                    .unwrap_or_default(),
+                restored: restored.cloned(),
+                has_delivered: info.delivered.consumer > 0
+                    && restored.is_none_or(|restored| {
+                        // These count from zero again after a restore.
+                        restored.is_in_memory()
+                            || restored.is_sourcing()
+                            || restored.state.delivered.consumer != info.delivered.consumer
+                    }),
                 ack_floor: info.ack_floor.stream,
                 delivered: info.delivered.stream,
                 has_pending: info.num_ack_pending > 0,
@@ -77,10 +85,21 @@ impl Position {
     }
 
     fn has_acknowledged(&self, sequence: u64) -> Acknowledged {
-        let restored = &self.restored;
-        let was_acknowledged = sequence <= restored.ack_floor.stream
-            || (sequence <= restored.delivered.stream && !restored.pending.contains_key(&sequence));
-        if was_acknowledged || sequence <= self.ack_floor {
+        let mut was_delivered = false;
+        if let Some(restored) = &self.restored {
+            let was_pending = restored.state.pending.contains_key(&sequence);
+            was_delivered = sequence <= restored.state.delivered.stream;
+            match (restored.has_used_up_deliveries(sequence), was_pending) {
+                (true, false) => return Acknowledged::No,
+                // A client may still have acknowledged the last delivery.
+                (true, true) => return Acknowledged::Unknown,
+                (false, false) if was_delivered => return Acknowledged::Yes,
+                (false, _) => {}
+            }
+        }
+        if !was_delivered && !self.has_delivered {
+            Acknowledged::No
+        } else if sequence <= self.ack_floor {
             Acknowledged::Yes
         } else if sequence > self.delivered {
             Acknowledged::No
@@ -132,6 +151,22 @@ mod tests {
             created: None,
             state: serde_json::from_value(state).unwrap(),
         }
+    }
+
+    #[test]
+    fn an_ack_floor_does_not_excuse_dead_letters_or_undelivered_messages() {
+        let mut worker = restored("worker");
+        let config = json!({ "ack_policy": "explicit", "max_deliver": 2 });
+        worker.config = serde_json::from_value(config).unwrap();
+        worker.state.redelivered.insert(3, 2);
+        let mut current = info("worker", "", 20, 20, 0);
+        current.delivered.consumer = worker.state.delivered.consumer;
+        let queue = Acknowledgements::of(RetentionPolicy::WorkQueue, &[worker], &[current]);
+        let acknowledged = [2, 3, 15].map(|sequence| queue.by_all(&message(sequence)));
+        assert_eq!(
+            acknowledged,
+            [Acknowledged::Yes, Acknowledged::No, Acknowledged::No]
+        );
     }
 
     #[test]

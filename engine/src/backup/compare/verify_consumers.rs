@@ -10,6 +10,7 @@ use lifeboat_wait::{Probe, until};
 use crate::backup::error::{BackupError, Result};
 use crate::backup::restore_job::RestoreJob;
 use crate::jetstream::PullConsumer;
+use lifeboat_archive::model::filter_subjects;
 use lifeboat_archive::{Consumer, Sequences};
 
 /// How long restored consumers may take to appear. In clusters, 3 s were measured.
@@ -78,17 +79,13 @@ impl RestoreJob<'_> {
     }
 }
 
-/// Describes the consumer if its position is behind the expected one. It may be ahead, because clients may already
-/// use it.
+/// Describes the consumer if its position is behind the expected one. It may be ahead only after deliveries,
+/// because clients may already use it.
 async fn check_position(
     consumer: &PullConsumer,
     expected: &Consumer,
     live: &Sequences,
 ) -> Option<String> {
-    if expected.is_in_memory() && expected.starts_at_end() {
-        // The plan says so.
-        return None;
-    }
     // Servers differ in whether a position counts deleted messages.
     let last_message = |sequence| {
         let position = live.rank(sequence).checked_sub(1);
@@ -101,13 +98,20 @@ async fn check_position(
         expected.state.delivered.stream,
         expected.state.ack_floor.stream,
     );
+    let is_filtered = filter_subjects(&expected.config).any(|filter| !filter.is_empty());
     let settled = until(POSITION_TIMEOUT, || async {
         let (found, ..) = match consumer.position().await {
             Ok(found) => found,
             Err(error) => return Probe::Pending(error.to_string()),
         };
         let (found_delivered, found_floor) = (found.delivered.stream, found.ack_floor.stream);
-        if !is_behind(found_floor, ack_floor) && !is_behind(found_delivered, delivered) {
+        // Without its state, such a consumer counts from zero, and starts after the messages that were waiting.
+        let has_skipped = expected.starts_at_end()
+            && found.delivered.consumer < expected.state.delivered.consumer.max(1)
+            && (expected.state.delivered.consumer > 0 || !is_filtered)
+            && is_behind(delivered, found_delivered);
+        let repeats = is_behind(found_delivered, delivered) && !expected.is_sourcing();
+        if !is_behind(found_floor, ack_floor) && !repeats && !has_skipped {
             return Probe::Ready(());
         }
         // Servers restore consumers with memory storage at the start of the stream.

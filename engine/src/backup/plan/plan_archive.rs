@@ -5,9 +5,11 @@ use serde_json::Value;
 
 use super::restore_plan::RestorePlan;
 use super::stream_backup::StreamBackup;
+use crate::backup::blocking::run_blocking;
+use crate::backup::error::Result;
 use crate::backup::overrides::Overrides;
 use crate::jetstream::SERVER_PING;
-use lifeboat_archive::offline::is_mirror;
+use lifeboat_archive::offline::{ResumedConsumer, Resumption, SourceResumption, is_mirror};
 use lifeboat_archive::{ArchiveFormat, Compression, Consumer};
 
 /// The first version that writes and restores message archives, and restores memory streams.
@@ -17,12 +19,23 @@ pub const MESSAGE_ARCHIVES_SINCE: Version = Version::new(2, 15, 0);
 /// if the client requests another storage type than the existing one.
 const RESETS_CONSUMERS_SINCE: Version = Version::new(2, 14, 0);
 
+/// The first minor version that keeps a message below an ack floor if it reached `max_deliver`.
+const KEEPS_DEAD_LETTERS_SINCE: Version = Version::new(2, 15, 0);
+
 impl RestorePlan {
     /// Whether the choices below differ between server versions. If the version is unknown, they suit every version.
     pub(super) fn depends_on_version(&self, backup: &StreamBackup) -> bool {
         let scan = &backup.scan;
         self.text("storage") == Some("memory")
             || backup.consumers.iter().any(Consumer::is_in_memory)
+            || (self
+                .text("retention")
+                .is_some_and(|policy| policy != "limits")
+                && backup
+                    .consumers
+                    .iter()
+                    .any(|consumer| consumer.max_deliver().is_some()))
+            || self.config.contains_key("sources")
             || (scan.format == ArchiveFormat::Block
                 && scan.totals.is_none()
                 && !scan.live.is_empty())
@@ -56,65 +69,108 @@ impl RestorePlan {
         ));
     }
 
-    /// Takes the consumers of the backup. Servers restore consumers with memory storage without their position. So
-    /// the position is set after the restore if the server supports it; otherwise they get file storage.
-    pub(super) fn choose_consumers(&mut self, backup: &StreamBackup, server: Option<&Version>) {
-        self.consumers.clone_from(&backup.consumers);
+    /// Takes the consumers of the backup, with the states that the server can restore.
+    pub(super) async fn choose_consumers(
+        &mut self,
+        backup: &StreamBackup,
+        server: Option<&Version>,
+    ) -> Result<()> {
+        let (archive, scan) = (backup.archive.clone(), backup.scan.clone());
+        let (consumers, saved) = (
+            backup.consumers.clone(),
+            backup.files.saved_consumers.clone(),
+        );
+        let config = self.config.clone();
+        let read = move || Resumption::read(&archive, &scan, &config, consumers, &saved);
+        let mut resumption = run_blocking(read).await??;
         if self.text("storage") == Some("memory") {
-            return;
-        }
-        let can_reset = server.is_some_and(|version| *version >= RESETS_CONSUMERS_SINCE);
-        let consumers = self.consumers.iter_mut();
-        let mut names = Vec::new();
-        let mut restarted = Vec::new();
-        for consumer in consumers.filter(|consumer| consumer.is_in_memory()) {
-            // Servers reject the reset of consumers that start at the end of the stream.
-            if can_reset && consumer.starts_at_end() {
-                restarted.push(consumer.name.clone());
-                continue;
-            }
-            if can_reset {
-                consumer.resume_at_ack_floor();
-            } else {
-                consumer.config.shift_remove("mem_storage");
-            }
-            if consumer.is_durable() {
-                names.push(consumer.name.as_str());
-            }
-        }
-        if !restarted.is_empty() {
-            self.notes.push(format!(
-                "consumers with memory storage start at the end of the stream, as their deliver_policy says: {}",
-                restarted.join(", ")
-            ));
-        }
-        if names.is_empty() {
-            return;
-        }
-        let names = names.join(", ");
-        self.notes.push(if can_reset {
-            format!("consumers with memory storage resume at their ack floor: {names}")
+            self.format = ArchiveFormat::Message;
         } else {
-            format!(
-                "consumers with memory storage are restored with file storage, because servers up to 2.12 would \
-                 reset their position: {names}"
-            )
-        });
+            self.adapt_memory_consumers(resumption.consumers_mut(), server);
+        }
+        self.notes.extend(resumption.notes());
+        let keeps_dead_letters = server.is_some_and(|version| *version >= KEEPS_DEAD_LETTERS_SINCE);
+        self.consumers = resumption.into_consumers(keeps_dead_letters);
+        Ok(())
     }
 
-    /// Chooses the archive format. Every server restores block archives, and 2.15 restores them several times
-    /// faster than message archives.
+    /// Servers ignore the state of a consumer with memory storage in a block archive. It is reset to its position
+    /// after the restore, or sent in a message archive. If the server supports neither, it gets file storage.
+    fn adapt_memory_consumers(
+        &mut self,
+        consumers: &mut [ResumedConsumer],
+        server: Option<&Version>,
+    ) {
+        let is_since = |first: Version| server.is_some_and(|version| *version >= first);
+        let needs_state = |resumed: &ResumedConsumer| {
+            let consumer = resumed.consumer();
+            consumer.is_in_memory()
+                && !consumer.is_short_lived()
+                && (consumer.starts_at_end() || !resumed.has_plain_position())
+        };
+        if is_since(MESSAGE_ARCHIVES_SINCE) && consumers.iter().any(needs_state) {
+            self.format = ArchiveFormat::Message;
+            return;
+        }
+        let (mut reset, mut moved) = (Vec::new(), Vec::new());
+        let consumers = consumers.iter_mut();
+        for resumed in consumers.filter(|resumed| resumed.consumer().is_in_memory()) {
+            let consumer = resumed.consumer();
+            let name = (!consumer.is_short_lived()).then(|| consumer.name.clone());
+            // Servers reject the reset of consumers that start at the end of the stream.
+            if is_since(RESETS_CONSUMERS_SINCE) && !consumer.starts_at_end() {
+                resumed.reset();
+                reset.extend(name);
+            } else {
+                resumed.use_stream_storage();
+                moved.extend(name);
+            }
+        }
+        if !reset.is_empty() {
+            self.notes.push(format!(
+                "consumers with memory storage resume at their ack floor: {}",
+                reset.join(", ")
+            ));
+        }
+        if !moved.is_empty() {
+            self.notes.push(format!(
+                "consumers with memory storage are restored with file storage, because the server would lose their \
+                 position: {}; clients that create them again must not set mem_storage",
+                moved.join(", ")
+            ));
+        }
+    }
+
+    /// Lets the sources continue where the original was.
+    pub(super) async fn choose_sources(
+        &mut self,
+        backup: &StreamBackup,
+        server: Option<&Version>,
+    ) -> Result<()> {
+        if !self.config.contains_key("sources") {
+            return Ok(());
+        }
+        let reads_index = self.format == ArchiveFormat::Block
+            && server.is_some_and(|version| *version >= MESSAGE_ARCHIVES_SINCE);
+        let (files, scan) = (backup.files.clone(), backup.scan.clone());
+        let mut config = self.config.clone();
+        let plan = move || {
+            let sources = SourceResumption::plan(&files, &scan, &mut config, reads_index);
+            sources.map(|sources| (sources, config))
+        };
+        (self.sources, self.config) = run_blocking(plan).await??;
+        self.notes.extend_from_slice(self.sources.notes());
+        Ok(())
+    }
+
+    /// Decides whether the archive is rewritten. Unless memory storage requires a message archive, a block archive
+    /// is sent: every server restores it, and 2.15 several times faster.
     pub(super) fn choose_format(
         &mut self,
         backup: &StreamBackup,
         server: Option<&Version>,
         overrides: &Overrides,
     ) {
-        self.format = if self.text("storage") == Some("memory") {
-            ArchiveFormat::Message
-        } else {
-            ArchiveFormat::Block
-        };
         self.rewrite_reason = self.find_rewrite_reason(backup, server, overrides);
     }
 
@@ -136,7 +192,7 @@ impl RestorePlan {
         let reasons = [
             (
                 self.format != scan.format && self.format == ArchiveFormat::Message,
-                "only a message archive restores a memory stream",
+                "only a message archive restores a stream or a consumer with memory storage",
             ),
             (
                 self.format != scan.format,
@@ -147,6 +203,10 @@ impl RestorePlan {
                 "its checksums depend on the stream name",
             ),
             (self.consumers != scan.consumers, "its consumers change"),
+            (
+                self.sources.has_index(),
+                "it lacks the positions of its sources",
+            ),
             (
                 scan.has_removed_messages
                     || (rejects_index && scan.totals.is_none() && !scan.live.is_empty()),

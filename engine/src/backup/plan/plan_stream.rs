@@ -117,7 +117,8 @@ pub async fn plan_restore_into(
     if was_in_memory && plan.text("storage") != Some("memory") {
         raise_size_limit(&mut plan.config, plan.bytes);
     }
-    plan.choose_consumers(backup, version.as_ref());
+    plan.choose_consumers(backup, version.as_ref()).await?;
+    plan.choose_sources(backup, version.as_ref()).await?;
     plan.choose_format(backup, version.as_ref(), overrides);
     plan.check_name(target, options.if_exists).await?;
     if plan.action == Action::Skip {

@@ -5,6 +5,7 @@ use serde_json::{Map, Value};
 
 use crate::backup::error::{BackupError, Result};
 use lifeboat_archive::model::{Retention, RetentionPolicy};
+use lifeboat_archive::offline::SourceResumption;
 use lifeboat_archive::{ArchiveFormat, Consumer, Expiry};
 
 /// What a restore would do.
@@ -26,6 +27,8 @@ pub struct RestorePlan {
     pub rewrite_reason: Option<&'static str>,
     /// Consumers of the restored stream.
     pub consumers: Vec<Consumer>,
+    /// Where the sources of the stream continue.
+    pub(crate) sources: SourceResumption,
     /// Number of messages.
     pub messages: u64,
     /// The last sequence.
@@ -87,6 +90,7 @@ impl RestorePlan {
             format: ArchiveFormat::Block,
             rewrite_reason: None,
             consumers: Vec::new(),
+            sources: SourceResumption::default(),
             messages: 0,
             last_sequence: 0,
             bytes: 0,

@@ -45,10 +45,12 @@ impl UploadSource {
                 data: Data::File(file),
             });
         }
+        let mut config = plan.config.clone();
+        plan.sources.add_index(&mut config);
         let options = RewriteOptions {
             format: plan.format,
             rename: (plan.stream != backup.stream()).then(|| plan.stream.clone()),
-            config: Some(plan.config.clone()),
+            config: Some(config),
             file_storage: false,
         };
         let (files, mut scan) = (backup.files.clone(), backup.scan.clone());

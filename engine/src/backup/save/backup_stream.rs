@@ -14,6 +14,7 @@ use super::message_export::export_messages;
 use super::preflight::{ConsumerGaps, SourceState, check_completeness, find_consumer_gaps};
 use super::receive::{ReceivedArchive, receive};
 use super::retry::RetryState;
+use super::source_positions::fetch_source_positions;
 use crate::backup::Progress;
 use crate::backup::error::{BackupError, Result, check_name};
 use crate::backup::options::BackupOptions;
@@ -84,6 +85,8 @@ async fn attempt(
     if link.has_waited {
         before = SourceState::fetch(connection, stream).await?;
     }
+    let positions = fetch_source_positions(connection, &before.info).await?;
+    positions.write(&staging)?;
     options.no_consumers |= retry.separate_consumers;
     progress.phase("receiving", Some(before.info.state.bytes));
     let received =

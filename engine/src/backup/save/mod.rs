@@ -8,3 +8,4 @@ mod mirrors_ahead;
 mod preflight;
 mod receive;
 mod retry;
+mod source_positions;

@@ -1,0 +1,344 @@
+//! Where consumers resume after a restore: which messages they receive again, and which ones used up their
+//! deliveries (dead letters) and have to stay in the stream.
+//!
+//! An ack floor does not prove an acknowledgement. It also moves past a message that reached `max_deliver`, and
+//! servers then keep that message only because of its entry in `redelivered`.
+
+use serde_json::{Map, Value};
+
+use super::consumers::{SavedConsumer, resolve_consumers};
+use crate::model::{Retention, RetentionPolicy, SubjectPattern, count, filter_subjects};
+use crate::{Archive, Consumer, Pending, Result, Scan, Sequences};
+
+/// The consumers of a backup, with the states that repeat the fewest deliveries and skip none.
+#[derive(Debug, Clone)]
+pub struct Resumption {
+    consumers: Vec<ResumedConsumer>,
+}
+
+/// A consumer as it is restored, and what is known about the original.
+#[derive(Debug, Clone)]
+pub struct ResumedConsumer {
+    consumer: Consumer,
+    /// The live messages that match its filters. Empty if nothing depends on them.
+    received: Sequences,
+    /// The last message that the original delivered.
+    delivered: u64,
+    /// The number of messages for which the original expected an acknowledgement.
+    unacknowledged: u64,
+    /// The report of the original's leader, if the restored state has the same ack floor but lacks later deliveries.
+    report: Option<SavedConsumer>,
+    dead_letters: Sequences,
+}
+
+/// Returns a sentence for each consumer that receives messages again after a restore, with their number. `config`
+/// is the configuration of the stream.
+///
+/// # Errors
+/// Fails if the archive can't be read. It is read only if the subjects of messages decide.
+pub fn describe_repeated_deliveries(
+    archive: &Archive,
+    scan: &Scan,
+    config: &Map<String, Value>,
+    saved: &[SavedConsumer],
+) -> Result<Vec<String>> {
+    let (consumers, _) = resolve_consumers(scan, saved);
+    Ok(Resumption::read(archive, scan, config, consumers, saved)?.notes())
+}
+
+impl Resumption {
+    /// Completes the states of `consumers`, which are those of the backup's assessment.
+    ///
+    /// # Errors
+    /// See [`describe_repeated_deliveries`].
+    pub fn read(
+        archive: &Archive,
+        scan: &Scan,
+        config: &Map<String, Value>,
+        consumers: Vec<Consumer>,
+        saved: &[SavedConsumer],
+    ) -> Result<Self> {
+        let consumers = consumers.into_iter();
+        let consumers = consumers.map(|consumer| ResumedConsumer::new(consumer, saved));
+        let mut resumption = Self {
+            consumers: consumers.collect(),
+        };
+        let removes_acknowledged = Retention::from_config(config).policy != RetentionPolicy::Limits;
+        let limited = resumption.consumers.iter();
+        let limited = limited.filter(|resumed| resumed.consumer.max_deliver().is_some());
+        let last_dead_letter = limited.map(|resumed| resumed.delivered).max();
+        let last_dead_letter = last_dead_letter.filter(|_| removes_acknowledged);
+        resumption.read_received(archive, scan, last_dead_letter)?;
+        for resumed in &mut resumption.consumers {
+            resumed.narrow(scan);
+        }
+        if last_dead_letter.is_some() {
+            resumption.find_dead_letters(scan);
+        }
+        Ok(resumption)
+    }
+
+    /// Returns the consumers, to adapt them to a server.
+    pub fn consumers_mut(&mut self) -> &mut [ResumedConsumer] {
+        &mut self.consumers
+    }
+
+    /// Returns a sentence for each consumer that receives messages again.
+    pub fn notes(&self) -> Vec<String> {
+        let consumers = self.consumers.iter();
+        consumers.filter_map(ResumedConsumer::note).collect()
+    }
+
+    /// Returns the consumers to restore. Unless the server `keeps_dead_letters` below an ack floor, they become
+    /// pending messages without deliveries left, which is how such servers store them.
+    pub fn into_consumers(self, keeps_dead_letters: bool) -> Vec<Consumer> {
+        let consumers = self.consumers.into_iter().map(|mut resumed| {
+            if !keeps_dead_letters {
+                resumed.make_dead_letters_pending();
+            }
+            resumed.consumer
+        });
+        consumers.collect()
+    }
+
+    fn read_received(
+        &mut self,
+        archive: &Archive,
+        scan: &Scan,
+        last_dead_letter: Option<u64>,
+    ) -> Result<()> {
+        let mut wanted = Sequences::new();
+        let mut filtered = Vec::new();
+        for resumed in &mut self.consumers {
+            let state = &resumed.consumer.state;
+            let may_repeat =
+                resumed.delivered > state.delivered.stream || resumed.consumer.is_in_memory();
+            let range = match last_dead_letter {
+                Some(last) => between(&scan.live, 0, last.max(resumed.delivered)),
+                None if may_repeat => {
+                    between(&scan.live, state.ack_floor.stream, resumed.delivered)
+                }
+                None => continue,
+            };
+            let filters = filter_subjects(&resumed.consumer.config);
+            let filters: Vec<SubjectPattern> =
+                filters.filter_map(|filter| filter.parse().ok()).collect();
+            if filters.is_empty() {
+                resumed.received = range;
+            } else {
+                wanted |= range;
+                filtered.push((filters, &mut resumed.received));
+            }
+        }
+        if wanted.is_empty() {
+            return Ok(());
+        }
+        archive.messages(Some(&wanted), &mut |message| {
+            for (filters, received) in &mut filtered {
+                if filters.iter().any(|filter| filter.matches(message.subject)) {
+                    received.insert(message.sequence);
+                }
+            }
+            Ok(())
+        })
+    }
+
+    /// Finds the dead letters of a work queue or an interest stream. Without an entry in `redelivered`, the evidence
+    /// is that the stream still had a message that no consumer was waiting for.
+    fn find_dead_letters(&mut self, scan: &Scan) {
+        let mut explained = scan.removed_later.clone();
+        for resumed in &mut self.consumers {
+            let consumer = &resumed.consumer;
+            let recorded = consumer.state.redelivered.keys().copied();
+            let recorded = recorded.filter(|sequence| consumer.has_used_up_deliveries(*sequence));
+            resumed.dead_letters = recorded.collect::<Sequences>() & resumed.passed();
+            explained |= &resumed.dead_letters;
+            explained |= resumed.awaited();
+        }
+        for resumed in &mut self.consumers {
+            let Some(max_deliver) = resumed.consumer.max_deliver() else {
+                continue;
+            };
+            // Only files of a server's store have a creation time. Their state is complete, and is saved after the
+            // messages: a message without an entry was acknowledged in between.
+            let is_complete = |archived: &Consumer| {
+                archived.name == resumed.consumer.name && archived.created.is_some()
+            };
+            if scan.consumers.iter().any(is_complete) {
+                continue;
+            }
+            for sequence in resumed.passed() - &explained {
+                resumed.dead_letters.insert(sequence);
+                (resumed.consumer.state.redelivered).insert(sequence, max_deliver);
+            }
+        }
+    }
+}
+
+impl ResumedConsumer {
+    fn new(consumer: Consumer, saved: &[SavedConsumer]) -> Self {
+        let state = &consumer.state;
+        let saved = saved.iter().find(|saved| saved.name == consumer.name);
+        let saved = saved.filter(|saved| saved.delivered.stream > state.delivered.stream);
+        let report = saved.filter(|saved| saved.ack_floor == state.delivered);
+        Self {
+            received: Sequences::new(),
+            delivered: saved.map_or(state.delivered.stream, |saved| saved.delivered.stream),
+            unacknowledged: report
+                .map_or(state.pending.len() as u64, |saved| saved.num_ack_pending),
+            report: report.cloned(),
+            dead_letters: Sequences::new(),
+            consumer,
+        }
+    }
+
+    /// Returns the consumer.
+    pub fn consumer(&self) -> &Consumer {
+        &self.consumer
+    }
+
+    /// Gives the consumer the storage of its stream.
+    pub fn use_stream_storage(&mut self) {
+        self.consumer.config.shift_remove("mem_storage");
+    }
+
+    /// Whether a single sequence describes the state, so that [`Self::reset`] loses nothing.
+    pub fn has_plain_position(&self) -> bool {
+        self.consumer.state.pending.is_empty() && self.dead_letters.is_empty()
+    }
+
+    /// Reduces the state to one sequence. It is before all dead letters, because the server would remove them.
+    pub fn reset(&mut self) {
+        let floor = &mut self.consumer.state.ack_floor.stream;
+        if let Some(first) = std::mem::take(&mut self.dead_letters).min() {
+            *floor = first.saturating_sub(1).min(*floor);
+        }
+        self.consumer.resume_at_ack_floor();
+    }
+
+    /// Returns the messages that the original had delivered, and the restored state has as undelivered.
+    fn undone(&self) -> Sequences {
+        let delivered = self.consumer.state.delivered.stream;
+        between(&self.received, delivered, self.delivered)
+    }
+
+    /// Returns the messages that the restored state has as delivered and no longer pending.
+    fn passed(&self) -> Sequences {
+        let state = &self.consumer.state;
+        let pending: Sequences = state.pending.keys().copied().collect();
+        between(&self.received, 0, state.delivered.stream) - pending
+    }
+
+    /// Returns the messages that the stream kept for the original, because it had not acknowledged them.
+    fn awaited(&self) -> Sequences {
+        let awaited = &self.received - self.passed();
+        let undone = self.undone();
+        if self.report.is_some() && undone.len() > self.unacknowledged {
+            return awaited - undone;
+        }
+        awaited
+    }
+
+    fn note(&self) -> Option<String> {
+        let consumer = &self.consumer;
+        // Streams ignore the messages of a source that they already have.
+        if consumer.is_short_lived() || consumer.is_sourcing() {
+            return None;
+        }
+        let open = self.undone().len() + consumer.state.pending.len() as u64;
+        let repeated = open.saturating_sub(self.unacknowledged);
+        let finished = match consumer.max_deliver() {
+            Some(_) => "that it had acknowledged or that had reached max_deliver",
+            None => "that it had acknowledged",
+        };
+        (repeated > 0).then(|| {
+            format!(
+                "after a restore, consumer {} receives up to {} again {finished}",
+                consumer.name,
+                count(repeated, "message")
+            )
+        })
+    }
+
+    /// Recovers what the report of the leader proves about the messages after the ack floor.
+    fn narrow(&mut self, scan: &Scan) {
+        let Some(report) = &self.report else {
+            return;
+        };
+        let text = |field: &str| self.consumer.config.get(field).and_then(Value::as_str);
+        let (floor, undone) = (report.ack_floor, self.undone());
+        let deliveries = report.delivered.consumer.saturating_sub(floor.consumer);
+        let policy = text("deliver_policy").unwrap_or("all");
+        // Only `last_per_subject` leaves out messages between its deliveries.
+        if text("ack_policy") != Some("explicit")
+            || policy == "last_per_subject"
+            || report.delivered.stream > scan.last_sequence
+            || undone.len() <= self.unacknowledged
+        {
+            return;
+        }
+        // The ack floor stops before the oldest pending message. It can be lower if that message or an earlier one
+        // was removed or reached `max_deliver`, and until a consumer with another start has an acknowledgement.
+        let is_floor_exact = match floor.consumer {
+            0 => policy == "all" && deliveries >= undone.len(),
+            _ => scan.first_sequence() <= floor.stream && deliveries >= undone.len(),
+        };
+        let may_have_dead_letters = (self.consumer.max_deliver())
+            .is_some_and(|max_deliver| deliveries.saturating_sub(undone.len()) >= max_deliver - 1);
+        let state = &mut self.consumer.state;
+        if let (1, Some(first)) = (self.unacknowledged, undone.min())
+            && is_floor_exact
+            && !may_have_dead_letters
+        {
+            state.delivered = report.delivered;
+            state.pending.insert(first, overdue(floor.consumer + 1));
+        } else if floor.consumer == 0
+            && policy != "all"
+            && let Some(before_start) = undone.len().checked_sub(deliveries.saturating_add(1))
+            && let Some(sequence) = undone.select(before_start)
+        {
+            // It has made too few deliveries to have started at this message or before.
+            state.ack_floor.stream = sequence;
+            state.delivered.stream = sequence;
+        }
+    }
+
+    fn make_dead_letters_pending(&mut self) {
+        let Some(max_deliver) = self.consumer.max_deliver() else {
+            return;
+        };
+        let Some(first) = self.dead_letters.min() else {
+            return;
+        };
+        let state = &mut self.consumer.state;
+        let floor = &mut state.ack_floor;
+        let below = self.dead_letters.rank(floor.stream);
+        floor.consumer = floor.consumer.saturating_sub(below);
+        floor.stream = floor.stream.min(first.saturating_sub(1));
+        for (index, sequence) in (1..).zip(&self.dead_letters) {
+            let delivery = floor.consumer.saturating_add(index);
+            let delivery = overdue(delivery.min(state.delivered.consumer));
+            state.pending.insert(sequence, delivery);
+            // With a higher count, these servers would remove it from the pending messages in their store.
+            state.redelivered.insert(sequence, max_deliver - 1);
+        }
+    }
+}
+
+/// Returns a delivery whose acknowledgement is overdue.
+fn overdue(sequence: u64) -> Pending {
+    Pending {
+        sequence,
+        time_ns: 0,
+    }
+}
+
+/// Returns the sequences above `after`, up to `last`.
+fn between(sequences: &Sequences, after: u64, last: u64) -> Sequences {
+    let mut part = sequences.clone();
+    part.remove_range(..=after);
+    if let Some(next) = last.checked_add(1) {
+        part.remove_range(next..);
+    }
+    part
+}

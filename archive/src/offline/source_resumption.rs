@@ -1,0 +1,198 @@
+//! Lets a restored stream continue to copy its sources where the original was, even if it has removed their newest
+//! messages.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Map, Value};
+
+use super::backup_files::BackupFiles;
+use super::error::Result;
+use super::source_positions::{SOURCES_FILE, SourcePositions};
+use crate::block_archive::SOURCE_INDEX_KEY;
+use crate::model::count;
+use crate::{Message, Scan};
+
+/// What a restore changes so that a stream continues to copy its sources where the original was.
+#[derive(Debug, Clone, Default)]
+pub struct SourceResumption {
+    index: BTreeMap<String, u64>,
+    notes: Vec<String>,
+}
+
+/// The newest message of a source in an archive.
+#[derive(Clone, Copy, Default)]
+struct Newest {
+    sequence: u64,
+    upstream_sequence: u64,
+}
+
+impl BackupFiles {
+    /// Reads how far the stream had copied its sources. Backups of other tools and earlier releases have no positions.
+    ///
+    /// # Errors
+    /// Fails if the file is damaged or can't be read.
+    pub fn source_positions(&self) -> Result<SourcePositions> {
+        let Some(directory) = self.metadata.as_ref().and(self.archive_path.parent()) else {
+            return Ok(SourcePositions::default());
+        };
+        let positions = SourcePositions::read_from(directory);
+        positions.map_err(|error| error.into_error(&directory.join(SOURCES_FILE)))
+    }
+}
+
+impl SourceResumption {
+    /// Finds the sources that a server would continue elsewhere than the original. If the server `reads_index`,
+    /// as those from 2.15 on do in a block archive, see [`Self::add_index`]. Otherwise their start is set in `config`.
+    ///
+    /// # Errors
+    /// Fails if the backup can't be read.
+    pub fn plan(
+        backup: &BackupFiles,
+        scan: &Scan,
+        config: &mut Map<String, Value>,
+        reads_index: bool,
+    ) -> Result<Self> {
+        let mut resumption = Self::default();
+        let subjects = config.get("subjects").and_then(Value::as_array);
+        let has_subjects = subjects.is_some_and(|subjects| !subjects.is_empty());
+        let Some(sources) = config.get_mut("sources").and_then(Value::as_array_mut) else {
+            return Ok(resumption);
+        };
+        let is_only_input = sources.len() == 1 && !has_subjects;
+        let last = scan.last_sequence;
+        if scan.live.len() == last || (is_only_input && scan.live.contains(last)) {
+            return Ok(resumption);
+        }
+        let recorded = backup.source_positions()?;
+        let newest = find_newest(backup, scan)?;
+        // A source with its own consumer has its position there.
+        let is_plain = |source: &&mut Value| source.is_object() && source["consumer"].is_null();
+        for source in sources.iter_mut().filter(is_plain) {
+            let newest = newest.get(&SourcePositions::key(source)).copied();
+            let after = newest.unwrap_or_default().sequence;
+            let removed = last.saturating_sub(after) - (scan.live.len() - scan.live.rank(after));
+            if removed == 0 {
+                continue;
+            }
+            // Servers from 2.15 on, which write the state, copy no message twice. So each later sequence stands for
+            // a later message of the upstream.
+            let counted = newest.filter(|_| is_only_input && scan.state.is_some());
+            let counted = counted.map(|newest| newest.upstream_sequence.saturating_add(removed));
+            match (recorded.get(source).or(counted), newest) {
+                (Some(0), None) => resumption.restart(source),
+                (Some(0) | None, Some(_)) => resumption.announce(source, removed),
+                (Some(position), _) => resumption.resume(source, position, newest, reads_index),
+                (None, None) => resumption.resume_by_time(source, backup, is_only_input),
+            }
+        }
+        Ok(resumption)
+    }
+
+    /// Returns the consequences, in sentences.
+    pub fn notes(&self) -> &[String] {
+        &self.notes
+    }
+
+    /// Whether the archive has to be written with [`Self::add_index`].
+    pub fn has_index(&self) -> bool {
+        !self.index.is_empty()
+    }
+
+    /// Adds the positions to the configuration with which a block archive is written. The writer moves them to the
+    /// file in which servers keep them.
+    pub fn add_index(&self, config: &mut Map<String, Value>) {
+        if self.has_index() {
+            config.insert(SOURCE_INDEX_KEY.to_owned(), serde_json::json!(self.index));
+        }
+    }
+
+    fn resume(&mut self, source: &mut Value, position: u64, newest: Option<Newest>, index: bool) {
+        let known = newest.map(|newest| newest.upstream_sequence);
+        let start = source["opt_start_seq"].as_u64().unwrap_or(0);
+        if position < start || known.is_some_and(|known| position <= known) {
+            return;
+        }
+        if index {
+            self.index.insert(SourcePositions::key(source), position);
+        } else if let Some(known) = known {
+            // Servers prefer the newest message to the configured start.
+            self.announce(source, position - known);
+        } else {
+            let next = position.saturating_add(1);
+            source["opt_start_seq"] = Value::from(next);
+            self.notes.push(format!(
+                "source {} gets opt_start_seq {next}, because the stream has already copied and removed the \
+                 earlier messages",
+                name(source)
+            ));
+        }
+    }
+
+    /// Keeps servers from continuing at the time of the stream's last message, which would skip the backlog.
+    fn restart(&mut self, source: &mut Value) {
+        if source["opt_start_seq"].as_u64().unwrap_or(0) == 0 {
+            source["opt_start_seq"] = Value::from(1);
+        }
+        self.notes.push(format!(
+            "source {} is copied again from its start: the stream was behind it during the backup, and has none of \
+             its messages that shows how far",
+            name(source)
+        ));
+    }
+
+    /// Continues where servers up to 2.14 do after a restart: at the time of the stream's last message.
+    fn resume_by_time(&mut self, source: &mut Value, backup: &BackupFiles, is_only_input: bool) {
+        let time = backup.state().map(|state| state.last_ts);
+        // Go's zero time means that the server does not know it.
+        let time = time.filter(|time| is_only_input && time.starts_with('2'));
+        let has_start = source["opt_start_seq"].as_u64().unwrap_or(0) > 0;
+        let consequence = match time {
+            Some(time) if !has_start => {
+                source["opt_start_time"] = Value::from(time.as_str());
+                format!("it gets opt_start_time {time}, when the stream stored its last message")
+            }
+            Some(_) | None => String::from("the server may repeat or skip some of its messages"),
+        };
+        self.notes.push(format!(
+            "the backup does not have the position of source {}: {consequence}; to choose the position, set its \
+             opt_start_seq with --set sources=…",
+            name(source)
+        ));
+    }
+
+    fn announce(&mut self, source: &Value, repeated: u64) {
+        self.notes.push(format!(
+            "up to {} of source {} that the stream had removed may be copied again, because the server continues \
+             after the newest one that remains",
+            count(repeated, "message"),
+            name(source)
+        ));
+    }
+}
+
+fn name(source: &Value) -> &str {
+    source["name"].as_str().unwrap_or_default()
+}
+
+/// Returns the newest message of each source, by [`SourcePositions::key`].
+fn find_newest(backup: &BackupFiles, scan: &Scan) -> Result<BTreeMap<String, Newest>> {
+    let mut newest = BTreeMap::new();
+    let archive = backup.require_archive()?;
+    archive.messages(Some(&scan.live), &mut |message| {
+        newest.extend(source_of(message));
+        Ok(())
+    })?;
+    Ok(newest)
+}
+
+/// Parses the header `<stream> <sequence> <filters> <transforms> …` of a sourced message.
+fn source_of(message: &Message<'_>) -> Option<(String, Newest)> {
+    let mut fields = message.header("Nats-Stream-Source")?.split(' ');
+    let (stream, sequence) = (fields.next()?, fields.next()?);
+    let key = format!("{stream} {} {}", fields.next()?, fields.next()?);
+    let newest = Newest {
+        sequence: message.sequence,
+        upstream_sequence: sequence.parse().ok()?,
+    };
+    Some((key, newest))
+}

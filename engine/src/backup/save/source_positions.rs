@@ -1,0 +1,158 @@
+//! Finds out how far a stream has copied its sources. This happens before the snapshot, so that every message up to
+//! a position is in the archive or was removed. A position may be too low, but never too high.
+
+use std::sync::OnceLock;
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use lifeboat_wait::{Probe, pause_for, until};
+use serde_json::Value;
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
+
+use crate::backup::error::{BackupError, Result};
+use crate::jetstream::{Connection, StreamInfo};
+use lifeboat_archive::offline::SourcePositions;
+
+/// The time in which a stream stores a message that it has received.
+const STORE_TIME: Duration = Duration::from_millis(100);
+/// The interval of an upstream's heartbeats.
+const HEARTBEAT: Duration = Duration::from_secs(1);
+/// How long to wait for a moment in which the stream has caught up.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(3);
+/// Number of sources that are observed in parallel.
+const PARALLEL: usize = 16;
+
+/// Returns the positions of the sources for which the servers give evidence.
+pub(super) async fn fetch_source_positions(
+    connection: &Connection,
+    info: &StreamInfo,
+) -> Result<SourcePositions> {
+    let mut positions = SourcePositions::default();
+    let sources = info.config["sources"].as_array();
+    let Some(sources) = sources.filter(|_| info.state.last_seq > 0) else {
+        return Ok(positions);
+    };
+    let stream = info.name();
+    let failed = || BackupError::request(format!("reading the sources of stream {stream}"));
+    let first = Report::fetch(connection, stream).await.map_err(failed())?;
+    // Servers count a message before they store it, and count back if a limit rejects it.
+    let mut second = None;
+    if first.rejects_when_full() || first.last_time() + HEARTBEAT > first.time() {
+        pause_for(STORE_TIME).await;
+        second = Some(Report::fetch(connection, stream).await.map_err(failed())?);
+    }
+    let (first, second) = (&first, second.as_ref().unwrap_or(&first));
+    let observations = sources.iter().cloned().map(|source| async move {
+        // Servers report the sequence from 2.15 on.
+        let reported = |report: &Report| report.source(&source)["seq"].as_u64();
+        let position = match reported(first).min(reported(second)) {
+            Some(sequence) => Some(sequence),
+            None => wait_until_copied(connection, stream, &source).await,
+        };
+        (source, position)
+    });
+    let observations: Vec<_> = observations.collect();
+    let mut observations = futures_util::stream::iter(observations).buffer_unordered(PARALLEL);
+    while let Some((source, position)) = observations.next().await {
+        if let Some(position) = position {
+            positions.insert(&source, position);
+        }
+    }
+    Ok(positions)
+}
+
+/// Returns the last sequence of the upstream as soon as the stream has copied it, or zero if it stays behind.
+/// Returns `None` if the upstream can't be asked or sends nothing.
+async fn wait_until_copied(connection: &Connection, stream: &str, source: &Value) -> Option<u64> {
+    let name = source["name"].as_str()?;
+    if !source["external"].is_null() {
+        return None;
+    }
+    let upstream = Report::fetch(connection, name).await.ok()?;
+    let first_contact = OnceLock::new();
+    let copied = until(CATCH_UP_TIMEOUT, || async {
+        let report = match Report::fetch(connection, stream).await {
+            Ok(report) => report,
+            Err(error) => return Probe::Pending(error.to_string()),
+        };
+        let state = report.source(source);
+        let is_behind = state["lag"] != 0 || report.is_full();
+        let silence = state["active"].as_u64().map(Duration::from_nanos);
+        let silence = silence.filter(|silence| *silence < CATCH_UP_TIMEOUT);
+        let Some(silence) = silence.filter(|_| state["error"].is_null()) else {
+            return Probe::Ready(is_behind.then_some(0));
+        };
+        // The lag is that of the last message that arrived. It counts only if the upstream has sent something since
+        // its last message, and since the stream last could have rejected one.
+        let mut since = upstream.last_time();
+        if report.last_time() < since {
+            since += HEARTBEAT;
+        }
+        if report.rejects_when_full() {
+            since = since.max(upstream.time());
+        }
+        let contact = report.time() - silence;
+        if is_behind || contact < since {
+            return Probe::Pending(state.to_string());
+        }
+        if report.time() < *first_contact.get_or_init(|| contact) + STORE_TIME {
+            return Probe::Pending(state.to_string());
+        }
+        Probe::Ready(upstream.0["state"]["last_seq"].as_u64())
+    });
+    copied.await.unwrap_or(Some(0))
+}
+
+/// The response to a request for the state of a stream.
+struct Report(Value);
+
+impl Report {
+    async fn fetch(connection: &Connection, stream: &str) -> crate::jetstream::Result<Self> {
+        connection.stream_info_json(stream).await.map(Self)
+    }
+
+    /// Returns the state of a source, or `null`.
+    fn source(&self, source: &Value) -> &Value {
+        let key = SourcePositions::key(source);
+        let mut states = self.0["sources"].as_array().into_iter().flatten();
+        let found = states.find(|state| SourcePositions::key(state) == key);
+        found.unwrap_or(&Value::Null)
+    }
+
+    /// Returns the time of the response on the server's clock.
+    fn time(&self) -> OffsetDateTime {
+        parse_time(&self.0["ts"]).unwrap_or_else(OffsetDateTime::now_utc)
+    }
+
+    /// Returns when the stream stored its last message.
+    fn last_time(&self) -> OffsetDateTime {
+        parse_time(&self.0["state"]["last_ts"]).unwrap_or(OffsetDateTime::UNIX_EPOCH)
+    }
+
+    fn limit(&self, field: &str) -> Option<u64> {
+        let config = &self.0["config"];
+        let limit = config[field].as_u64();
+        limit.filter(|limit| *limit > 0 && config["discard"] == "new")
+    }
+
+    fn rejects_when_full(&self) -> bool {
+        let limits = ["max_msgs", "max_bytes", "max_msgs_per_subject"];
+        limits.iter().any(|field| self.limit(field).is_some())
+    }
+
+    /// Whether a limit may reject the next message.
+    fn is_full(&self) -> bool {
+        let stored = |field: &str| self.0["state"][field].as_u64().unwrap_or(0);
+        let reaches = |field, amount| self.limit(field).is_some_and(|limit| amount >= limit);
+        let (messages, bytes) = (stored("messages"), stored("bytes"));
+        reaches("max_msgs", messages)
+            || reaches("max_bytes", bytes + 2 * bytes / messages.max(1))
+            || (self.0["config"]["discard_new_per_subject"] == true
+                && reaches("max_msgs_per_subject", messages))
+    }
+}
+
+fn parse_time(text: &Value) -> Option<OffsetDateTime> {
+    OffsetDateTime::parse(text.as_str()?, &Rfc3339).ok()
+}
