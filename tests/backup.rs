@@ -15,5 +15,6 @@ mod printed;
 mod refused;
 mod replaced;
 mod restores;
+mod resumption;
 mod roundtrip;
 mod versions;

@@ -8,6 +8,7 @@ use lifeboat_wait::{Probe, TimedOut, until};
 use serde_json::{Map, Value, json};
 
 use super::check::{Check, CheckName};
+use lifeboat_archive::model::StoredMessage;
 use lifeboat_archive::offline::is_mirror;
 use lifeboat_engine::jetstream::{Connection, OutgoingMessage, RequestError};
 
@@ -71,6 +72,13 @@ async fn try_use(
             consume(connection, stream, &message, is_work_queue(config)).await,
             String::from(", consumed and acknowledged"),
         ),
+        // A stream that sources or mirrors the queue may have taken the message already.
+        Some(reason) if is_work_queue(config) && was_stored(connection, stream, &message).await => {
+            (
+                Ok(()),
+                format!(" and stored; the stream allows no further consumer: {reason}"),
+            )
+        }
         Some(reason) => (
             wait_until_stored(connection, stream, &message).await,
             format!(" and read; the stream allows no further consumer: {reason}"),
@@ -82,6 +90,15 @@ async fn try_use(
             Err(check.map_detail(|reason| format!("{published}, but not received: {reason}")))
         }
     }
+}
+
+/// Whether the stream has the message, or has removed it.
+async fn was_stored(connection: &Connection, stream: &str, message: &ProbeMessage) -> bool {
+    let info = connection.stream_info(stream).await;
+    let is_probe = |stored: StoredMessage| stored.payload == message.payload;
+    info.is_ok_and(|info| info.state.last_seq >= message.sequence)
+        && (connection.message_at(stream, message.sequence).await)
+            .is_ok_and(|stored| stored.is_none_or(is_probe))
 }
 
 fn is_work_queue(config: &Map<String, Value>) -> bool {

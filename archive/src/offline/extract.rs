@@ -73,8 +73,8 @@ pub fn extract(
     let missing = assessment.missing();
     let scan = assessment.into_scan(backup)?;
     let mut source = RewriteSource::new(backup, scan, &rewrite_options, on_read)?;
-    resume(backup, &mut source)?;
     source.adapt_to_store();
+    resume(backup, &mut source)?;
     let stream = source.meta.name.clone();
     let streams = store.join(&options.account).join("streams");
     let target = streams.join(&stream);
@@ -108,7 +108,7 @@ fn resume(backup: &BackupFiles, source: &mut RewriteSource) -> Result<()> {
     let resumption = Resumption::read(&source.archive, scan, config, consumers, saved)?;
     scan.consumers = resumption.into_consumers(false);
     let indexed = SourceResumption::plan(backup, scan, &mut config.clone(), true)?;
-    SourceResumption::plan(backup, scan, config, false)?;
+    SourceResumption::plan(backup, scan, config, false)?.keep_start_time(config);
     indexed.add_index(config);
     Ok(())
 }

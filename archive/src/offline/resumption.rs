@@ -70,6 +70,10 @@ impl Resumption {
         let last_dead_letter = last_dead_letter.filter(|_| removes_acknowledged);
         resumption.read_received(archive, scan, last_dead_letter)?;
         for resumed in &mut resumption.consumers {
+            // Servers do that too when the other stream connects, but then wait for the pending messages.
+            if resumed.consumer.is_sourcing() {
+                resumed.consumer.resume_at_ack_floor();
+            }
             resumed.narrow(scan);
         }
         if last_dead_letter.is_some() {
@@ -278,9 +282,9 @@ impl ResumedConsumer {
             return;
         }
         // The ack floor stops before the oldest pending message. It can be lower if that message or an earlier one
-        // was removed or reached `max_deliver`, and until a consumer with another start has an acknowledgement.
+        // was removed or reached `max_deliver`. Before the first acknowledgement, it can be zero instead of the start.
         let is_floor_exact = match floor.consumer {
-            0 => policy == "all" && deliveries >= undone.len(),
+            0 => (policy == "all" || floor.stream > 0) && deliveries >= undone.len(),
             _ => scan.first_sequence() <= floor.stream && deliveries >= undone.len(),
         };
         let may_have_dead_letters = (self.consumer.max_deliver())

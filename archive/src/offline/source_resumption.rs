@@ -15,7 +15,12 @@ use crate::{Message, Scan};
 /// What a restore changes so that a stream continues to copy its sources where the original was.
 #[derive(Debug, Clone, Default)]
 pub struct SourceResumption {
+    /// The positions for the server's index, by [`SourcePositions::key`].
     index: BTreeMap<String, u64>,
+    /// The sequences at which sources start, until they have connected.
+    starts: BTreeMap<String, u64>,
+    /// When the stream stored its last message, RFC 3339.
+    last_time: Option<String>,
     notes: Vec<String>,
 }
 
@@ -41,8 +46,8 @@ impl BackupFiles {
 }
 
 impl SourceResumption {
-    /// Finds the sources that a server would continue elsewhere than the original. If the server `reads_index`,
-    /// as those from 2.15 on do in a block archive, see [`Self::add_index`]. Otherwise their start is set in `config`.
+    /// Finds the sources that a server would continue elsewhere than the original, and adapts `config`. Servers from
+    /// 2.15 on read an index of the positions in a block archive, which `reads_index` states.
     ///
     /// # Errors
     /// Fails if the backup can't be read.
@@ -52,7 +57,14 @@ impl SourceResumption {
         config: &mut Map<String, Value>,
         reads_index: bool,
     ) -> Result<Self> {
-        let mut resumption = Self::default();
+        let last_time = backup.state().map(|state| state.last_ts);
+        let mut resumption = Self {
+            // Go's zero time means that the server does not know it.
+            last_time: last_time.filter(|time| time.starts_with('2')),
+            ..Self::default()
+        };
+        let replicas = config.get("num_replicas").and_then(Value::as_u64);
+        let is_replicated = replicas.is_some_and(|replicas| replicas > 1);
         let subjects = config.get("subjects").and_then(Value::as_array);
         let has_subjects = subjects.is_some_and(|subjects| !subjects.is_empty());
         let Some(sources) = config.get_mut("sources").and_then(Value::as_array_mut) else {
@@ -81,8 +93,12 @@ impl SourceResumption {
             match (recorded.get(source).or(counted), newest) {
                 (Some(0), None) => resumption.restart(source),
                 (Some(0) | None, Some(_)) => resumption.announce(source, removed),
-                (Some(position), _) => resumption.resume(source, position, newest, reads_index),
-                (None, None) => resumption.resume_by_time(source, backup, is_only_input),
+                (Some(position), _) => {
+                    // Only the replica that receives the archive has the index.
+                    let index = reads_index && (newest.is_some() || !is_replicated);
+                    resumption.resume(source, position, newest, index);
+                }
+                (None, None) => resumption.resume_by_time(source, is_only_input),
             }
         }
         Ok(resumption)
@@ -106,6 +122,48 @@ impl SourceResumption {
         }
     }
 
+    /// Whether a source has a temporary start.
+    pub fn has_start(&self, source: &Value) -> bool {
+        self.starts.contains_key(&SourcePositions::key(source))
+    }
+
+    /// Sets the temporary starts as `opt_start_seq`. They must not stay: servers up to 2.14 would return to them
+    /// whenever they restart with an empty stream.
+    pub fn set_starts(&self, config: &mut Map<String, Value>) {
+        for source in sources_of(config) {
+            if let Some(start) = self.starts.get(&SourcePositions::key(source)) {
+                source["opt_start_seq"] = Value::from(*start);
+            }
+        }
+    }
+
+    /// Removes the temporary start of a source.
+    pub fn remove_start(&self, source: &mut Value) {
+        if self.has_start(source)
+            && let Some(source) = source.as_object_mut()
+        {
+            source.shift_remove("opt_start_seq");
+        }
+    }
+
+    /// Gives the sources with a temporary start a lasting `opt_start_time`. Without a start, servers continue at the
+    /// time of the stream's last message, which followers and rewritten archives do not have if it was removed.
+    pub fn keep_start_time(&mut self, config: &mut Map<String, Value>) {
+        let Some(time) = self.last_time.as_deref() else {
+            return;
+        };
+        for source in sources_of(config) {
+            if self.starts.contains_key(&SourcePositions::key(source)) {
+                source["opt_start_time"] = Value::from(time);
+                self.notes.push(format!(
+                    "source {} gets opt_start_time {time}, so that the messages that the stream has removed are not \
+                     copied again after a restart",
+                    name(source)
+                ));
+            }
+        }
+    }
+
     fn resume(&mut self, source: &mut Value, position: u64, newest: Option<Newest>, index: bool) {
         let known = newest.map(|newest| newest.upstream_sequence);
         let start = source["opt_start_seq"].as_u64().unwrap_or(0);
@@ -117,6 +175,9 @@ impl SourceResumption {
         } else if let Some(known) = known {
             // Servers prefer the newest message to the configured start.
             self.announce(source, position - known);
+        } else if start == 0 {
+            let next = position.saturating_add(1);
+            self.starts.insert(SourcePositions::key(source), next);
         } else {
             let next = position.saturating_add(1);
             source["opt_start_seq"] = Value::from(next);
@@ -129,9 +190,9 @@ impl SourceResumption {
     }
 
     /// Keeps servers from continuing at the time of the stream's last message, which would skip the backlog.
-    fn restart(&mut self, source: &mut Value) {
+    fn restart(&mut self, source: &Value) {
         if source["opt_start_seq"].as_u64().unwrap_or(0) == 0 {
-            source["opt_start_seq"] = Value::from(1);
+            self.starts.insert(SourcePositions::key(source), 1);
         }
         self.notes.push(format!(
             "source {} is copied again from its start: the stream was behind it during the backup, and has none of \
@@ -141,10 +202,8 @@ impl SourceResumption {
     }
 
     /// Continues where servers up to 2.14 do after a restart: at the time of the stream's last message.
-    fn resume_by_time(&mut self, source: &mut Value, backup: &BackupFiles, is_only_input: bool) {
-        let time = backup.state().map(|state| state.last_ts);
-        // Go's zero time means that the server does not know it.
-        let time = time.filter(|time| is_only_input && time.starts_with('2'));
+    fn resume_by_time(&mut self, source: &mut Value, is_only_input: bool) {
+        let time = self.last_time.clone().filter(|_| is_only_input);
         let has_start = source["opt_start_seq"].as_u64().unwrap_or(0) > 0;
         let consequence = match time {
             Some(time) if !has_start => {
@@ -168,6 +227,11 @@ impl SourceResumption {
             name(source)
         ));
     }
+}
+
+fn sources_of(config: &mut Map<String, Value>) -> impl Iterator<Item = &mut Value> {
+    let sources = config.get_mut("sources").and_then(Value::as_array_mut);
+    sources.into_iter().flatten()
 }
 
 fn name(source: &Value) -> &str {

@@ -95,6 +95,10 @@ impl RestoreJob<'_> {
                 comparison.replicas.push(leader);
             }
         }
+        if let Some(receiver) = leader.filter(|_| self.plan.has_sources_on_one_replica()) {
+            let only = [receiver.to_owned()].into();
+            self.elect_one_of(&only, receiver).await?;
+        }
         Ok(comparison)
     }
 

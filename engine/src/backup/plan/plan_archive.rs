@@ -159,7 +159,6 @@ impl RestorePlan {
             sources.map(|sources| (sources, config))
         };
         (self.sources, self.config) = run_blocking(plan).await??;
-        self.notes.extend_from_slice(self.sources.notes());
         Ok(())
     }
 
@@ -172,6 +171,21 @@ impl RestorePlan {
         overrides: &Overrides,
     ) {
         self.rewrite_reason = self.find_rewrite_reason(backup, server, overrides);
+        if self.rewrite_reason.is_some() || self.replicas() > 1 {
+            self.sources.keep_start_time(&mut self.config);
+        }
+        self.notes.extend_from_slice(self.sources.notes());
+        if self.has_sources_on_one_replica() {
+            self.notes.push(String::from(
+                "only the leader has the positions of the sources until they copy a message; another leader would \
+                 copy removed messages again",
+            ));
+        }
+    }
+
+    /// Whether only the replica that receives the archive knows where the sources continue.
+    pub(crate) fn has_sources_on_one_replica(&self) -> bool {
+        self.sources.has_index() && self.replicas() > 1
     }
 
     /// Returns why the archive cannot be sent as it is.

@@ -3,19 +3,26 @@
 //! An interest stream has limits retention until then. Servers create its consumers one after the other and remove
 //! each message that all existing consumers have acknowledged, although the next consumer may still need it. At
 //! the end, a single update sets the planned configuration and removes the restore marker.
+//!
+//! Sources whose position the server can't find have a temporary start, or wait while other replicas lead.
 
 use std::time::Duration;
 
 use lifeboat_wait::{Probe, until};
 use serde_json::{Map, Value};
+use tokio::sync::Mutex;
 
+use crate::backup::Progress;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::plan::restore_plan::RestorePlan;
 use crate::backup::restore_marker::{self, RestoreMarker, has_marker, remove_marker};
 use crate::backup::subject_guard::{SubjectGuard, restore_subjects, withdraw_subjects};
 use crate::jetstream::Connection;
+use lifeboat_archive::offline::SourcePositions;
 
 const ACTIVATE_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long sources may take to connect to their upstreams.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Returns the configuration to restore with. A sealed stream accepts no updates, so it gets the planned one.
 pub(super) fn staged_config(
@@ -32,6 +39,11 @@ pub(super) fn staged_config(
     if plan.text("retention") == Some("interest") && !plan.consumers.is_empty() {
         config.insert(String::from("retention"), Value::from("limits"));
     }
+    plan.sources.set_starts(&mut config);
+    if plan.has_sources_on_one_replica() {
+        // No sourced message fits, because each has a header. Removing the sources would remove their positions.
+        config.insert(String::from("max_msg_size"), Value::from(1));
+    }
     // Mirrors have no subjects.
     if guard.is_some_and(SubjectGuard::has_placeholder) && !plan.subjects().is_empty() {
         withdraw_subjects(&mut config, &plan.stream);
@@ -39,9 +51,64 @@ pub(super) fn staged_config(
     marker.add_to(&config)
 }
 
+/// Waits until the sources with a temporary start have used it. Returns the keys of those that have not.
+async fn wait_for_sources(connection: &Connection, plan: &RestorePlan) -> Vec<String> {
+    let sources = plan.config.get("sources").and_then(Value::as_array);
+    let sources = sources.into_iter().flatten();
+    let sources = sources.filter(|source| plan.sources.has_start(source));
+    let waiting = Mutex::new(sources.map(SourcePositions::key).collect::<Vec<_>>());
+    let _timed_out = until(CONNECT_TIMEOUT, || async {
+        let mut waiting = waiting.lock().await;
+        if !waiting.is_empty()
+            && let Ok(info) = connection.stream_info_json(&plan.stream).await
+        {
+            let states = info["sources"].as_array().into_iter().flatten();
+            for state in states.filter(|state| state["active"].is_u64() && state["error"].is_null())
+            {
+                waiting.retain(|key| *key != SourcePositions::key(state));
+            }
+        }
+        match waiting.len() {
+            0 => Probe::Ready(()),
+            sources => Probe::Pending(format!("{sources} sources have not connected")),
+        }
+    })
+    .await;
+    waiting.into_inner()
+}
+
+/// Undoes what [`staged_config`] did for the sources. Those that are still `waiting` keep their start.
+fn release_sources(config: &mut Map<String, Value>, plan: &RestorePlan, waiting: &[String]) {
+    let sources = config.get_mut("sources").and_then(Value::as_array_mut);
+    for source in sources.into_iter().flatten() {
+        if !waiting.contains(&SourcePositions::key(source)) {
+            plan.sources.remove_start(source);
+        }
+    }
+    if plan.has_sources_on_one_replica() {
+        let size = plan.config.get("max_msg_size").cloned();
+        config.insert(
+            String::from("max_msg_size"),
+            size.unwrap_or(Value::from(-1)),
+        );
+    }
+}
+
 /// Sets the planned configuration of a compared stream. Changes that another client has made since then are kept.
-pub(super) async fn activate(connection: &Connection, plan: &RestorePlan) -> Result<()> {
+pub(super) async fn activate(
+    connection: &Connection,
+    plan: &RestorePlan,
+    progress: &dyn Progress,
+) -> Result<()> {
     let stream = &plan.stream;
+    let waiting = wait_for_sources(connection, plan).await;
+    for key in &waiting {
+        let source = key.split([' ', ':']).next().unwrap_or_default();
+        progress.note(&format!(
+            "{stream}: source {source} has not connected, so it keeps its position as opt_start_seq; remove that \
+             when it has connected"
+        ));
+    }
     until(ACTIVATE_TIMEOUT, || async {
         let mut config = match connection.stream_info(stream).await {
             Ok(info) if !has_marker(&info.config) => return Probe::Ready(()),
@@ -51,6 +118,7 @@ pub(super) async fn activate(connection: &Connection, plan: &RestorePlan) -> Res
         if let Some(config) = config.as_object_mut() {
             remove_marker(config);
             restore_subjects(config);
+            release_sources(config, plan, &waiting);
             if let Some(retention) = plan.config.get("retention") {
                 config.insert(String::from("retention"), retention.clone());
             }

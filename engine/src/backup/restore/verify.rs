@@ -30,7 +30,7 @@ impl RestoreJob<'_> {
             if let Some(guard) = guard {
                 guard.release().await?;
             }
-            activate(self.connection, self.plan).await?;
+            activate(self.connection, self.plan, self.progress).await?;
         }
         let compared = misplaced.and_then(|misplaced_consumers| {
             Ok(Comparison {
