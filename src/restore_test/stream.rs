@@ -16,7 +16,7 @@ use super::timing::PhaseTimer;
 use crate::model::TestResult;
 use lifeboat_archive::Level;
 use lifeboat_archive::model::count;
-use lifeboat_archive::offline::{BackupFiles, OfflineError, verify};
+use lifeboat_archive::offline::{BackupFiles, OfflineError, Resumption, verify};
 use lifeboat_engine::backup::{
     BackupError, IfExists, Overrides, Progress, RestoreOptions, RestoreSummary, StreamBackup,
     TargetAccount, plan_restore_into, restore_as_planned,
@@ -234,7 +234,11 @@ fn checks_of_success(summary: &RestoreSummary) -> [Check; 3] {
         Check::not_applicable(CheckName::Consumers, "the backup contains no consumers")
     } else {
         let consumers = count(summary.consumers as u64, "consumer");
-        let detail = format!("{consumers} restored with unchanged positions");
+        let repeats = |note: &String| note.starts_with(Resumption::NOTE_PREFIX);
+        let detail = match summary.notes.iter().any(repeats) {
+            true => format!("{consumers} restored; the notes say which messages come again"),
+            false => format!("{consumers} restored with unchanged positions"),
+        };
         Check::pass(CheckName::Consumers, detail)
     };
     [restored(), Check::pass(CheckName::Equal, equal), consumers]

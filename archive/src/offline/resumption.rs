@@ -47,6 +47,9 @@ pub fn describe_repeated_deliveries(
 }
 
 impl Resumption {
+    /// The beginning of each sentence of [`Self::notes`].
+    pub const NOTE_PREFIX: &str = "after a restore, consumer";
+
     /// Completes the states of `consumers`, which are those of the backup's assessment.
     ///
     /// # Errors
@@ -257,7 +260,8 @@ impl ResumedConsumer {
         };
         (repeated > 0).then(|| {
             format!(
-                "after a restore, consumer {} receives up to {} again {finished}",
+                "{} {} receives up to {} again {finished}",
+                Resumption::NOTE_PREFIX,
                 consumer.name,
                 count(repeated, "message")
             )

@@ -10,7 +10,7 @@ use crate::backup::error::Result;
 use crate::backup::overrides::Overrides;
 use crate::jetstream::SERVER_PING;
 use lifeboat_archive::offline::{ResumedConsumer, Resumption, SourceResumption, is_mirror};
-use lifeboat_archive::{ArchiveFormat, Compression, Consumer};
+use lifeboat_archive::{ArchiveFormat, Compression, Consumer, ConsumerState};
 
 /// The first version that writes and restores message archives, and restores memory streams.
 pub const MESSAGE_ARCHIVES_SINCE: Version = Version::new(2, 15, 0);
@@ -203,6 +203,10 @@ impl RestorePlan {
         let saved_by = manifest.and_then(|manifest| manifest.server.as_ref());
         let rejects_index = saved_by.is_some_and(|from| server.is_none_or(|to| to < from));
         let is_s2_file = scan.compression == Compression::S2 && backup.files.archive_path.is_file();
+        // Clusters of 2.10 save an empty file for it, and the restored consumer would start at the end again.
+        let lacks_state = |consumer: &Consumer| {
+            consumer.starts_at_end() && consumer.state == ConsumerState::default()
+        };
         let reasons = [
             (
                 self.format != scan.format && self.format == ArchiveFormat::Message,
@@ -217,6 +221,10 @@ impl RestorePlan {
                 "its checksums depend on the stream name",
             ),
             (self.consumers != scan.consumers, "its consumers change"),
+            (
+                scan.format == ArchiveFormat::Block && self.consumers.iter().any(lacks_state),
+                "a consumer would skip its messages",
+            ),
             (
                 self.sources.has_index(),
                 "it lacks the positions of its sources",
