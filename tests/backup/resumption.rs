@@ -25,9 +25,10 @@ async fn remaining(context: &TestContext, consumer: &str) -> Vec<u64> {
 
 /// Backs up the stream, deletes it and restores it. Returns the notes of the restore.
 async fn round_trip(context: &TestContext) -> String {
-    let backup = context.back_up(STREAM, "backup").await;
+    let backup = context.path("backup");
+    let _saved = context.call_backup(STREAM, &backup).expect_code(0);
     context.delete_stream(STREAM).await;
-    let summary = context.restore(&backup.directory, None).await;
+    let summary = context.restore(&backup, None).await;
     assert_eq!(summary.missing, Vec::<String>::new());
     assert_eq!(summary.missing_messages.total(), 0);
     summary.notes.join("\n")
@@ -146,7 +147,7 @@ async fn a_queue_does_not_source_finished_jobs_again(
     assert_eq!(info.config["max_msg_size"], -1);
 
     let backup = context.path("backup");
-    edit_json(&backup.join("sources.json"), |file| {
+    edit_json(&backup.join("lifeboat-sources.json"), |file| {
         file["positions"]["UPSTREAM > >"] = json!(9)
     });
     let _damaged = context

@@ -14,7 +14,7 @@ use super::error::Result;
 use super::staging::Staging;
 use crate::{Defect, DefectKind};
 
-pub(super) const SOURCES_FILE: &str = "sources.json";
+pub(super) const SOURCES_FILE: &str = "lifeboat-sources.json";
 const VERSION: u32 = 1;
 
 /// The last sequence that a stream has copied from each of its sources.
