@@ -152,7 +152,7 @@ async fn a_queue_does_not_source_finished_jobs_again(
     });
     let _damaged = context
         .call_offline(&["verify", backup.to_str().unwrap()])
-        .expect_code(10);
+        .expect_code(13);
 }
 
 #[tokio::test]
