@@ -16,6 +16,7 @@ mod refused;
 mod repaired;
 mod replaced;
 mod restores;
+mod resumption;
 mod roundtrip;
 mod surroundings;
 mod versions;

@@ -41,6 +41,7 @@ pub fn convert(
     let path = layout.archive(options.format);
     let (_, archive_sha256, archive_bytes) = source.write_file(options.format, &path, on_read)?;
     let metadata_sha256 = staging.write_metadata(&source.meta.config, &source.state)?;
+    backup.source_positions()?.write(&staging)?;
     let original = backup.manifest.as_ref();
     let manifest = Manifest {
         format: options.format,
