@@ -1,0 +1,234 @@
+//! Runs one case: fills an account, backs it up while clients use it, deletes it, restores it, and checks the result.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::sync::atomic::{AtomicU32, Ordering};
+
+use lifeboat_archive::model::NameFilter;
+use lifeboat_engine::backup::{
+    AccountOptions, AccountRestoreOptions, BackupOptions, RestoreOptions, back_up_account,
+    plan_account, restore_account,
+};
+use lifeboat_engine::jetstream::SnapshotOptions;
+use memchr::memmem;
+
+use crate::account::WINDOW_BYTES;
+use crate::case::{Case, Hold, Point};
+use crate::client::{Result, TIMEOUT};
+use crate::message::{Id, marker};
+use crate::model::Model;
+use crate::proxy::{Proxy, Trigger};
+use crate::servers::Servers;
+use crate::violation::{Rule, Violations};
+use crate::workload::Workload;
+
+const PARALLEL_STREAMS: usize = 4;
+
+/// Counts the races that really happened.
+#[derive(Debug, Default)]
+pub(crate) struct Races {
+    /// Holds that the backup reached.
+    pub(crate) holds: u32,
+    /// Holds during which a stream changed.
+    pub(crate) changes: u32,
+    /// Holds during which the server had begun a snapshot and could not end it.
+    pub(crate) stalls: u32,
+    /// Stalled snapshots that lack a message that was removed meanwhile, or contain one that was added.
+    pub(crate) torn_snapshots: u32,
+}
+
+pub(crate) async fn run_case(servers: &mut Servers, case: &Case, races: &mut Races) -> Violations {
+    static NUMBER: AtomicU32 = AtomicU32::new(1);
+    let model = Model::new(case.clone(), NUMBER.fetch_add(1, Ordering::Relaxed));
+    let mut workload = Workload::new(servers, model);
+    let mut violations = Violations::default();
+    if let Err(error) = workload.run_case(races, &mut violations).await {
+        violations.add(Rule::Inconclusive, error);
+    }
+    servers.client = workload.client;
+    violations
+}
+
+impl Workload<'_> {
+    async fn run_case(&mut self, races: &mut Races, violations: &mut Violations) -> Result<()> {
+        let case = self.model.case.clone();
+        self.client.wipe().await?;
+        self.create_streams().await?;
+        self.create_consumers(false).await?;
+        self.run(&case.early).await?;
+        self.create_consumers(true).await?;
+        self.add_ballast().await?;
+        self.run(&case.before).await?;
+
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("backup");
+        self.model.record_state();
+        if !self.back_up(&path, races, violations).await? {
+            return Ok(());
+        }
+        self.observe().await?;
+        self.client.wipe().await?;
+        match self.restore(&path, violations).await? {
+            Some(notes) => self.check_restored(&notes, violations).await,
+            None => Ok(()),
+        }
+    }
+
+    fn trigger(&self, hold: &Hold) -> Trigger {
+        let name = self.model.name(hold.stream);
+        let snapshot = format!("$JS.API.STREAM.SNAPSHOT.{name}");
+        match hold.point {
+            Point::BeforeSnapshot => Trigger::Before(snapshot),
+            Point::InSnapshot if self.has_snapshots(hold.stream) => {
+                Trigger::Stalled(snapshot, self.window())
+            }
+            Point::InSnapshot => Trigger::Before(format!("$JS.API.STREAM.MSG.GET.{name}")),
+            Point::AfterSnapshot(requests) => Trigger::After(snapshot, requests),
+        }
+    }
+
+    /// Returns whether there is a backup of every stream.
+    async fn back_up(
+        &mut self,
+        path: &Path,
+        races: &mut Races,
+        violations: &mut Violations,
+    ) -> Result<bool> {
+        let holds = self.model.case.during.clone();
+        let triggers = holds.iter().map(|hold| self.trigger(hold)).collect();
+        let mut proxy = Proxy::start(&self.servers.url(), triggers).await;
+        let connection = self.servers.connect_engine(proxy.url.clone()).await?;
+        let snapshot = SnapshotOptions {
+            no_consumers: false,
+            chunk_bytes: Some(WINDOW_BYTES / 2),
+            window_bytes: Some(WINDOW_BYTES),
+        };
+        let options = AccountOptions {
+            names: NameFilter::default(),
+            jobs: if self.model.case.parallel {
+                PARALLEL_STREAMS
+            } else {
+                1
+            },
+            resume: false,
+            stream: BackupOptions {
+                snapshot,
+                ..BackupOptions::default()
+            },
+        };
+        let (ended, mut has_ended) = tokio::sync::oneshot::channel::<()>();
+        let backup = async {
+            let _ended = ended;
+            tokio::time::timeout(
+                4 * TIMEOUT,
+                back_up_account(&connection, path, &options, &()),
+            )
+            .await
+        };
+        let mut stalled = Vec::new();
+        let operations = async {
+            loop {
+                let held = tokio::select! {
+                    Some(held) = proxy.holds.recv() => held,
+                    _ = &mut has_ended => return Result::Ok(()),
+                };
+                let hold = &holds[held.trigger];
+                let ids = |model: &Model| {
+                    model
+                        .views
+                        .iter()
+                        .map(|view| view.ids())
+                        .collect::<Vec<_>>()
+                };
+                let before = ids(&self.model);
+                self.was_quiet = false;
+                self.run(&hold.operations).await?;
+                let after = ids(&self.model);
+                races.holds += 1;
+                races.changes += u32::from(before != after);
+                if let Some(snapshot) = held
+                    .snapshot
+                    .clone()
+                    .filter(|snapshot| !snapshot.lock().unwrap().has_ended)
+                {
+                    stalled.push((
+                        snapshot,
+                        before[hold.stream].clone(),
+                        after[hold.stream].clone(),
+                    ));
+                }
+            }
+        };
+        let (summary, operations) = tokio::join!(backup, operations);
+        operations?;
+        for (snapshot, before, after) in stalled {
+            races.stalls += 1;
+            races.torn_snapshots +=
+                u32::from(is_torn(&snapshot.lock().unwrap().bytes, &before, &after));
+        }
+        let (alarms, saved) = match summary.map_err(|_| "the backup did not end")? {
+            Ok(summary) => (summary.record.missing(), summary.streams.len()),
+            Err(error) => (vec![error.to_string()], 0),
+        };
+        for alarm in alarms {
+            violations.add(Rule::FalseAlarm, format!("backup: {alarm}"));
+        }
+        if saved != self.model.views.len() && violations.0.is_empty() {
+            violations.add(
+                Rule::MessageLost,
+                format!("the backup has only {saved} streams"),
+            );
+        }
+        Ok(saved == self.model.views.len())
+    }
+
+    /// Returns the notes of the plan if every stream was restored.
+    async fn restore(&self, path: &Path, violations: &mut Violations) -> Result<Option<String>> {
+        let connection = self.servers.connect_engine(self.servers.url()).await?;
+        let options = AccountRestoreOptions {
+            names: NameFilter::default(),
+            jobs: PARALLEL_STREAMS,
+            all_or_nothing: true,
+            // Comparing every replica takes two elections for each stream.
+            stream: RestoreOptions {
+                every_replica: false,
+                ..RestoreOptions::default()
+            },
+        };
+        let mut notes = Vec::new();
+        let restore = async {
+            let plan = plan_account(&connection, path, &options).await?;
+            plan.check(true)?;
+            notes.extend(
+                plan.streams()
+                    .flat_map(|stream| &stream.notes)
+                    .chain(&plan.notes)
+                    .cloned(),
+            );
+            restore_account(&connection, plan, &options, &(), std::future::pending()).await
+        };
+        let restored = tokio::time::timeout(4 * TIMEOUT, restore).await;
+        let mut alarm = |text: &dyn std::fmt::Display| {
+            violations.add(Rule::FalseAlarm, format!("restore: {text}"))
+        };
+        let summary = match restored.map_err(|_| "the restore did not end")? {
+            Ok(summary) => summary,
+            Err(error) => {
+                alarm(&error);
+                return Ok(None);
+            }
+        };
+        summary.failed.values().for_each(|error| alarm(error));
+        let streams = summary.restored.values();
+        let missing =
+            streams.flat_map(|stream| stream.missing.iter().chain(&stream.misplaced_consumers));
+        missing.chain(&summary.missing).for_each(|text| alarm(text));
+        Ok(summary.failed.is_empty().then(|| notes.join("; ")))
+    }
+}
+
+/// Whether a snapshot shows a change that was made after the server had begun to send it.
+fn is_torn(snapshot: &[u8], before: &BTreeSet<Id>, after: &BTreeSet<Id>) -> bool {
+    let contains = |id: &Id| memmem::find(snapshot, &marker(*id).as_bytes()[2..12]).is_some();
+    !before.difference(after).all(contains) || after.difference(before).any(contains)
+}
