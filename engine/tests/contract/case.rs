@@ -139,7 +139,8 @@ pub(crate) struct Operation {
     pub(crate) consumer: usize,
     /// How often the action is repeated, each time with the next key.
     pub(crate) repeat: usize,
-    /// The stream that gets the next stage of a job, counted from the job's stream.
+    /// The stream that gets the next stage of a job, counted from the job's stream. For an object, the number of
+    /// its additional chunks.
     pub(crate) target: usize,
     pub(crate) body: Body,
 }
@@ -241,6 +242,10 @@ impl Case {
         for hold in &mut self.during {
             hold.stream %= self.streams.len();
         }
+        let during = self.during.iter_mut().flat_map(|hold| &mut hold.operations);
+        for operation in during.chain(&mut self.early).chain(&mut self.before) {
+            operation.normalize(self.streams.len());
+        }
         self
     }
 
@@ -274,6 +279,31 @@ impl Stream {
             consumer.memory &= !restart;
             if matches!(self.kind, Kind::WorkQueue | Kind::SourcingQueue) {
                 consumer.deliver = Deliver::All;
+            }
+        }
+    }
+}
+
+impl Operation {
+    fn normalize(&mut self, streams: usize) {
+        self.stream %= streams;
+        match self.action {
+            Action::Write | Action::Rollup | Action::RollupAll => self.consumer = 0,
+            Action::Delete | Action::Purge | Action::PurgeAll => {
+                (self.consumer, self.target, self.body) = (0, 0, Body::Short);
+            }
+            Action::Fetch | Action::Ack | Action::Nak | Action::Fail => {
+                (self.target, self.body) = (0, Body::Short)
+            }
+            Action::Requeue | Action::RequeueOwnSubject => {
+                (self.target, self.body) = (self.target % streams, Body::Short)
+            }
+            Action::Move => {
+                *self = Self {
+                    action: self.action,
+                    stream: self.stream,
+                    ..Self::default()
+                }
             }
         }
     }
