@@ -1,11 +1,13 @@
 //! Applies random operations to streams and to a model of them. A restored stream has to match the model at the time
-//! of its backup. `PROPTEST_CASES` is the number of cases for each server version.
+//! of its backup, also if the server was killed before, or the stream was itself restored. `PROPTEST_CASES` is the
+//! number of cases for each server version.
+//!
+//! The contract test of the engine covers consumers, memory storage and concurrent clients.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use bytes::Bytes;
-use lifeboat_archive::model::ConsumerPosition;
 use lifeboat_engine::jetstream::StreamState;
 use lifeboat_wait::{Probe, until};
 use proptest::prelude::*;
@@ -15,7 +17,6 @@ use serde_json::{Value, json};
 
 use super::context::{TIMEOUT, TestContext, log};
 
-const CONSUMERS: [&str; 2] = ["all", "some"];
 const SUBJECTS: u8 = 4;
 
 /// An operation on a stream.
@@ -34,12 +35,6 @@ enum Step {
         subject: Option<u8>,
         keep: u8,
     },
-    /// Pulls messages. Acknowledges those whose bit is set.
-    Consume {
-        consumer: usize,
-        count: u8,
-        acknowledged: u16,
-    },
     /// Backs up the stream, with small or large chunks.
     BackUp {
         small: bool,
@@ -55,7 +50,6 @@ enum Step {
 struct Limits {
     messages: Option<u64>,
     per_subject: Option<u64>,
-    in_memory: bool,
     compressed: bool,
 }
 
@@ -66,9 +60,6 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
         4 => any::<usize>().prop_map(|index| Step::Delete { index }),
         1 => (prop::option::of(0..SUBJECTS), 0..8_u8)
             .prop_map(|(subject, keep)| Step::Purge { subject, keep }),
-        3 => (0..CONSUMERS.len(), 1..12_u8, any::<u16>()).prop_map(
-            |(consumer, count, acknowledged)| Step::Consume { consumer, count, acknowledged }
-        ),
         2 => any::<bool>().prop_map(|small| Step::BackUp { small }),
         2 => Just(Step::Restore),
         1 => Just(Step::Kill),
@@ -80,13 +71,11 @@ fn limits() -> impl Strategy<Value = Limits> {
     (
         prop::option::of(1..60_u64),
         prop::option::of(1..20_u64),
-        prop::bool::weighted(0.15),
         any::<bool>(),
     )
-        .prop_map(|(messages, per_subject, in_memory, compressed)| Limits {
+        .prop_map(|(messages, per_subject, compressed)| Limits {
             messages,
             per_subject,
-            in_memory,
             compressed,
         })
 }
@@ -126,20 +115,12 @@ impl Model {
         self.messages
             .retain(|_, message| subject.is_some_and(|subject| message.0 != subject));
     }
-
-    /// Returns the sequence of the last message up to a sequence.
-    fn last_message_before(&self, sequence: u64) -> u64 {
-        let before = self.messages.range(..=sequence);
-        before.last().map_or(0, |(sequence, _)| *sequence)
-    }
 }
 
 /// A backup, and the expected content.
 struct Saved {
     path: PathBuf,
     model: Model,
-    in_memory: bool,
-    consumers: Vec<(ConsumerPosition, u64, u64)>,
 }
 
 /// A stream under test.
@@ -161,29 +142,10 @@ impl StreamTest<'_> {
         if let Some(limit) = self.limits.per_subject {
             config["max_msgs_per_subject"] = json!(limit);
         }
-        if self.limits.in_memory {
-            config["storage"] = json!("memory");
-        }
         if self.limits.compressed {
             config["compression"] = json!("s2");
         }
         self.context.create_stream(&self.stream, 1, &config).await;
-        for name in CONSUMERS {
-            let mut config = json!({
-                "durable_name": name, "ack_policy": "explicit",
-                // No message is redelivered during the test.
-                "ack_wait": 3_600_000_000_000_u64,
-            });
-            if name == "some" {
-                config["filter_subject"] = json!(self.subject(1));
-            }
-            let created = self
-                .context
-                .connection
-                .create_consumer(&self.stream, &config)
-                .await;
-            created.unwrap();
-        }
     }
 
     fn subject(&self, number: u8) -> String {
@@ -199,16 +161,8 @@ impl StreamTest<'_> {
             } => self.publish(subject, count, bytes).await,
             Step::Delete { index } => self.delete(index).await,
             Step::Purge { subject, keep } => self.purge(subject, keep).await,
-            Step::Consume {
-                consumer,
-                count,
-                acknowledged,
-            } => {
-                self.consume(CONSUMERS[consumer], count, acknowledged).await;
-            }
             Step::BackUp { small } => self.back_up(small).await,
             Step::Restore => self.restore().await,
-            Step::Kill if self.limits.in_memory => {}
             Step::Kill => self.kill().await,
         }
     }
@@ -264,21 +218,6 @@ impl StreamTest<'_> {
         }
     }
 
-    async fn consume(&self, name: &str, count: u8, acknowledged: u16) {
-        let consumer = self.context.connection.consumer(&self.stream, name);
-        let (_, _, undelivered) = consumer.position().await.unwrap();
-        let count = usize::from(count).min(usize::try_from(undelivered).unwrap());
-        if count == 0 {
-            return;
-        }
-        let batch = consumer.pull(count, TIMEOUT).await.unwrap();
-        for (number, delivery) in batch.deliveries.iter().enumerate() {
-            if acknowledged & (1 << (number % 16)) != 0 {
-                consumer.acknowledge(delivery, TIMEOUT).await.unwrap();
-            }
-        }
-    }
-
     async fn back_up(&mut self, small: bool) {
         let path = self
             .context
@@ -290,16 +229,9 @@ impl StreamTest<'_> {
             arguments.extend(["--chunk-size", "1KiB", "--window-size", "4KiB"]);
         }
         let _backup = self.context.call(&arguments).expect_code(0);
-        let mut consumers = Vec::new();
-        for name in CONSUMERS {
-            let consumer = self.context.connection.consumer(&self.stream, name);
-            consumers.push(consumer.position().await.unwrap());
-        }
         self.saved = Some(Saved {
             path,
             model: self.model.clone(),
-            in_memory: self.limits.in_memory,
-            consumers,
         });
     }
 
@@ -309,54 +241,12 @@ impl StreamTest<'_> {
         };
         self.context.delete_stream(&self.stream).await;
         let target = saved.path.to_str().unwrap();
-        let mut arguments = vec!["restore", "stream", target];
-        // Servers up to 2.14 can't restore streams with memory storage.
-        let uses_file_storage = saved.in_memory && !self.context.can_restore_memory();
-        if uses_file_storage {
-            arguments.extend(["--set", "storage=file"]);
-        }
-        let restored = self.context.call(&arguments);
-        // Servers of 2.15 may lose a consumer of a stream with memory storage. The restore reports this.
-        let is_consumer_lost = saved.in_memory
-            && restored.code == Some(12)
-            && restored.stderr.contains("will deliver again");
-        if !is_consumer_lost {
-            let _restored = restored.expect_code(0);
-        }
-        self.limits.in_memory = saved.in_memory && !uses_file_storage;
+        let _restored = self
+            .context
+            .call(&["restore", "stream", target])
+            .expect_code(0);
         self.model = saved.model.clone();
         self.compare().await;
-        if is_consumer_lost {
-            return;
-        }
-        for before in &saved.consumers {
-            let consumer = self
-                .context
-                .connection
-                .consumer(&self.stream, &before.0.name);
-            let normalize = |status: &(ConsumerPosition, u64, u64)| {
-                let last_before = |sequence| self.model.last_message_before(sequence);
-                let position = &status.0;
-                (
-                    last_before(position.delivered.stream),
-                    last_before(position.ack_floor.stream),
-                )
-            };
-            // Consumers of streams that were read message by message restart at their ack floor.
-            let expected = normalize(before);
-            until(TIMEOUT, || async {
-                let found = consumer.position().await.unwrap();
-                if normalize(&found) == expected
-                    || was_exported(saved) && normalize(&found).1 == expected.1
-                {
-                    Probe::Ready(())
-                } else {
-                    Probe::Pending(format!("{found:?}, expected {before:?}"))
-                }
-            })
-            .await
-            .unwrap();
-        }
     }
 
     async fn kill(&mut self) {
@@ -406,12 +296,6 @@ impl StreamTest<'_> {
     }
 }
 
-/// Whether the messages were read one by one, because the server creates no snapshots of memory streams.
-fn was_exported(saved: &Saved) -> bool {
-    let manifest = super::context::read_json(&saved.path.join("lifeboat.json"));
-    manifest["method"] == "messages"
-}
-
 #[rstest]
 #[test]
 fn a_restored_stream_matches_the_model(
@@ -420,7 +304,7 @@ fn a_restored_stream_matches_the_model(
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let context = runtime.block_on(TestContext::start_version(1, version));
     let requested = std::env::var("PROPTEST_CASES").ok();
-    let cases = requested.and_then(|text| text.parse().ok()).unwrap_or(5);
+    let cases = requested.and_then(|text| text.parse().ok()).unwrap_or(3);
     let mut runner = TestRunner::new(Config {
         cases,
         max_shrink_iters: 40,

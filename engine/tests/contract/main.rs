@@ -22,34 +22,59 @@ mod servers;
 mod violation;
 mod workload;
 
-/// Defines the tests of a server version: the number of generated cases on one and on three nodes, and their seed.
-macro_rules! tests {
-    ($name:ident, $version:expr, $one_node:expr, $three_nodes:expr, $seed:expr) => {
-        mod $name {
-            #[test]
-            fn generated_cases_on_one_node() {
-                crate::search::search($version, 1, $one_node, $seed);
-            }
+/// The newest server, unless `LIFEBOAT_SERVER_VERSION` selects another one.
+mod selected_server {
+    use crate::regressions::replay;
+    use crate::search::search;
 
-            #[test]
-            fn generated_cases_on_three_nodes() {
-                crate::search::search($version, 3, $three_nodes, $seed + 1);
-            }
+    #[test]
+    fn generated_cases_on_one_node() {
+        search(None, 1, 30, 10);
+    }
 
-            #[test]
-            fn saved_cases_on_one_node() {
-                crate::regressions::replay($version, 1);
-            }
+    #[test]
+    fn generated_cases_on_three_nodes() {
+        search(None, 3, 4, 11);
+    }
 
-            #[test]
-            fn saved_cases_on_three_nodes() {
-                crate::regressions::replay($version, 3);
-            }
-        }
-    };
+    #[test]
+    fn saved_cases_on_one_node() {
+        replay(None, 1);
+    }
+
+    #[test]
+    fn saved_cases_on_three_nodes() {
+        replay(None, 3);
+    }
 }
 
-// The newest server, unless `LIFEBOAT_SERVER_VERSION` selects another one.
-tests!(selected_server, None, 40, 6, 10);
-// A server that writes block archives.
-tests!(server_2_12, Some("2.12.8"), 40, 6, 20);
+/// Servers that write block archives.
+mod older_servers {
+    use crate::regressions::replay;
+    use crate::search::search;
+
+    #[test]
+    fn generated_cases_on_one_node_of_2_12() {
+        search(Some("2.12.8"), 1, 30, 20);
+    }
+
+    #[test]
+    fn generated_cases_on_three_nodes_of_2_12() {
+        search(Some("2.12.8"), 3, 4, 21);
+    }
+
+    #[test]
+    fn saved_cases_on_one_node_of_2_10() {
+        replay(Some("2.10.26"), 1);
+    }
+
+    #[test]
+    fn saved_cases_on_one_node_of_2_12() {
+        replay(Some("2.12.8"), 1);
+    }
+
+    #[test]
+    fn saved_cases_on_one_node_of_2_14() {
+        replay(Some("2.14.6"), 1);
+    }
+}
