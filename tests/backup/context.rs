@@ -117,11 +117,6 @@ impl TestContext {
         }
     }
 
-    /// Whether the servers can restore streams with memory storage.
-    pub(crate) fn can_restore_memory(&self) -> bool {
-        self.format() == ArchiveFormat::Message
-    }
-
     /// Whether snapshots contain only the ack floor of consumers. Clusters of 2.15 write such snapshots.
     pub(crate) fn resets_consumers(&self) -> bool {
         self.format() == ArchiveFormat::Message && self.nodes() > 1
