@@ -158,14 +158,33 @@ impl Workload<'_> {
         } else {
             "m.0"
         };
-        if is_open(&self.model.case.streams[stream], &views[stream])
-            && let Some(id) = self.publish_probe(stream, suffix).await?
-        {
-            let mut view = View::default();
-            view.insert(0, self.model.message(id).clone());
-            self.drain(consumer, &view, violations).await?;
+        if !is_open(&self.model.case.streams[stream], &views[stream]) {
+            return Ok(());
         }
-        Ok(())
+        let Some(id) = self.publish_probe(stream, suffix).await? else {
+            return Ok(());
+        };
+        // Each source of a stream starts at its own time.
+        if self.model.kind(stream).is_derived() {
+            let (name, mut view) = (self.model.name(stream), views[stream].clone());
+            let has_arrived = |view: &View| view.seen.contains(&id);
+            if !self
+                .client
+                .refresh_until(&name, &mut view, SOURCED_WITHIN, has_arrived)
+                .await?
+            {
+                if self.model.kind(self.model.case.origin(stream)) != Kind::Interest {
+                    violations.add(
+                        Rule::NotSourced,
+                        format!("{name} does not receive {}", self.model.describe(id)),
+                    );
+                }
+                return Ok(());
+            }
+        }
+        let mut view = View::default();
+        view.insert(0, self.model.message(id).clone());
+        self.drain(consumer, &view, violations).await.map(drop)
     }
 
     /// Returns whether the consumer exists.

@@ -14,7 +14,7 @@ use memchr::memmem;
 
 use crate::account::WINDOW_BYTES;
 use crate::case::{Case, Hold, Point};
-use crate::client::{Result, TIMEOUT};
+use crate::client::{Result, TIMEOUT, View};
 use crate::message::{Id, marker};
 use crate::model::Model;
 use crate::proxy::{Proxy, Trigger};
@@ -133,13 +133,7 @@ impl Workload<'_> {
                     _ = &mut has_ended => return Result::Ok(()),
                 };
                 let hold = &holds[held.trigger];
-                let ids = |model: &Model| {
-                    model
-                        .views
-                        .iter()
-                        .map(|view| view.ids())
-                        .collect::<Vec<_>>()
-                };
+                let ids = |model: &Model| model.views.iter().map(View::ids).collect::<Vec<_>>();
                 let before = ids(&self.model);
                 self.was_quiet = false;
                 self.run(&hold.operations).await?;
