@@ -6,7 +6,7 @@ use std::path::Path;
 use super::account::AccountFiles;
 use super::account_streams::open_streams;
 use super::backup_files::BackupFiles;
-use super::consumers::{SaveReason, SavedConsumer};
+use super::consumers::SaveReason;
 use super::manifest::{BackupMethod, Manifest, ManifestFile};
 use crate::BackupLayout;
 use crate::model::Retention;
@@ -27,7 +27,17 @@ impl BackupFiles {
 
     /// Such manifests have no notes, and their backups were not repaired.
     fn notes_of_version_1(&self, manifest: &Manifest) -> Vec<String> {
-        let mut notes = manifest.describe(&self.saved_consumers);
+        let mut notes = manifest.describe();
+        let saved = self.saved_consumers.iter();
+        let rolled_back = saved.filter(|consumer| consumer.reason == SaveReason::ResetToAckFloor);
+        let rolled_back: Vec<&str> = rolled_back.map(|consumer| &*consumer.name).collect();
+        if !rolled_back.is_empty() {
+            notes.push(format!(
+                "clusters of 2.15 save consumers at their ack floor: after a restore, {} will receive some \
+                 acknowledged messages again",
+                rolled_back.join(", ")
+            ));
+        }
         let retention = self.config().map(Retention::from_config);
         let has_keys = retention.is_some_and(|retention| retention.per_subject.is_some());
         if manifest.removed_meanwhile > 0 && has_keys {
@@ -40,19 +50,9 @@ impl BackupFiles {
 }
 
 impl Manifest {
-    /// Returns the notes that follow from the manifest and the consumers that were saved beside the archive.
-    pub fn describe(&self, saved: &[SavedConsumer]) -> Vec<String> {
+    /// Returns the notes that follow from the manifest's fields.
+    pub fn describe(&self) -> Vec<String> {
         let mut notes = Vec::new();
-        let saved = saved.iter();
-        let rolled_back = saved.filter(|consumer| consumer.reason == SaveReason::ResetToAckFloor);
-        let rolled_back: Vec<&str> = rolled_back.map(|consumer| &*consumer.name).collect();
-        if !rolled_back.is_empty() {
-            notes.push(format!(
-                "clusters of 2.15 save consumers at their ack floor: after a restore, {} will receive some \
-                 acknowledged messages again",
-                rolled_back.join(", ")
-            ));
-        }
         if self.removed_meanwhile > 0 {
             notes.push(format!(
                 "{} messages were removed from the stream during the backup and are not in it",

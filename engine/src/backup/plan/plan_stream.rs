@@ -16,7 +16,7 @@ use crate::backup::options::RestoreOptions;
 use crate::backup::overrides::{StoredAmount, eviction_obstacles};
 use crate::jetstream::Connection;
 use lifeboat_archive::model::SubjectPattern;
-use lifeboat_archive::offline::{BackupFiles, raise_size_limit};
+use lifeboat_archive::offline::{BackupFiles, Resumption, raise_size_limit};
 
 /// How long to listen for publishers.
 const LISTEN_FOR: Duration = Duration::from_millis(250);
@@ -96,7 +96,7 @@ pub async fn plan_restore_into(
     let mut plan = RestorePlan {
         obstacles: eviction_obstacles(original, &config, stored),
         missing: backup.missing.clone(),
-        notes: backup.files.notes(),
+        notes: notes_of(backup),
         messages,
         last_sequence: backup.scan.last_sequence,
         bytes,
@@ -142,6 +142,13 @@ pub async fn plan_restore_into(
         "planned the restore"
     );
     Ok(plan)
+}
+
+/// Returns the notes of a backup. The plan counts repeated deliveries itself, because they also depend on the target.
+fn notes_of(backup: &StreamBackup) -> Vec<String> {
+    let mut notes = backup.files.notes();
+    notes.retain(|note| !note.starts_with(Resumption::NOTE_PREFIX));
+    notes
 }
 
 impl RestorePlan {

@@ -88,15 +88,13 @@ impl RestoreJob<'_> {
         let options = BackupOptions::default();
         let progress = Arc::new(());
         let saved = back_up_stream(self.connection, stream, &directory, options, progress).await?;
-        let unsaved: Vec<&str> = saved.unsaved_consumers.iter().map(String::as_str).collect();
-        if !unsaved.is_empty() {
+        if !saved.missing.is_empty() {
             fs::remove_dir_all(&directory).map_err(BackupError::io("removing", &directory))?;
             return Err(BackupError::NotRestorable {
                 stream: stream.clone(),
                 reasons: format!(
-                    "the existing stream is not replaced, because it cannot be backed up completely: these \
-                     consumers have no leader: {}",
-                    unsaved.join(", ")
+                    "the existing stream is not replaced, because it cannot be backed up completely: {}",
+                    saved.missing.join("; ")
                 ),
             });
         }

@@ -15,8 +15,9 @@ use super::preflight::fetch_info;
 use super::repair::{Additions, Repair};
 use super::seal::SealedBackup;
 use crate::backup::error::{BackupError, Result};
+use crate::copies::{SOURCE_HEADER, SourcePosition};
 use crate::jetstream::read_messages;
-use lifeboat_archive::model::{StoredMessage, upstreams};
+use lifeboat_archive::model::upstreams;
 use lifeboat_archive::offline::{Manifest, is_mirror};
 
 /// The number of messages of a copy that are searched for the next one from an upstream.
@@ -33,14 +34,18 @@ impl AccountRun<'_> {
     /// Saves copies again that lack messages, and extends the upstreams of copies that are ahead.
     pub(super) async fn align_copies(&mut self) {
         let links = self.links();
+        let mut extended = BTreeSet::new();
+        let mut completed = BTreeSet::new();
         for link in &links {
-            if let Err(error) = self.close_gap(link).await {
-                self.report_failure(link, &error);
+            match self.close_gap(link).await {
+                Ok(true) => drop(completed.insert(&link.copy)),
+                Ok(false) => {}
+                Err(error) => self.report_failure(link, &error),
             }
         }
-        let mut extended = BTreeSet::new();
         for link in &links {
-            let is_moved = link.is_mirror && extended.contains(&link.copy);
+            let is_moved =
+                completed.contains(&link.copy) || (link.is_mirror && extended.contains(&link.copy));
             match self.extend_upstream(link, is_moved).await {
                 Ok(true) => drop(extended.insert(link.upstream.clone())),
                 Ok(false) => {}
@@ -79,48 +84,64 @@ impl AccountRun<'_> {
         self.manifest(&link.copy).zip(self.manifest(&link.upstream))
     }
 
-    /// Saves a copy again if it has received a message since its backup that the later backup of its upstream lacks.
-    async fn close_gap(&mut self, link: &Link) -> Result<()> {
-        let Some((copy, upstream)) = self.manifests(link) else {
-            return Ok(());
+    /// Whether a copy has received a message since its backup that the later backup of its upstream may lack.
+    async fn has_gap(&self, link: &Link) -> Result<bool> {
+        let start = self.selection.infos.get(&link.upstream);
+        let (Some((copy, upstream)), Some(start)) = (self.manifests(link), start) else {
+            return Ok(false);
         };
-        let Some(start) = self.selection.infos.get(&link.upstream) else {
-            return Ok(());
-        };
+        let start = start.state;
         let is_resumed = self.summary.kept.contains(&link.copy);
-        let are_queues = [&link.copy, &link.upstream].map(|name| self.selection.is_queue(name));
-        let first = match upstream.messages {
-            0 => upstream.last_sequence + 1,
-            _ => upstream.first_sequence,
-        };
+        let is_queue = self.selection.is_queue(&link.upstream);
+        let is_followed =
+            is_queue && self.selection.is_queue(&link.copy) && self.may_change(&link.copy);
+        let has_removed = upstream.last_sequence.saturating_sub(upstream.messages)
+            > start.last_seq.saturating_sub(start.messages);
         if !is_later(&upstream, &copy)
             || !self.summary.streams.contains_key(&link.upstream)
-            || (are_queues == [true; 2] && self.may_change(&link.copy))
-            || (!is_resumed && first <= start.state.first_seq)
+            || is_followed
+            || !(has_removed || is_resumed)
         {
-            return Ok(());
+            return Ok(false);
         }
         // Messages that were published after the start need not be in the backup.
-        let Some(next) = self.next_copied(link, &copy).await? else {
-            return Ok(());
+        let next = self.next_copied(link, &copy).await?;
+        let Some(next) = next.filter(|next| *next <= start.last_seq) else {
+            return Ok(false);
         };
-        if next > start.state.last_seq || (next >= first && !are_queues[1]) {
-            return Ok(());
+        // The start of an earlier run is unknown. Values that were replaced since then do not count.
+        Ok(!is_resumed || is_queue || upstream.messages == 0 || next < upstream.first_sequence)
+    }
+
+    /// Gives a copy the messages that its upstream may lack. Returns whether it has changed.
+    async fn close_gap(&mut self, link: &Link) -> Result<bool> {
+        if !self.has_gap(link).await? {
+            return Ok(false);
         }
-        // A finished backup may be in use, and a later queue would lack the jobs that left it.
-        if !self.may_change(&link.copy) || self.selection.is_queue(&link.copy) {
+        let (name, path) = (&link.copy, self.directory.join(&link.copy));
+        if !self.may_change(name) {
             self.report(format!(
-                "messages moved from {} to {} between their backups, and are in neither. Back up both to a new directory",
-                link.upstream, link.copy
+                "messages moved from {} to {name} between their backups, and are in neither. Back up both to a new directory",
+                link.upstream
             ));
-            return Ok(());
+            return Ok(false);
         }
-        let path = self.directory.join(&link.copy);
+        // A later backup of a queue would lack the jobs that have left it.
+        if self.selection.is_queue(name) {
+            let backup = SealedBackup::open(&path).await?;
+            let additions = Additions::new(self.connection, name, &self.directory);
+            let mut repair = Repair::new(&backup.received, additions)?;
+            repair.append_tail().await?;
+            if let Some(changed) = backup.replace(repair).await? {
+                self.record_change(name, changed);
+            }
+            return Ok(true);
+        }
         fs::remove_dir_all(&path).map_err(BackupError::io("removing", &path))?;
-        self.summary.kept.retain(|name| *name != link.copy);
-        self.summary.streams.remove(&link.copy);
-        self.save(vec![link.copy.clone()]).await;
-        Ok(())
+        self.summary.kept.retain(|kept| kept != name);
+        self.summary.streams.remove(name);
+        self.save(vec![name.clone()]).await;
+        Ok(true)
     }
 
     /// Returns the upstream's sequence of the first message that a copy has received from it since its backup. It is 0 if
@@ -137,10 +158,12 @@ impl AccountRun<'_> {
         let mut messages = std::pin::pin!(read_messages(self.connection, &link.copy, first..=last));
         while let Some(message) = messages.next().await {
             match message {
-                Ok(message) => match source_of(&message) {
-                    Some((name, sequence)) if name == link.upstream => return Ok(Some(sequence)),
-                    Some(_) | None => {}
-                },
+                Ok(message) => {
+                    let header = message.header(SOURCE_HEADER).unwrap_or_default();
+                    if let Some(position) = SourcePosition::parse(header, &link.upstream) {
+                        return Ok(Some(position.sequence));
+                    }
+                }
                 Err(error) if error.is_message_not_found() => {}
                 Err(error) => {
                     return Err(BackupError::request(format!("reading {}", link.copy))(
@@ -199,10 +222,4 @@ impl AccountRun<'_> {
 fn is_later(manifest: &Manifest, other: &Manifest) -> bool {
     let time = |manifest: &Manifest| OffsetDateTime::parse(&manifest.taken_at, &Rfc3339).ok();
     time(manifest) > time(other)
-}
-
-/// Returns the stream that a message was sourced from, and its sequence there.
-fn source_of(message: &StoredMessage) -> Option<(&str, u64)> {
-    let mut fields = message.header("Nats-Stream-Source")?.split(' ');
-    Some((fields.next()?, fields.next()?.parse().ok()?))
 }

@@ -12,7 +12,7 @@ use time::format_description::well_known::Rfc3339;
 use super::message_export::export_messages;
 use super::preflight::{ConsumerGaps, SourceState, check_completeness, find_consumer_gaps};
 use super::receive::{ReceivedArchive, receive};
-use super::repair::repair;
+use super::repair::{leave_out_rejected_consumers, repair};
 use super::retry::RetryState;
 use super::seal::{seal, summarize};
 use super::source_positions::fetch_source_positions;
@@ -22,7 +22,7 @@ use crate::backup::options::BackupOptions;
 use crate::backup::summary::BackupSummary;
 use crate::jetstream::{Connection, SnapshotOptions};
 use lifeboat_archive::offline::{Manifest, Staging};
-use lifeboat_archive::{ArchiveError, CONSUMERS_FILE, Scan};
+use lifeboat_archive::{ArchiveError, Scan};
 
 /// Backs up a stream to a new directory.
 ///
@@ -104,7 +104,9 @@ async fn attempt(
     let removed_meanwhile = check_completeness(connection, stream, &received).await?;
     drop(link);
     let snapshot = (&mut received, removed_meanwhile);
-    let remarks = repair(connection, &before, snapshot, staging.path()).await?;
+    let mut remarks = repair(connection, &before, snapshot, staging.path()).await?;
+    let saved = (&mut before, &mut received);
+    leave_out_rejected_consumers(connection, saved, staging.path(), &mut remarks).await?;
     let gaps = if retry.options.snapshot.no_consumers {
         ConsumerGaps::default()
     } else {
@@ -113,15 +115,10 @@ async fn attempt(
         find_consumer_gaps(&before.consumers, &names, &received.scan)
     };
 
-    let saved_consumers_sha256 = match &gaps.saved[..] {
-        [] => None,
-        saved => Some(staging.write_json(CONSUMERS_FILE, &saved)?),
-    };
     let manifest = Manifest {
         stream: stream.to_owned(),
         missing: remarks.missing,
         missing_consumers: gaps.missing,
-        saved_consumers_sha256,
         removed_meanwhile,
         stream_created: before.info.created.clone(),
         without_consumers: retry.options.snapshot.no_consumers,
@@ -130,8 +127,8 @@ async fn attempt(
         taken_at: now(),
         ..Manifest::default()
     };
-    let notes = [manifest.describe(&gaps.saved), remarks.notes].concat();
-    seal(&staging, &received, manifest, notes)?;
+    let notes = [manifest.describe(), remarks.notes].concat();
+    seal(&staging, &received, gaps.saved, (manifest, notes)).await?;
     staging.commit(None)?;
     Ok(received.scan)
 }

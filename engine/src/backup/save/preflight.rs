@@ -66,9 +66,9 @@ pub(super) async fn fetch_info(connection: &Connection, stream: &str) -> Result<
 
 /// Without a leader, a follower responds, whose state can be old.
 fn require_leader(info: StreamInfo) -> Result<StreamInfo> {
-    match info.cluster.is_some() && info.leader().is_none() {
-        true => Err(BackupError::NoLeader(info.name().to_owned())),
-        false => Ok(info),
+    match info.is_from_leader() {
+        true => Ok(info),
+        false => Err(BackupError::NoLeader(info.name().to_owned())),
     }
 }
 

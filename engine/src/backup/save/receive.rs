@@ -38,6 +38,19 @@ pub(super) struct ReceivedArchive {
     pub(super) method: BackupMethod,
 }
 
+impl ReceivedArchive {
+    /// Becomes the repaired archive, if there is one. Its file takes the place of this one.
+    pub(super) fn replace_with(&mut self, repaired: Option<Self>) -> Result<()> {
+        if let Some(repaired) = repaired {
+            let path = self.path.clone();
+            let renamed = std::fs::rename(&repaired.path, &path);
+            renamed.map_err(BackupError::io("replacing", &path))?;
+            *self = Self { path, ..repaired };
+        }
+        Ok(())
+    }
+}
+
 /// Receives a snapshot into a new file in `directory`, and scans it at the same time.
 pub(super) async fn receive(
     mut snapshot: Snapshot,

@@ -13,17 +13,30 @@ use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::summary::BackupSummary;
 use crate::jetstream::StreamState;
-use lifeboat_archive::offline::{BackupFiles, Manifest, Staging, assess_scan, commit_directory};
-use lifeboat_archive::{BackupLayout, CONSUMERS_FILE, Level, MANIFEST_FILE, Scan};
+use lifeboat_archive::offline::{
+    BackupFiles, Manifest, Resumption, SavedConsumer, Staging, assess_scan, commit_directory,
+    describe_repeated_deliveries,
+};
+use lifeboat_archive::{Archive, BackupLayout, CONSUMERS_FILE, Level, MANIFEST_FILE, Scan};
 
-/// Gives the archive its name, and writes `backup.json` and the manifest. The fields of the manifest that describe these
-/// files are set here.
-pub(super) fn seal(
+/// Gives the archive its name, and writes the consumers beside it, `backup.json` and the manifest. The fields and notes of
+/// the manifest that describe these files are set here.
+pub(super) async fn seal(
     staging: &Staging,
     received: &ReceivedArchive,
-    manifest: Manifest,
-    notes: Vec<String>,
+    saved: Vec<SavedConsumer>,
+    (manifest, mut notes): (Manifest, Vec<String>),
 ) -> Result<()> {
+    let mut saved_consumers_sha256 = None;
+    notes.retain(|note| !note.starts_with(Resumption::NOTE_PREFIX));
+    // The archive has the exact states of all other consumers.
+    if !saved.is_empty() {
+        saved_consumers_sha256 = Some(staging.write_json(CONSUMERS_FILE, &saved)?);
+        let (archive, scan) = (Archive::open(&received.path)?, received.scan.clone());
+        let config = received.config.as_object().cloned().unwrap_or_default();
+        let describe = move || describe_repeated_deliveries(&archive, &scan, &config, &saved);
+        notes.extend(run_blocking(describe).await??);
+    }
     let archive = BackupLayout::at(staging.path()).archive(received.scan.format);
     fs::rename(&received.path, &archive).map_err(BackupError::io("renaming", &archive))?;
     let sha256 = received.sha256.clone();
@@ -32,7 +45,7 @@ pub(super) fn seal(
         metadata_sha256: staging.write_metadata(&received.config, &received.state)?,
         method: received.method,
         missing_consumers: manifest.missing_consumers,
-        saved_consumers_sha256: manifest.saved_consumers_sha256,
+        saved_consumers_sha256,
         removed_meanwhile: manifest.removed_meanwhile,
         stream_created: manifest.stream_created,
         without_consumers: manifest.without_consumers,
@@ -121,11 +134,9 @@ impl SealedBackup {
                 notes.push(note);
             }
         }
-        if manifest.saved_consumers_sha256.is_some() {
-            let written = staging.write_json(CONSUMERS_FILE, &self.files.saved_consumers);
-            manifest.saved_consumers_sha256 = Some(written?);
-        }
-        seal(staging, &repaired, manifest, notes)?;
+        self.files.source_positions()?.write(staging)?;
+        let saved = self.files.saved_consumers.clone();
+        seal(staging, &repaired, saved, (manifest, notes)).await?;
         let removed = create_staging(directory)?;
         let moved = fs::rename(directory, removed.path().join("replaced"));
         moved.map_err(BackupError::io("replacing", directory))?;

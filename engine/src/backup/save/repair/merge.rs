@@ -178,7 +178,10 @@ impl<'a> Repair<'a> {
             missing: self.additions.saved.missing(),
             notes: std::mem::take(&mut self.notes),
         };
-        if self.kept == original.live && self.last_sequence == original.last_sequence {
+        if self.kept == original.live
+            && self.consumers == original.consumers
+            && self.last_sequence == original.last_sequence
+        {
             return Ok((None, remarks));
         }
         debug!(

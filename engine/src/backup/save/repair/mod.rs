@@ -7,6 +7,7 @@ mod additions;
 mod keys;
 mod merge;
 mod objects;
+mod rejected_consumers;
 mod subject_index;
 mod tail;
 
@@ -25,6 +26,7 @@ use tail::SnapshotStart;
 
 pub(super) use additions::Additions;
 pub(super) use merge::Repair;
+pub(super) use rejected_consumers::leave_out_rejected_consumers;
 pub(super) use tail::{Tail, follow_together};
 
 /// Older servers can keep messages that are acknowledged during a snapshot.
@@ -114,11 +116,7 @@ pub(super) async fn repair(
         return Err(BackupError::StreamDeleted(stream.to_owned()));
     }
     let (repaired, remarks) = repair.write(directory).await?;
-    if let Some(repaired) = repaired {
-        let path = &received.path;
-        std::fs::remove_file(path).map_err(BackupError::io("removing", path))?;
-        *received = repaired;
-    }
+    received.replace_with(repaired)?;
     Ok(remarks)
 }
 

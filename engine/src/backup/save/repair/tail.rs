@@ -200,6 +200,15 @@ impl Repair<'_> {
         self.keep_lists(tail, WINDOW).await
     }
 
+    /// Adds the messages that the stream has received since, and keeps all others.
+    pub(crate) async fn append_tail(&mut self) -> Result<()> {
+        let mut tail = Tail::after(self.last_sequence);
+        tail.read_round(&mut self.additions).await?;
+        self.keep(&tail.listed(1));
+        self.extend_to(tail.last_sequence);
+        self.apply_limits().await
+    }
+
     async fn keep_lists(&mut self, tail: &Tail, lists: usize) -> Result<()> {
         let is_complete = tail.is_complete(lists);
         let lists = if is_complete { lists } else { WINDOW };
