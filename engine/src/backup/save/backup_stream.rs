@@ -12,7 +12,7 @@ use time::format_description::well_known::Rfc3339;
 use super::message_export::export_messages;
 use super::preflight::{ConsumerGaps, SourceState, check_completeness, find_consumer_gaps};
 use super::receive::{ReceivedArchive, receive};
-use super::repair::{leave_out_rejected_consumers, repair};
+use super::repair::{repair, repair_consumers};
 use super::retry::RetryState;
 use super::seal::{seal, summarize};
 use super::source_positions::fetch_source_positions;
@@ -105,11 +105,11 @@ async fn attempt(
     drop(link);
     let snapshot = (&mut received, removed_meanwhile);
     let mut remarks = repair(connection, &before, snapshot, staging.path()).await?;
-    let saved = (&mut before, &mut received);
-    leave_out_rejected_consumers(connection, saved, staging.path(), &mut remarks).await?;
     let gaps = if retry.options.snapshot.no_consumers {
         ConsumerGaps::default()
     } else {
+        let saved = (&mut before, &mut received);
+        repair_consumers(connection, saved, staging.path(), &mut remarks).await?;
         let names = connection.consumer_names(stream).await;
         let names = names.map_err(BackupError::request("listing the consumers"))?;
         find_consumer_gaps(&before.consumers, &names, &received.scan)

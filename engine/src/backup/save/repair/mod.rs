@@ -4,10 +4,10 @@
 //! read it, or a job that a worker publishes again, is then in the archive neither with its old nor with its new message.
 
 mod additions;
+mod consumers;
 mod keys;
 mod merge;
 mod objects;
-mod rejected_consumers;
 mod subject_index;
 mod tail;
 
@@ -25,8 +25,8 @@ use lifeboat_archive::model::{Retention, RetentionPolicy};
 use tail::SnapshotStart;
 
 pub(super) use additions::Additions;
+pub(super) use consumers::repair_consumers;
 pub(super) use merge::Repair;
-pub(super) use rejected_consumers::leave_out_rejected_consumers;
 pub(super) use tail::{Tail, follow_together};
 
 /// Older servers can keep messages that are acknowledged during a snapshot.
