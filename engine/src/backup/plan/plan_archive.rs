@@ -91,6 +91,14 @@ impl RestorePlan {
         self.notes.extend(resumption.notes());
         let keeps_dead_letters = server.is_some_and(|version| *version >= KEEPS_DEAD_LETTERS_SINCE);
         self.consumers = resumption.into_consumers(keeps_dead_letters);
+        if self.format == ArchiveFormat::Message {
+            let scan = &backup.scan;
+            let first = scan.live.min();
+            let removed = first.map_or(scan.last_sequence, |first| first.saturating_sub(1));
+            for consumer in &mut self.consumers {
+                skip_removed(&mut consumer.state, removed);
+            }
+        }
         Ok(())
     }
 
@@ -247,4 +255,12 @@ impl RestorePlan {
         let applicable = reasons.iter().find(|(applies, _)| *applies);
         applicable.map(|(_, reason)| *reason)
     }
+}
+
+/// Moves a state past the `removed` sequences before the first message. In a message archive, servers ignore a state
+/// whose ack floor is lower.
+fn skip_removed(state: &mut ConsumerState, removed: u64) {
+    state.ack_floor.stream = state.ack_floor.stream.max(removed);
+    state.delivered.stream = state.delivered.stream.max(removed);
+    state.pending.retain(|sequence, _| *sequence > removed);
 }
