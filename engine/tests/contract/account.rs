@@ -146,12 +146,8 @@ impl Workload<'_> {
         self.observe().await
     }
 
-    async fn create_consumer(
-        &mut self,
-        stream: usize,
-        name: String,
-        settings: case::Consumer,
-    ) -> Result<()> {
+    /// Returns the configuration without the deliver policy.
+    fn consumer_config(&self, stream: usize, name: &str, settings: case::Consumer) -> Value {
         let mut config = json!({
             "durable_name": name,
             "ack_policy": "explicit",
@@ -171,6 +167,16 @@ impl Workload<'_> {
             [filter] => config["filter_subject"] = json!(filter),
             [..] => config["filter_subjects"] = json!(filters),
         }
+        config
+    }
+
+    async fn create_consumer(
+        &mut self,
+        stream: usize,
+        name: String,
+        settings: case::Consumer,
+    ) -> Result<()> {
+        let mut config = self.consumer_config(stream, &name, settings);
         let view = &self.model.views[stream];
         let matching = view
             .messages

@@ -119,6 +119,10 @@ pub(crate) struct Hold {
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
+#[expect(
+    clippy::enum_variant_names,
+    reason = "saved cases use the names without their type"
+)]
 pub(crate) enum Point {
     /// Before the server gets the request for the snapshot.
     #[default]

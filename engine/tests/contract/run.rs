@@ -98,24 +98,7 @@ impl Workload<'_> {
         let triggers = holds.iter().map(|hold| self.trigger(hold)).collect();
         let mut proxy = Proxy::start(&self.servers.url(), triggers).await;
         let connection = self.servers.connect_engine(proxy.url.clone()).await?;
-        let snapshot = SnapshotOptions {
-            no_consumers: false,
-            chunk_bytes: Some(WINDOW_BYTES / 2),
-            window_bytes: Some(WINDOW_BYTES),
-        };
-        let options = AccountOptions {
-            names: NameFilter::default(),
-            jobs: if self.model.case.parallel {
-                PARALLEL_STREAMS
-            } else {
-                1
-            },
-            resume: false,
-            stream: BackupOptions {
-                snapshot,
-                ..BackupOptions::default()
-            },
-        };
+        let options = backup_options(&self.model.case);
         let (ended, mut has_ended) = tokio::sync::oneshot::channel::<()>();
         let backup = async {
             let _ended = ended;
@@ -218,6 +201,23 @@ impl Workload<'_> {
             streams.flat_map(|stream| stream.missing.iter().chain(&stream.misplaced_consumers));
         missing.chain(&summary.missing).for_each(|text| alarm(text));
         Ok(summary.failed.is_empty().then(|| notes.join("; ")))
+    }
+}
+
+fn backup_options(case: &Case) -> AccountOptions {
+    let snapshot = SnapshotOptions {
+        no_consumers: false,
+        chunk_bytes: Some(WINDOW_BYTES / 2),
+        window_bytes: Some(WINDOW_BYTES),
+    };
+    AccountOptions {
+        names: NameFilter::default(),
+        jobs: if case.parallel { PARALLEL_STREAMS } else { 1 },
+        resume: false,
+        stream: BackupOptions {
+            snapshot,
+            ..BackupOptions::default()
+        },
     }
 }
 
