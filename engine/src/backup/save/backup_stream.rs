@@ -15,6 +15,7 @@ use super::receive::{ReceivedArchive, receive};
 use super::repair::repair;
 use super::retry::RetryState;
 use super::seal::{seal, summarize};
+use super::source_positions::fetch_source_positions;
 use crate::backup::Progress;
 use crate::backup::error::{BackupError, Result, check_name};
 use crate::backup::options::BackupOptions;
@@ -87,6 +88,8 @@ async fn attempt(
     if link.has_waited {
         before = SourceState::fetch(connection, stream).await?;
     }
+    let positions = fetch_source_positions(connection, &before.info).await?;
+    positions.write(&staging)?;
     options.no_consumers |= retry.separate_consumers;
     progress.phase("receiving", Some(before.info.state.bytes));
     let mut received =

@@ -13,3 +13,4 @@ mod receive;
 mod repair;
 mod retry;
 mod seal;
+mod source_positions;
