@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
-use crate::case::{self, Deliver, Kind, Point};
+use crate::case::{self, Deliver, Filter, Kind, Point};
 use crate::client::Result;
 use crate::message::{BALLAST_BYTES, Id, Message};
 use crate::model::Consumer;
@@ -136,7 +136,12 @@ impl Workload<'_> {
     pub(crate) async fn create_consumers(&mut self, late: bool) -> Result<()> {
         for stream in self.model.indexes() {
             let consumers = self.model.case.streams[stream].consumers.clone();
-            for (index, settings) in consumers.into_iter().enumerate() {
+            for (index, mut settings) in consumers.into_iter().enumerate() {
+                // Up to 2.14, a consumer with several filters skips messages after a rollup, even without a backup
+                // (measured).
+                if settings.filter == Filter::Keys1And2 && !self.servers.is_since(15) {
+                    settings.filter = Filter::Wildcard;
+                }
                 if settings.late == late {
                     self.create_consumer(stream, format!("worker{stream}{index}"), settings)
                         .await?;
