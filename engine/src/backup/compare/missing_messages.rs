@@ -8,6 +8,7 @@ use serde_json::Value;
 use time::OffsetDateTime;
 
 use super::acknowledgements::{Acknowledged, Acknowledgements};
+use super::rollups::find_rolled_up;
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::restore_job::RestoreJob;
@@ -86,6 +87,7 @@ impl MissingMessages {
         let rules = RemovalRules::fetch(job).await?;
         let (max_evicted, may_be_deleted) = (rules.max_evicted, rules.may_be_deleted);
         let archive = job.backup.archive.clone();
+        let has_rollups = rules.has_rollups;
         let find_reasons = move || {
             let mut reasons = Vec::new();
             let read = archive.messages(Some(&missing), &mut |message| {
@@ -105,6 +107,11 @@ impl MissingMessages {
                 Some(Reason::PossiblyConsumed) => unclear += 1,
                 Some(Reason::Evicted) | None => unexplained.push(sequence),
             }
+        }
+        if has_rollups && !unexplained.is_empty() {
+            let rolled_up = find_rolled_up(job, unexplained.iter().collect()).await?;
+            explained.evicted += rolled_up.len();
+            unexplained.retain(|sequence| !rolled_up.contains(*sequence));
         }
         let stream = &job.plan.stream;
         check_stored(job.connection, stream, unexplained, may_be_deleted).await?;
@@ -168,6 +175,8 @@ struct RemovalRules {
     /// Whether new messages can evict older ones with the same subject.
     evicts_per_subject: bool,
     max_evicted: u64,
+    /// Whether new messages can be rollups.
+    has_rollups: bool,
     /// Whether clients use the stream as a bucket. Each new version of an object deletes the messages of the old one.
     may_be_deleted: bool,
 }
@@ -204,6 +213,7 @@ impl RemovalRules {
             // Each new message evicts at most one, unless the size is limited: then a large message may evict
             // several.
             max_evicted: if is_full_of_bytes { u64::MAX } else { newer },
+            has_rollups: newer > 0 && is_set("allow_rollup_hdrs"),
             may_be_deleted: newer > 0 && is_set("allow_rollup_hdrs") && !job.is_copy(),
         })
     }

@@ -4,4 +4,5 @@ mod acknowledgements;
 mod compare_archives;
 pub(super) mod compare_replicas;
 pub(super) mod missing_messages;
+mod rollups;
 mod verify_consumers;
