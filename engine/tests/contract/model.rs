@@ -18,8 +18,6 @@ pub(crate) struct Model {
     /// The current messages of each stream.
     pub(crate) views: Vec<View>,
     pub(crate) consumers: Vec<Consumer>,
-    /// The streams and messages of confirmed purges. A purge also moves consumers past its messages.
-    pub(crate) purged: BTreeSet<(usize, Id)>,
     /// The states from the start of the backup to its end.
     pub(crate) states: Vec<State>,
 }
@@ -103,7 +101,6 @@ impl Model {
             number,
             published: BTreeMap::new(),
             consumers: Vec::new(),
-            purged: BTreeSet::new(),
             states: Vec::new(),
         }
     }

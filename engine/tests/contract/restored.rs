@@ -223,9 +223,7 @@ impl Workload<'_> {
             .messages
             .values()
             .filter(|(id, message)| state.awaits(*id, message));
-        let mut due: BTreeSet<Id> = due.map(|(id, _)| *id).collect();
-        // A message that a client purged during the backup may be restored, but no consumer has a claim to it.
-        due.retain(|id| !model.purged.contains(&(state.stream, *id)));
+        let due: BTreeSet<Id> = due.map(|(id, _)| *id).collect();
         let (mut delivered, mut progress, mut wait) = (BTreeSet::new(), Instant::now(), None);
         loop {
             if let Some(delivery) = self.client.pull(&stream, name, wait).await? {

@@ -161,7 +161,7 @@ impl<'a> Workload<'a> {
     }
 
     /// Deletes or purges messages. Servers of 2.10 reject that during a snapshot, which the next read shows.
-    async fn remove(&mut self, stream: usize, operation: Operation, subject: &str) -> Result<()> {
+    async fn remove(&self, stream: usize, operation: Operation, subject: &str) -> Result<()> {
         let (call, body) = if operation.action == Action::Delete {
             let messages = self.model.views[stream].messages.iter().rev();
             let mut messages =
@@ -179,16 +179,7 @@ impl<'a> Workload<'a> {
             ("PURGE", Value::Null)
         };
         let call = format!("STREAM.{call}.{}", self.model.name(stream));
-        let response = self.client.try_api(&call, &body).await?;
-        if response["purged"].as_u64().is_some_and(|count| count > 0) {
-            let messages = self.model.views[stream].messages.values();
-            let purged =
-                messages.filter(|(_, message)| body.is_null() || message.subject == subject);
-            self.model
-                .purged
-                .extend(purged.map(|(id, _)| (stream, *id)));
-        }
-        Ok(())
+        self.client.try_api(&call, &body).await.map(drop)
     }
 
     /// Puts or deletes an object in the steps of ADR-20: new chunks, the description, a purge of the old chunks.
@@ -241,8 +232,8 @@ impl<'a> Workload<'a> {
             action: Action::Purge,
             ..operation
         };
-        let subject = self.model.message(old_chunk).subject.clone();
-        self.remove(stream, purge, &subject).await
+        self.remove(stream, purge, &self.model.message(old_chunk).subject)
+            .await
     }
 
     async fn open_source(&mut self, index: usize) -> Result<()> {
