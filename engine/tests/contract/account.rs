@@ -142,6 +142,10 @@ impl Workload<'_> {
                 if settings.filter == Filter::Keys1And2 && !self.servers.is_since(15) {
                     settings.filter = Filter::Wildcard;
                 }
+                // On 2.10, such a consumer counts other sequences than it delivers, even without a backup (measured).
+                if settings.deliver == Deliver::LastPerSubject && !self.servers.is_since(11) {
+                    settings.deliver = Deliver::Last;
+                }
                 if settings.late == late {
                     self.create_consumer(stream, format!("worker{stream}{index}"), settings)
                         .await?;

@@ -55,10 +55,19 @@ impl Workload<'_> {
                 .await?;
             let ids = self.drain(consumer, &current[stream], violations).await?;
             self.check_repeats(consumer, &ids, notes, violations);
+            let state = &self.model.consumers[consumer];
+            let limit = state.settings.max_deliver.unwrap_or(u64::MAX);
+            // A job that was on its last delivery stays in the stream, as it does after a restart.
+            let used_up = state
+                .deliveries
+                .iter()
+                .filter(|(_, count)| **count >= limit);
+            let used_up: Vec<Id> = used_up.map(|(id, _)| *id).collect();
             let evicted = &restored[stream].ids() - &current[stream].ids();
             let was_probed = !self.model.case.downstreams(stream).is_empty();
             delivered.entry(stream).or_default().extend(
                 ids.into_iter()
+                    .chain(used_up)
                     .chain(evicted.into_iter().filter(|_| was_probed)),
             );
             usable.push(consumer);

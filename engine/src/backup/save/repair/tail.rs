@@ -229,7 +229,8 @@ impl Repair<'_> {
             let found = self.read_subjects(&lacking).await?;
             self.keep(&found);
         }
-        if !(fits && is_complete) && !self.excess().await?.is_empty() {
+        let may_exceed = !fits || !is_complete;
+        if may_exceed && !self.excess().await?.is_empty() {
             self.kept = self.additions.stored_among(self.kept.clone()).await?;
             self.apply_limits().await?;
         }
