@@ -457,10 +457,9 @@ impl TestContext {
             manifest.server.as_ref(),
             Some(&self.cluster.binary().version)
         );
-        assert_eq!(
-            read_json(&layout.manifest()),
-            serde_json::to_value(manifest).unwrap()
-        );
+        let mut expected = serde_json::to_value(manifest).unwrap();
+        expected["notes"] = json!(summary.notes);
+        assert_eq!(read_json(&layout.manifest()), expected);
         let metadata = read_json(&layout.metadata());
         assert_eq!(
             strip_server_metadata(metadata["config"].clone()),

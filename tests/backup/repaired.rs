@@ -1,8 +1,14 @@
 //! Repairs that the property test of the engine does not reach, and the notes of backups in every command.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
+use lifeboat_archive::model::NameFilter;
+use lifeboat_engine::backup::{
+    AccountOptions, AccountProgress, BackupError, BackupOptions, BackupSummary, Progress,
+    RestoreSummary, back_up_account,
+};
 use rstest::rstest;
 use serde_json::json;
 use tokio::task::{JoinSet, block_in_place};
@@ -10,6 +16,8 @@ use tokio::task::{JoinSet, block_in_place};
 use super::bounded::start_link;
 use super::context::{STREAM, TestContext, read_json};
 use crate::support::{Lifeboat, read_archive};
+
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_command_shows_the_notes_of_the_manifest() {
@@ -54,7 +62,6 @@ async fn jobs_that_last_less_than_a_round_trip_are_saved(
     #[values("2.12.8", "2.15.1")] version: &str,
 ) {
     const JOBS: usize = 4;
-    const TIMEOUT: Duration = Duration::from_secs(5);
     let context = TestContext::start_version(1, version).await;
     let fields = json!({ "retention": "workqueue" });
     context.create_stream(STREAM, 1, &fields).await;
@@ -129,4 +136,60 @@ async fn resumed_backup_has_the_messages_that_left_a_queue_since_the_first_run()
     assert!(stderr.contains("moved from INBOX to KEPT"), "{stderr}");
     let verify = ["verify", finished.to_str().unwrap()];
     let _incomplete = context.call_offline(&verify).expect_code(12);
+}
+
+/// Turns the next order into a job when the backup of the orders begins.
+struct Dispatcher<'a>(&'a TestContext);
+
+impl Dispatcher<'_> {
+    async fn dispatch(&self) {
+        let consumer = self.0.connection.consumer(STREAM, "dispatcher");
+        let orders = consumer.pull(1, TIMEOUT).await.unwrap().deliveries;
+        self.0.publish_bulk("JOBS", 1, 10).await;
+        consumer.acknowledge(&orders[0], TIMEOUT).await.unwrap();
+    }
+}
+
+impl AccountProgress for Dispatcher<'_> {
+    fn stream(&self, name: &str) -> Arc<dyn Progress> {
+        if name == STREAM {
+            block_in_place(|| tokio::runtime::Handle::current().block_on(self.dispatch()));
+        }
+        Arc::new(())
+    }
+
+    fn begin(&self, _streams: usize) {}
+    fn saved(&self, _summary: &BackupSummary) {}
+    fn kept(&self, _name: &str) {}
+    fn restored(&self, _summary: &RestoreSummary) {}
+    fn failed(&self, _name: &str, _error: &BackupError) {}
+}
+
+#[rstest]
+#[tokio::test(flavor = "multi_thread")]
+async fn order_is_delivered_again_if_its_job_came_after_the_backup_of_the_queue(
+    #[values("2.12.8", "2.15.1")] version: &str,
+) {
+    let context = TestContext::start_version(1, version).await;
+    let queue = json!({ "retention": "workqueue" });
+    context.create_stream("JOBS", 1, &queue).await;
+    context.create_stream(STREAM, 1, &json!({})).await;
+    context.publish_bulk(STREAM, 3, 10).await;
+    let config = json!({ "durable_name": "dispatcher", "ack_policy": "explicit" });
+    let (connection, dispatcher) = (&context.connection, Dispatcher(&context));
+    connection.create_consumer(STREAM, &config).await.unwrap();
+    dispatcher.dispatch().await;
+    let options = AccountOptions {
+        names: NameFilter::default(),
+        jobs: 1,
+        resume: false,
+        stream: BackupOptions::default(),
+    };
+    let backup = context.path("backup");
+    let saved = back_up_account(connection, &backup, &options, &dispatcher).await;
+    assert_eq!(saved.unwrap().streams["JOBS"].manifest.messages, 1);
+    context.delete_stream(STREAM).await;
+    let _restored = context.restore(&backup.join(STREAM), None).await;
+    let orders = context.remaining_deliveries("dispatcher").await;
+    assert_eq!(orders, BTreeSet::from([2, 3]));
 }

@@ -249,7 +249,14 @@ fn notes_are_read_from_both_versions_of_the_manifest() {
     samples.edit("block/lifeboat.json", |manifest| {
         manifest["removed_meanwhile"] = json!(3)
     });
-    assert!(notes(&samples, "block").contains("3 messages were removed"));
+    assert!(notes(&samples, "block").contains("removed 3 messages"));
+}
+
+/// The archive has the consumer at 8.
+#[test]
+fn position_in_version_2_of_the_saved_consumers_counts() {
+    let info = Samples::of("manifest-2").call("info account/ORDERS --json");
+    assert_eq!(info.expect_code(0).json()["consumers"][0]["delivered"], 6);
 }
 
 #[tokio::test]

@@ -3,14 +3,15 @@
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
 use super::document::{DocumentError, read_document};
+use super::staging::Staging;
 use crate::model::SequencePair;
-use crate::{Consumer, ConsumerState, Defect, DefectKind, Scan, compat};
+use crate::{CONSUMERS_FILE, Consumer, ConsumerState, Defect, DefectKind, Scan, compat};
 
-/// The version of the file that we write. It is a list; a later version has to be an object with a `version`.
-const VERSION: u32 = 1;
+/// The newest version of the file. Version 1 is a list. Version 2 is an object, and added [`SaveReason::Advanced`].
+const VERSION: u32 = 2;
 
 /// Why a consumer was saved beside the archive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,6 +23,9 @@ pub enum SaveReason {
     /// The archive has the consumer at its ack floor. Clusters of 2.15 drop the delivery state while
     /// acknowledgements are outstanding.
     ResetToAckFloor,
+    /// The consumer acknowledged messages during the backup of its account. What it published for them can be missing from
+    /// a stream that was saved earlier, so a restore uses the position from before the backup.
+    Advanced,
 }
 
 /// A consumer as its leader reported it before the messages were saved.
@@ -64,11 +68,30 @@ impl SavedConsumer {
             },
         }
     }
+
+    /// Adds consumers to a new backup, in the oldest version that can express them. Returns the SHA-256 of the file.
+    ///
+    /// # Errors
+    /// Fails if the file can't be written.
+    pub fn write_all(saved: &[Self], staging: &Staging) -> super::Result<String> {
+        match saved.iter().any(|one| one.reason == SaveReason::Advanced) {
+            true => staging.write_json(
+                CONSUMERS_FILE,
+                &json!({ "version": VERSION, "consumers": saved }),
+            ),
+            false => staging.write_json(CONSUMERS_FILE, &saved),
+        }
+    }
 }
 
 /// Reads the consumers that were saved beside an archive, and the text of their file.
 pub(super) fn read(path: &Path) -> Result<(Vec<SavedConsumer>, Vec<u8>), DocumentError> {
-    read_document(path, VERSION, compat::upgrade_consumers)
+    read_document(path, VERSION, |document| {
+        compat::upgrade_consumers(document);
+        if document["version"] == VERSION {
+            *document = document["consumers"].take();
+        }
+    })
 }
 
 /// Returns the consumers that a restore of the backup creates, and their defects.
@@ -82,10 +105,13 @@ pub(super) fn resolve_consumers(
     let last = scan.last_sequence;
     let mut consumers = scan.consumers.clone();
     for saved in saved {
-        let is_archived = consumers.iter().any(|other| other.name == saved.name);
         let consumer = saved.to_consumer(last);
-        if !is_archived && !consumer.is_short_lived() {
-            consumers.push(consumer);
+        match consumers.iter_mut().find(|other| other.name == saved.name) {
+            Some(archived) if saved.reason == SaveReason::Advanced => {
+                archived.state = consumer.state
+            }
+            None if !consumer.is_short_lived() => consumers.push(consumer),
+            Some(_) | None => {}
         }
     }
     let mut defects = Vec::new();

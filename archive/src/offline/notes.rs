@@ -9,7 +9,7 @@ use super::backup_files::BackupFiles;
 use super::consumers::SaveReason;
 use super::manifest::{BackupMethod, Manifest, ManifestFile};
 use crate::BackupLayout;
-use crate::model::Retention;
+use crate::model::{Retention, count};
 
 impl BackupFiles {
     /// Returns the notes of the backup, in sentences. A backup without a manifest has none.
@@ -55,8 +55,8 @@ impl Manifest {
         let mut notes = Vec::new();
         if self.removed_meanwhile > 0 {
             notes.push(format!(
-                "{} messages were removed from the stream during the backup and are not in it",
-                self.removed_meanwhile
+                "during the backup, clients or limits replaced or removed {} of the stream",
+                count(self.removed_meanwhile, "message")
             ));
         }
         if self.method == BackupMethod::Messages {

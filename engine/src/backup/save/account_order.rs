@@ -2,18 +2,23 @@
 //!
 //! Queues come first: a message that leaves one is then in the backup of the queue, or in that of the stream it went
 //! to. Among the other streams, mirrors and streams with sources come before their upstreams. Otherwise they would be
-//! ahead, and skip the next messages after a restore.
+//! ahead, and skip the next messages after a restore. A consumer of any stream can fill one that was saved already, so
+//! its position is read before the first stream is saved.
 
 use std::collections::BTreeMap;
 
+use futures_util::StreamExt as _;
 use serde_json::Map;
 
 use super::repair::is_queue;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::options::AccountOptions;
-use crate::jetstream::{Connection, StreamInfo};
+use crate::jetstream::{Connection, ConsumerInfo, StreamInfo};
 use lifeboat_archive::model::group_upstreams_first;
 use lifeboat_archive::offline::AccountCounts;
+
+/// The number of streams whose consumers are listed at the same time.
+const PARALLEL_LISTS: usize = 16;
 
 /// The streams of the account, and which of them to back up.
 pub(super) struct StreamSelection {
@@ -21,6 +26,8 @@ pub(super) struct StreamSelection {
     pub(super) all: Vec<String>,
     /// The streams that responded at the start of the backup.
     pub(super) infos: BTreeMap<String, StreamInfo>,
+    /// The consumers of the selected streams at the start of the backup, except those of queues.
+    pub(super) consumers: BTreeMap<String, Vec<ConsumerInfo>>,
     /// The selected streams in groups. Copies are in earlier groups than their upstreams.
     pub(super) groups: Vec<Vec<String>>,
 }
@@ -45,12 +52,36 @@ impl StreamSelection {
             group_upstreams_first(streams.collect(), |(name, config)| (name.as_str(), config));
         let groups = groups.into_iter().rev();
         let groups = groups.map(|group| group.into_iter().map(|(name, _)| name).collect());
-        Ok(Self {
+        let mut selection = Self {
             counts,
+            consumers: BTreeMap::new(),
             groups: groups.collect(),
             all,
             infos,
-        })
+        };
+        if !options.stream.snapshot.no_consumers {
+            selection.consumers = selection.fetch_consumers(connection).await;
+        }
+        Ok(selection)
+    }
+
+    async fn fetch_consumers(
+        &self,
+        connection: &Connection,
+    ) -> BTreeMap<String, Vec<ConsumerInfo>> {
+        let mut requests = Vec::new();
+        for name in self.groups_of(false).flatten() {
+            if (self.infos.get(&name)).is_some_and(|info| info.state.consumer_count > 0) {
+                requests.push(async move { (connection.list_consumers(&name).await, name) });
+            }
+        }
+        let mut lists = futures_util::stream::iter(requests).buffer_unordered(PARALLEL_LISTS);
+        let mut consumers = BTreeMap::new();
+        while let Some((list, name)) = lists.next().await {
+            // The backup of the stream makes the same request, and reports why it fails.
+            consumers.extend(list.ok().map(|list| (name, list.infos)));
+        }
+        consumers
     }
 
     pub(super) fn is_queue(&self, name: &str) -> bool {

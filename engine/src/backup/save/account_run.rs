@@ -8,12 +8,12 @@ use std::time::Duration;
 use futures_util::StreamExt as _;
 
 use super::account_order::StreamSelection;
-use super::backup_stream::back_up_stream;
+use super::backup_stream::back_up_from;
 use crate::backup::account_progress::AccountProgress;
 use crate::backup::error::{BackupError, Result, check_name};
 use crate::backup::options::AccountOptions;
 use crate::backup::summary::BackupSummary;
-use crate::jetstream::Connection;
+use crate::jetstream::{Connection, ConsumerInfo};
 use lifeboat_archive::offline::{AccountRecord, BackupFiles, Manifest, StreamRecord};
 
 /// Marks the backup of a stream that was created again since.
@@ -52,9 +52,17 @@ impl AccountRun<'_> {
     pub(super) async fn save(&mut self, names: Vec<String>) {
         let (connection, options, progress) = (self.connection, self.options, self.progress);
         let (directory, is_new) = (&self.directory, self.is_new);
+        let consumers = &self.selection.consumers;
         let backups = names.into_iter().map(|name| async move {
             let path = directory.join(&name);
-            let outcome = back_up_or_keep(connection, &name, (&path, is_new), options, progress);
+            let earlier = consumers.get(&name).map_or(&[][..], Vec::as_slice);
+            let outcome = back_up_or_keep(
+                connection,
+                (&name, earlier),
+                (&path, is_new),
+                options,
+                progress,
+            );
             let outcome = outcome.await;
             (name, outcome)
         });
@@ -160,7 +168,7 @@ enum Outcome {
 /// Backs up a stream, unless an earlier run did.
 async fn back_up_or_keep(
     connection: &Connection,
-    name: &str,
+    (name, earlier): (&str, &[ConsumerInfo]),
     (path, is_new): (&Path, bool),
     options: &AccountOptions,
     progress: &dyn AccountProgress,
@@ -187,7 +195,14 @@ async fn back_up_or_keep(
         }
     }
     let stream_progress = progress.stream(name);
-    let saved = back_up_stream(connection, name, path, options.stream, stream_progress).await?;
+    let saved = back_up_from(
+        connection,
+        (name, earlier),
+        path,
+        options.stream,
+        stream_progress,
+    )
+    .await?;
     Ok(Outcome::Saved(Box::new(saved)))
 }
 

@@ -20,7 +20,7 @@ use crate::backup::Progress;
 use crate::backup::error::{BackupError, Result, check_name};
 use crate::backup::options::BackupOptions;
 use crate::backup::summary::BackupSummary;
-use crate::jetstream::{Connection, SnapshotOptions};
+use crate::jetstream::{Connection, ConsumerInfo, SnapshotOptions};
 use lifeboat_archive::offline::{Manifest, Staging};
 use lifeboat_archive::{ArchiveError, Scan};
 
@@ -40,6 +40,17 @@ pub async fn back_up_stream(
     options: BackupOptions,
     progress: Arc<dyn Progress>,
 ) -> Result<BackupSummary> {
+    back_up_from(connection, (stream, &[]), target, options, progress).await
+}
+
+/// Like [`back_up_stream`]. The `earlier` consumers are restored at these positions, if they have advanced since.
+pub(super) async fn back_up_from(
+    connection: &Connection,
+    (stream, earlier): (&str, &[ConsumerInfo]),
+    target: &Path,
+    options: BackupOptions,
+    progress: Arc<dyn Progress>,
+) -> Result<BackupSummary> {
     let began = Instant::now();
     check_name(stream)?;
     Staging::check_target(target)?;
@@ -47,7 +58,15 @@ pub async fn back_up_stream(
     loop {
         retry.attempts += 1;
         let staging = Staging::create(target)?;
-        match attempt(connection, stream, staging, &mut retry, &progress).await {
+        match attempt(
+            connection,
+            (stream, earlier),
+            staging,
+            &mut retry,
+            &progress,
+        )
+        .await
+        {
             Ok(scan) => {
                 let mut summary = summarize(target, scan)?;
                 summary.attempts = retry.attempts;
@@ -74,7 +93,7 @@ pub async fn back_up_stream(
 /// Makes one attempt, and renames the backup to its target if it is complete.
 async fn attempt(
     connection: &Connection,
-    stream: &str,
+    (stream, earlier): (&str, &[ConsumerInfo]),
     staging: Staging,
     retry: &mut RetryState,
     progress: &Arc<dyn Progress>,
@@ -88,6 +107,7 @@ async fn attempt(
     if link.has_waited {
         before = SourceState::fetch(connection, stream).await?;
     }
+    before.use_positions(earlier);
     let positions = fetch_source_positions(connection, &before.info).await?;
     positions.write(&staging)?;
     options.no_consumers |= retry.separate_consumers;
@@ -112,7 +132,7 @@ async fn attempt(
         repair_consumers(connection, saved, staging.path(), &mut remarks).await?;
         let names = connection.consumer_names(stream).await;
         let names = names.map_err(BackupError::request("listing the consumers"))?;
-        find_consumer_gaps(&before.consumers, &names, &received.scan)
+        find_consumer_gaps(&before, &names, &received.scan)
     };
 
     let manifest = Manifest {

@@ -1,5 +1,7 @@
 //! Reads the state of a stream before its backup, and finds out afterwards what the archive lacks.
 
+use std::collections::BTreeSet;
+
 use semver::Version;
 use serde::Deserialize as _;
 use serde_json::Value;
@@ -9,7 +11,7 @@ use crate::backup::error::{BackupError, Result};
 use crate::jetstream::{Connection, ConsumerInfo, ConsumerList, StreamInfo};
 use lifeboat_archive::model::did_you_mean;
 use lifeboat_archive::offline::{SaveReason, SavedConsumer};
-use lifeboat_archive::{Scan, Sequences};
+use lifeboat_archive::{Consumer, Scan, Sequences};
 
 /// The number of lost messages after which the search for more may stop.
 const MAX_COUNTED: u64 = 1000;
@@ -17,11 +19,13 @@ const MAX_COUNTED: u64 = 1000;
 /// The state of a stream before its backup.
 pub(super) struct SourceState {
     /// The message counts and sequences, as the server sent them.
-    pub(crate) state: Value,
-    pub(crate) info: StreamInfo,
-    pub(crate) consumers: ConsumerList,
+    pub(super) state: Value,
+    pub(super) info: StreamInfo,
+    pub(super) consumers: ConsumerList,
+    /// The consumers whose positions are from the start of the backup of their account.
+    consumers_set_back: BTreeSet<String>,
     /// The version of the server that leads the stream.
-    pub(crate) server: Option<Version>,
+    pub(super) server: Option<Version>,
 }
 
 impl SourceState {
@@ -49,7 +53,25 @@ impl SourceState {
             server: connection.leader_version(&info).await,
             info,
             consumers,
+            consumers_set_back: BTreeSet::new(),
         })
+    }
+
+    /// Gives the consumers the positions that they had at the start of the backup of their account.
+    pub(super) fn use_positions(&mut self, earlier: &[ConsumerInfo]) {
+        for info in &mut self.consumers.infos {
+            // A consumer that is behind its earlier position was created again.
+            if let Some(earlier) = earlier.iter().find(|earlier| earlier.name == info.name)
+                && earlier.delivered.stream <= info.delivered.stream
+                && earlier.ack_floor.stream <= info.ack_floor.stream
+            {
+                *info = ConsumerInfo {
+                    config: std::mem::take(&mut info.config),
+                    ..earlier.clone()
+                };
+                self.consumers_set_back.insert(info.name.clone());
+            }
+        }
     }
 
     /// Whether the stream has memory storage. Servers up to 2.14 create no snapshots of such streams.
@@ -84,7 +106,7 @@ pub(super) struct ConsumerGaps {
 /// Compares the consumers before the backup with those in the archive. `names` are the consumers that still exist:
 /// a consumer that was deleted during the backup is not missing.
 pub(super) fn find_consumer_gaps(
-    before: &ConsumerList,
+    before: &SourceState,
     names: &[String],
     scan: &Scan,
 ) -> ConsumerGaps {
@@ -93,11 +115,17 @@ pub(super) fn find_consumer_gaps(
         let mut archived = scan.consumers.iter();
         archived.find(|consumer| consumer.name == name)
     };
-    for info in &before.infos {
+    for info in &before.consumers.infos {
         let reason = match find(&info.name) {
             None if names.contains(&info.name) => {
                 gaps.missing.push(info.name.clone());
                 SaveReason::NotInArchive
+            }
+            Some(archived)
+                if before.consumers_set_back.contains(&info.name)
+                    && has_advanced(archived, info) =>
+            {
+                SaveReason::Advanced
             }
             Some(archived) if archived.state.delivered.stream < info.delivered.stream => {
                 SaveReason::ResetToAckFloor
@@ -106,12 +134,22 @@ pub(super) fn find_consumer_gaps(
         };
         gaps.saved.push(saved_consumer(info, reason));
     }
-    for name in &before.unresponsive {
+    for name in &before.consumers.unresponsive {
         if find(name).is_none() && names.contains(name) {
             gaps.missing.push(name.clone());
         }
     }
     gaps
+}
+
+/// Whether a consumer that is restored may have acknowledged messages between a report and its archive.
+fn has_advanced(archived: &Consumer, earlier: &ConsumerInfo) -> bool {
+    let state = &archived.state;
+    let finished = (state.delivered.consumer).saturating_sub(state.pending.len() as u64);
+    let has_finished =
+        finished > (earlier.delivered.consumer).saturating_sub(earlier.num_ack_pending);
+    !archived.is_short_lived()
+        && (has_finished || state.ack_floor.consumer > earlier.ack_floor.consumer)
 }
 
 /// Converts a consumer to the form in which it is saved next to the archive.

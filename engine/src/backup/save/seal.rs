@@ -17,7 +17,7 @@ use lifeboat_archive::offline::{
     BackupFiles, Manifest, Resumption, SavedConsumer, Staging, assess_scan, commit_directory,
     describe_repeated_deliveries,
 };
-use lifeboat_archive::{Archive, BackupLayout, CONSUMERS_FILE, Level, MANIFEST_FILE, Scan};
+use lifeboat_archive::{Archive, BackupLayout, Level, MANIFEST_FILE, Scan};
 
 /// Gives the archive its name, and writes the consumers beside it, `backup.json` and the manifest. The fields and notes of
 /// the manifest that describe these files are set here.
@@ -31,7 +31,7 @@ pub(super) async fn seal(
     notes.retain(|note| !note.starts_with(Resumption::NOTE_PREFIX));
     // The archive has the exact states of all other consumers.
     if !saved.is_empty() {
-        saved_consumers_sha256 = Some(staging.write_json(CONSUMERS_FILE, &saved)?);
+        saved_consumers_sha256 = Some(SavedConsumer::write_all(&saved, staging)?);
         let (archive, scan) = (Archive::open(&received.path)?, received.scan.clone());
         let config = received.config.as_object().cloned().unwrap_or_default();
         let describe = move || describe_repeated_deliveries(&archive, &scan, &config, &saved);

@@ -120,7 +120,7 @@ pub(super) async fn repair(
     Ok(remarks)
 }
 
-/// Whether the limits of a stream can have removed all messages that it lost between two states.
+/// Whether a stream has lost only its oldest messages between two states, as its limits demand.
 fn is_explained_by_limits(
     config: &Map<String, Value>,
     earlier: &StreamState,
@@ -130,8 +130,7 @@ fn is_explained_by_limits(
         |state: &StreamState| removals(state).saturating_sub(state.first_seq.saturating_sub(1));
     let retention = Retention::from_config(config);
     let removes_oldest = retention.evicts_messages() || retention.age_ns.is_some();
-    config.get("allow_msg_ttl") == Some(&Value::Bool(true))
-        || (removes_oldest && gaps(now) <= gaps(earlier))
+    removes_oldest && gaps(now) == gaps(earlier)
 }
 
 /// Chooses the method by the way in which the stream loses messages.

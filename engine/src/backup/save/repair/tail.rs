@@ -18,8 +18,10 @@ use crate::backup::error::{BackupError, Result};
 use crate::jetstream::{ConsumerInfo, SequenceListing};
 use lifeboat_archive::Sequences;
 
-/// The number of lists whose messages are kept, unless one list is enough.
+/// The number of lists that queues keep if they are followed together. They share the instant of the middle one.
 const WINDOW: usize = 3;
+/// The number of lists that are kept if none is known to have every job. Each is another chance to catch a short one.
+const SAMPLES: usize = 8;
 /// The most rounds. A queue whose jobs last less than a round trip may never have a complete one.
 const MAX_ROUNDS: usize = 40;
 /// The time after which no more rounds begin than a window needs.
@@ -38,6 +40,8 @@ pub(crate) struct Tail {
     /// Sequences after the archive that are known to have no message.
     removed: Sequences,
     rounds: VecDeque<Round>,
+    /// Whether the last lists are known to have every job.
+    is_proven: bool,
 }
 
 /// What is known about the start of a snapshot.
@@ -65,6 +69,7 @@ impl Tail {
             last_sequence: archived,
             removed: Sequences::default(),
             rounds: VecDeque::new(),
+            is_proven: false,
         }
     }
 
@@ -86,7 +91,7 @@ impl Tail {
         let found = additions.read(unread.clone(), ">").await?;
         let mut new = Sequences::default();
         new.insert_range(self.last_sequence + 1..=listing.last_sequence);
-        if self.rounds.len() == WINDOW {
+        if self.rounds.len() == SAMPLES {
             self.rounds.pop_front();
         }
         self.rounds.push_back(Round {
@@ -105,6 +110,12 @@ impl Tail {
         self.rounds.len() >= lists
             && rounds().take(lists).all(|round| round.is_complete)
             && rounds().take(lists - 1).all(|round| !round.has_gaps)
+    }
+
+    /// Whether the middle list of the last window was read completely.
+    fn has_middle(&self) -> bool {
+        let middle = self.rounds.iter().rev().nth(WINDOW / 2);
+        self.rounds.len() >= WINDOW && middle.is_some_and(|round| round.is_complete)
     }
 
     fn listed(&self, lists: usize) -> Sequences {
@@ -147,8 +158,12 @@ pub(crate) async fn follow_together(queues: &mut [(Additions<'_>, Result<Tail>)]
         }
         let reads = futures_util::stream::iter(reads).buffer_unordered(PARALLEL);
         reads.count().await;
-        let mut tails = queues.iter().filter_map(|(_, tail)| tail.as_ref().ok());
-        if tails.all(|tail| tail.is_complete(WINDOW)) {
+        let tails = queues.iter().filter_map(|(_, tail)| tail.as_ref().ok());
+        let open: Vec<&Tail> = tails.filter(|tail| !tail.is_complete(WINDOW)).collect();
+        // One queue may have gaps, because the others have all their messages from around its list.
+        if open.len() <= 1 && open.iter().all(|tail| tail.has_middle()) {
+            let tails = queues.iter_mut().filter_map(|(_, tail)| tail.as_mut().ok());
+            tails.for_each(|tail| tail.is_proven = true);
             break;
         }
     }
@@ -168,7 +183,8 @@ impl Repair<'_> {
             stream = self.additions.stream,
             rounds, "followed the stream"
         );
-        if !tail.is_complete(1) && super::is_queue(&self.config) {
+        tail.is_proven = tail.is_complete(1);
+        if !tail.is_proven && super::is_queue(&self.config) {
             self.reopen_jobs(start.consumers);
             if !start.is_instant {
                 self.notes.push(String::from(SHORT_JOBS));
@@ -194,7 +210,7 @@ impl Repair<'_> {
 
     /// Gives the result the messages that its queue had while it was followed together with others.
     pub(crate) async fn add_tail(&mut self, tail: &Tail) -> Result<()> {
-        if !tail.is_complete(WINDOW) {
+        if !tail.is_proven && !tail.is_complete(WINDOW) {
             self.notes.push(String::from(SHORT_JOBS));
         }
         self.keep_lists(tail, WINDOW).await
@@ -210,8 +226,12 @@ impl Repair<'_> {
     }
 
     async fn keep_lists(&mut self, tail: &Tail, lists: usize) -> Result<()> {
-        let is_complete = tail.is_complete(lists);
-        let lists = if is_complete { lists } else { WINDOW };
+        let is_complete = tail.is_proven;
+        let lists = if is_complete {
+            lists
+        } else {
+            SAMPLES.min(tail.rounds.len())
+        };
         let listed = tail.listed(lists);
         // Without a complete list, the archive is the best record of the jobs.
         if tail.rounds.iter().any(|round| round.is_complete) || !super::is_queue(&self.config) {
@@ -224,7 +244,7 @@ impl Repair<'_> {
             // The other queues have an earlier and a later list, so this one still has what moves between them.
             self.kept &= &middle.listed;
         }
-        if !is_complete {
+        if !is_complete && !tail.is_complete(WINDOW) {
             let lacking = self.lacking_subjects().await?;
             let found = self.read_subjects(&lacking).await?;
             self.keep(&found);
@@ -238,5 +258,5 @@ impl Repair<'_> {
     }
 }
 
-const SHORT_JOBS: &str = "some jobs were published and acknowledged faster than they could be read; they count as \
-                          finished, even if their worker published another such job";
+const SHORT_JOBS: &str = "some jobs were acknowledged before they could be read. A job that workers kept passing on this \
+                          fast during the whole backup can be missing; if you have such jobs, pause the workers and back up again";
