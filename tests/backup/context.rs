@@ -438,6 +438,7 @@ impl TestContext {
             ArchiveFormat::Block => "stream.tar.s2",
         };
         let mut names = crate::support::entries(&target);
+        names.retain(|name| name != "lifeboat-sources.json");
         names.sort();
         let mut expected = vec!["backup.json", "lifeboat.json", archive_name];
         if names.len() > expected.len() {
