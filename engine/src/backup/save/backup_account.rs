@@ -24,8 +24,8 @@ use lifeboat_archive::offline::{AccountFiles, AccountRecord, BackupFiles, Stream
 /// [`AccountRecord::missing`].
 ///
 /// # Errors
-/// [`BackupError::UnfinishedBackup`] if there is an interrupted backup and `resume` is not set. Other errors if
-/// the streams cannot be listed, or all of them fail.
+/// [`UnfinishedBackup`](crate::backup::BackupError::UnfinishedBackup) if there is an interrupted backup and `resume` is
+/// not set. Other errors if the streams cannot be listed, or all of them fail.
 pub async fn back_up_account(
     connection: &Connection,
     target: &Path,
