@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use crate::jetstream::{Connection, RequestError};
 use lifeboat_archive::model::count;
-use lifeboat_archive::offline::sha256;
+pub(crate) use lifeboat_archive::offline::short_hash;
 
 /// The header in which a stream with sources records where a message came from.
 pub(crate) const SOURCE_HEADER: &str = "Nats-Stream-Source";
@@ -88,13 +88,4 @@ impl SourcePosition {
 pub(crate) fn skipped_messages(position: u64, upstream_last: u64) -> Option<String> {
     let ahead = position.saturating_sub(upstream_last);
     (ahead > 0).then(|| format!("it will not receive the next {}", count(ahead, "message")))
-}
-
-/// Returns the eight characters by which servers abbreviate a text: the first bytes of its SHA-256, each modulo 62.
-pub(crate) fn short_hash(text: &str) -> String {
-    let alphabet: Vec<char> = ('0'..='9').chain('A'..='Z').chain('a'..='z').collect();
-    let hex = sha256(text.as_bytes());
-    let bytes = (0..8).filter_map(|index| hex.get(2 * index..2 * index + 2));
-    let bytes = bytes.filter_map(|byte| usize::from_str_radix(byte, 16).ok());
-    bytes.map(|byte| alphabet[byte % alphabet.len()]).collect()
 }

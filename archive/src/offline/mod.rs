@@ -43,7 +43,7 @@ pub use messages::{MessageFilter, ReadSummary, read_messages};
 pub use notes::read_notes;
 pub use resumption::{ResumedConsumer, Resumption, describe_repeated_deliveries};
 pub use rewrite_source::{RewriteOptions, RewriteSource, is_mirror, raise_size_limit};
-pub use source_positions::SourcePositions;
+pub use source_positions::{SourcePositions, short_hash};
 pub use source_resumption::SourceResumption;
 pub use staging::{
     PARTIAL_PREFIX, Staging, commit_directory, lock_directory, remove_abandoned, remove_unfinished,

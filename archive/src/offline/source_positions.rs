@@ -110,8 +110,8 @@ pub(super) fn check(directory: &Path) -> Result<Option<Defect>> {
     Ok(Some(DefectKind::Metadata.at(SOURCES_FILE, detail)))
 }
 
-/// Returns the eight characters that stand for the API prefix of an external source.
-fn short_hash(text: &str) -> String {
+/// Returns the eight characters by which servers abbreviate a text, such as the API prefix of an external source.
+pub fn short_hash(text: &str) -> String {
     const DIGITS: &[u8; 62] = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
     let digest = Sha256::digest(text);
     let digits = digest.iter().take(8);

@@ -10,10 +10,8 @@ use futures_util::StreamExt as _;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-use super::account_run::AccountRun;
+use super::account_run::{AccountRun, Amendment};
 use super::preflight::fetch_info;
-use super::repair::{Additions, Repair};
-use super::seal::SealedBackup;
 use crate::backup::error::{BackupError, Result};
 use crate::copies::{SOURCE_HEADER, SourcePosition};
 use crate::jetstream::read_messages;
@@ -128,13 +126,7 @@ impl AccountRun<'_> {
         }
         // A later backup of a queue would lack the jobs that have left it.
         if self.selection.is_queue(name) {
-            let backup = SealedBackup::open(&path).await?;
-            let additions = Additions::new(self.connection, name, &self.directory);
-            let mut repair = Repair::new(&backup.received, additions)?;
-            repair.append_tail().await?;
-            if let Some(changed) = backup.replace(repair).await? {
-                self.record_change(name, changed);
-            }
+            self.amend(name, Amendment::NewMessages).await?;
             return Ok(true);
         }
         fs::remove_dir_all(&path).map_err(BackupError::io("removing", &path))?;
@@ -208,13 +200,7 @@ impl AccountRun<'_> {
             ));
             return Ok(false);
         }
-        let backup = SealedBackup::open(&self.directory.join(name)).await?;
-        let additions = Additions::new(self.connection, name, &self.directory);
-        let mut repair = Repair::new(&backup.received, additions)?;
-        repair.extend_to(last);
-        if let Some(changed) = backup.replace(repair).await? {
-            self.record_change(name, changed);
-        }
+        self.amend(name, Amendment::LastSequence(last)).await?;
         Ok(true)
     }
 }

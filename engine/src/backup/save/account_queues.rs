@@ -1,11 +1,9 @@
 //! Completes the queues of an account with the jobs that moved from one to another while they were saved.
 
 use super::account_order::fetch_infos;
-use super::account_run::AccountRun;
-use super::repair::{Additions, Repair, Tail, follow_together, may_have_finished_jobs};
-use super::seal::SealedBackup;
+use super::account_run::{AccountRun, Amendment};
+use super::repair::{Additions, Tail, follow_together, may_have_finished_jobs};
 use crate::backup::error::Result;
-use crate::backup::summary::BackupSummary;
 use lifeboat_archive::offline::Manifest;
 
 impl AccountRun<'_> {
@@ -32,12 +30,14 @@ impl AccountRun<'_> {
             let name = &queue.stream;
             let changed = match tail {
                 Ok(tail) if tail.is_empty() => continue,
-                Ok(tail) => self.add_tail(name, additions, &tail).await,
+                Ok(tail) => {
+                    self.amend(name, Amendment::FollowedTail(Box::new(additions), tail))
+                        .await
+                }
                 Err(error) => Err(error),
             };
             match changed {
-                Ok(Some(changed)) => self.record_change(name, changed),
-                Ok(None) => {}
+                Ok(()) => {}
                 Err(error) if error.is_stream_not_found() => {}
                 Err(error) => self.report(format!(
                     "jobs that moved to queue {name} during the backup can be missing: {error}"
@@ -60,17 +60,5 @@ impl AccountRun<'_> {
             has_finished |= may_have_finished_jobs(&earlier.state, now);
         }
         Ok(has_received && has_finished)
-    }
-
-    async fn add_tail(
-        &self,
-        name: &str,
-        additions: Additions<'_>,
-        tail: &Tail,
-    ) -> Result<Option<BackupSummary>> {
-        let backup = SealedBackup::open(&self.directory.join(name)).await?;
-        let mut repair = Repair::new(&backup.received, additions)?;
-        repair.add_tail(tail).await?;
-        backup.replace(repair).await
     }
 }

@@ -9,6 +9,8 @@ use futures_util::StreamExt as _;
 
 use super::account_order::StreamSelection;
 use super::backup_stream::back_up_from;
+use super::repair::{Additions, Repair, Tail};
+use super::seal::SealedBackup;
 use crate::backup::account_progress::AccountProgress;
 use crate::backup::error::{BackupError, Result, check_name};
 use crate::backup::options::AccountOptions;
@@ -32,6 +34,16 @@ pub struct AccountSummary {
     pub kept: Vec<String>,
     /// How long the backup took.
     pub elapsed: Duration,
+}
+
+/// What is added to the backup of a stream after it was saved.
+pub(super) enum Amendment<'a> {
+    /// What a queue had while it was followed together with others.
+    FollowedTail(Box<Additions<'a>>, Tail),
+    /// The messages that the stream has received since.
+    NewMessages,
+    /// Used sequences without messages, up to this one.
+    LastSequence(u64),
 }
 
 pub(super) struct AccountRun<'a> {
@@ -89,8 +101,33 @@ impl AccountRun<'_> {
         self.is_new || self.summary.streams.contains_key(name)
     }
 
-    /// Records that a saved stream got another archive.
-    pub(super) fn record_change(&mut self, name: &str, changed: BackupSummary) {
+    /// Gives a saved stream another archive, and records that.
+    pub(super) async fn amend(&mut self, name: &str, amendment: Amendment<'_>) -> Result<()> {
+        let backup = SealedBackup::open(&self.directory.join(name)).await?;
+        let start = |additions| Repair::new(&backup.received, additions);
+        let none = || Additions::new(self.connection, name, &self.directory);
+        let mut repair;
+        match amendment {
+            Amendment::FollowedTail(additions, tail) => {
+                repair = start(*additions)?;
+                repair.add_tail(&tail).await?;
+            }
+            Amendment::NewMessages => {
+                repair = start(none())?;
+                repair.append_tail().await?;
+            }
+            Amendment::LastSequence(last) => {
+                repair = start(none())?;
+                repair.extend_to(last);
+            }
+        }
+        if let Some(changed) = backup.replace(repair).await? {
+            self.record_change(name, changed);
+        }
+        Ok(())
+    }
+
+    fn record_change(&mut self, name: &str, changed: BackupSummary) {
         let record = saved_record(&changed.manifest, changed.missing.clone());
         self.summary.record.streams.insert(name.to_owned(), record);
         if let Some(saved) = self.summary.streams.get_mut(name) {
