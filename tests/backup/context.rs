@@ -58,10 +58,10 @@ pub(crate) struct StreamContent {
 /// The position of a consumer, and its numbers of pending and undelivered messages.
 pub(crate) type ConsumerStatus = (ConsumerPosition, u64, u64);
 
-async fn connect(cluster: &Cluster) -> Connection {
+async fn connect(cluster: &Cluster, servers: Vec<String>) -> Connection {
     let user = cluster.credentials();
     let settings = ConnectSettings {
-        servers: cluster.client_urls(),
+        servers,
         login: Login::Password {
             user: user.user.clone(),
             password: user.password.clone(),
@@ -92,7 +92,7 @@ impl TestContext {
             .await
             .unwrap();
         Self {
-            connection: connect(&cluster).await,
+            connection: connect(&cluster, cluster.client_urls()).await,
             directory: tempfile::tempdir().unwrap(),
             cluster,
             client,
@@ -101,7 +101,12 @@ impl TestContext {
 
     /// Opens another connection, like a second process.
     pub(crate) async fn connect(&self) -> Connection {
-        connect(&self.cluster).await
+        self.connect_to(self.cluster.client_urls()).await
+    }
+
+    /// Opens a connection to these addresses of the cluster.
+    pub(crate) async fn connect_to(&self, servers: Vec<String>) -> Connection {
+        connect(&self.cluster, servers).await
     }
 
     fn nodes(&self) -> usize {

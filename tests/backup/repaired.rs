@@ -7,10 +7,11 @@ use std::time::Duration;
 use lifeboat_archive::model::NameFilter;
 use lifeboat_engine::backup::{
     AccountOptions, AccountProgress, BackupError, BackupOptions, BackupSummary, Progress,
-    RestoreSummary, back_up_account,
+    RestoreSummary, back_up_account, back_up_stream,
 };
 use rstest::rstest;
 use serde_json::json;
+use tokio::sync::Notify;
 use tokio::task::{JoinSet, block_in_place};
 
 use super::bounded::start_link;
@@ -136,6 +137,7 @@ async fn resumed_backup_has_the_messages_that_left_a_queue_since_the_first_run()
     assert!(stderr.contains("moved from INBOX to KEPT"), "{stderr}");
     let verify = ["verify", finished.to_str().unwrap()];
     let _incomplete = context.call_offline(&verify).expect_code(12);
+    let _still_incomplete = back_up(&finished, &resume).expect_code(12);
 }
 
 /// Turns the next order into a job when the backup of the orders begins.
@@ -165,31 +167,148 @@ impl AccountProgress for Dispatcher<'_> {
     fn failed(&self, _name: &str, _error: &BackupError) {}
 }
 
-#[rstest]
-#[tokio::test(flavor = "multi_thread")]
-async fn order_is_delivered_again_if_its_job_came_after_the_backup_of_the_queue(
-    #[values("2.12.8", "2.15.1")] version: &str,
-) {
+/// Starts a server with three orders, of which the first one has become a job.
+async fn start_with_orders(version: &str) -> TestContext {
     let context = TestContext::start_version(1, version).await;
     let queue = json!({ "retention": "workqueue" });
     context.create_stream("JOBS", 1, &queue).await;
     context.create_stream(STREAM, 1, &json!({})).await;
     context.publish_bulk(STREAM, 3, 10).await;
     let config = json!({ "durable_name": "dispatcher", "ack_policy": "explicit" });
-    let (connection, dispatcher) = (&context.connection, Dispatcher(&context));
+    let connection = &context.connection;
     connection.create_consumer(STREAM, &config).await.unwrap();
-    dispatcher.dispatch().await;
-    let options = AccountOptions {
+    Dispatcher(&context).dispatch().await;
+    context
+}
+
+fn one_at_a_time() -> AccountOptions {
+    AccountOptions {
         names: NameFilter::default(),
         jobs: 1,
         resume: false,
         stream: BackupOptions::default(),
-    };
-    let backup = context.path("backup");
-    let saved = back_up_account(connection, &backup, &options, &dispatcher).await;
+    }
+}
+
+#[rstest]
+#[tokio::test(flavor = "multi_thread")]
+async fn order_is_delivered_again_if_its_job_came_after_the_backup_of_the_queue(
+    #[values("2.12.8", "2.15.1")] version: &str,
+) {
+    let context = start_with_orders(version).await;
+    let (backup, options) = (context.path("backup"), one_at_a_time());
+    let dispatcher = Dispatcher(&context);
+    let saved = back_up_account(&context.connection, &backup, &options, &dispatcher).await;
     assert_eq!(saved.unwrap().streams["JOBS"].manifest.messages, 1);
     context.delete_stream(STREAM).await;
     let _restored = context.restore(&backup.join(STREAM), None).await;
     let orders = context.remaining_deliveries("dispatcher").await;
     assert_eq!(orders, BTreeSet::from([2, 3]));
+}
+
+/// Signals that the first stream is saved.
+#[derive(Default)]
+struct FirstSaved(Notify);
+
+impl AccountProgress for FirstSaved {
+    fn saved(&self, _summary: &BackupSummary) {
+        self.0.notify_one();
+    }
+
+    fn stream(&self, _name: &str) -> Arc<dyn Progress> {
+        Arc::new(())
+    }
+
+    fn begin(&self, _streams: usize) {}
+    fn kept(&self, _name: &str) {}
+    fn restored(&self, _summary: &RestoreSummary) {}
+    fn failed(&self, _name: &str, _error: &BackupError) {}
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn job_that_moved_between_two_runs_is_restored_or_reported() {
+    let context = start_with_orders("2.15.1").await;
+    let back_up = |name: &str, options: &[&str]| {
+        let path = context.path(name);
+        context.call(&[&["backup", "account", path.to_str().unwrap()], options].concat())
+    };
+    let (options, first) = (one_at_a_time(), FirstSaved::default());
+    let interrupted = context.path("interrupted");
+    tokio::select! {
+        biased;
+        () = first.0.notified() => {}
+        _ = back_up_account(&context.connection, &interrupted, &options, &first) => panic!("not interrupted"),
+    }
+    let resume = ["--include", "*", "--resume"];
+    for name in ["finished", "quiet"] {
+        let _saved = back_up(name, &["--include", "JOBS"]).expect_code(0);
+    }
+    let _nothing_moved = back_up("quiet", &resume).expect_code(0);
+    Dispatcher(&context).dispatch().await;
+
+    let stderr = back_up("finished", &resume).expect_code(12).stderr;
+    assert!(stderr.contains("moved from ORDERS"), "{stderr}");
+    let stdout = back_up("interrupted", &resume).expect_code(0).stdout;
+    assert!(stdout.contains("saved by an earlier run"), "{stdout}");
+    let mut entries = crate::support::entries(&interrupted);
+    entries.sort();
+    assert_eq!(entries, ["JOBS", STREAM]);
+    context.delete_stream(STREAM).await;
+    let _restored = context.restore(&interrupted.join(STREAM), None).await;
+    let orders = context.remaining_deliveries("dispatcher").await;
+    assert_eq!(orders, BTreeSet::from([2, 3]));
+}
+
+/// Signals that a snapshot has begun.
+#[derive(Default)]
+struct FirstBytes(Notify);
+
+impl Progress for FirstBytes {
+    fn phase(&self, _name: &'static str, _total: Option<u64>) {}
+    fn note(&self, _text: &str) {}
+
+    fn done(&self, _steps: u64) {
+        self.0.notify_one();
+    }
+}
+
+/// The server reads the large messages over a slow link, and meanwhile evicts the state that follows them.
+#[tokio::test(flavor = "multi_thread")]
+async fn subject_keeps_its_state_among_more_subjects_than_a_page_has() {
+    const LARGE: u64 = 48;
+    const SUBJECTS: u64 = 100_100;
+    let context = TestContext::start_version(1, "2.15.1").await;
+    let limit = json!({ "max_msgs": LARGE + 1 + SUBJECTS });
+    context.create_stream(STREAM, 1, &limit).await;
+    context.publish_bulk(STREAM, LARGE, 256 << 10).await;
+    let (client, state) = (&context.client, format!("{STREAM}.state"));
+    client.request(state.clone(), "old".into()).await.unwrap();
+    for number in 1..=SUBJECTS {
+        let subject = format!("{STREAM}.{number}");
+        match number.is_multiple_of(100) {
+            true => drop(client.request(subject, "".into()).await.unwrap()),
+            false => client.publish(subject, "".into()).await.unwrap(),
+        }
+    }
+    let server = context.cluster.client_urls().remove(0);
+    let link = start_link(server, |bytes| Duration::from_micros(bytes / 4)).await;
+    let connection = context.connect_to(vec![link]).await;
+    let (backup, began) = (context.path("backup"), Arc::new(FirstBytes::default()));
+    let mut options = BackupOptions::default();
+    options.snapshot.window_bytes = Some(256 << 10);
+    let evict = async {
+        began.0.notified().await;
+        client.request(state.clone(), "new".into()).await.unwrap();
+        context.publish_bulk(STREAM, LARGE, 1).await;
+    };
+    let saving = back_up_stream(&connection, STREAM, &backup, options, began.clone());
+    assert_eq!(tokio::join!(saving, evict).0.unwrap().missing, [""; 0]);
+
+    context.delete_stream(STREAM).await;
+    let _restored = context.restore(&backup, None).await;
+    let (call, last) = (
+        format!("STREAM.MSG.GET.{STREAM}"),
+        json!({ "last_by_subj": state }),
+    );
+    context.api(&call, &last).await.unwrap();
 }

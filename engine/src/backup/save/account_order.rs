@@ -69,14 +69,17 @@ impl StreamSelection {
         &self,
         connection: &Connection,
     ) -> BTreeMap<String, Vec<ConsumerInfo>> {
-        let mut requests = Vec::new();
+        let (mut requests, mut consumers) = (Vec::new(), BTreeMap::new());
         for name in self.groups_of(false).flatten() {
-            if (self.infos.get(&name)).is_some_and(|info| info.state.consumer_count > 0) {
-                requests.push(async move { (connection.list_consumers(&name).await, name) });
+            match self.infos.get(&name).map(|info| info.state.consumer_count) {
+                Some(0) => drop(consumers.insert(name, Vec::new())),
+                Some(_) => {
+                    requests.push(async move { (connection.list_consumers(&name).await, name) });
+                }
+                None => {}
             }
         }
         let mut lists = futures_util::stream::iter(requests).buffer_unordered(PARALLEL_LISTS);
-        let mut consumers = BTreeMap::new();
         while let Some((list, name)) = lists.next().await {
             // The backup of the stream makes the same request, and reports why it fails.
             consumers.extend(list.ok().map(|list| (name, list.infos)));

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use glob::Pattern;
 
 use super::account_order::{StreamSelection, fetch_overview};
+use super::account_resume::FirstRun;
 use super::account_run::{AccountRun, AccountSummary, NOT_CURRENT, saved_record};
 use super::account_staging::AccountStaging;
 use super::backup_stream::now;
@@ -16,6 +17,8 @@ use crate::backup::error::Result;
 use crate::backup::options::AccountOptions;
 use crate::jetstream::Connection;
 use lifeboat_archive::offline::{AccountFiles, AccountRecord, BackupFiles, StreamRecord};
+
+const COUNTS_DIFFER: &str = "the account counts";
 
 /// Backs up an account to a directory.
 ///
@@ -35,9 +38,11 @@ pub async fn back_up_account(
     let began = Instant::now();
     let mut staging = AccountStaging::open(target, options.resume)?;
     let options = &staging.resume_options(options)?;
-    let selection = StreamSelection::fetch(connection, options).await?;
+    let mut selection = StreamSelection::fetch(connection, options).await?;
     progress.begin(selection.groups.iter().map(Vec::len).sum());
     let record = begin_record(&staging, &selection, options)?;
+    let records = (&record, staging.earlier.as_ref());
+    let first_run = FirstRun::begin(&staging.path, records, &mut selection)?;
     let summary = AccountSummary {
         directory: target.to_owned(),
         record,
@@ -63,6 +68,7 @@ pub async fn back_up_account(
         run.save(group).await;
     }
     run.align_copies().await;
+    run.report_moved_jobs(&first_run);
     let mut summary = run.summary;
     summary.kept.sort_unstable();
     if let Some(error) = run.first_failure
@@ -76,6 +82,7 @@ pub async fn back_up_account(
     }
     summary.record.ended_at = now();
     summary.record.write(&staging.path)?;
+    FirstRun::end(&staging.path)?;
     staging.finish(target)?;
     summary.elapsed = began.elapsed();
     Ok(summary)
@@ -96,6 +103,9 @@ fn begin_record(
     match &staging.earlier {
         Some(earlier) => {
             record.began_at.clone_from(&earlier.began_at);
+            // What moved between the saved streams stays missing. Only the counts are compared again.
+            record.unexplained.clone_from(&earlier.unexplained);
+            (record.unexplained).retain(|missing| !missing.starts_with(COUNTS_DIFFER));
             let streams = earlier.streams.iter();
             let saved = streams.filter(|(_, stream)| matches!(stream, StreamRecord::Saved { .. }));
             for (name, stream) in saved {
@@ -147,7 +157,7 @@ async fn complete_record(
     let listed = (selection.all.len() as u64, names.len() as u64);
     if record.counts_before.streams > listed.0 && record.counts_after.streams > listed.1 {
         record.unexplained.push(format!(
-            "the account counts {} streams, but lists only {}",
+            "{COUNTS_DIFFER} {} streams, but lists only {}",
             record.counts_after.streams, listed.1
         ));
     }

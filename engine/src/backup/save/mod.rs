@@ -3,6 +3,7 @@
 mod account_copies;
 mod account_order;
 mod account_queues;
+mod account_resume;
 pub(super) mod account_run;
 mod account_staging;
 pub(super) mod backup_account;

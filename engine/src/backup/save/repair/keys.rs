@@ -9,8 +9,8 @@ use super::merge::Repair;
 use super::objects::ChunkOwners;
 use super::subject_index::{SubjectHasher, SubjectIndex, is_chunk, is_meta};
 use crate::backup::error::Result;
-use crate::jetstream::{Lookup, SUBJECTS_PER_PAGE};
-use lifeboat_archive::{ArchiveFormat, Sequences, VisitStop};
+use crate::jetstream::Lookup;
+use lifeboat_archive::{ArchiveFormat, Sequences};
 
 /// The number of subjects that are read together. Their messages are read soon after their last one.
 const SUBJECTS_AT_ONCE: usize = 256;
@@ -201,36 +201,5 @@ impl Repair<'_> {
         let unused = owners.unused_chunks(&self.kept);
         self.kept -= &unused - self.additions.stored_among(unused.clone()).await?;
         Ok(())
-    }
-
-    /// Returns the subjects that the stream has and the result lacks. The subjects of a stream with more than one page of
-    /// them are not listed, because the server sorts all of them for each page.
-    pub(super) async fn lacking_subjects(&self) -> Result<Vec<String>> {
-        let (connection, stream) = (self.additions.connection, &self.additions.stream);
-        let info = connection.stream_info_json(stream).await;
-        let state = info.map_err(self.additions.failed())?["state"].take();
-        if state["num_subjects"].as_u64().unwrap_or(0) > SUBJECTS_PER_PAGE {
-            return Ok(Vec::new());
-        }
-        // If the eviction overtook the server's reader, an evicted message can be an old one of its subject.
-        let first = match self.received.scan.format {
-            ArchiveFormat::Block => 0,
-            ArchiveFormat::Message => state["first_seq"].as_u64().unwrap_or(0),
-        };
-        let (hasher, mut listed) = (SubjectHasher::default(), HashMap::new());
-        let listing = connection.list_subjects(stream, |subject| {
-            listed.insert(hasher.hash(subject.as_bytes()), subject);
-        });
-        listing.await.map_err(self.additions.failed())?;
-        let lacking = self.fold(listed, move |listed, message| {
-            if message.sequence >= first {
-                listed.remove(&hasher.hash(message.subject));
-            }
-            match listed.is_empty() {
-                true => Err(VisitStop::EndedEarly),
-                false => Ok(()),
-            }
-        });
-        Ok(lacking.await?.into_values().collect())
     }
 }

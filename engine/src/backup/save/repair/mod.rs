@@ -6,6 +6,7 @@
 mod additions;
 mod consumers;
 mod keys;
+mod lacking_subjects;
 mod merge;
 mod objects;
 mod subject_index;
@@ -146,7 +147,7 @@ async fn complete(
         repair.follow_tail(start).await
     } else if has_keys {
         repair.fill_keys().await
-    } else if is_evicted && repair.lacking_subjects().await?.is_empty() {
+    } else if is_evicted && !repair.may_lack_subjects().await? {
         // The limits of a busy stream remove messages all the time. That alone is no reason to write its archive again.
         Ok(())
     } else {
