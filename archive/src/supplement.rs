@@ -11,7 +11,8 @@ use std::sync::Arc;
 use super::error::{ArchiveError, Result};
 use super::message::Message;
 use super::sequences::Sequences;
-use super::visitor::VisitResult;
+use super::stats::MessageTotals;
+use super::visitor::{VisitResult, VisitStop};
 
 /// Messages to add to an archive: see [`Archive::with_supplement`](crate::Archive::with_supplement). Each takes about 60
 /// bytes of memory.
@@ -70,6 +71,22 @@ impl Supplement {
         let offset = self.file.metadata()?.len();
         self.file.write_all_at(content, offset)?;
         Ok(offset)
+    }
+
+    /// Returns the totals of the messages with these sequences.
+    ///
+    /// # Errors
+    /// Fails if the file can't be read.
+    pub fn totals(&self, sequences: &Sequences) -> Result<MessageTotals> {
+        let mut totals = MessageTotals::default();
+        let read = (self.reader(Some(sequences))).read_before(u64::MAX, &mut |message| {
+            totals.add(message);
+            Ok(())
+        });
+        match read {
+            Err(VisitStop::Error(error)) => Err(error),
+            Ok(()) | Err(VisitStop::EndedEarly) => Ok(totals),
+        }
     }
 
     /// Returns a reader of the messages in `live`, or of all messages.

@@ -40,38 +40,69 @@ pub(crate) enum Lookup {
     From(u64),
 }
 
+/// Lists each subject of a stream that has messages during the whole listing, and possibly others.
+pub(crate) struct SubjectPages<'a> {
+    connection: &'a Connection,
+    call: String,
+    /// Not set after the last page.
+    offset: Option<u64>,
+    /// The last subject that was returned.
+    listed: String,
+    repeats: u32,
+}
+
+impl SubjectPages<'_> {
+    /// Returns the next subjects, or nothing at the end.
+    pub(crate) async fn next(&mut self) -> Result<Option<Vec<String>>> {
+        while let Some(offset) = self.offset {
+            if self.repeats == MAX_REPEATS {
+                let reason = "the subjects change faster than they can be listed";
+                return Err(RequestError::unreadable(&self.call)(reason));
+            }
+            self.repeats += 1;
+            let body = json!({ "subjects_filter": ">", "offset": offset });
+            let timeout = self.connection.list_timeout();
+            let page: Page = (self.connection.read_within(&self.call, &body, timeout)).await?;
+            let subjects = page.state.subjects;
+            if offset > 0 && (subjects.keys().next()).is_none_or(|first| *first > self.listed) {
+                self.offset = Some(offset.saturating_sub(SUBJECTS_PER_PAGE / 2));
+                continue;
+            }
+            let end = offset + subjects.len() as u64;
+            self.offset = (end < page.total).then(|| end.saturating_sub(OVERLAP));
+            let new = subjects.into_keys().filter(|new| *new > self.listed);
+            let new: Vec<String> = new.collect();
+            if let Some(last) = new.last() {
+                (self.listed, self.repeats) = (last.clone(), 0);
+            }
+            return Ok(Some(new));
+        }
+        Ok(None)
+    }
+}
+
 impl Connection {
-    /// Passes each subject to `on_subject` that has messages during the whole listing, and possibly others.
+    pub(crate) fn subject_pages(&self, stream: &str) -> SubjectPages<'_> {
+        SubjectPages {
+            connection: self,
+            call: format!("STREAM.INFO.{stream}"),
+            offset: Some(0),
+            listed: String::new(),
+            repeats: 0,
+        }
+    }
+
+    /// Passes the subjects of all [pages](SubjectPages) to `on_subject`.
     pub(crate) async fn list_subjects(
         &self,
         stream: &str,
         mut on_subject: impl FnMut(String),
     ) -> Result<()> {
-        let call = format!("STREAM.INFO.{stream}");
-        let (mut offset, mut listed, mut repeats) = (0_u64, String::new(), 0);
-        while repeats < MAX_REPEATS {
-            let body = json!({ "subjects_filter": ">", "offset": offset });
-            let page: Page = self.read_within(&call, &body, self.list_timeout()).await?;
-            let subjects = page.state.subjects;
-            repeats += 1;
-            if offset > 0 && subjects.keys().next().is_none_or(|first| *first > listed) {
-                offset = offset.saturating_sub(SUBJECTS_PER_PAGE / 2);
-                continue;
-            }
-            let end = offset + subjects.len() as u64;
-            let last = subjects.keys().next_back().cloned().unwrap_or_default();
-            let new = subjects.into_keys().filter(|subject| *subject > listed);
-            new.for_each(&mut on_subject);
-            if end >= page.total {
-                return Ok(());
-            }
-            if last > listed {
-                (listed, repeats) = (last, 0);
-            }
-            offset = end.saturating_sub(OVERLAP);
+        let mut pages = self.subject_pages(stream);
+        while let Some(subjects) = pages.next().await? {
+            subjects.into_iter().for_each(&mut on_subject);
         }
-        let reason = "the subjects change faster than they can be listed";
-        Err(RequestError::unreadable(&call)(reason))
+        Ok(())
     }
 
     /// Reads one message for each lookup, several at a time. `on_message` receives the index of the lookup.

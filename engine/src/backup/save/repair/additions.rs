@@ -1,6 +1,6 @@
 //! Reads the messages that a repair adds to an archive, and keeps them on disk.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
 
 use crate::backup::error::{BackupError, Result};
@@ -26,8 +26,8 @@ pub(super) struct Saved {
     /// Created with the first message, because an account can have more queues than a process may open files.
     pub(super) supplement: Option<Supplement>,
     pub(super) sequences: Sequences,
-    /// The subjects of the messages, if the repair needs them.
-    pub(super) subjects: Option<HashSet<String>>,
+    /// The sequences of the messages by subject, if the repair needs them.
+    pub(super) subjects: Option<HashMap<String, BTreeSet<u64>>>,
     missing: BTreeSet<String>,
     unnamed: u64,
     failure: Option<ArchiveError>,
@@ -46,7 +46,8 @@ impl Saved {
         }
         self.sequences.insert(message.sequence);
         if let Some(subjects) = &mut self.subjects {
-            subjects.insert(message.subject.clone());
+            let sequences = subjects.entry(message.subject.clone()).or_default();
+            sequences.insert(message.sequence);
         }
         true
     }

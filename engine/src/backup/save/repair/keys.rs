@@ -3,11 +3,11 @@
 //! Reading the end of the stream never finishes, because frequently updated keys move on. A request for the last
 //! message of a subject always finds one.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 
 use super::merge::Repair;
 use super::objects::ChunkOwners;
-use super::subject_index::{SubjectHasher, SubjectIndex, is_chunk, is_meta};
+use super::subject_index::{SubjectHasher, SubjectIndex, is_chunk, is_meta, split_object_subject};
 use crate::backup::error::Result;
 use crate::jetstream::Lookup;
 use lifeboat_archive::{ArchiveFormat, Sequences};
@@ -18,7 +18,7 @@ const SUBJECTS_AT_ONCE: usize = 256;
 impl Repair<'_> {
     /// Gives each subject a state that it had during the backup.
     pub(super) async fn fill_keys(&mut self) -> Result<()> {
-        self.additions.saved.subjects = Some(HashSet::new());
+        self.additions.saved.subjects = Some(HashMap::new());
         self.fill_keys_once(false).await?;
         if !self.excess().await?.is_empty() {
             // Keys that were deleted during the backup have made room for new ones.
@@ -29,31 +29,34 @@ impl Repair<'_> {
     }
 
     async fn fill_keys_once(&mut self, checks_all: bool) -> Result<()> {
-        let index = self
-            .fold(SubjectIndex::default(), SubjectIndex::add)
-            .await?;
+        self.index = None;
+        let mut pages = (self.additions.connection).subject_pages(&self.additions.stream);
+        let indexing = self.fold(SubjectIndex::default(), SubjectIndex::add);
+        // The server sorts the subjects while the archive is read.
+        let (index, mut page) = tokio::join!(indexing, pages.next());
+        let index = index?;
         let removed = self.find_removed(&index, checks_all).await?;
         self.kept -= &removed;
         let (mut keys, mut metas) = (Vec::new(), Vec::new());
-        let listing =
-            (self.additions.connection).list_subjects(&self.additions.stream, |subject| {
-                let state = index.get(&subject);
-                if state.is_some_and(|state| !removed.contains(state.newest)) {
-                    return;
+        while let Some(subjects) = page.map_err(self.additions.failed())? {
+            for subject in subjects {
+                if (index.get(&subject)).is_some_and(|state| !removed.contains(state.newest)) {
+                    continue;
                 }
                 if is_meta(subject.as_bytes()) {
                     metas.push(subject);
                 } else if !is_chunk(subject.as_bytes()) {
                     keys.push(subject);
                 }
-            });
-        listing.await.map_err(self.additions.failed())?;
+            }
+            page = pages.next().await;
+        }
         let mut filled = self.read_subjects(&keys).await?;
         for meta in &metas {
             filled |= self.read_object(meta, &index).await?;
         }
         let hasher = index.hasher.clone();
-        drop(index);
+        self.index = Some(index).filter(SubjectIndex::has_every_message);
         self.keep(&filled);
         // A restored mirror continues after its last sequence, so no stored message before it may be absent.
         let mut gaps = Sequences::default();
@@ -154,17 +157,25 @@ impl Repair<'_> {
         Ok(found)
     }
 
-    /// Leaves each subject that got messages with one state: the current one if it is complete, else the one in `filled`,
-    /// else the archived one.
-    async fn drop_replaced(
-        &mut self,
+    /// Returns the kept sequences of each subject that got messages, and the chunks of all objects.
+    async fn changed_subjects(
+        &self,
         hasher: SubjectHasher,
-        filled: &Sequences,
-        between: &Sequences,
-    ) -> Result<()> {
-        let added = filled | between;
+    ) -> Result<(HashMap<u64, Vec<u64>>, ChunkOwners)> {
         let changed = self.additions.saved.subjects.iter().flatten();
-        let changed = changed.map(|subject| (hasher.hash(subject.as_bytes()), Vec::new()));
+        let is_key = |subject: &String| split_object_subject(subject.as_bytes()).is_none();
+        if let Some(index) = &self.index
+            && changed.clone().all(|(subject, _)| is_key(subject))
+        {
+            let changed = changed.map(|(subject, added)| {
+                let mut sequences = added.clone();
+                sequences.extend(index.get(subject).map(|state| state.newest));
+                sequences.retain(|sequence| self.kept.contains(*sequence));
+                (hasher.hash(subject.as_bytes()), Vec::from_iter(sequences))
+            });
+            return Ok((changed.collect(), ChunkOwners::default()));
+        }
+        let changed = changed.map(|(subject, _)| (hasher.hash(subject.as_bytes()), Vec::new()));
         let start = (changed.collect::<HashMap<_, _>>(), ChunkOwners::default());
         let collecting = self.fold(start, move |(changed, owners), message| {
             owners.add(message, &hasher);
@@ -175,7 +186,19 @@ impl Repair<'_> {
             }
             Ok(())
         });
-        let (changed, owners) = collecting.await?;
+        collecting.await
+    }
+
+    /// Leaves each subject that got messages with one state: the current one if it is complete, else the one in `filled`,
+    /// else the archived one.
+    async fn drop_replaced(
+        &mut self,
+        hasher: SubjectHasher,
+        filled: &Sequences,
+        between: &Sequences,
+    ) -> Result<()> {
+        let added = filled | between;
+        let (changed, owners) = self.changed_subjects(hasher).await?;
         let stored = match self.subject_limit() {
             1 => changed.values().filter_map(|all| all.last()).collect(),
             _ => {

@@ -8,13 +8,15 @@ use tracing::debug;
 
 use super::Remarks;
 use super::additions::Additions;
-use super::subject_index::SubjectHasher;
+use super::subject_index::{SubjectHasher, SubjectIndex};
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::save::receive::ReceivedArchive;
 use lifeboat_archive::model::count;
 use lifeboat_archive::offline::{BackupFiles, Metadata, RewriteOptions, RewriteSource};
-use lifeboat_archive::{Archive, Consumer, Message, Scan, Sequences, VisitResult, VisitStop};
+use lifeboat_archive::{
+    Archive, Consumer, Message, MessageTotals, Scan, Sequences, VisitResult, VisitStop,
+};
 
 /// The bytes that a stream with memory storage counts for a message, in addition to its content.
 const MEMORY_OVERHEAD: usize = 16;
@@ -31,6 +33,8 @@ pub(crate) struct Repair<'a> {
     pub(super) last_sequence: u64,
     pub(super) consumers: Vec<Consumer>,
     pub(super) notes: Vec<String>,
+    /// An index that has every kept message, except those that were added since.
+    pub(super) index: Option<SubjectIndex>,
 }
 
 impl<'a> Repair<'a> {
@@ -44,6 +48,7 @@ impl<'a> Repair<'a> {
             last_sequence: received.scan.last_sequence,
             consumers: received.scan.consumers.clone(),
             notes: Vec::new(),
+            index: None,
         })
     }
 
@@ -191,13 +196,42 @@ impl<'a> Repair<'a> {
         Ok((Some(self.write_archive(directory).await?), remarks))
     }
 
+    /// Returns the totals of the result, if they are known without reading the whole archive.
+    async fn indexed_totals(&self) -> Result<Option<MessageTotals>> {
+        let saved = &self.additions.saved;
+        let (Some(index), Some(supplement)) = (&self.index, &saved.supplement) else {
+            return Ok(None);
+        };
+        if !(self.kept.max()).is_some_and(|last| saved.sequences.contains(last)) {
+            return Ok(None);
+        }
+        let added = supplement.totals(&self.kept)?;
+        let first_time = self.fold(None, |first, message| {
+            *first = Some(message.time_ns);
+            Err(VisitStop::EndedEarly)
+        });
+        let totals = MessageTotals {
+            bytes: added.bytes + index.bytes_of(&(&self.kept - &saved.sequences)),
+            first_time_ns: first_time.await?,
+            last_time_ns: added.last_time_ns,
+        };
+        if cfg!(debug_assertions) {
+            let read = self.fold(MessageTotals::default(), |read, message| {
+                read.add(message);
+                Ok(())
+            });
+            assert_eq!(totals, read.await?);
+        }
+        Ok(Some(totals))
+    }
+
     async fn write_archive(&self, directory: &Path) -> Result<ReceivedArchive> {
         let received = self.received;
         let mut scan = Scan {
             live: self.kept.clone(),
             last_sequence: self.last_sequence,
             indexed_sequence: self.last_sequence,
-            totals: None,
+            totals: self.indexed_totals().await?,
             consumers: self.consumers.clone(),
             ..received.scan.clone()
         };

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::collections::hash_map::RandomState;
 use std::hash::BuildHasher as _;
 
-use lifeboat_archive::{ArchiveError, Message, VisitResult};
+use lifeboat_archive::{ArchiveError, Message, Sequences, VisitResult};
 
 /// Maximum number of subjects, which take up to 800 MiB.
 const MAX_SUBJECTS: usize = 14 << 20;
@@ -47,6 +47,8 @@ pub(super) fn is_chunk(subject: &[u8]) -> bool {
 pub(super) struct SubjectState {
     pub(super) messages: u64,
     pub(super) newest: u64,
+    /// The stored size of the newest message.
+    newest_bytes: u32,
     pub(super) is_object: bool,
 }
 
@@ -54,6 +56,8 @@ pub(super) struct SubjectState {
 pub(super) struct SubjectIndex {
     pub(super) hasher: SubjectHasher,
     subjects: HashMap<u64, SubjectState>,
+    /// Whether there are messages that it knows too little of: older ones of a subject, and those of objects.
+    is_partial: bool,
 }
 
 impl SubjectIndex {
@@ -64,6 +68,9 @@ impl SubjectIndex {
         subject.messages += 1;
         subject.is_object = is_meta(message.subject) || is_chunk(message.subject);
         subject.newest = message.sequence;
+        let bytes = u32::try_from(message.stored_bytes());
+        subject.newest_bytes = bytes.unwrap_or(0);
+        self.is_partial |= subject.messages > 1 || subject.is_object || bytes.is_err();
         if self.subjects.len() > MAX_SUBJECTS {
             return Err(ArchiveError::Unsupported {
                 what: String::from("a backup of this stream while its keys change"),
@@ -77,6 +84,19 @@ impl SubjectIndex {
     pub(super) fn get(&self, subject: &str) -> Option<SubjectState> {
         let hash = self.hasher.hash(subject.as_bytes());
         self.subjects.get(&hash).copied()
+    }
+
+    /// Whether it has every message, as for a bucket with a history of 1. The archive need not be read again then.
+    pub(super) fn has_every_message(&self) -> bool {
+        !self.is_partial
+    }
+
+    /// Returns the stored size of the newest messages with these sequences.
+    pub(super) fn bytes_of(&self, sequences: &Sequences) -> u64 {
+        let states = self
+            .states()
+            .filter(|state| sequences.contains(state.newest));
+        states.map(|state| u64::from(state.newest_bytes)).sum()
     }
 
     pub(super) fn states(&self) -> impl Iterator<Item = &SubjectState> {
