@@ -56,6 +56,10 @@ impl StreamCheck<'_> {
         let deliveries = stream.deliveries.iter();
         for delivery in deliveries.filter(|delivery| delivery.consumer == consumer) {
             let message = delivery.message;
+            // Acknowledgements are recorded by id, which messages of other clients can lack or share.
+            if self.index.is_foreign(message) {
+                continue;
+            }
             let acks = stream.acks.get(&(consumer, message.id.as_str()));
             let mut acks = acks.into_iter().flatten();
             let Some(acked) = acks.rfind(|acked| **acked < delivery.event) else {

@@ -13,13 +13,14 @@ use lifeboat_archive::model::ConsumerPosition;
 /// The index of a whole history.
 #[derive(Debug, Default)]
 pub(crate) struct HistoryIndex<'a> {
+    pub(crate) events: &'a [TimedEvent],
     pub(crate) streams: BTreeMap<&'a str, StreamIndex<'a>>,
     pub(crate) faults: Vec<Fault>,
     /// Disk snapshots by name, each with the events that started and finished it.
     pub(crate) snapshots: BTreeMap<&'a str, (EventNumber, Option<EventNumber>)>,
     /// The event that started the last disk rollback, and the name of its snapshot.
     pub(crate) rollback: Option<(EventNumber, &'a str)>,
-    /// Time of the last recovery after a fault.
+    /// Time at which a step last found a stream recovered after a fault.
     pub(crate) recovered_at_us: Option<u64>,
     /// Start and end of the workload.
     pub(crate) workload_us: Option<(u64, Option<u64>)>,
@@ -40,7 +41,10 @@ pub(crate) struct Fault {
 )]
 impl<'a> HistoryIndex<'a> {
     pub(crate) fn new(events: &'a [TimedEvent]) -> Self {
-        let mut index = Self::default();
+        let mut index = Self {
+            events,
+            ..Self::default()
+        };
         for (number, timed) in events.iter().enumerate() {
             index.add(number, timed.at_us, &timed.event);
         }

@@ -63,7 +63,7 @@ impl<'a> BucketRead<'a> {
         let read: BTreeSet<&str> = values.map(|value| value.subject.as_str()).collect();
         let missing = newest
             .iter()
-            .filter(|(subject, _)| !read.contains(*subject));
+            .filter(|(subject, _)| !read.contains(*subject) && !self.has_foreign_writer(subject));
         let missing = missing.map(|(subject, message)| {
             format!(
                 "{subject} is missing, although revision {} was acknowledged",
@@ -105,6 +105,15 @@ impl<'a> BucketRead<'a> {
         newest
     }
 
+    /// Whether another client has put or deleted a key.
+    fn has_foreign_writer(&self, subject: &str) -> bool {
+        let (index, stream) = (self.check.index, self.check.stream);
+        let stored =
+            (stream.replicas.values()).flat_map(|replica| replica.messages.iter().copied());
+        let mut known = stored.chain(stream.deliveries.iter().map(|delivery| delivery.message));
+        known.any(|message| message.subject == subject && index.is_foreign(message))
+    }
+
     /// Whether a message must be stored when the bucket is read.
     fn must_be_stored(&self, message: &AckedMessage<'_>) -> bool {
         if self.check.is_expired(message, self.end_us) {
@@ -136,9 +145,10 @@ impl<'a> BucketRead<'a> {
         let sent =
             sent.find(|(_, sent)| sent.payload == value.payload && sent.subject == value.subject);
         let Some((id, _)) = sent else {
-            return Some(format!(
-                "a value that was never published, at revision {revision}"
-            ));
+            let is_newest = newest.is_none_or(|newest| revision > newest.sequence);
+            let is_foreign = is_newest && self.has_foreign_writer(&value.subject);
+            return (!is_foreign)
+                .then(|| format!("a value that was never published, at revision {revision}"));
         };
         if let Some(reason) = stream.rejected.get(id) {
             return Some(format!("{id}, which was rejected: {reason}"));

@@ -4,6 +4,7 @@
 mod consumers;
 mod expectation;
 mod finding;
+mod foreign;
 mod index;
 mod kv_bucket;
 mod losses;
@@ -12,6 +13,8 @@ mod mirrors;
 mod object_store;
 mod record;
 mod recovery;
+mod recovery_point;
+mod recovery_time;
 mod stored_messages;
 mod stream_check;
 mod stream_events;
@@ -27,7 +30,9 @@ pub use recovery::WriteOutage;
 
 pub(crate) use index::{HistoryIndex, Replica, StreamIndex};
 pub(crate) use losses::losses;
-pub(crate) use recovery::{recovery_span, write_outage};
+pub(crate) use recovery::write_outage;
+pub(crate) use recovery_point::RecoveryMetrics;
+pub(crate) use recovery_time::recovery_span;
 
 use crate::history::{Event, LossScope, StepResult, TimedEvent};
 use crate::model::{Safety, StreamSource, TestResult};

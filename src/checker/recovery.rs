@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::Rules;
 use super::finding::{CheckReport, FindingKind};
 use super::index::HistoryIndex;
-use crate::history::LossScope;
+use super::recovery_time::recovery_span;
 
 /// Clients that publish nothing for that long have left a region.
 const ABSENT_AFTER_US: u64 = 1_000_000;
@@ -24,7 +24,7 @@ pub struct WriteOutage {
 
 /// Measures both times and compares them with their limits.
 pub(super) fn check(rules: &Rules, index: &HistoryIndex<'_>, report: &mut CheckReport) {
-    let recovery = recovery_span(rules.lost, index)
+    let recovery = recovery_span(rules.lost, &rules.streams, index)
         .map(|(fault, recovered)| Duration::from_micros(recovered.saturating_sub(fault)));
     report.metrics.recovery_seconds = recovery.map(|time| time.as_secs_f64());
     if let Some(limit) = rules.recovery_time {
@@ -48,14 +48,6 @@ fn compare(name: &str, measured: Option<Duration>, limit: Duration, report: &mut
         }
         None => report.not_checked(format!("the {name} could not be measured")),
     }
-}
-
-/// Returns the times of the first fault and of the last recovery, in microseconds since the drill started.
-pub(crate) fn recovery_span(lost: LossScope, index: &HistoryIndex<'_>) -> Option<(u64, u64)> {
-    // A stream that lost all its messages has not recovered, even if it accepts new ones.
-    let can_recover = lost != LossScope::BeforeFault;
-    let fault = index.faults.first().filter(|_| can_recover)?;
-    Some((fault.start_us, index.recovered_at_us?))
 }
 
 /// Returns the longest outage of any stream for the clients that were connected to each region, in seconds. An outage begins

@@ -144,6 +144,7 @@ impl<'a> StreamCheck<'a> {
     ) {
         let deliveries = self.stream.deliveries.iter();
         let altered: Vec<_> = deliveries
+            .filter(|delivery| !self.index.is_foreign(delivery.message))
             .filter_map(|delivery| Some((delivery, change_of(delivery.message)?)))
             .collect();
         report.metrics.altered += altered.len() as u64;
@@ -171,7 +172,8 @@ impl<'a> StreamCheck<'a> {
         for (node, replica) in &self.replicas {
             let mut violations: BTreeMap<FindingKind, Vec<String>> = BTreeMap::new();
             let mut ids = BTreeSet::new();
-            for message in &replica.messages {
+            let messages = replica.messages.iter();
+            for message in messages.filter(|message| !self.index.is_foreign(message)) {
                 let is_duplicate = !ids.insert(&message.id);
                 let duplicate = is_duplicate.then(|| (Duplicated, String::new()));
                 let others = violations_of(message).into_iter().flatten();
@@ -227,11 +229,18 @@ impl<'a> StreamCheck<'a> {
             let difference = match pairs.find(|(expected, message)| expected != message) {
                 None => format!("{} and {} messages", expected.len(), messages.len()),
                 Some((a, b)) if (&a.id, a.sequence) == (&b.id, b.sequence) => {
-                    format!("{} at sequence {} has different content", a.id, a.sequence)
+                    format!(
+                        "{} at sequence {} has different content",
+                        name_of(a),
+                        a.sequence
+                    )
                 }
                 Some((a, b)) => format!(
                     "{} at sequence {} and {} at sequence {}",
-                    a.id, a.sequence, b.id, b.sequence
+                    name_of(a),
+                    a.sequence,
+                    name_of(b),
+                    b.sequence
                 ),
             };
             let text = format!(
@@ -273,6 +282,14 @@ impl<'a> StreamCheck<'a> {
                 report.fail(FindingKind::ReplicaDivergence, text);
             }
         }
+    }
+}
+
+/// Returns the id of a message. Those of other clients may have none.
+fn name_of(message: &Fingerprint) -> &str {
+    match message.id.as_str() {
+        "" => "a message without id",
+        id => id,
     }
 }
 

@@ -182,6 +182,54 @@ impl HistoryBuilder {
     }
 }
 
+/// Stores and delivers a message of another client.
+fn add_foreign(history: &mut HistoryBuilder, id: &str) {
+    let sequence = history.stream.len() as u64 + 1;
+    let foreign = Fingerprint {
+        id: id.to_owned(),
+        ..message(1000 + sequence, sequence)
+    };
+    history.deliver(&foreign);
+    history.stream.push(foreign);
+}
+
+#[test]
+fn messages_of_other_clients_are_counted_and_compared_between_replicas() {
+    let end = |change: Change| {
+        let mut history = HistoryBuilder::new();
+        history.publish(1..=3);
+        for id in ["", "", "order-7", "order-7"] {
+            add_foreign(&mut history, id);
+        }
+        history.publish(4..=5).end(&[unchanged, change])
+    };
+    let (rules, events) = (rules(LossScope::Nothing, 2), end(unchanged));
+    assert_eq!(check(&rules, &events).findings, []);
+    let measured = RecoveryMetrics::measure(&rules, &HistoryIndex::new(&events));
+    assert_eq!(measured.foreign_messages, 4);
+    let changes: [Change; 2] = [
+        |stored| drop(stored.remove(3)),
+        |stored| stored[4].payload = Digest::of(b"other"),
+    ];
+    for change in changes {
+        let report = check(&rules, &end(change));
+        assert_eq!(kinds(&report), [FindingKind::ReplicaDivergence]);
+    }
+}
+
+#[test]
+fn recovery_point_is_the_age_of_the_oldest_message_that_the_fault_destroyed() {
+    let mut history = HistoryBuilder::new();
+    history.publish(1..=3).backup(3).publish(4..=6).fault();
+    history.publish(7..=8).restore(3).publish(9..=9);
+    let (rules, events) = (rules(LossScope::AfterBackup, 1), history.end(&[unchanged]));
+    assert_eq!(check(&rules, &events).metrics.lost, 5);
+    let measured = RecoveryMetrics::measure(&rules, &HistoryIndex::new(&events));
+    assert_eq!(measured.destroyed_in_recovery, 2);
+    // An event takes a microsecond: two more of message 4, eight of the next two, and two of the step.
+    assert_eq!(measured.recovery_point_seconds, Some(12e-6));
+}
+
 fn rules(lost: LossScope, replicas: usize) -> Rules {
     Rules {
         lost,

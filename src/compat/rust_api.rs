@@ -195,7 +195,7 @@ pub mod judge {
     }
 
     pub fn recovery_span(lost: LossScope, events: &[TimedEvent]) -> Option<(u64, u64)> {
-        current::recovery_span(lost, &HistoryIndex::new(events))
+        current::recovery_span(lost, &Default::default(), &HistoryIndex::new(events))
     }
 
     pub fn write_gap(events: &[TimedEvent]) -> Option<WriteGap> {

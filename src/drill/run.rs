@@ -15,7 +15,9 @@ use super::create_streams::create_streams;
 use super::step_sequence::{SkipRule, run_steps};
 use super::task_scope::TaskScope;
 use super::{final_read, free_space, replica_read_api};
-use crate::checker::{CheckReport, Rules, RunRecord, StreamRules, check};
+use crate::checker::{
+    CheckReport, HistoryIndex, RecoveryMetrics, Rules, RunRecord, StreamRules, check,
+};
 use crate::environment::{
     Artifacts, ArtifactsError, ClientSet, Clients, Clusters, DrillContext, DrillSettings,
     LoadCounters, ProgressListener, Publisher, Recorder, RunningWorkload, Servers,
@@ -148,7 +150,7 @@ where
     let source = recorded.as_ref().unwrap_or(source);
     let scenario = &source.scenario;
     listener.stage("checking the history");
-    let report = check_history(rules(scenario), artifacts.history()).await?;
+    let (report, recovery) = check_history(rules(scenario), artifacts.history()).await?;
     let record = RunRecord {
         scenario: scenario.name.clone(),
         guarantee: scenario.guarantee.clone(),
@@ -163,15 +165,19 @@ where
         elapsed_seconds: started.elapsed().as_secs_f64(),
         artifacts: artifacts.root().to_owned(),
     };
-    artifacts.conclude(&record)?;
+    artifacts.conclude(&record, recovery)?;
     Ok(record)
 }
 
 /// Checks a history in its own thread, so that the timing of parallel drills is not affected.
-async fn check_history(rules: Rules, path: PathBuf) -> Result<CheckReport, DrillError> {
+async fn check_history(
+    rules: Rules,
+    path: PathBuf,
+) -> Result<(CheckReport, RecoveryMetrics), DrillError> {
     let checking = tokio::task::spawn_blocking(move || {
         let events = read_history(&path)?;
-        Ok(check(&rules, &events))
+        let recovery = RecoveryMetrics::measure(&rules, &HistoryIndex::new(&events));
+        Ok((check(&rules, &events), recovery))
     });
     match checking.await {
         Ok(checked) => checked,
@@ -316,6 +322,8 @@ where
         workload.stop_consuming().await;
         listener.stage("waiting until replicas are equal");
         let holders = final_read::settle(context).await;
+        // The replicas can have become complete since the last poll.
+        context.poll().await;
         if on_hang == OnHang::End {
             context.wait_for_blocked_servers().await;
         }

@@ -4,8 +4,10 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use serde_json::json;
+
 use crate::artifacts::{create_run_directory, write_json};
-use crate::checker::RunRecord;
+use crate::checker::{RecoveryMetrics, RunRecord};
 
 #[derive(Debug, thiserror::Error)]
 #[error("can't write {}: {source}", path.display())]
@@ -85,9 +87,16 @@ impl Artifacts {
 
     /// Writes the result. Backups and stores are kept only if the result is unexpected: the history has everything
     /// that was read from them.
-    pub(crate) fn conclude(&self, record: &RunRecord) -> Result<(), ArtifactsError> {
+    pub(crate) fn conclude(
+        &self,
+        record: &RunRecord,
+        recovery: RecoveryMetrics,
+    ) -> Result<(), ArtifactsError> {
         let path = self.root.join("result.json");
-        write_json(&path, record).map_err(ArtifactsError::at(&path))?;
+        let result = serde_json::to_value(record).map_err(io::Error::from);
+        let mut result = result.map_err(ArtifactsError::at(&path))?;
+        result["recovery"] = json!(recovery);
+        write_json(&path, &result).map_err(ArtifactsError::at(&path))?;
         if !record.is_as_expected() {
             return Ok(());
         }

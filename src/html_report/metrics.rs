@@ -1,12 +1,15 @@
 //! The metrics of a run, and how they differ from those of its history, which is checked again.
 
+use std::collections::BTreeMap;
+use std::time::Duration;
+
 use maud::{Markup, html};
 
 use super::artifacts::RunArtifacts;
 use super::document::metric;
 use super::format::{number, optional_seconds};
 use super::losses;
-use crate::checker::{CheckReport, FindingKind, Metrics, check};
+use crate::checker::{CheckReport, FindingKind, HistoryIndex, Metrics, check, recovery_span};
 use crate::drill::rules;
 use crate::model::TestResult;
 
@@ -72,7 +75,18 @@ pub(super) fn differences(run: &RunArtifacts) -> Vec<String> {
     let (Some(record), Some(scenario)) = (&run.record, &run.scenario) else {
         return Vec::new();
     };
-    let checked = check(&rules(scenario), &run.events);
+    let mut checked = check(&rules(scenario), &run.events);
+    // Earlier releases ended the recovery time with the last step that waited for it.
+    let waited = recovery_span(
+        scenario.expect.lost,
+        &BTreeMap::new(),
+        &HistoryIndex::new(&run.events),
+    );
+    let waited =
+        waited.map(|(from, to)| Duration::from_micros(to.saturating_sub(from)).as_secs_f64());
+    if time(waited) == time(record.report.metrics.recovery_seconds) {
+        checked.metrics.recovery_seconds = waited;
+    }
     let pairs = values(&record.report).into_iter().zip(values(&checked));
     pairs
         .filter(|(stored, checked)| stored != checked)
@@ -82,12 +96,15 @@ pub(super) fn differences(run: &RunArtifacts) -> Vec<String> {
         .collect()
 }
 
+/// Formats a time in microseconds. Smaller differences are rounding errors of the JSON file.
+fn time(seconds: Option<f64>) -> String {
+    let microseconds = |seconds: f64| format!("{} s", (seconds * 1e6).round() / 1e6);
+    seconds.map_or_else(|| String::from("none"), microseconds)
+}
+
 /// Returns the names and the texts of all values.
 fn values(report: &CheckReport) -> Vec<(String, String)> {
     let metrics = &report.metrics;
-    // Smaller differences are rounding errors of the JSON file.
-    let microseconds = |seconds: f64| format!("{} s", (seconds * 1e6).round() / 1e6);
-    let time = |time: Option<f64>| time.map_or_else(|| String::from("none"), microseconds);
     let common = [
         ("result", report.result.to_string()),
         ("acknowledged", metrics.acknowledged.to_string()),

@@ -106,8 +106,8 @@ impl Timeline {
             consumers: consumers(events, &index, scenario, end_us),
             ..Self::default()
         };
-        let lost = scenario.map(|scenario| scenario.expect.lost);
-        let recovery = lost.and_then(|lost| recovery_span(lost, &index));
+        let rules = scenario.map(crate::drill::rules);
+        let recovery = rules.and_then(|rules| recovery_span(rules.lost, &rules.streams, &index));
         timeline.recovery = recovery.map(|(from, to)| (us_to_seconds(from), us_to_seconds(to)));
         // The number of faults before the current step.
         let mut earlier_faults = 0;
@@ -152,7 +152,7 @@ impl Timeline {
             // Before the first fault there is nothing to recover from.
             Event::Recovered { stream } if !self.faults.is_empty() => {
                 let recovery = marker(format!("{stream} recovered"));
-                // A restore and the wait after it report the same recovery. The recovery time ends with the last.
+                // A restore and the wait after it report the same recovery.
                 let fault_at = self.faults.last().map_or(0.0, |fault| fault.at);
                 (self.recoveries)
                     .retain(|known| known.at < fault_at || known.text != recovery.text);

@@ -97,7 +97,8 @@ impl Violation {
                 (stored[number].sequence, stored[other].sequence) = sequences;
             }
             Self::Invent => {
-                extra.id = String::from("invented");
+                // With an id of another form, it would be a message of another client.
+                extra.id = String::from("m999999");
                 stored.push(extra);
             }
         }

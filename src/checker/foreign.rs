@@ -1,0 +1,37 @@
+//! Recognises the messages of other clients than the workload. What they sent is unknown, so their messages are only
+//! compared between replicas, and counted.
+
+use std::collections::BTreeSet;
+
+use super::index::{HistoryIndex, StreamIndex};
+use lifeboat_archive::model::Fingerprint;
+
+impl HistoryIndex<'_> {
+    /// Whether another client published a message. The workload numbers its ids, and an id of that form is never foreign:
+    /// if the workload did not send it, a server has altered or invented it.
+    pub(super) fn is_foreign(&self, message: &Fingerprint) -> bool {
+        let id = message.id.as_str();
+        let is_own = |stream: &StreamIndex<'_>| {
+            let example = stream.sent.keys().next();
+            stream.sent.contains_key(id)
+                || example.is_some_and(|example| {
+                    prefix(example).is_some() && prefix(example) == prefix(id)
+                })
+        };
+        !self.streams.values().any(is_own)
+    }
+
+    /// Counts the foreign messages that any replica of a stream stores.
+    pub(super) fn count_foreign(&self, stream: &StreamIndex<'_>) -> u64 {
+        let stored = (stream.replicas.values()).flat_map(|replica| &replica.messages);
+        let foreign = stored.filter(|message| self.is_foreign(message));
+        let sequences: BTreeSet<u64> = foreign.map(|message| message.sequence).collect();
+        sequences.len() as u64
+    }
+}
+
+/// Returns an id without the number at its end.
+fn prefix(id: &str) -> Option<&str> {
+    let prefix = id.trim_end_matches(|character: char| character.is_ascii_digit());
+    (prefix.len() < id.len()).then_some(prefix)
+}

@@ -1,0 +1,71 @@
+//! Measures what a recovery has cost, apart from its time.
+
+use std::path::Path;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::Rules;
+use super::index::{Fault, HistoryIndex, StreamIndex};
+use super::losses::losses;
+
+/// More metrics of a drill. They are stored beside its [`RunRecord`](super::RunRecord), which can get no more fields.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub(crate) struct RecoveryMetrics {
+    /// Recovery point: the time from the acknowledgement of the oldest lost message until the fault. Not set without a
+    /// fault, or if a stream could not be read.
+    pub(crate) recovery_point_seconds: Option<f64>,
+    /// Lost messages that were published after the fault: the recovery has destroyed them. They are part of `lost`.
+    pub(crate) destroyed_in_recovery: u64,
+    /// Stored messages that other clients than the workload have published.
+    pub(crate) foreign_messages: u64,
+}
+
+impl RecoveryMetrics {
+    /// Reads them from the artifacts of a run. Earlier releases did not store them.
+    pub(crate) fn read(artifacts: &Path) -> Option<Self> {
+        #[derive(Deserialize)]
+        struct Stored {
+            recovery: RecoveryMetrics,
+        }
+        let text = std::fs::read(artifacts.join("result.json")).ok()?;
+        Some(serde_json::from_slice::<Stored>(&text).ok()?.recovery)
+    }
+
+    pub(crate) fn measure(rules: &Rules, index: &HistoryIndex<'_>) -> Self {
+        let (mut metrics, mut oldest_us) = (Self::default(), 0);
+        for losses in losses(rules, index) {
+            let stream = &index.streams[losses.stream.as_str()];
+            let Some(fault) = disaster(index, stream) else {
+                continue;
+            };
+            for lost in &losses.lost {
+                let message = &stream.acknowledged[lost.order];
+                if fault.end_event.is_some_and(|end| message.sent_event > end) {
+                    metrics.destroyed_in_recovery += 1;
+                } else {
+                    oldest_us = oldest_us.max(fault.start_us.saturating_sub(message.acked_at_us));
+                }
+            }
+        }
+        let published = (rules.streams.iter()).filter(|(_, rules)| rules.source.is_published());
+        let streams: Vec<_> = published
+            .filter_map(|(name, _)| index.streams.get(name.as_str()))
+            .collect();
+        let is_known = !index.faults.is_empty() && !streams.iter().any(|one| one.is_unread());
+        let oldest = std::time::Duration::from_micros(oldest_us);
+        metrics.recovery_point_seconds = is_known.then_some(oldest.as_secs_f64());
+        metrics.foreign_messages = streams.iter().map(|one| index.count_foreign(one)).sum();
+        metrics
+    }
+}
+
+/// Returns the fault from which a stream had to recover: the first one after the backup that was restored, or else the
+/// last one.
+fn disaster<'a>(index: &'a HistoryIndex<'_>, stream: &StreamIndex<'_>) -> Option<&'a Fault> {
+    let after_backup = stream
+        .restored_backup()
+        .and_then(|backup| (index.faults.iter()).find(|fault| fault.start_event > backup.event));
+    after_backup.or(index.faults.last())
+}
