@@ -175,6 +175,10 @@ fn invalid_arguments_are_rejected_before_a_drill_runs() {
         (&["r3-no-spar"][..], "did you mean `r3-no-spare`?"),
         (&["--server-version", "2.99"], "2.99"),
         (&["--partition", "4/3"], "`4/3` is not a partition"),
+        (
+            &["--repeat", "3", "--max-repeat", "2"],
+            "less than --repeat",
+        ),
         (&["--against", "missing.json"], "missing.json: not a matrix"),
         (
             &["--record", "no/such/record.json"],
@@ -218,4 +222,143 @@ fn negative_controls_fail() {
     let output = control("idle", &(idle + "[workload]\nrate = 1\n"));
     assert!(output.contains("expected 4"), "{output}");
     assert_eq!(lifeboat.leftovers(), [""; 0]);
+}
+
+/// A drill on one server that publishes 200 messages. `rest` follows its `[expect]` table.
+fn single_server(name: &str, steps: &str, rest: &str) -> String {
+    format!(
+        r#"
+name = "{name}"
+guarantee = "replica-repair"
+about = "The only server is stopped and started again."
+cluster = {{ nodes = 1 }}
+workload = {{ rate = 0 }}
+stream = [{{ name = "ORDERS", subjects = ["orders.>"] }}]
+step = [{{ publish = {{ stream = "ORDERS", messages = 200 }} }}, {steps}]
+
+[expect]
+lost = "nothing"
+{rest}
+"#
+    )
+}
+
+const KNOWN: &str = "[[expect.known]]\nserver = \"*\"\nresult = \"fail\"\nbecause = \"a test\"\n";
+const DAMAGE: &str = r#"{ kill = { node = "n1" } },
+    { corrupt = { node = "n1", stream = "ORDERS", what = "last block", how = "remove" } },
+    { start = { node = "n1" } }"#;
+const RESTART: &str = r#"{ stop = { node = "n1" } }, { start = { node = "n1" } }"#;
+
+#[test]
+fn a_known_failure_excuses_only_its_own_loss_and_step() {
+    let lifeboat = Lifeboat::new();
+    let home = lifeboat.home.path();
+    let steps = DAMAGE.replace("start", "expect_start_failure");
+    let write = |name: &str, bounds: &str| {
+        let text = single_server(name, &steps, &format!("{KNOWN}{bounds}"));
+        lifeboat.scenario(&format!("{name}.toml"), &text)
+    };
+    let within = "max_lost = 200\nsteps = [\"expect_start_failure\"]";
+    let files = [
+        write("within", within),
+        write("beyond", "max_lost = \"99%\"\nsteps = [\"kill\"]"),
+    ];
+    let options = [&*files[0], &*files[1], "--server-version", "2.15.1"];
+    let table = matrix(&lifeboat, &options).expect_code(10).json();
+    let bounds = "200 of 200 acknowledged messages are lost, but `max_lost` is 99%; \
+                  step expect_start_failure failed, but `steps` has only kill";
+    let read = |file: &str| fs::read_to_string(home.join("lifeboat-matrix").join(file)).unwrap();
+    let junit = read("junit.xml");
+    assert_eq!(junit.matches("<failure").count(), 1, "{junit}");
+    assert!(junit.contains(bounds), "{junit}");
+
+    // Reports of stored files agree.
+    let run = table["rows"][0]["cells"]["2.15.1"]["artifacts"].as_str();
+    for artifacts in [run.unwrap(), "lifeboat-matrix"] {
+        let html = lifeboat.call(&["report", artifacts, "--output", "-"]);
+        let html = html.expect_code(0).stdout;
+        assert!(html.contains(&format!("not excused: {bounds}")));
+    }
+    let merged = lifeboat.call(&["maintain", "merge", "lifeboat-matrix"]);
+    let merged = merged.expect_code(10).stdout;
+    assert!(merged.contains(bounds), "{merged}");
+
+    // Stored runs are judged by the current bounds, and --fail-on-known leaves no trace in them.
+    let stored = read("results.jsonl");
+    write("beyond", within);
+    let resume = |more: &[&str]| matrix(&lifeboat, &[&options[..], &["--resume"], more].concat());
+    let strict = resume(&["--fail-on-known"]).expect_code(10).stdout;
+    assert!(strict.contains("not excused: --fail-on-known"), "{strict}");
+    assert_eq!(read("junit.xml").matches("<failure").count(), 2);
+    assert_eq!(cells(&resume(&[]).expect_code(0).json()).len(), 2);
+    assert_eq!(read("results.jsonl"), stored);
+}
+
+#[test]
+fn known_failures_are_retested_on_newer_versions_and_can_be_refused() {
+    let lifeboat = Lifeboat::new();
+    let known = format!("{KNOWN}last_measured = \"2.14.6\"");
+    lifeboat.scenario("damaged.toml", &single_server("damaged", DAMAGE, &known));
+    lifeboat.scenario("fixed.toml", &single_server("fixed", RESTART, &known));
+    let run = |options: &[&str]| {
+        let drills = ["drill", "run", "damaged.toml", "fixed.toml"];
+        lifeboat.call(&[&drills[..], &["--server-version", "2.15.1"], options].concat())
+    };
+    let text = run(&[]).expect_code(0).stdout;
+    for line in [
+        "damaged on 2.15.1: known failure still failing in 1 of 1 run",
+        "fixed on 2.15.1: known failure not seen in 1 run",
+    ] {
+        assert!(text.contains(line), "{text}");
+    }
+    let strict = run(&["--fail-on-known", "--json", "--junit", "junit.xml"]);
+    let strict = strict.expect_code(10).json();
+    expect_valid("runs", &strict);
+    let as_expected = [0, 1].map(|run| strict["runs"][run]["as_expected"].as_bool());
+    assert_eq!(as_expected, [Some(false), Some(true)]);
+    assert_eq!(strict["retested"][0]["status"], "not-seen");
+    let junit = fs::read_to_string(lifeboat.home.path().join("junit.xml")).unwrap();
+    assert_eq!(junit.matches("--fail-on-known").count(), 1, "{junit}");
+}
+
+#[test]
+fn two_versions_are_compared_and_only_differences_are_repeated() {
+    let lifeboat = Lifeboat::new();
+    lifeboat.scenario("sound.toml", &single_server("sound", RESTART, ""));
+    lifeboat.scenario("damaged.toml", &single_server("damaged", DAMAGE, KNOWN));
+    // Purged messages return before 2.11.2 (nats-server#6778).
+    let purge = r#"{ purge = { stream = "ORDERS", keep = 50 } }, "#;
+    let steps = purge.to_owned() + &RESTART.replace("stop", "kill");
+    let known = KNOWN.replace('*', "<2.11.2");
+    lifeboat.scenario("purged.toml", &single_server("purged", &steps, &known));
+    let compare = |options: &[&str]| {
+        let command = ["drill", "matrix", "--resume", "--no-progress"];
+        let drills = ["damaged.toml", "purged.toml", "sound.toml"];
+        let versions = ["--server-version", "2.10.26,2.15.1"];
+        let called = lifeboat.call(&[&command[..], &drills, &versions, options].concat());
+        called.expect_code(0)
+    };
+    let runs = |table: &Value| -> Vec<_> { cells(table).iter().map(|cell| cell.2).collect() };
+    let once = compare(&["--repeat", "1", "--json"]).json();
+    assert_eq!(runs(&once), [1; 6]);
+    assert_eq!(once["comparisons"][0]["drills"][1]["trend"], "too-few-runs");
+
+    let table = compare(&["--json"]).json();
+    expect_valid("matrix", &table);
+    assert_eq!(runs(&table), [1, 1, 5, 5, 1, 1]);
+    let drills = &table["comparisons"][0]["drills"];
+    let trends = [&drills[0]["trend"], &drills[1]["trend"]];
+    assert_eq!(trends, ["still-failing", "fixed"]);
+
+    let resumed = compare(&[]);
+    assert!(!resumed.stderr.contains("repeating"), "{}", resumed.stderr);
+    let markdown = fs::read_to_string(lifeboat.home.path().join("lifeboat-matrix/matrix.md"));
+    let html = lifeboat.call(&["report", "lifeboat-matrix", "--output", "-"]);
+    let counts =
+        "0 newly failing, 0 worse, 1 fixed, 1 still failing, 0 too few runs to tell, 1 unchanged";
+    assert!(resumed.stdout.lines().next().unwrap().ends_with(counts));
+    for report in [resumed.stdout, markdown.unwrap(), html.stdout] {
+        assert!(report.contains(counts), "{report}");
+        assert!(report.contains(": fails in 0 of 5 runs, was 5 of 5 runs"));
+    }
 }

@@ -48,6 +48,28 @@ impl RunRecord {
         self.expected.is_met_by(self.result(), &self.failed_by())
     }
 
+    /// Explains why the known failure does not excuse the run.
+    pub(crate) fn objection(&self) -> Option<String> {
+        self.expected.objection(&self.failed_by())
+    }
+
+    /// Explains an unexpected result.
+    pub(crate) fn difference(&self) -> String {
+        match self.objection() {
+            Some(objection) => format!("not excused: {objection}"),
+            None => format!("expected {}", self.expected.result),
+        }
+    }
+
+    /// Makes `pass` the only expected result.
+    pub(crate) fn reject_known_failure(&mut self) {
+        if self.result() == TestResult::Pass {
+            self.expected.sometimes |= self.expected.result != TestResult::Pass;
+        } else if self.is_as_expected() {
+            self.expected = self.expected.clone().not_excused("--fail-on-known is set");
+        }
+    }
+
     /// Returns the kinds of findings that made the drill fail, without duplicates.
     pub fn failed_by(&self) -> Vec<FindingKind> {
         let findings = self.report.findings.iter();

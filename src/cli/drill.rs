@@ -42,6 +42,9 @@ pub(crate) enum Drill {
     ///
     /// By default it runs all built-in drills. Results are saved after each run; --resume continues an interrupted matrix.
     /// The directory contains matrix.json, matrix.md, junit.xml and the artifacts of all runs.
+    ///
+    /// For two versions, the result begins with the drills that are newly failing, worse, fixed or still failing, and
+    /// those with too few runs to tell.
     #[command(after_help = EXIT_CODES)]
     Matrix(DrillMatrix),
     /// Search for unknown defects of servers with random drills
@@ -85,6 +88,9 @@ pub(crate) struct DrillRun {
     /// Seed of all random choices [default: random]
     #[arg(long)]
     pub seed: Option<u64>,
+    /// Count known failures as failures, in the exit code and in all reports
+    #[arg(long)]
+    pub fail_on_known: bool,
     /// Directory for the artifacts
     #[arg(long, value_name = "DIR", default_value = "lifeboat-runs")]
     pub artifacts: PathBuf,
@@ -173,9 +179,14 @@ pub(crate) struct DrillMatrix {
     /// Number of drills to run in parallel [default: depends on idle CPU time and free memory]
     #[arg(long, short, value_parser = clap::value_parser!(u8).range(1..=64))]
     pub jobs: Option<u8>,
-    /// Number of runs of each drill and version; cells with different results are marked
-    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=1000))]
-    pub repeat: u16,
+    /// Number of runs of each drill and version; cells with different results are marked [default: 1]
+    #[arg(long, value_parser = clap::value_parser!(u16).range(1..=1000))]
+    pub repeat: Option<u16>,
+    /// Repeat drills that differ between versions until the difference is credible, up to this number of runs
+    ///
+    /// The default is 10 for two versions. With more versions, --repeat or --record, no runs are added by default.
+    #[arg(long, value_name = "RUNS", conflicts_with = "record", value_parser = clap::value_parser!(u16).range(1..=1000))]
+    pub max_repeat: Option<u16>,
     /// Run one part of the matrix, such as 1/3, to distribute it over several machines
     #[arg(long, value_name = "I/N", default_value = "1/1")]
     pub partition: String,

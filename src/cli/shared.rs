@@ -100,6 +100,9 @@ pub(crate) struct TableArgs {
     /// Write the last run of each cell as OpenMetrics text, for a collector that reads files
     #[arg(long, value_name = "FILE")]
     pub metrics: Option<PathBuf>,
+    /// Count known failures as failures, in the exit code and in all reports
+    #[arg(long)]
+    pub fail_on_known: bool,
     /// Print the table as JSON
     #[arg(long)]
     pub json: bool,

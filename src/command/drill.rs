@@ -20,7 +20,7 @@ use crate::drill::{ResourceCost, ResourcePool, check_requirements, run_drill};
 use crate::environment::DrillSettings;
 use crate::exit::Exit;
 use crate::model::TestResult;
-use crate::report::{drills_text, runs_as_json, summary};
+use crate::report::{RunsOutput, drills_text, summary};
 use crate::scenario::{Catalog, Scenario, Source};
 use crate::ui::{self, DrillProgress};
 
@@ -171,7 +171,7 @@ pub(super) fn print_runs(runs: &[RunRecord], as_json: bool) -> Result<(), Failur
     if !as_json {
         return Ok(ui::print(&summary(runs))?);
     }
-    let document = RUNS.with_old_keys(&runs_as_json(runs))?;
+    let document = RUNS.with_old_keys(&RunsOutput::new(runs))?;
     Ok(ui::print(&serde_json::to_string_pretty(&document)?)?)
 }
 

@@ -19,8 +19,10 @@ use crate::cli::{DrillMatrix, RuntimeArgs, ServerArgs, TableArgs};
 use crate::compat::drill_data::documents::MATRIX;
 use crate::drill::ResourcePool;
 use crate::exit::Exit;
-use crate::matrix::{Partition, PlannedRun, RUNS, Results, ResultsError, RunKey, Table, plan};
-use crate::report::{matrix_markdown, matrix_text, runs_as_junit, runs_as_metrics};
+use crate::matrix::{
+    Partition, PlannedRun, RUNS, Results, ResultsError, RunKey, Table, plan, repetitions,
+};
+use crate::report::{MatrixOutput, matrix_markdown, matrix_text, runs_as_junit, runs_as_metrics};
 use crate::scenario::Source;
 use crate::ui::{self, DrillProgress};
 use lifeboat_archive::model::count;
@@ -28,69 +30,67 @@ use lifeboat_archive::model::count;
 const MARKDOWN: &str = "matrix.md";
 const JUNIT: &str = "junit.xml";
 
+/// The most runs of a drill that differs between two versions. They confirm a failure in 6 of 10 runs.
+const MAX_REPEAT: u16 = 10;
+
 pub(super) async fn run(options: DrillMatrix) -> Outcome {
     let sources = select(&options.scenarios, |_| true)?;
     let versions = versions(&options.server_version)?;
+    let (rounds, max_rounds) = rounds(&options, versions.len())?;
     let partition = options.partition.parse::<Partition>();
     let partition = partition.map_err(|text| Failure::new(Exit::Usage, text))?;
     let destination = Destination::open(&options.table, Some(&options.out))?;
     let record = TrackRecord::open(options.record.as_deref(), &sources)?;
     let runtime = find_runtime(&options.runtime).await?;
-    let servers = find_servers(&versions, options.offline).await?;
+    let matrix = MatrixRunner {
+        servers: find_servers(&versions, options.offline).await?,
+        runner: Runner {
+            runtime,
+            artifacts: options.out.join(RUNS),
+            seed: None,
+            offline: options.offline,
+            pool: ResourcePool::for_jobs(options.jobs.map(usize::from)),
+            progress: DrillProgress::new(ui::can_draw(options.no_progress)),
+        },
+        options: &options,
+    };
     let runnable = runnable(&sources, runtime);
     // Partitions have to be the same on every machine, whatever it can run.
-    let mut planned = plan(&sources, &versions, options.repeat, partition);
+    let mut planned = plan(&sources, &versions, rounds, partition);
     planned.retain(|one| runnable.contains(one.source.scenario.name.as_str()));
     let mut results = Results::open(&options.out, options.resume)?;
     results.update_digests(&sources);
     let done = results.done();
-    let key = |one: PlannedRun| {
-        let key = one.key(sha256(&servers, &one), &options.runtime.runtime);
+    planned.retain(|one| {
+        let key = matrix.key(one);
         let on_record = record.as_ref().map_or(0, |record| record.run_count(&key));
         // The runs of a resumed matrix may be on record already.
-        let is_needed = done.contains(&key) || usize::from(one.round) > on_record;
-        is_needed.then_some((one, key))
-    };
-    let planned: Vec<_> = planned.into_iter().filter_map(key).collect();
-    results.retain(|done| planned.iter().any(|(_, key)| key == done));
+        done.contains(&key) || usize::from(one.round) > on_record
+    });
+    let keys: BTreeSet<_> = planned.iter().map(|one| matrix.key(one)).collect();
+    // Repetitions beyond the plan belong to its last round.
+    results.retain(|done| {
+        let (mut key, round) = (done.clone(), done.round);
+        key.round = round.min(rounds);
+        round <= max_rounds && keys.contains(&key)
+    });
     results.update_expected_results(&sources);
-    let missing = planned.iter().filter(|(_, key)| !done.contains(key));
-    let missing: Vec<_> = missing.collect();
+    planned.retain(|one| !done.contains(&matrix.key(one)));
     ui::status(&format!(
         "{} of {} on {}, part {partition}, {} of them done already",
-        count(planned.len() as u64, "run"),
+        count(keys.len() as u64, "run"),
         count(sources.len() as u64, "drill"),
         count(versions.len() as u64, "version"),
-        planned.len() - missing.len()
+        keys.len().saturating_sub(planned.len())
     ));
-    if !missing.is_empty() {
-        remove_table(&options.out)?;
+    matrix.run(&planned, &mut results).await?;
+    if max_rounds > rounds {
+        matrix.repeat(&sources, max_rounds, &mut results).await?;
     }
-    let artifacts = options.out.join(RUNS);
-    let runner = Runner {
-        runtime,
-        artifacts,
-        seed: None,
-        offline: options.offline,
-        pool: ResourcePool::for_jobs(options.jobs.map(usize::from)),
-        progress: DrillProgress::new(ui::can_draw(options.no_progress)),
-    };
-    let mut running = futures_util::stream::iter(missing.iter())
-        .map(|(one, key)| run_one(&runner, &servers, (one, key), options.repeat))
-        // The resource pool limits how many run at once.
-        .buffer_unordered(missing.len().max(1));
-    let mut runs = 0;
-    while let Some(finished) = running.next().await {
-        let (one, key, record) = finished?;
-        results.add(key.clone(), &one.source.scenario.about, record)?;
-        runs += 1;
-        ui::status(&format!("{runs} of {} runs", missing.len()));
-    }
-    drop(running);
     if let Some(record) = &record {
         record.add(&results)?;
     }
-    if planned.is_empty() && (partition != Partition::default() || record.is_some()) {
+    if keys.is_empty() && (partition != Partition::default() || record.is_some()) {
         // Empty results, so that CI jobs always find the files.
         ui::status("nothing to run");
         destination.write_files(&Table::default(), &[])?;
@@ -98,6 +98,88 @@ pub(super) async fn run(options: DrillMatrix) -> Outcome {
         return Ok(Exit::Done);
     }
     destination.write(&results)
+}
+
+/// The number of runs of every drill, and the most runs of one that differs between versions.
+fn rounds(options: &DrillMatrix, versions: usize) -> Result<(u16, u16), Failure> {
+    let rounds = options.repeat.unwrap_or(1);
+    let is_fixed = options.repeat.is_some() || options.record.is_some() || versions != 2;
+    let usage = |text| Err(Failure::new(Exit::Usage, text));
+    match options.max_repeat {
+        None if is_fixed => Ok((rounds, rounds)),
+        None => Ok((rounds, MAX_REPEAT)),
+        Some(_) if versions < 2 => {
+            usage("--max-repeat compares versions: add one to --server-version")
+        }
+        Some(most) if most < rounds => {
+            usage("--max-repeat is less than --repeat: raise it, or remove it")
+        }
+        Some(most) => Ok((rounds, most)),
+    }
+}
+
+/// Runs drills on the servers of a matrix.
+struct MatrixRunner<'a> {
+    runner: Runner,
+    servers: BTreeMap<Version, ServerBinary>,
+    options: &'a DrillMatrix,
+}
+
+impl MatrixRunner<'_> {
+    fn key(&self, one: &PlannedRun) -> RunKey {
+        let server = self.servers.get(&one.server);
+        let sha256 = server.map_or("", |server| server.sha256.as_str());
+        one.key(sha256, &self.options.runtime.runtime)
+    }
+
+    /// Adds each run to the results when it ends.
+    async fn run(&self, planned: &[PlannedRun], results: &mut Results) -> Result<(), Failure> {
+        if !planned.is_empty() {
+            remove_table(&self.options.out)?;
+        }
+        let mut running = futures_util::stream::iter(planned)
+            .map(|one| async move { (one, self.run_one(one).await) })
+            // The resource pool limits how many run at once.
+            .buffer_unordered(planned.len().max(1))
+            .enumerate();
+        while let Some((index, (one, record))) = running.next().await {
+            results.add(self.key(one), &one.source.scenario.about, record?)?;
+            ui::status(&format!("{} of {} runs", index + 1, planned.len()));
+        }
+        Ok(())
+    }
+
+    async fn run_one(&self, one: &PlannedRun) -> Result<RunRecord, Failure> {
+        let server = self.servers.get(&one.server).ok_or_else(|| {
+            let text = format!("nats-server {} was not found", one.server);
+            Failure::new(Exit::Unexpected, text)
+        })?;
+        let name = format!("{} {}", one.source.scenario.name, one.server);
+        let rounds = self.options.repeat.unwrap_or(1).max(one.round);
+        let name = run_name(&name, one.round.into(), rounds.into());
+        self.runner.run(&one.source, server, &name).await
+    }
+
+    /// Repeats the drills that differ between versions, until each is decided or has reached the limit.
+    async fn repeat(
+        &self,
+        sources: &[Source],
+        max_rounds: u16,
+        results: &mut Results,
+    ) -> Result<(), Failure> {
+        loop {
+            let planned = repetitions(sources, results, max_rounds);
+            if planned.is_empty() {
+                return Ok(());
+            }
+            let drills = planned.iter().map(|one| &one.source.scenario.name);
+            ui::status(&format!(
+                "repeating {} with too few runs to tell, up to {max_rounds} runs on each version",
+                count(drills.collect::<BTreeSet<_>>().len() as u64, "drill")
+            ));
+            self.run(&planned, results).await?;
+        }
+    }
 }
 
 async fn find_runtime(args: &RuntimeArgs) -> Result<Runtime, Failure> {
@@ -126,26 +208,6 @@ fn runnable(sources: &[Source], runtime: Runtime) -> BTreeSet<&str> {
     names.collect()
 }
 
-fn sha256<'a>(servers: &'a BTreeMap<Version, ServerBinary>, one: &PlannedRun) -> &'a str {
-    let server = servers.get(&one.server);
-    server.map_or("", |server| server.sha256.as_str())
-}
-
-async fn run_one<'a>(
-    runner: &Runner,
-    servers: &BTreeMap<Version, ServerBinary>,
-    (one, key): (&'a PlannedRun, &'a RunKey),
-    rounds: u16,
-) -> Result<(&'a PlannedRun, &'a RunKey, RunRecord), Failure> {
-    let server = servers.get(&one.server).ok_or_else(|| {
-        let text = format!("nats-server {} was not found", one.server);
-        Failure::new(Exit::Unexpected, text)
-    })?;
-    let name = format!("{} {}", one.source.scenario.name, one.server);
-    let name = run_name(&name, one.round.into(), rounds.into());
-    Ok((one, key, runner.run(&one.source, server, &name).await?))
-}
-
 /// Where the table of a matrix is written.
 pub(super) struct Destination<'a> {
     /// An earlier table, to mark changes.
@@ -153,6 +215,7 @@ pub(super) struct Destination<'a> {
     out: Option<&'a Path>,
     metrics: MetricsFile,
     as_json: bool,
+    fail_on_known: bool,
 }
 
 impl<'a> Destination<'a> {
@@ -163,15 +226,19 @@ impl<'a> Destination<'a> {
             out,
             metrics: MetricsFile::create(args.metrics.as_deref())?,
             as_json: args.json,
+            fail_on_known: args.fail_on_known,
         })
     }
 
     pub(super) fn write(self, results: &Results) -> Outcome {
-        let table = Table::from_runs(results.runs());
-        let runs: Vec<RunRecord> = results.runs().map(|(_, run)| run.clone()).collect();
+        let mut runs: Vec<RunRecord> = results.runs().map(|(_, run)| run.clone()).collect();
+        if self.fail_on_known {
+            runs.iter_mut().for_each(RunRecord::reject_known_failure);
+        }
+        let table = Table::from_runs(results.runs().map(|(about, _)| about).zip(&runs));
         self.write_files(&table, &runs)?;
         let text = || matrix_text(&table, self.earlier.as_ref());
-        let document = MATRIX.with_old_keys(&table)?;
+        let document = MATRIX.with_old_keys(&MatrixOutput::new(&table))?;
         print_result(self.as_json, || document, text)?;
         self.metrics.write(|| runs_as_metrics(&runs))?;
         Ok(exit_of(&runs))
@@ -180,7 +247,8 @@ impl<'a> Destination<'a> {
     fn write_files(&self, table: &Table, runs: &[RunRecord]) -> Result<(), Failure> {
         if let Some(out) = self.out {
             fs::create_dir_all(out)?;
-            let json = serde_json::to_string_pretty(&MATRIX.with_old_keys(table)?)?;
+            let json = MATRIX.with_old_keys(&MatrixOutput::new(table))?;
+            let json = serde_json::to_string_pretty(&json)?;
             let markdown = matrix_markdown(table, self.earlier.as_ref());
             let junit = runs_as_junit(runs)?;
             for (name, text) in [(TABLE, json), (MARKDOWN, markdown), (JUNIT, junit)] {

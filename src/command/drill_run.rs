@@ -70,7 +70,10 @@ pub(super) async fn run(options: DrillRun) -> Outcome {
     // This stops the servers of the others.
     drop(running);
     runs.sort_by_key(|(index, _)| *index);
-    let runs: Vec<RunRecord> = runs.into_iter().map(|(_, run)| run).collect();
+    let mut runs: Vec<RunRecord> = runs.into_iter().map(|(_, run)| run).collect();
+    if options.fail_on_known {
+        runs.iter_mut().for_each(RunRecord::reject_known_failure);
+    }
     print_runs(&runs, options.json)?;
     reports.write(|| ReportTexts {
         junit: runs_as_junit(&runs),

@@ -9,11 +9,11 @@ use super::format::{date, optional_seconds, parse_time, pluralize, result_class,
 use super::timeline::{StepSpan, Timeline};
 use super::{logs, losses, metrics, replicas, timeline_panels};
 use crate::checker::{
-    CheckReport, Finding, FindingKind, HistoryIndex, RunRecord, StreamIndex, check,
-    losses as find_losses,
+    CheckReport, Finding, HistoryIndex, RunRecord, StreamIndex, check, losses as find_losses,
 };
 use crate::drill::rules;
 use crate::history::{Event, StepResult, TimedEvent};
+use crate::matrix::RetestedFailure;
 use crate::report::headline;
 use crate::scenario::Catalog;
 
@@ -145,28 +145,14 @@ fn expectation(record: &RunRecord) -> Markup {
     let expected = &record.expected;
     html! {
         @if record.is_as_expected() { "Expected result." }
-        @else { b { "Unexpected result: " (difference(record)) "." } }
-        @if let Some(reason) = &expected.because {
-            " Known failure" @if expected.sometimes { " in some runs" } ": " (reason)
+        @else { b { "Unexpected result: " (record.difference()) "." } }
+        @if let Some(reason) = expected.cause() {
+            " Known failure"
+            @if let Some(retested) = RetestedFailure::in_runs([record]).first() { " " (retested.status) }
+            @else if expected.sometimes { " in some runs" }
+            ": " (reason)
         }
     }
-}
-
-/// Returns why a result is unexpected: the result itself, or findings that the known failure does not explain.
-fn difference(record: &RunRecord) -> String {
-    let expected = &record.expected;
-    if record.result() != expected.result {
-        return format!("expected {}", expected.result);
-    }
-    let names = |kinds: &[FindingKind]| {
-        let names: Vec<_> = kinds.iter().map(|kind| kind.id()).collect();
-        names.join(", ")
-    };
-    format!(
-        "found {}, expected only {}",
-        names(&record.failed_by()),
-        names(&expected.findings)
-    )
 }
 
 /// Lists incomplete artifacts, and differences between the result and the history.

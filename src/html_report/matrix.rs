@@ -25,9 +25,10 @@ pub(super) fn render(table: &Table, path: &Path) -> Markup {
         .collect();
     let title = format!("Lifeboat matrix: nats-server {}", versions.join(", "));
     let body = html! {
+        @if versions.len() == 2 { (matrix_changes::section(table)) }
         (versions_section(table))
         (unexpected_results(table))
-        (matrix_changes::section(table))
+        @if versions.len() > 2 { (matrix_changes::section(table)) }
         (drills(table))
     };
     Document {
@@ -153,19 +154,14 @@ fn unexpected_result(row: &Row, version: &str, cell: &Cell) -> Markup {
         .map(|kind| kind.id())
         .collect();
     let found: Vec<_> = found.into_iter().collect();
-    let expected: Vec<_> = cell
-        .expected
-        .findings
-        .iter()
-        .map(|kind| kind.id())
-        .collect();
     html! {
         li .fail[cell.failed > 0] {
             p .kind {
                 a href=(format!("#{}", drill_id(&row.scenario))) { b { (row.scenario) } } " on " (version)
                 " " span .muted {
                     (results.join(", ")) @if !found.is_empty() { " (" (found.join(", ")) ")" }
-                    "; expected " (cell.expected.result) @if !expected.is_empty() { " (" (expected.join(", ")) ")" }
+                    @if let Some(objection) = cell.objection() { "; not excused: " (objection) }
+                    @else { "; expected " (cell.expected.result) }
                 }
             }
             @if let Some(reason) = &cell.reason { p .detail { (reason) } }

@@ -9,7 +9,7 @@ use super::format::{
     number, optional_seconds, pluralize, result_class, result_symbol, short_date, to_f64,
 };
 use super::plot_style::{Canvas, DrawResult, PlotStyle, svg};
-use crate::matrix::{Cell, Row, RunSummary};
+use crate::matrix::{Cell, KnownStatus, Row, RunSummary};
 use crate::model::TestResult;
 
 /// The size of a sparkline.
@@ -62,6 +62,9 @@ fn mixed_results(cell: &Cell) -> String {
 /// Marks unexpected results and known failures.
 fn expectation(cell: &Cell) -> Markup {
     let is_expected = cell.is_as_expected();
+    if let Some(status) = KnownStatus::of(cell).filter(|_| is_expected) {
+        return html! { span .cell-note { "known failure " (status) } };
+    }
     let text = match (is_expected, &cell.expected.because) {
         (false, _) => "unexpected",
         (true, Some(_)) if cell.expected.sometimes => "known failure in some runs",
@@ -171,7 +174,7 @@ pub(super) fn history(version: &str, cell: &Cell) -> Markup {
     html! {
         div {
             h4 { (version) }
-            @if let Some(reason) = &cell.expected.because { p .muted { "Known failure: " (reason) } }
+            @if let Some(reason) = cell.expected.cause() { p .muted { "Known failure: " (reason) } }
             @if let Some(reason) = &cell.reason { p .muted .detail { "Finding: " (reason) } }
             @if let Some(lost) = lost {
                 p .muted { "Lost messages: " (lost.text(0, " – ")) }

@@ -1,107 +1,47 @@
-//! Changes from one server version to the next: different results, and much longer or shorter recovery times.
-
-use std::cmp::Ordering;
+//! The comparisons of each server version with the one before it.
 
 use maud::{Markup, html};
 
-use super::format::{drill_id, pluralize, seconds};
-use crate::matrix::{Cell, Change, Row, Table};
-use crate::model::TestResult;
+use super::format::{drill_id, pluralize};
+use crate::matrix::{ComparedDrill, Comparison, Table, Trend};
+use crate::report::comparison_counts;
 
-/// Longer lists are collapsed at first.
-const MAX_OPEN: usize = 12;
-
-/// A drill that changed between two versions.
-struct ChangedDrill<'a> {
-    scenario: &'a str,
-    text: String,
-    /// The new version compared to the old one. `Less` is worse.
-    trend: Ordering,
-}
-
-/// Renders the changes from each version to the next.
+/// Renders the comparisons, the newest first.
 pub(super) fn section(table: &Table) -> Markup {
+    let comparisons = Comparison::all(table);
     html! {
-        @if table.servers.len() > 1 {
+        @if !comparisons.is_empty() {
             section id="changes" {
                 h2 { "Changes between versions" }
+                @for comparison in comparisons.iter().rev() { (changes(comparison)) }
                 p .muted {
-                    "Drills with a different result, or with a median recovery time that more than doubled or halved and changed \
-                     by more than 5 s. With few runs, changes may be random."
-                }
-                @for pair in table.servers.windows(2) {
-                    @if let [old, new] = pair { (changes(table, &old.version, &new.version)) }
+                    "A difference counts if chance explains it with a probability of at most 1 % (Fisher's exact test). \
+                     Drills are not compared if they ran on only one version, or were changed between their runs."
                 }
             }
         }
     }
 }
 
-fn changes(table: &Table, old: &str, new: &str) -> Markup {
-    let changed: Vec<_> = table
-        .rows
-        .iter()
-        .filter_map(|row| changed_drill(row, old, new))
-        .collect();
-    let ran_on_both = |row: &&Row| row.cells.contains_key(old) && row.cells.contains_key(new);
-    let compared = table.rows.iter().filter(ran_on_both).count();
-    let not_compared = table.rows.len() - compared;
+fn changes(comparison: &Comparison) -> Markup {
     html! {
-        h3 { (old) " → " (new) }
-        @if compared == 0 { p { "No drill ran on both versions." } }
-        @else if changed.is_empty() { p { "No changes in " (pluralize(compared, "drill")) "." } }
-        @if not_compared > 0 { p .muted { (pluralize(not_compared, "drill")) " not compared, because they did not run on both versions." } }
-        (list("Worse", Ordering::Less, &changed))
-        (list("Better", Ordering::Greater, &changed))
-        (list("Different", Ordering::Equal, &changed))
+        h3 { (comparison.old) " → " (comparison.new) }
+        p { (comparison_counts(comparison)) "." }
+        @for (trend, name) in Trend::ALL {
+            (list(name, matches!(trend, Trend::NewlyFailing | Trend::Worse), &comparison.with(trend)))
+        }
     }
 }
 
-fn list(name: &str, trend: Ordering, changed: &[ChangedDrill<'_>]) -> Markup {
-    let changed: Vec<_> = changed
-        .iter()
-        .filter(|drill| drill.trend == trend)
-        .collect();
-    let is_open = trend == Ordering::Less && changed.len() <= MAX_OPEN;
+fn list(name: &str, is_open: bool, drills: &[&ComparedDrill]) -> Markup {
     html! {
-        @if !changed.is_empty() {
+        @if !drills.is_empty() {
             details .log open[is_open] {
-                summary { (name) ": " (pluralize(changed.len(), "drill")) }
-                ul .changes { @for drill in changed {
-                    li { a href=(format!("#{}", drill_id(drill.scenario))) { (drill.scenario) } ": " (drill.text) }
+                summary { (name) ": " (pluralize(drills.len(), "drill")) }
+                ul .changes { @for drill in drills {
+                    li { a href=(format!("#{}", drill_id(&drill.scenario))) { (drill.scenario) } ": " (drill.detail) }
                 } }
             }
         }
     }
-}
-
-fn changed_drill<'a>(row: &'a Row, old: &str, new: &str) -> Option<ChangedDrill<'a>> {
-    let (old, new) = (row.cells.get(old)?, row.cells.get(new)?);
-    let (text, trend) = match new.change_since(Some(old))? {
-        Change::New => return None,
-        Change::Result(_) => (
-            format!("{}, was {}", result(new), result(old)),
-            pass_rate(new).cmp(&pass_rate(old)),
-        ),
-        Change::Recovery(before) => {
-            let now = new.recovery_seconds.map_or(before, |range| range.median);
-            let text = format!("recovery time {}, was {}", seconds(now), seconds(before));
-            (text, before.total_cmp(&now))
-        }
-    };
-    Some(ChangedDrill {
-        scenario: &row.scenario,
-        text,
-        trend,
-    })
-}
-
-fn result(cell: &Cell) -> String {
-    let result = cell.result().map(|result: TestResult| result.to_string());
-    result.unwrap_or_else(|| format!("pass in {} of {} runs", cell.passed, cell.runs))
-}
-
-/// Returns the share of passed runs, in millionths.
-fn pass_rate(cell: &Cell) -> usize {
-    cell.passed.saturating_mul(1_000_000) / cell.runs.max(1)
 }

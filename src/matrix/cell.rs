@@ -1,5 +1,6 @@
 //! The cells of a matrix. Each summarizes the runs of one drill on one server version.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use schemars::JsonSchema;
@@ -9,9 +10,9 @@ use crate::checker::RunRecord;
 use crate::model::{ExpectedResult, FindingKind, TestResult};
 
 /// The minimum ratio of two recovery times that counts as a change.
-const MIN_RATIO: f64 = 2.0;
+pub(super) const MIN_RATIO: f64 = 2.0;
 /// The minimum difference in seconds. Leader elections cause random differences below it.
-const MIN_SECONDS: f64 = 5.0;
+pub(super) const MIN_SECONDS: f64 = 5.0;
 
 /// The runs of one drill on one server version.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -161,6 +162,13 @@ impl Cell {
             && results.all(|(result, _)| self.expected.is_met_by(result, &[]))
     }
 
+    /// Explains why the known failure does not excuse all runs.
+    pub(crate) fn objection(&self) -> Option<String> {
+        let kinds = self.history.iter().flat_map(|run| &run.failed_by);
+        let kinds: BTreeSet<_> = kinds.copied().collect();
+        self.expected.objection(&Vec::from_iter(kinds))
+    }
+
     /// Compares the cell with the one of an earlier matrix, if any, or of another version.
     pub fn change_since(&self, earlier: Option<&Self>) -> Option<Change> {
         let Some(earlier) = earlier else {
@@ -177,9 +185,11 @@ impl Cell {
 
     /// Summarizes the runs of one drill on one version. Returns nothing without runs.
     pub(super) fn new(runs: &[&RunRecord]) -> Option<Self> {
-        let notable = runs
-            .iter()
-            .find(|run| !run.is_as_expected())
+        // Summaries lack the numbers for the bounds of a known failure, so a run that broke one decides the expectation.
+        let mut all = runs.iter();
+        let not_excused = all.find(|run| run.expected.objection(&[]).is_some());
+        let notable = not_excused
+            .or_else(|| runs.iter().find(|run| !run.is_as_expected()))
             .or_else(|| runs.iter().find(|run| run.result() != TestResult::Pass));
         let last = runs.last()?;
         let reason = notable.and_then(|run| {
@@ -187,7 +197,7 @@ impl Cell {
             Some(worst.text.clone())
         });
         let history = runs.iter().map(|run| RunSummary::new(run)).collect();
-        let mut cell = Self::summarize(history, last.expected.clone());
+        let mut cell = Self::summarize(history, not_excused.unwrap_or(last).expected.clone());
         cell.drill_digest.clone_from(&last.drill_digest);
         cell.reason = reason;
         cell.artifacts = notable.map(|run| run.artifacts.clone());
@@ -195,9 +205,20 @@ impl Cell {
     }
 
     /// Adds later runs. If the drill was changed in the meantime, only the later runs remain.
-    pub(super) fn merge(self, later: Self) -> Self {
+    pub(super) fn merge(self, mut later: Self) -> Self {
         if self.drill_digest != later.drill_digest {
             return later;
+        }
+        // A broken bound stays on record, unless the known failure has another cause now, or the runs were judged again.
+        let mut failures = self
+            .history
+            .iter()
+            .filter(|run| run.result == TestResult::Fail);
+        if self.expected.objection(&[]).is_some()
+            && self.expected.cause() == later.expected.cause()
+            && !failures.all(|run| later.history.contains(run))
+        {
+            later.expected = self.expected.clone();
         }
         let notable = |cell: &Self| (cell.reason.clone(), cell.artifacts.clone());
         // The reason of an unexpected result is more important than that of a known failure.

@@ -2,16 +2,24 @@
 //! runs; it does not start servers.
 
 mod cell;
+mod comparison;
 mod digests;
+mod evidence;
+mod known_status;
 mod plan;
 mod results;
 #[cfg(test)]
 mod sample;
 mod table;
+#[cfg(test)]
+mod tests;
 
 pub use crate::compat::rust_api::kept_modules::matrix::*;
 pub use cell::{Cell, Change, Range, RunSummary};
+pub(crate) use comparison::{ComparedDrill, Comparison, Trend};
 pub(crate) use digests::CurrentDigests;
+pub(crate) use known_status::{KnownStatus, RetestedFailure};
+pub(crate) use plan::repetitions;
 pub use plan::{Partition, PlannedRun, plan};
 pub(crate) use results::RUNS;
 pub use results::{Results, ResultsError, RunKey};

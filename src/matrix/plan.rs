@@ -1,11 +1,14 @@
 //! Plans the runs of a matrix, and partitions them for several machines.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
 
 use semver::Version;
 
-use super::results::RunKey;
+use super::comparison::Comparison;
+use super::results::{Results, RunKey};
+use super::table::Table;
 use crate::scenario::Source;
 
 /// A planned run.
@@ -108,6 +111,40 @@ pub fn plan(
         }
     }
     runs
+}
+
+/// Plans one more run on both versions for each drill that differs between them, but not credibly. No drill runs more
+/// than `max_rounds` times on a version. A round that was interrupted is completed first.
+pub(crate) fn repetitions(
+    sources: &[Source],
+    results: &Results,
+    max_rounds: u16,
+) -> Vec<PlannedRun> {
+    let table = Table::from_runs(results.runs());
+    let done = results.done().into_iter();
+    let done: BTreeSet<_> = done
+        .map(|key| (key.scenario, key.server, key.round))
+        .collect();
+    let mut missing = BTreeSet::new();
+    for comparison in Comparison::all(&table) {
+        for name in comparison.undecided(&table) {
+            let mut rounds = (1..=max_rounds).map(|round| {
+                let versions = [&comparison.old, &comparison.new].into_iter();
+                let runs = versions.map(|server| (name.to_owned(), server.clone(), round));
+                runs.filter(|run| !done.contains(run)).collect::<Vec<_>>()
+            });
+            missing.extend(rounds.find(|runs| !runs.is_empty()).unwrap_or_default());
+        }
+    }
+    let planned = missing.into_iter().filter_map(|(name, server, round)| {
+        let source = sources.iter().find(|one| one.scenario.name == name)?;
+        Some(PlannedRun {
+            source: source.clone(),
+            server: server.parse().ok()?,
+            round,
+        })
+    });
+    planned.collect()
 }
 
 #[cfg(test)]

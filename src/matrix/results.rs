@@ -204,7 +204,7 @@ impl Results {
             if let (Some(source), Ok(version)) = (source, version) {
                 // A table would have two rows for a drill whose guarantee was renamed.
                 run.guarantee.clone_from(&source.scenario.guarantee);
-                run.expected = source.scenario.expect.result_for(&version);
+                run.expected = source.scenario.expected_result(&version, &run.report);
             }
         }
     }

@@ -1,7 +1,38 @@
 //! Creates run records for the tests of this module.
 
-use crate::checker::{CheckReport, Metrics, RunRecord};
-use crate::model::{ExpectedResult, TestResult};
+use super::table::Table;
+use crate::checker::{CheckReport, Finding, Metrics, RunRecord};
+use crate::model::{ExpectedResult, FindingKind, TestResult};
+
+pub(super) const OLD: &str = "2.14.6";
+pub(super) const NEW: &str = "2.15.1";
+
+/// Creates a table of two versions from the letters of [`runs`].
+pub(super) fn table(old: &str, new: &str) -> Table {
+    let runs = [runs(OLD, old), runs(NEW, new)].concat();
+    Table::from_runs(runs.iter().map(|run| ("description", run)))
+}
+
+/// Creates a run for each letter: `.` passes, `S` passes slowly, `d` has a damaged replica, `l` loses 10 messages, `L`
+/// loses 1000, and `?` is inconclusive.
+pub(super) fn runs(server: &str, letters: &str) -> Vec<RunRecord> {
+    let failed = |kind, lost| {
+        let (result, text) = (TestResult::Fail, String::new());
+        let mut run = run(server, result, 4.0);
+        run.report.findings.push(Finding { kind, result, text });
+        run.report.metrics.lost = lost;
+        run
+    };
+    let runs = letters.chars().map(|letter| match letter {
+        '.' => run(server, TestResult::Pass, 4.0),
+        'S' => run(server, TestResult::Pass, 30.0),
+        'd' => failed(FindingKind::Damaged, 0),
+        'l' => failed(FindingKind::LostSuffix, 10),
+        'L' => failed(FindingKind::LostPrefix, 1000),
+        _ => run(server, TestResult::Inconclusive, 4.0),
+    });
+    runs.collect()
+}
 
 /// Creates a run of the scenario `drill`, whose expected result is `pass`.
 pub(super) fn run(server: &str, result: TestResult, recovery: f64) -> RunRecord {

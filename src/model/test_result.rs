@@ -3,9 +3,15 @@
 use std::fmt;
 
 use schemars::JsonSchema;
+use semver::Version;
 use serde::{Deserialize, Serialize};
 
 use super::finding::FindingKind;
+
+// These introduce the remarks in `ExpectedResult::because`. Every release stores and shows that text, so it also judges
+// and explains the records of later ones correctly.
+const LAST_MEASURED: &str = "; last measured on nats-server ";
+const NOT_EXCUSED: &str = "; not excused: ";
 
 /// The result of a drill, a restore test, or a check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -36,12 +42,14 @@ impl fmt::Display for TestResult {
     }
 }
 
-/// The result that a scenario expects on a server version. It is `pass` unless a known failure applies.
+/// The result that a scenario expects on a server version. It is `pass` unless a known failure applies, and the run
+/// is within its bounds.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ExpectedResult {
     /// The expected result.
     pub result: TestResult,
-    /// The cause of the known failure, such as `nats-server#2792`.
+    /// The cause of the known failure, such as `nats-server#2792`. It is followed by the last measured version, if that
+    /// is older, and by the bounds that the run broke.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub because: Option<String>,
     /// Whether `pass` is expected too, because the failure does not occur in every run.
@@ -61,6 +69,58 @@ impl ExpectedResult {
         }
         let is_known = |kind: &FindingKind| self.findings.contains(kind);
         result == self.result && (self.findings.is_empty() || failed_by.iter().all(is_known))
+    }
+
+    /// The same known failure on a newer version than was measured, which may have fixed it.
+    pub(crate) fn last_measured_on(mut self, version: &Version) -> Self {
+        self.sometimes = true;
+        self.with_remark(LAST_MEASURED, &version.to_string())
+    }
+
+    /// Whether the server is newer than the last one on which the known failure was measured.
+    pub(crate) fn is_unmeasured(&self) -> bool {
+        self.cause()
+            .is_some_and(|text| text.contains(LAST_MEASURED))
+    }
+
+    /// The expectation of a run that the known failure does not excuse.
+    pub(crate) fn not_excused(mut self, reason: &str) -> Self {
+        (self.result, self.sometimes) = (TestResult::Pass, false);
+        self.with_remark(NOT_EXCUSED, reason)
+    }
+
+    fn with_remark(mut self, introduction: &str, text: &str) -> Self {
+        let because = self.because.get_or_insert_default();
+        because.extend([introduction, text]);
+        self
+    }
+
+    /// The cause of the known failure, without the bounds that a run broke.
+    pub(crate) fn cause(&self) -> Option<&str> {
+        self.because.as_ref()?.split(NOT_EXCUSED).next()
+    }
+
+    /// Explains why the known failure does not excuse findings: they are of other kinds, or they broke its bounds.
+    pub(crate) fn objection(&self, failed_by: &[FindingKind]) -> Option<String> {
+        let bounds = self.because.as_ref()?.split_once(NOT_EXCUSED);
+        let is_new =
+            |kind: &&FindingKind| !self.findings.is_empty() && !self.findings.contains(kind);
+        let new: Vec<_> = failed_by
+            .iter()
+            .filter(is_new)
+            .map(|kind| kind.id())
+            .collect();
+        let kinds = (!new.is_empty()).then(|| format!("`findings` lacks {}", new.join(", ")));
+        let texts = bounds.map(|(_, text)| text.to_owned()).into_iter();
+        let texts: Vec<_> = texts.chain(kinds).collect();
+        (!texts.is_empty()).then(|| texts.join("; "))
+    }
+}
+
+impl FindingKind {
+    /// Whether acknowledged messages are missing on all replicas.
+    pub(crate) fn is_loss(self) -> bool {
+        matches!(self, Self::LostPrefix | Self::LostMiddle | Self::LostSuffix)
     }
 }
 

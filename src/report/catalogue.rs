@@ -102,7 +102,16 @@ fn section(title: &str, sources: &[&Source], matrix: &Table) -> String {
             .expect
             .known
             .iter()
-            .map(|known| format!("{}: {}", known.server, known.because))
+            .map(|known| {
+                let loss = known.max_lost.iter();
+                let loss = loss.map(|bound| format!(" (at most {bound} lost)"));
+                format!(
+                    "{}: {}{}",
+                    known.server,
+                    known.because,
+                    loss.collect::<String>()
+                )
+            })
             .collect();
         let known = known.join("; ");
         let mut columns = vec![name.as_str(), &scenario.guarantee, &scenario.about];

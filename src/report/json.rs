@@ -7,12 +7,56 @@ use schemars::{JsonSchema, Schema, schema_for};
 use serde::Serialize;
 
 use crate::checker::{Finding, RunRecord};
-use crate::matrix::Table;
+use crate::matrix::{Comparison, RetestedFailure, Table};
 use crate::model::TestResult;
 use crate::restore_test::RestoreTest;
 use crate::scenario;
 
+/// The document that `drill matrix --json` prints, and `matrix.json`. Track records have only `servers` and `rows`.
+#[derive(Debug, Serialize, JsonSchema)]
+#[schemars(rename = "Table")]
+pub(crate) struct MatrixOutput<'a> {
+    /// Each server version compared with the one before it.
+    #[serde(default)]
+    comparisons: Vec<Comparison>,
+    /// Known failures on versions that are newer than the last measured one.
+    #[serde(default)]
+    retested: Vec<RetestedFailure>,
+    #[serde(flatten)]
+    table: &'a Table,
+}
+
+impl<'a> MatrixOutput<'a> {
+    pub(crate) fn new(table: &'a Table) -> Self {
+        Self {
+            comparisons: Comparison::all(table),
+            retested: RetestedFailure::in_table(table),
+            table,
+        }
+    }
+}
+
 /// The document that `drill run --json` prints.
+#[derive(Debug, Serialize, JsonSchema)]
+#[schemars(rename = "RunsDocument")]
+pub(crate) struct RunsOutput {
+    #[serde(flatten)]
+    runs: RunsDocument,
+    /// Known failures on versions that are newer than the last measured one.
+    #[serde(default)]
+    retested: Vec<RetestedFailure>,
+}
+
+impl RunsOutput {
+    pub(crate) fn new(runs: &[RunRecord]) -> Self {
+        Self {
+            runs: runs_as_json(runs),
+            retested: RetestedFailure::in_runs(runs),
+        }
+    }
+}
+
+/// The runs in the document that `drill run --json` prints.
 #[derive(Debug, Serialize, JsonSchema)]
 pub struct RunsDocument {
     /// The runs, in the order of the arguments.
@@ -38,9 +82,10 @@ pub struct RunDocument {
     pub result: TestResult,
     /// Expected result on this server version.
     pub expected: TestResult,
-    /// The known failure that explains an expected result other than `pass`.
+    /// The known failure on this version. If the run broke one of its bounds, `expected` is `pass`, and the text ends
+    /// with `not excused:` and the bound.
     pub because: Option<String>,
-    /// Whether the result is the expected one. A known failure must have the known findings.
+    /// Whether the result is the expected one. A known failure must have the known findings, and keep its bounds.
     pub as_expected: bool,
     /// Acknowledged messages.
     pub acknowledged: u64,
@@ -130,9 +175,9 @@ pub const SCHEMAS: [&str; 4] = ["matrix", "restore-test", "runs", "scenario"];
 /// Returns the schema of a document, or nothing for an unknown name.
 pub fn schema(name: &str) -> Option<Schema> {
     match name {
-        "matrix" => Some(schema_for!(Table)),
+        "matrix" => Some(schema_for!(MatrixOutput<'_>)),
         "restore-test" => Some(schema_for!(RestoreTest)),
-        "runs" => Some(schema_for!(RunsDocument)),
+        "runs" => Some(schema_for!(RunsOutput)),
         "scenario" => Some(scenario::schema()),
         _ => None,
     }

@@ -36,11 +36,7 @@ fn test_case(run: &RunRecord) -> TestCase {
             TestResult::Pass | TestResult::Fail => NonSuccessKind::Failure,
         };
         let mut status = TestCaseStatus::non_success(kind);
-        status.set_message(format!(
-            "{}, expected {}",
-            run.result(),
-            run.expected.result
-        ));
+        status.set_message(format!("{}, {}", run.result(), run.difference()));
         let findings = run.report.findings.iter();
         let texts: Vec<_> = findings.map(|finding| finding.text.as_str()).collect();
         status.set_description(texts.join("\n"));
@@ -53,5 +49,8 @@ fn test_case(run: &RunRecord) -> TestCase {
         case.add_property(Property::new(name, run.artifacts.display().to_string()));
     }
     case.add_property(Property::new("server_sha256", run.server_sha256.clone()));
+    if let Some(cause) = run.expected.cause() {
+        case.add_property(Property::new("known_failure", cause));
+    }
     case
 }

@@ -4,7 +4,7 @@ use comfy_table::presets::ASCII_MARKDOWN;
 use comfy_table::{ContentArrangement, Row, Table};
 
 use super::restore_test::{recovery_time, remarks, restore_test_table};
-use super::text::{counts, runs_table};
+use super::text::{counts, retested, runs_table};
 use crate::checker::RunRecord;
 use crate::restore_test::RestoreTest;
 
@@ -14,17 +14,18 @@ pub fn runs_markdown(runs: &[RunRecord]) -> String {
         format!("### Lifeboat drills: {}", counts(runs)),
         markdown_table(&runs_table(runs)),
     ];
+    parts.extend(markdown_list(&retested(runs)));
     for run in runs.iter().filter(|run| !run.is_as_expected()) {
         let findings = run.report.findings.iter();
         let lines: Vec<_> = findings
             .map(|finding| format!("- {}: {}", finding.result, escape(&finding.text)))
             .collect();
         parts.push(format!(
-            "**{} on {}**: {}, expected {}:\n\n{}",
+            "**{} on {}**: {}, {}:\n\n{}",
             escape(&run.scenario),
             escape(&run.server),
             run.result(),
-            run.expected.result,
+            escape(&run.difference()),
             lines.join("\n")
         ));
     }
@@ -72,6 +73,12 @@ pub fn restore_test_markdown(restore_test: &RestoreTest) -> String {
         parts.push(remarks.join("\n"));
     }
     parts.join("\n\n") + "\n"
+}
+
+/// Formats a list whose items stay text. Returns nothing without items.
+fn markdown_list(items: &[String]) -> Option<String> {
+    let items = items.iter().map(|item| format!("- {}", escape(item)));
+    items.reduce(|list, item| list + "\n" + &item)
 }
 
 /// Formats a table whose cells stay text.

@@ -3,21 +3,23 @@
 use comfy_table::presets::NOTHING;
 use comfy_table::{ContentArrangement, Table as TextTable};
 
+use super::comparison::{comparison_markdown, comparison_text};
 use super::markdown::{escape, markdown_table};
-use crate::matrix::{Cell, Change, Row, Table};
+use crate::matrix::{Cell, Change, KnownStatus, Row, Table};
 use crate::model::TestResult;
 
 /// Explains the marks in the cells.
 const LEGEND: &str = "! unexpected result   k known failure   s known failure in some runs   ~ different results   - not run";
 
-/// Formats a matrix as text: the table, the unexpected results, and the counts. Changes since an earlier matrix
-/// are marked.
+/// Formats a matrix as text: the comparison if it has two versions, the table, the unexpected results, and the counts.
+/// Changes since an earlier matrix are marked.
 pub fn matrix_text(table: &Table, earlier: Option<&Table>) -> String {
     let mut text_table = text_table(table, earlier);
     text_table
         .load_style(NOTHING)
         .set_content_arrangement(ContentArrangement::Dynamic);
-    let mut parts = vec![text_table.to_string(), LEGEND.to_owned()];
+    let mut parts = comparison_text(table);
+    parts.extend([text_table.to_string(), LEGEND.to_owned()]);
     let unexpected = unexpected_results(table);
     if !unexpected.is_empty() {
         parts.push(unexpected.join("\n"));
@@ -28,14 +30,15 @@ pub fn matrix_text(table: &Table, earlier: Option<&Table>) -> String {
 
 /// Formats a matrix in Markdown, with the known failures.
 pub fn matrix_markdown(table: &Table, earlier: Option<&Table>) -> String {
-    let mut parts = vec![
+    let mut parts = comparison_markdown(table);
+    parts.extend([
         markdown_table(&text_table(table, earlier)),
         format!("{LEGEND}\n\n{}", matrix_counts(table)),
-    ];
+    ]);
     let known: Vec<_> = table
         .cells()
         .filter_map(|(row, version, cell)| {
-            let because = cell.expected.because.as_ref()?;
+            let because = cell.expected.cause()?;
             let text = format!("{} on {version}: {because}", row.scenario);
             Some(format!("- {}", escape(&text)))
         })
@@ -104,7 +107,8 @@ fn cell_text(cell: &Cell, change: Option<&Change>) -> String {
         Change::Result(None) => String::from(" (was unstable)"),
         Change::Recovery(earlier) => format!(" (was {earlier:.1} s)"),
     });
-    let details = [recovery, lost, change].into_iter().flatten();
+    let status = KnownStatus::of(cell).map(|status| format!(", {status}"));
+    let details = [recovery, lost, status, change].into_iter().flatten();
     format!("{result}{mark}{}", details.collect::<String>())
 }
 
@@ -125,11 +129,14 @@ fn describe(row: &Row, version: &str, cell: &Cell) -> String {
     let reason = cell.reason.iter().map(|reason| format!(": {reason}"));
     let artifacts = cell.artifacts.iter();
     let artifacts = artifacts.map(|path| format!("; artifacts: {}", path.display()));
+    let difference = match cell.objection() {
+        Some(objection) => format!("not excused ({objection})"),
+        None => format!("expected {}", cell.expected.result),
+    };
     format!(
-        "{} on {version}: {}, expected {}{}",
+        "{} on {version}: {}, {difference}{}",
         row.scenario,
         results.join(", "),
-        cell.expected.result,
         reason.chain(artifacts).collect::<String>()
     )
 }

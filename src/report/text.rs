@@ -4,6 +4,7 @@ use comfy_table::{CellAlignment, ColumnConstraint, Table};
 
 use super::text_table;
 use crate::checker::RunRecord;
+use crate::matrix::RetestedFailure;
 use crate::model::{TestResult, quote_path};
 
 /// The number of findings that are shown for each run. The artifacts contain all of them.
@@ -39,9 +40,16 @@ pub fn summary(runs: &[RunRecord]) -> String {
     let mut parts = vec![runs_table(runs).to_string()];
     parts.extend(runs.iter().filter_map(findings));
     parts.extend(runs.iter().filter_map(regional_outages));
+    parts.extend(Some(retested(runs).join("\n")).filter(|text| !text.is_empty()));
     parts.push(counts(runs));
     parts.push(artifacts(runs));
     parts.join("\n\n")
+}
+
+/// States whether known failures still occur on versions that are newer than the last measured one.
+pub(super) fn retested(runs: &[RunRecord]) -> Vec<String> {
+    let retested = RetestedFailure::in_runs(runs);
+    retested.iter().map(ToString::to_string).collect()
 }
 
 /// The name of a column, its values, and whether they are numbers.
@@ -103,6 +111,7 @@ fn result(run: &RunRecord) -> String {
     match (&run.expected.because, run.is_as_expected()) {
         (Some(_), true) if result != TestResult::Pass => format!("{result} (known)"),
         (_, true) => result.to_string(),
+        (_, false) if run.objection().is_some() => format!("{result}, not excused"),
         (_, false) => format!("{result}, expected {}", run.expected.result),
     }
 }
@@ -112,12 +121,13 @@ fn findings(run: &RunRecord) -> Option<String> {
     let findings = &run.report.findings;
     // A known failure that happens only in some runs does not matter for a run that passed.
     let has_passed = run.result() == TestResult::Pass && run.is_as_expected();
-    let known = run.expected.because.as_ref().filter(|_| !has_passed);
+    let known = run.expected.cause().filter(|_| !has_passed);
     if findings.is_empty() && known.is_none() {
         return None;
     }
     let mut lines = vec![format!("{} on {}:", run.scenario, run.server)];
     lines.extend(known.map(|because| format!("  known failure: {because}")));
+    lines.extend(run.objection().map(|text| format!("  not excused: {text}")));
     let shown = findings.iter().take(MAX_FINDINGS);
     lines.extend(shown.map(|finding| format!("  {}: {}", finding.result, finding.text)));
     if findings.len() > MAX_FINDINGS {

@@ -1,5 +1,7 @@
 //! The built-in scenarios, and those in files of the user.
 
+mod known_failures;
+
 use std::ffi::OsStr;
 use std::fs;
 use std::io::Read as _;
@@ -198,6 +200,8 @@ fn read_text(path: &Path) -> Result<String, Diagnostic> {
 
 fn source(path: &Path, text: String) -> Result<Source, Diagnostic> {
     let scenario = load(path, &text)?;
+    let checked = scenario.check_known_steps();
+    checked.map_err(|error| Diagnostic::of(path, &text, error))?;
     let upgraded = scenario.upgraded.as_ref();
     Ok(Source {
         path: path.to_owned(),

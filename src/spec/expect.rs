@@ -1,5 +1,7 @@
 //! `[expect]`: the expected outcome of a drill.
 
+mod loss_bound;
+
 use std::time::Duration;
 
 use schemars::JsonSchema;
@@ -11,6 +13,7 @@ use super::scope::Effects;
 use super::values::Time;
 use crate::history::LossScope;
 use crate::model::{ExpectedResult, FindingKind, TestResult};
+use loss_bound::LossBound;
 
 const MIN_ACKNOWLEDGED: u64 = 100;
 const MAX_MIN_ACKNOWLEDGED: u64 = 10_000_000;
@@ -55,6 +58,38 @@ pub struct KnownFailure {
     /// The findings that the failure causes; others are unexpected [default: any]
     #[serde(default)]
     pub(crate) findings: Vec<FindingKind>,
+    /// Most lost messages, such as `500`, or `"10%"` of the acknowledged ones [default: any]
+    pub(crate) max_lost: Option<At<LossBound>>,
+    /// The steps that may fail, such as `wait_replicas` [default: any]
+    #[serde(default)]
+    pub(crate) steps: Vec<At<String>>,
+    /// Newest version on which it was measured; newer ones may also pass
+    #[schemars(with = "Option<String>", title = "version")]
+    pub(crate) last_measured: Option<Version>,
+}
+
+impl KnownFailure {
+    fn check(&self) -> Result<()> {
+        if self.because.trim().is_empty() {
+            return Err(self.because.error("the reason is empty"));
+        }
+        let causes = |is_it: fn(FindingKind) -> bool| {
+            self.findings.is_empty() || self.findings.iter().copied().any(is_it)
+        };
+        if let Some(bound) = &self.max_lost
+            && !causes(FindingKind::is_loss)
+        {
+            return Err(bound.error(
+                "`max_lost` has no effect: add `lost-prefix`, `lost-middle` or `lost-suffix` to `findings`",
+            ));
+        }
+        if let Some(step) = self.steps.first()
+            && !causes(|kind| kind == FindingKind::StepFailed)
+        {
+            return Err(step.error("`steps` has no effect: add `step-failed` to `findings`"));
+        }
+        Ok(())
+    }
 }
 
 #[derive(Debug, Clone)]
@@ -93,9 +128,7 @@ impl ExpectTable {
             Some(count) => count.in_range(1..=MAX_MIN_ACKNOWLEDGED, "messages")?,
             None => MIN_ACKNOWLEDGED,
         };
-        if let Some(known) = self.known.iter().find(|one| one.because.trim().is_empty()) {
-            return Err(known.because.error("the reason is empty"));
-        }
+        self.known.iter().try_for_each(KnownFailure::check)?;
         Ok(Expectations {
             lost,
             recovery_time: self.recovery_time.as_ref().map(|time| ***time),
@@ -110,21 +143,33 @@ impl Expectations {
     /// The expected result on a server version: pass, unless a failure is known. Pre-releases count as their
     /// release.
     pub fn result_for(&self, server: &Version) -> ExpectedResult {
-        let release = Version::new(server.major, server.minor, server.patch);
-        let mut known = self.known.iter();
-        match known.find(|known| known.server.matches(&release)) {
-            Some(known) => ExpectedResult {
-                result: known.result,
-                because: Some(known.because.to_string()),
-                sometimes: known.sometimes,
-                findings: known.findings.clone(),
-            },
-            None => ExpectedResult {
+        let Some(known) = self.known_failure(server) else {
+            return ExpectedResult {
                 result: TestResult::Pass,
                 because: None,
                 sometimes: false,
                 findings: Vec::new(),
-            },
+            };
+        };
+        let expected = ExpectedResult {
+            result: known.result,
+            because: Some(known.because.to_string()),
+            sometimes: known.sometimes,
+            findings: known.findings.clone(),
+        };
+        match &known.last_measured {
+            Some(last) if release(server) > release(last) => expected.last_measured_on(last),
+            Some(_) | None => expected,
         }
     }
+
+    /// The first known failure that applies to a server version.
+    pub(crate) fn known_failure(&self, server: &Version) -> Option<&KnownFailure> {
+        let mut known = self.known.iter();
+        known.find(|known| known.server.matches(&release(server)))
+    }
+}
+
+fn release(version: &Version) -> Version {
+    Version::new(version.major, version.minor, version.patch)
 }
