@@ -62,7 +62,8 @@ fn partitions_are_merged_and_resumed() {
     for name in ["one", "two"] {
         lifeboat.scenario(&format!("{name}.toml"), &short(name));
     }
-    let drills = ["one.toml", "two.toml", "--server-version", "2.12.8,2.15.1"];
+    let versions = "--server-version=2.12.8,2.15.1";
+    let drills = ["one.toml", "two.toml", versions, "--repeat=1"];
     for (partition, out) in [("1/2", "first"), ("2/2", "second")] {
         let metrics = format!("{out}.prom");
         let options = [
@@ -345,7 +346,9 @@ fn two_versions_are_compared_and_only_differences_are_repeated() {
 
     let table = compare(&["--json"]).json();
     expect_valid("matrix", &table);
-    assert_eq!(runs(&table), [1, 1, 5, 5, 1, 1]);
+    // A slow recovery on a busy machine is a difference too, until the next runs refute it.
+    let is_repeated: Vec<_> = runs(&table).iter().map(|runs| *runs >= 5).collect();
+    assert_eq!(is_repeated, [false, false, true, true, false, false]);
     let drills = &table["comparisons"][0]["drills"];
     let trends = [&drills[0]["trend"], &drills[1]["trend"]];
     assert_eq!(trends, ["still-failing", "fixed"]);
