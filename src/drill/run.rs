@@ -151,6 +151,7 @@ where
     let scenario = &source.scenario;
     listener.stage("checking the history");
     let (report, recovery) = check_history(rules(scenario), artifacts.history()).await?;
+    let expected = scenario.expected_result(&server.version, &report);
     let record = RunRecord {
         scenario: scenario.name.clone(),
         guarantee: scenario.guarantee.clone(),
@@ -161,7 +162,7 @@ where
         runtime: settings.runtime.to_string(),
         seed,
         report,
-        expected: scenario.expect.result_for(&server.version),
+        expected,
         elapsed_seconds: started.elapsed().as_secs_f64(),
         artifacts: artifacts.root().to_owned(),
     };
