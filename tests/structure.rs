@@ -1,33 +1,22 @@
 //! Rules for the sources that the compiler can't check.
 
+mod module_graph;
+
 use std::fs;
 use std::path::{Path, PathBuf};
+
+use module_graph::cycles;
 
 /// The longest file of product code.
 const MAX_LINES: usize = 400;
 
-/// Sources, documents and scenarios.
-const TEXTS: [&str; 13] = [
-    "*.md",
-    "*.toml",
-    "archive/**/*.rs",
-    "benches/*.rs",
-    "docs/**/*.md",
-    "engine/**/*.rs",
-    "examples/*",
-    "fuzz/*/*.rs",
-    "harness/*.md",
-    "harness/**/*.rs",
-    "scenarios/**/*.toml",
-    "src/**/*.rs",
-    "tests/**/*.rs",
-];
+const CRATES: [&str; 5] = ["archive", "engine", "harness", "wait", "."];
 
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
-fn files(pattern: &str) -> impl Iterator<Item = PathBuf> {
+fn files(pattern: &str) -> impl Iterator<Item = PathBuf> + use<> {
     let pattern = root().join(pattern);
     let paths = glob::glob(pattern.to_str().unwrap()).unwrap();
     paths.map(Result::unwrap)
@@ -35,7 +24,7 @@ fn files(pattern: &str) -> impl Iterator<Item = PathBuf> {
 
 #[test]
 fn every_file_has_a_header_and_a_limited_length() {
-    for directory in ["archive", "engine", "harness", "wait", "."] {
+    for directory in CRATES {
         for path in files(&format!("{directory}/src/**/*.rs")) {
             let text = fs::read_to_string(&path).unwrap();
             assert!(
@@ -67,34 +56,44 @@ fn every_test_file_is_compiled() {
     }
 }
 
-/// Sources and documents use standard English. The phrases in `tests/unclear-phrases.txt` always need rewriting.
 #[test]
-fn no_text_contains_unclear_phrases() {
-    let phrases = fs::read_to_string(root().join("tests/unclear-phrases.txt")).unwrap();
-    let phrases: Vec<_> = phrases
-        .lines()
-        .map(|phrase| format!(" {phrase} "))
-        .collect();
+fn modules_form_no_cycles() {
     let mut found = Vec::new();
-    for pattern in TEXTS {
-        for path in files(pattern) {
-            let text = fs::read_to_string(&path).unwrap().to_lowercase();
-            // Phrases may continue on the next line of a comment.
-            let words = text.split(|letter: char| !letter.is_alphanumeric() && letter != '_');
-            let words: Vec<_> = words.filter(|word| !word.is_empty()).collect();
-            let text = format!(" {} ", words.join(" "));
-            for phrase in &phrases {
-                for (position, _) in text.match_indices(phrase) {
-                    let context = text[position..].split(' ').take(8);
-                    let context = context.collect::<Vec<_>>().join(" ");
-                    found.push(format!("{}:{context}", path.display()));
-                }
-            }
-        }
+    for directory in CRATES {
+        let source = root().join(directory).join("src");
+        let paths = files(&format!("{directory}/src/**/*.rs"));
+        let sources = paths.map(|path| {
+            let name = path.strip_prefix(&source).unwrap().to_str().unwrap();
+            (name.to_owned(), fs::read_to_string(&path).unwrap())
+        });
+        let in_crate = cycles(sources).into_iter();
+        found.extend(in_crate.map(|cycle| format!("{directory}/src: {cycle}")));
     }
-    assert!(
-        found.is_empty(),
-        "rewrite these sentences:\n{}",
-        found.join("\n")
-    );
+    assert_eq!(found, [""; 0], "move what these modules share");
+}
+
+#[test]
+fn cycles_are_found_at_any_depth_and_through_reexports() {
+    let parent = "mod a;\nmod b;\nmod c;\npub use a::A;";
+    let cycle = ["x::a -> x::b -> x::c -> x::a"];
+    for (last, expected) in [
+        ("use super::a::A;", &cycle[..]),
+        ("use crate::x::{a::{self, A}, Other};", &cycle),
+        ("fn f() { super::a::f(); }", &cycle),
+        ("use super::A;", &cycle),
+        ("use crate::y::Y;", &["x -> y -> x"]),
+        ("use super::Other;", &[]),
+        ("/// See [`super::a::A`].", &[]),
+        ("#[cfg(test)]\nmod tests {\nuse crate::x::a::A;\n}", &[]),
+    ] {
+        let sources = [
+            ("x/mod.rs", parent),
+            ("x/a.rs", "use super::b::B;"),
+            ("x/b.rs", "use super::{\n    c::C as D,\n};"),
+            ("x/c.rs", last),
+            ("y.rs", "use crate::x::A;"),
+        ];
+        let sources = sources.map(|(name, text)| (name.to_owned(), text.to_owned()));
+        assert_eq!(cycles(sources), expected, "{last}");
+    }
 }

@@ -9,6 +9,7 @@ use std::sync::OnceLock;
 use semver::Version;
 use serde::{Deserialize, Serialize};
 
+use super::faults::{essential_faults, faults, has_in_order};
 use super::features::features;
 use super::schedule::Schedule;
 use super::short_timers::original_version;
@@ -17,30 +18,8 @@ use crate::checker::FindingKind;
 use crate::model::TestResult;
 use crate::scenario::{Catalog, Scenario};
 use crate::spec::Diagnostic;
-use crate::steps::Step;
 use lifeboat_archive::model::RetentionPolicy;
 
-/// Steps that don't cause a defect, but let it show.
-pub(super) const SUPPORTING_STEPS: [&str; 16] = [
-    "publish",
-    "run",
-    "wait_replicas",
-    "wait_leader_change",
-    "recover",
-    "start",
-    "start_all",
-    "resume",
-    "heal",
-    "free_disk",
-    "name_node",
-    "name_replicas",
-    "copy_disk",
-    "expect_rejection",
-    "expect_no_replacement",
-    "wait_unavailable",
-];
-/// The name of the most frequent fault.
-const KILL: &str = "kill";
 /// What servers log at every start or shutdown, or during every election.
 const USUAL_WARNINGS: [&str; 5] = [
     "Metalayer blocking snapshot",
@@ -255,6 +234,11 @@ impl ExploredDefect {
         self.rates.get(server).map(|rate| rate.failed > 0)
     }
 
+    /// Whether no built-in drill shows it. The track record has the rates of the others.
+    pub(crate) fn is_new(&self) -> bool {
+        self.similar_drill.is_none()
+    }
+
     /// The steps that cause the defect.
     pub(crate) fn faults(&self) -> &[String] {
         self.failure.faults()
@@ -301,34 +285,6 @@ impl ExploredDefect {
         let closest = similar.min_by_key(|drill| features(&drill.setup).len());
         closest.map(|drill| drill.name.clone())
     }
-}
-
-/// Returns what can cause a defect, in order. How nodes stop, and how many, makes no difference here.
-pub(super) fn faults(steps: &[Step]) -> Vec<String> {
-    let steps = steps.iter();
-    let faults = steps.filter(|step| !SUPPORTING_STEPS.contains(&step.name()));
-    let faults = faults.map(|step| match step.name() {
-        "kill_all" | "stop" => String::from(KILL),
-        _ => step.fault(),
-    });
-    faults.collect()
-}
-
-/// Whether a drill with these faults has all faults of another one, in the same order.
-pub(super) fn has_in_order(faults: &[String], others: &[String]) -> bool {
-    let mut faults = faults.iter();
-    others
-        .iter()
-        .all(|other| faults.any(|fault| fault == other))
-}
-
-/// Returns the kinds of faults that distinguish a defect from others. Most of them need a stopped node, too.
-fn essential_faults(faults: &[String]) -> BTreeSet<String> {
-    let mut faults = BTreeSet::from_iter(faults.iter().cloned());
-    if faults.len() > 1 {
-        faults.remove(KILL);
-    }
-    faults
 }
 
 /// Returns the last warnings and errors of all servers, with the names of the nodes.

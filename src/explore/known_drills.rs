@@ -2,8 +2,9 @@
 
 use semver::Version;
 
+use super::faults::{faults, has_in_order};
 use super::features::{features, stream_features};
-use super::finding::{Failure, faults, has_in_order};
+use super::finding::Failure;
 use crate::model::TestResult;
 use crate::scenario::{Catalog, Scenario};
 use crate::spec::{Setup, StreamSpec};

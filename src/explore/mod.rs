@@ -2,6 +2,7 @@
 //! fail. Start with [`Session`].
 
 mod exploration;
+mod faults;
 mod features;
 mod finding;
 mod first_version;

@@ -10,7 +10,7 @@ use semver::Version;
 use serde::{Deserialize, Serialize};
 
 use super::Mode;
-use super::finding::SUPPORTING_STEPS;
+use super::faults::SUPPORTING_STEPS;
 use super::settings::{BUSY_WORKLOAD, Setting, Table, busy_workload, draw_settings};
 use crate::drill::SkipRule;
 use crate::scenario::{Source, load};

@@ -7,10 +7,10 @@ use std::time::{Duration, Instant};
 use futures_util::StreamExt as _;
 use lifeboat_wait::pause_for;
 
+use super::collect_upstreams;
 use super::facts::{Facts, StreamFacts};
 use super::replica_counts::Agreement;
 use super::text::names;
-use super::upstreams;
 use crate::jetstream::{Connection, ConsumerInfo, RequestError, StreamListing};
 use lifeboat_archive::model::{NameFilter, PLACEHOLDER_PREFIX};
 
@@ -53,7 +53,7 @@ pub async fn observe(
     facts.streams.retain(|stream| !is_placeholder(stream));
     collect_consumers(connection, &mut facts).await;
     refresh_overtaken(connection, &mut facts).await;
-    upstreams::collect(connection, &mut facts).await;
+    collect_upstreams::collect(connection, &mut facts).await;
     let mut poller = None;
     match system {
         None => facts.skip_check(

@@ -8,6 +8,7 @@ mod check_regions;
 mod check_servers;
 mod check_upstreams;
 mod collect;
+mod collect_upstreams;
 mod coverage;
 mod facts;
 mod finding;

@@ -1,0 +1,66 @@
+//! Compares mirrors, and streams with sources, with the streams that they copy. The `lag` that servers report is 0 while a
+//! copy is disconnected, so it says nothing about a lost region.
+
+use futures_util::StreamExt as _;
+
+use super::facts::{Facts, StreamFacts};
+use super::upstreams::{MirrorProgress, Upstream, name_of};
+use crate::jetstream::{Connection, RequestError, UpstreamInfo};
+
+/// The most concurrent requests. Each may take a whole timeout if a region is lost.
+const MAX_CONCURRENT: usize = 32;
+
+/// Requests the state of all upstreams. Those that were deleted are left out: their copies are archives.
+pub(super) async fn collect(connection: &Connection, facts: &mut Facts) {
+    let streams = facts.streams.iter().enumerate();
+    let copied = streams.flat_map(|(index, stream)| {
+        let upstreams = stream.info.iter().flat_map(|info| info.upstreams());
+        upstreams.map(move |upstream| (index, stream, upstream))
+    });
+    let requests = copied.map(|(index, stream, upstream)| async move {
+        let progress = compare(connection, stream, upstream).await;
+        (index, upstream.clone(), progress)
+    });
+    let requests: Vec<_> = requests.collect();
+    let responses = futures_util::stream::iter(requests).buffered(MAX_CONCURRENT);
+    let responses: Vec<_> = responses.collect().await;
+    for (index, info, progress) in responses {
+        let progress = match progress {
+            Ok(progress) => progress,
+            Err(error) if error.is_stream_not_found() => continue,
+            Err(error) => {
+                let copy = &facts.streams[index].name;
+                let check = format!("whether {copy} has all messages of {}: {error}", info.name);
+                // Right after its election, the leader of the copy does not know either whether the upstream is lost.
+                let is_denied = matches!(error, RequestError::PublishDenied(_));
+                if info.last_seen().is_some() || is_denied {
+                    facts.skip_check(check);
+                } else {
+                    facts.check_unanswered(check);
+                }
+                None
+            }
+        };
+        let upstream = Upstream { info, progress };
+        facts.streams[index].upstreams.push(upstream);
+    }
+}
+
+async fn compare(
+    connection: &Connection,
+    copy: &StreamFacts,
+    upstream: &UpstreamInfo,
+) -> Result<Option<MirrorProgress>, RequestError> {
+    let last = name_of(upstream).last_sequence(connection).await?;
+    let mirror = copy.info.as_ref().filter(|info| info.is_full_mirror());
+    let (Some(before), Some(last)) = (mirror, last) else {
+        return Ok(None);
+    };
+    // New messages reach the mirror between the requests.
+    let after = connection.stream_info(&copy.name).await?;
+    Ok(Some(MirrorProgress {
+        upstream: last,
+        before: before.state.last_seq,
+        after: after.state.last_seq,
+    }))
+}
