@@ -58,26 +58,13 @@ fn run_passing(scenario: &str) -> Value {
     run
 }
 
-/// Runs a drill with a fault that not all runtimes and machines support. Returns the run unless the drill was
-/// inconclusive for that reason.
+/// Runs a built-in drill that has the expected result, and loses nothing.
 #[track_caller]
-fn run_if_supported(scenario: &str, result: &str) -> Option<Value> {
-    let lifeboat = Lifeboat::new();
-    let arguments = ["drill", "run", scenario, "--json", "--no-progress"];
-    let called = lifeboat.call(&arguments);
-    let run = called.json()["runs"][0].clone();
-    assert_eq!(lifeboat.leftovers(), [""; 0]);
-    let findings = run["findings"].to_string();
-    if findings.contains("not supported here") {
-        let _called = called.expect_code(11);
-        assert_eq!(run["result"], "inconclusive");
-        assert_eq!(run["acknowledged"], 0, "the drill started: {run}");
-        return None;
-    }
-    let _called = called.expect_code(0);
+fn run_without_loss(scenario: &str, result: &str) -> Value {
+    let run = run(&Lifeboat::new(), scenario, 0);
     assert_eq!(run["result"], result, "{run}");
     assert_eq!(run["lost"], 0, "{run}");
-    Some(run)
+    run
 }
 
 #[test]
@@ -132,19 +119,30 @@ fn single_replica_without_a_backup_is_lost() {
 }
 
 #[test]
+#[ignore = "needs root or containers"]
 fn replica_on_a_full_disk_recovers_after_a_restart() {
-    run_if_supported("r3-disk-full-restarted", "pass");
+    run_without_loss("r3-disk-full-restarted", "pass");
 }
 
 #[test]
+#[ignore = "needs root or containers"]
 fn server_does_not_start_with_a_read_only_store() {
-    run_if_supported("r3-store-read-only", "pass");
+    run_without_loss("r3-store-read-only", "pass");
 }
 
 #[test]
+#[ignore = "needs containers"]
 fn server_recovers_after_it_ran_out_of_memory() {
-    let run = run_if_supported("r3-out-of-memory", "pass");
-    assert_eq!(run.is_some(), runtime() == "container");
+    run_without_loss("r3-out-of-memory", "pass");
+}
+
+#[test]
+fn a_drill_that_the_runtime_does_not_support_is_inconclusive() {
+    let options = ["--runtime", "process"];
+    let run = run_with(&Lifeboat::new(), "r3-out-of-memory", &options, 11);
+    let findings = run["findings"].to_string();
+    assert!(findings.contains("not supported here"), "{findings}");
+    assert_eq!(run["acknowledged"], 0, "the drill started: {run}");
 }
 
 #[test]

@@ -91,14 +91,8 @@ fn special_files_and_huge_files_are_rejected() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn full_disk_ends_a_drill_and_is_its_reason() {
-    // The file system is mounted in its own namespace.
-    let isolated = ["--map-root-user", "--mount", "true"];
-    let can_mount = Command::new("unshare").args(isolated).status();
-    if !can_mount.is_ok_and(|status| status.success()) {
-        eprintln!("SKIPPED: this user can't mount file systems");
-        return;
-    }
     let lifeboat = Lifeboat::new();
     // The drill only ends earlier if the disk is full.
     let text = r#"
@@ -122,6 +116,7 @@ lost = "nothing"
 replicas = 3
 "#;
     let scenario = lifeboat.scenario("long.toml", text);
+    // The file system is mounted in its own namespace.
     let mut command = Command::new("unshare");
     command.args(["--map-root-user", "--mount", "sh", "-c"]);
     command.arg(

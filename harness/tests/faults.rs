@@ -1,13 +1,12 @@
 //! Tests of faults that need a capability: full disks, read-only stores and memory limits.
 //!
-//! They use the runtime in `LIFEBOAT_RUNTIME`. If the runtime lacks a capability, they only check that the start
-//! is rejected.
+//! They use the runtime in `LIFEBOAT_RUNTIME`. The profiles `root` and `container` of nextest run the ignored ones.
 
 use std::time::Duration;
 
 use async_nats::Client;
 use lifeboat_harness::wait::{Probe, until};
-use lifeboat_harness::{Capability, Cluster, Error, NodeState, StoreArea};
+use lifeboat_harness::{Capability, Cluster, Error, NodeState, Runtime, StoreArea};
 use serde_json::{Value, json};
 
 use crate::support::{TIMEOUT, connect, create_stream, publish, request, start, wait_replica};
@@ -15,32 +14,24 @@ use crate::support::{TIMEOUT, connect, create_stream, publish, request, start, w
 /// The disk size. It is small enough to be filled up quickly, and large enough for the files of the server.
 const DISK_SIZE: u64 = 16 << 20;
 
-/// Starts a cluster that requires a capability. Returns `None` if the capability is missing.
-async fn start_with(required: Capability) -> Option<Cluster> {
+/// Starts a cluster that requires a capability.
+async fn start_with(required: Capability) -> Cluster {
     let builder = Cluster::builder().require([required]);
     let builder = if required == Capability::FullDisk {
         builder.disk_size(DISK_SIZE)
     } else {
         builder
     };
-    match builder.start().await {
-        Ok(cluster) => Some(cluster),
-        Err(Error::Unsupported { capability, reason }) => {
-            assert_eq!(capability, required);
-            assert!(!reason.is_empty());
-            None
-        }
-        Err(error) => panic!("{error}"),
-    }
+    builder.start().await.unwrap()
 }
 
 /// Like [`start_with`], and creates a stream with three replicas and ten messages. Also returns a client of `n1`.
-async fn start_with_stream(required: Capability) -> Option<(Cluster, Client)> {
-    let cluster = start_with(required).await?;
+async fn start_with_stream(required: Capability) -> (Cluster, Client) {
+    let cluster = start_with(required).await;
     let client = connect(&cluster, "n1").await;
     create_stream(&client, "S", 3).await;
     publish(&client, "S", 10).await;
-    Some((cluster, client))
+    (cluster, client)
 }
 
 /// Whether the server of a node has disabled `JetStream`.
@@ -51,10 +42,9 @@ async fn is_jetstream_disabled(cluster: &Cluster, node: &str) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root or containers"]
 async fn full_disk_disables_jetstream_until_a_restart() {
-    let Some((cluster, client)) = start_with_stream(Capability::FullDisk).await else {
-        return;
-    };
+    let (cluster, client) = start_with_stream(Capability::FullDisk).await;
     let node = cluster.node("n2");
     node.fill_disk().await.unwrap();
     // The server notices at its next write.
@@ -92,10 +82,9 @@ async fn fill_disk_requires_a_disk_size() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root or containers"]
 async fn wiped_disk_can_be_filled_again_after_a_restart() {
-    let Some((cluster, _client)) = start_with_stream(Capability::FullDisk).await else {
-        return;
-    };
+    let (cluster, _client) = start_with_stream(Capability::FullDisk).await;
     let node = cluster.node("n2");
     node.kill().await.unwrap();
     node.wipe().await.unwrap();
@@ -107,10 +96,9 @@ async fn wiped_disk_can_be_filled_again_after_a_restart() {
 
 /// Without its disk, the directory of the node is on the disk of the machine.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root or containers"]
 async fn fill_disk_fails_after_a_wipe() {
-    let Some(cluster) = start_with(Capability::FullDisk).await else {
-        return;
-    };
+    let cluster = start_with(Capability::FullDisk).await;
     let node = cluster.node("n2");
     node.kill().await.unwrap();
     node.wipe().await.unwrap();
@@ -171,10 +159,9 @@ async fn cancelled_node_start_leaves_no_server() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root or containers"]
 async fn server_does_not_start_with_a_read_only_store() {
-    let Some((cluster, _client)) = start_with_stream(Capability::ReadOnlyStore).await else {
-        return;
-    };
+    let (cluster, _client) = start_with_stream(Capability::ReadOnlyStore).await;
     let node = cluster.node("n2");
     let running = node.set_read_only(true).await;
     assert!(matches!(running, Err(Error::IllegalTransition { .. })));
@@ -193,10 +180,9 @@ async fn server_does_not_start_with_a_read_only_store() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs containers"]
 async fn server_that_exceeds_its_memory_limit_is_killed() {
-    let Some(cluster) = start_with(Capability::MemoryLimit).await else {
-        return;
-    };
+    let cluster = start_with(Capability::MemoryLimit).await;
     let client = connect(&cluster, "n1").await;
     let config = json!({
         "name": "M",
@@ -228,4 +214,18 @@ async fn wait_exit_times_out_while_the_server_runs() {
     let waited = node.wait_exit(Duration::from_millis(200)).await;
     assert!(matches!(waited, Err(Error::Timeout { .. })), "{waited:?}");
     assert_eq!(node.state().unwrap(), NodeState::Running);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_missing_capability_prevents_the_start() {
+    let builder = Cluster::builder().runtime(Runtime::Process);
+    let error = builder
+        .require([Capability::MemoryLimit])
+        .start()
+        .await
+        .err();
+    assert!(
+        matches!(&error, Some(Error::Unsupported { capability: Capability::MemoryLimit, reason }) if reason.contains("container")),
+        "{error:?}"
+    );
 }

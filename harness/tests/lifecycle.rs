@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use lifeboat_harness::wait::{Probe, until};
-use lifeboat_harness::{Cluster, Error, NodeState, Result, Runtime, StoreArea};
+use lifeboat_harness::{Cluster, ClusterBuilder, Error, NodeState, Result, Runtime, StoreArea};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
@@ -93,11 +93,13 @@ async fn reload_applies_new_lines_to_running_and_stopped_nodes() {
     cluster.wait_ready(TIMEOUT).await.unwrap();
 }
 
+/// For tests that need the files or the ports of this machine, whatever `LIFEBOAT_RUNTIME` selects.
+fn processes() -> ClusterBuilder {
+    Cluster::builder().runtime(Runtime::Process)
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn clients_can_use_tls() {
-    if Runtime::from_env().unwrap() != Runtime::Process {
-        return;
-    }
     let directory = tempfile::tempdir().unwrap();
     let (certificate, key) = (
         directory.path().join("server.pem"),
@@ -108,7 +110,7 @@ async fn clients_can_use_tls() {
     std::fs::write(&key, generated.signing_key.serialize_pem()).unwrap();
     let lines =
         format!("tls {{ cert_file: {certificate:?}, key_file: {key:?} }}\nallow_non_tls: true");
-    let cluster = start(Cluster::builder().nodes(1).extra_config(lines)).await;
+    let cluster = start(processes().nodes(1).extra_config(lines)).await;
     // The harness leaves the choice of a provider to the program.
     let provider = async_nats::rustls::crypto::ring::default_provider();
     provider.install_default().unwrap();
@@ -122,10 +124,7 @@ async fn clients_can_use_tls() {
 /// Other users of the machine can connect to every port, and can read the name of the cluster from `/varz`.
 #[tokio::test(flavor = "multi_thread")]
 async fn routes_require_a_password() {
-    if Runtime::from_env().unwrap() != Runtime::Process {
-        return;
-    }
-    let cluster = Cluster::builder().nodes(2).start().await.unwrap();
+    let cluster = processes().nodes(2).start().await.unwrap();
     let monitor = cluster.node("n1").monitor().unwrap();
     let varz: Value = monitor.get("/varz").await.unwrap();
     let port = varz["cluster"]["cluster_port"].as_u64().unwrap();

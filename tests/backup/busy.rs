@@ -1,6 +1,6 @@
 //! Backups of an account in use, checked with the commands of the operator guide. All of them have to succeed.
 //!
-//! `LIFEBOAT_NIGHTS=10 cargo nextest run busy` makes ten backups, and covers more server versions.
+//! `LIFEBOAT_NIGHTS=10 cargo nextest run busy` makes ten backups of each account.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -318,12 +318,9 @@ async fn all_commands_agree_about_backups_of_a_busy_cluster() {
     let _backup = backups_succeed(&account).await;
 }
 
-/// Runs only if `LIFEBOAT_NIGHTS` is set.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "takes minutes; `.ci/long run nights` runs it"]
 async fn nightly_backups_succeed_on_every_server() {
-    if nights().is_none() {
-        return;
-    }
     for version in ["2.10.26", "2.12.8", "2.14.6", "2.15.1"] {
         for nodes in [1, 3] {
             let account = BusyAccount::start(version, nodes).await;

@@ -205,11 +205,11 @@ async fn a_restore_does_not_delete_an_unavailable_stream() {
 #[rstest]
 #[tokio::test]
 async fn at_most_one_of_two_concurrent_restores_succeeds(#[values(1, 3)] nodes: usize) {
-    let context = TestContext::start(nodes).await;
-    context.create_sample_stream(1, &json!({})).await;
+    let mut context = TestContext::start(nodes).await;
     if nodes > 1 && context.cluster.binary().version < Version::new(2, 12, 0) {
-        return;
+        context = TestContext::start_version(nodes, "2.12.8").await;
     }
+    context.create_sample_stream(1, &json!({})).await;
     let before = context.content(STREAM).await;
     let summary = context.back_up(STREAM, "backup").await;
     context.delete_stream(STREAM).await;

@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt as _;
 
 use serde_json::Value;
 
-use super::{run, run_if_supported, run_passing, run_with};
+use super::{run, run_passing, run_with, run_without_loss};
 use crate::support::{Called, Lifeboat, entries, root};
 
 /// The text of a core scenario after replacements.
@@ -28,7 +28,7 @@ fn kinds(run: &Value) -> Vec<&str> {
 
 #[test]
 fn flipped_bit_on_a_follower_is_found() {
-    let run = run_if_supported("r3-flipped-bit-follower", "fail").unwrap();
+    let run = run_without_loss("r3-flipped-bit-follower", "fail");
     assert_eq!(run["as_expected"], true, "{run}");
     let kinds = kinds(&run);
     assert!(kinds.contains(&"replica-incomplete"), "{run}");

@@ -99,10 +99,8 @@ mod tests {
     };
 
     #[test]
+    #[ignore = "needs root"]
     fn links_out_of_the_directory_are_rejected() {
-        if !rustix::process::geteuid().is_root() {
-            return;
-        }
         let root = tempfile::tempdir().unwrap();
         let (tree, outer) = (root.path().join("tree"), root.path().join("outer"));
         fs::create_dir_all(tree.join("inner")).unwrap();
