@@ -1,5 +1,7 @@
 //! The GitHub actions of this repository, executed as GitHub does.
 
+mod long_checks;
+
 use std::fs;
 use std::path::PathBuf;
 use std::process::Command;

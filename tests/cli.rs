@@ -19,6 +19,7 @@ fn every_command_has_a_help_text() {
         "drill run",
         "drill matrix",
         "maintain merge",
+        "merge",
         "maintain negative-control",
         "restore stream",
         "restore test",

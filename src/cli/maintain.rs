@@ -4,13 +4,16 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 
-use super::{EXIT_CODES, RuntimeArgs, ServerArgs, TableArgs};
+use super::{EXIT_CODES, Merge, RuntimeArgs, ServerArgs};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Maintain {
     /// Write the generated parts of the documentation and the JSON schemas
     Docs(Docs),
-    /// Merge the matrices of several machines, each of which ran a --partition
+    /// Merge the runs of any matrices, also of unfinished ones and those of earlier releases
+    ///
+    /// If two directories have the same run, the later one counts. `lifeboat merge` also checks that no partition is
+    /// missing.
     #[command(after_help = EXIT_CODES)]
     Merge(Merge),
     /// Run drills with the opposite expectation; all have to fail
@@ -29,21 +32,6 @@ pub(crate) struct Docs {
     /// Write nothing, and fail if a file is outdated
     #[arg(long)]
     pub check: bool,
-}
-
-#[derive(Debug, Args)]
-pub(crate) struct Merge {
-    /// Directories of `drill matrix`
-    #[arg(required = true)]
-    pub directories: Vec<PathBuf>,
-    /// Write matrix.json, matrix.md and junit.xml to this directory
-    #[arg(long, value_name = "DIR")]
-    pub out: Option<PathBuf>,
-    /// Add the runs to a track record; a missing file is created
-    #[arg(long, value_name = "FILE")]
-    pub record: Option<PathBuf>,
-    #[command(flatten)]
-    pub table: TableArgs,
 }
 
 /// Which drills to run with the opposite expectation.

@@ -4,8 +4,10 @@ mod audit;
 mod config_files;
 mod connect;
 mod drill;
+mod explore;
 mod lab;
 mod maintain;
+mod merge;
 mod notes;
 mod offline;
 mod online;
@@ -25,9 +27,11 @@ use crate::ui;
 pub(crate) use audit::{Audit, SystemLogin};
 pub(crate) use config_files::{Config, ConfigApply, ConfigSave};
 pub(crate) use connect::Connect;
-pub(crate) use drill::{Drill, DrillExplore, DrillMatrix, DrillRun};
+pub(crate) use drill::{Drill, DrillMatrix, DrillRun};
+pub(crate) use explore::DrillExplore;
 pub(crate) use lab::{Lab, LabName, LabServe, LabStep, LabUp};
-pub(crate) use maintain::{Docs, Maintain, Merge, NegativeControl};
+pub(crate) use maintain::{Docs, Maintain, NegativeControl};
+pub(crate) use merge::Merge;
 pub(crate) use offline::{Cat, Convert, Extract, Info, Verify};
 pub(crate) use online::{
     Backup, BackupAccount, BackupArgs, BackupStream, Restore, RestoreAccount, RestoreArgs,
@@ -165,6 +169,12 @@ pub(crate) enum Command {
     /// The report is one file that loads nothing, so it can be mailed or attached. Of a run without a result, for example
     /// one that was interrupted, it shows the history so far.
     Report(Report),
+    /// Merge the partitions of a matrix, and check that none is missing
+    ///
+    /// Name the directory of each `drill matrix --partition I/N`. If a partition is missing, unfinished, repeated, damaged
+    /// or from another matrix, nothing is written. Otherwise the table and the exit code are those of the whole matrix.
+    #[command(after_help = merge::MERGE_HELP)]
+    Merge(Merge),
     /// Manage nats-server binaries
     #[command(subcommand)]
     Servers(Servers),

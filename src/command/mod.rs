@@ -27,6 +27,7 @@ mod merge;
 mod negative_control;
 mod offline;
 mod output;
+mod partition_file;
 mod report;
 mod report_files;
 mod restore;
@@ -100,6 +101,7 @@ async fn run_command(cli: Cli) -> Exit {
     file_mode::make_private(&command);
     let outcome = match command {
         Command::Drill(Drill::Run(options)) => Box::pin(drill_run::run(options)).await,
+        Command::Drill(Drill::Explore(options)) => Box::pin(drill_explore::run(options)).await,
         Command::Drill(drill) => Box::pin(unless_interrupted(run_drills(drill))).await,
         Command::Lab(lab) => Box::pin(run_lab(*lab)).await,
         Command::Servers(Servers::List { json }) => servers::list(json),
@@ -122,6 +124,7 @@ async fn run_command(cli: Cli) -> Exit {
         Command::Convert(options) => convert::run(options).await,
         Command::Extract(options) => extract::run(options).await,
         Command::Report(options) => report::run(&options),
+        Command::Merge(options) => merge::partitions(&options),
         Command::Schema { name } => completions::schema(&name),
         Command::Completions { shell } => completions::completions(shell),
         Command::Man { directory } => completions::man(&directory),
@@ -158,7 +161,7 @@ async fn run_drills(drill: Drill) -> Outcome {
 async fn run_maintenance(command: Maintain) -> Outcome {
     match command {
         Maintain::Docs(options) => docs::run(&options),
-        Maintain::Merge(options) => merge::run(&options),
+        Maintain::Merge(options) => merge::any_runs(&options),
         Maintain::NegativeControl(options) => negative_control::run(options).await,
     }
 }

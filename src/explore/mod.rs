@@ -1,11 +1,11 @@
 //! Searches for defects of servers with random drills: draws schedules from the steps, runs them, and reduces those that
 //! fail. Start with [`Session`].
 
+mod compare_versions;
 mod exploration;
 mod faults;
 mod features;
 mod finding;
-mod first_version;
 mod inconclusive;
 mod known_drills;
 mod part_model;
@@ -15,12 +15,14 @@ mod schedule;
 mod session;
 mod settings;
 mod short_timers;
+mod summary;
 mod trial;
 
 pub(crate) use exploration::{Exploration, ExplorationError, FILE};
-pub(crate) use finding::ExploredDefect;
+pub(crate) use finding::{ExploredDefect, Rate};
 pub(crate) use reduce::Reduction;
 pub(crate) use session::{ExploreError, ExploreListener, Extent, Session};
+pub(crate) use summary::{DefectSummary, Ending, Request, Summary, Unfinished};
 pub(crate) use trial::TrialRunner;
 
 use std::str::FromStr;

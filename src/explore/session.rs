@@ -1,6 +1,5 @@
 //! A running exploration: draws and runs random drills until its time is over, and reduces the failures.
 
-use std::collections::btree_map::Entry;
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
 use std::time::Instant;
@@ -12,9 +11,9 @@ use futures_util::stream::FuturesUnordered;
 use lifeboat_harness::ServerBinary;
 
 use super::Mode;
+use super::compare_versions::advance_comparison;
 use super::exploration::{Exploration, ExplorationError};
 use super::finding::{ExploredDefect, Failure, Rate};
-use super::first_version::first_version;
 use super::reduce::Reduction;
 use super::repeat::{advance, measure};
 use super::schedule::Schedule;
@@ -61,6 +60,8 @@ pub(crate) struct Extent {
 pub(crate) struct Session {
     directory: PathBuf,
     pub(crate) found: Exploration,
+    /// The running reductions, as they were before their current runs.
+    reducing: Vec<Reduction>,
 }
 
 /// The end of a task.
@@ -108,10 +109,12 @@ impl Session {
         Ok(Self {
             directory: directory.to_owned(),
             found,
+            reducing: Vec::new(),
         })
     }
 
-    /// Runs random drills, and reduces failures. Reductions that run when the time is over are completed.
+    /// Runs random drills, and reduces failures. Reductions that run when the time is over are completed. Dropping
+    /// the future stops all servers; [`Session::suspend`] then keeps the progress.
     ///
     /// # Errors
     /// If a run or the state can't be recorded.
@@ -130,7 +133,6 @@ impl Session {
         let mut tasks: FuturesUnordered<Task<'_>> = FuturesUnordered::new();
         // Only one random drill waits for resources, so that no queue of them remains when the time is over.
         let (mut exploring, mut is_admitting) = (0, false);
-        let mut reducing: Vec<Reduction> = Vec::new();
         // The failures that were being reduced when there was still time.
         let mut to_complete: Vec<Schedule> = Vec::new();
         loop {
@@ -141,25 +143,22 @@ impl Session {
                 is_admitting = true;
             }
             let may_reduce = extent.drills.is_none() || has_drawn;
-            while may_reduce && reducing.len() < REDUCING {
-                let with_deferred = has_drawn || reducing.len() < DEFER_FROM;
+            while may_reduce && self.reducing.len() < REDUCING {
+                let with_deferred = has_drawn || self.reducing.len() < DEFER_FROM;
                 let may_run = |one: &Reduction, is_deferred: bool| {
                     (with_deferred || !is_deferred)
                         && (has_time || to_complete.contains(&one.original.schedule))
                 };
-                let Some((reduction, server)) = self.next_reduction(&reducing, servers, may_run)
-                else {
+                let Some((reduction, server)) = self.next_reduction(servers, may_run) else {
                     break;
                 };
-                reducing.push(reduction.clone());
+                self.reducing.push(reduction.clone());
                 let known = self.found.unmeasured(reduction.simplest()).cloned();
                 tasks.push(Box::pin(examine(runner, server, reduction, known)));
             }
             if has_time {
-                to_complete = reducing
-                    .iter()
-                    .map(|one| one.original.schedule.clone())
-                    .collect();
+                let running = self.reducing.iter();
+                to_complete = running.map(|one| one.original.schedule.clone()).collect();
             }
             let Some(finished) = tasks.next().await else {
                 return self.compare_servers(runner, servers, listener).await;
@@ -175,22 +174,37 @@ impl Session {
                     self.add_trial(&schedule, *trial, known, listener);
                 }
                 Finished::Advanced(reduction) => {
-                    reducing.retain(|other| other.original.schedule != reduction.original.schedule);
+                    self.end_turn(&reduction);
                     if let Some(defect) = self.found.add_reduction(reduction, catalog).cloned() {
                         self.save_scenario(&defect)?;
                         listener.note(&defect.to_string());
                     }
                 }
                 Finished::Compared(reduction, defect, rate) => {
-                    reducing.retain(|other| other.original.schedule != reduction.original.schedule);
+                    self.end_turn(&reduction);
                     self.found
                         .add_rate(&defect, reduction.original.server.clone(), rate);
                     self.found.enqueue(reduction);
                 }
             }
-            self.found.save(&self.directory, &reducing)?;
-            listener.progress(&self.found, &reducing);
+            self.found.save(&self.directory, &self.reducing)?;
+            listener.progress(&self.found, &self.reducing);
         }
+    }
+
+    /// Lets the reductions of a cancelled [`Session::run`] wait again, and saves the state.
+    ///
+    /// # Errors
+    /// If the state can't be saved.
+    pub(crate) fn suspend(&mut self) -> Result<(), ExplorationError> {
+        self.found.waiting.extend(self.reducing.drain(..));
+        self.found.save(&self.directory, &[])
+    }
+
+    fn end_turn(&mut self, reduction: &Reduction) {
+        let schedule = &reduction.original.schedule;
+        self.reducing
+            .retain(|one| one.original.schedule != *schedule);
     }
 
     /// Writes the scenario file of a defect, and returns its content.
@@ -238,11 +252,10 @@ impl Session {
     /// `may_run` is whether it is deferred.
     fn next_reduction<'a>(
         &mut self,
-        reducing: &[Reduction],
         servers: &'a [ServerBinary],
         may_run: impl Fn(&Reduction, bool) -> bool,
     ) -> Option<(Reduction, &'a ServerBinary)> {
-        let running = || reducing.iter().map(Reduction::simplest);
+        let running = || self.reducing.iter().map(Reduction::simplest);
         let waiting = self.found.waiting.iter().enumerate();
         let possible = waiting.filter_map(|(index, reduction)| {
             let failure = reduction.simplest();
@@ -300,51 +313,34 @@ impl Session {
         }
     }
 
-    /// Measures how often the new defects show on the other servers, and finds the first version with each. The track
-    /// record has the rates of known ones.
+    /// Compares the new defects on all versions, and saves each measurement.
     async fn compare_servers(
         &mut self,
         runner: &TrialRunner,
         servers: &[ServerBinary],
         listener: &dyn ExploreListener,
     ) -> Result<(), ExploreError> {
-        let defects = self.found.defects.iter().enumerate();
-        let new = defects.filter(|(_, defect)| defect.similar_drill.is_none());
-        let measuring = new.map(|(index, defect)| {
-            let defect = defect.clone();
-            async move {
-                let measured = compare_versions(runner, servers, defect).await?;
-                Ok::<_, DrillError>((index, measured))
-            }
-        });
-        let mut measuring: FuturesUnordered<_> = measuring.collect();
+        let advance = async |index: usize, mut defect: ExploredDefect| {
+            let continues = advance_comparison(runner, servers, &mut defect).await?;
+            Ok::<_, DrillError>((index, defect, continues))
+        };
+        let defects = self.found.defects.iter().cloned().enumerate();
+        let new = defects.filter(|(_, defect)| defect.is_new());
+        let mut measuring: FuturesUnordered<_> =
+            new.map(|(index, defect)| advance(index, defect)).collect();
         if !measuring.is_empty() {
             listener.note("measuring how often new defects show on each version");
         }
         while let Some(measured) = measuring.next().await {
-            let (index, defect) = measured?;
+            let (index, defect, continues) = measured?;
+            if continues {
+                measuring.push(advance(index, defect.clone()));
+            }
             self.found.defects[index] = defect;
             self.found.save(&self.directory, &[])?;
         }
-        Ok(self.found.save(&self.directory, &[])?)
+        Ok(())
     }
-}
-
-/// Measures how often a defect shows on each server, and finds the first version with it.
-async fn compare_versions(
-    runner: &TrialRunner,
-    servers: &[ServerBinary],
-    mut defect: ExploredDefect,
-) -> Result<ExploredDefect, DrillError> {
-    for server in servers {
-        if let Entry::Vacant(missing) = defect.rates.entry(server.version.to_string()) {
-            missing.insert(measure(runner, server, &defect.failure).await?);
-        }
-    }
-    if defect.first_version.is_none() {
-        defect.first_version = first_version(runner, &defect).await?;
-    }
-    Ok(defect)
 }
 
 /// Runs a random drill.

@@ -6,7 +6,7 @@ use maud::{Markup, html};
 
 use super::document::{Document, fact, metric, table};
 use super::format::{number, pluralize};
-use crate::explore::{Exploration, ExploredDefect};
+use crate::explore::{Exploration, ExploredDefect, Unfinished};
 use crate::report::rate_text;
 
 /// Renders the report.
@@ -22,6 +22,7 @@ pub(super) fn render(found: &Exploration, path: &Path) -> Markup {
         }
     };
     let body = html! {
+        (unfinished(found))
         (metrics(found))
         (runs(found))
         @if !found.known.is_empty() { (known(found)) }
@@ -37,6 +38,19 @@ pub(super) fn render(found: &Exploration, path: &Path) -> Markup {
         source: path,
     }
     .render()
+}
+
+fn unfinished(found: &Exploration) -> Markup {
+    let lines = Unfinished::of(found).lines();
+    html! {
+        @if !lines.is_empty() {
+            section .problems id="unfinished" {
+                h2 { "Unfinished work" }
+                p { "To finish it, repeat the command with " code { "--drills 0" } "." }
+                ul { @for line in lines { li { (line) } } }
+            }
+        }
+    }
 }
 
 fn metrics(found: &Exploration) -> Markup {
@@ -101,8 +115,8 @@ fn inconclusive(found: &Exploration) -> Markup {
 fn section(defect: &ExploredDefect) -> Markup {
     let header = html! { th { "nats-server" } th .right { "Failed runs" } };
     let rows = html! {
-        @for server in defect.rates.keys() {
-            tr { td { (server) } td .right { (rate_text(defect, server)) } }
+        @for (server, rate) in &defect.rates {
+            tr { td { (server) } td .right { (rate_text(rate)) } }
         }
     };
     html! {

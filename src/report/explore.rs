@@ -1,42 +1,125 @@
-//! Formats explorations: a table of the defects, and the draft of an issue for each.
+//! Formats explorations: their result as text, Markdown and JUnit, and the draft of an issue for each defect.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
-use std::path::Path;
 
+use comfy_table::Table;
+use quick_junit::{NonSuccessKind, Report, SerializeError, TestCase, TestCaseStatus, TestSuite};
 use semver::Version;
 
-use super::markdown::{code_block, escape};
+use super::markdown::{code_block, escape, markdown_table};
 use super::text_table;
-use crate::explore::{Exploration, ExploredDefect};
-use crate::model::quote_path;
+use crate::explore::{DefectSummary, Ending, ExploredDefect, Rate, Summary};
+use crate::model::{TestResult, quote_path};
 use crate::scenario::Source;
 use lifeboat_archive::model::count;
 
-/// How many reasons for inconclusive runs the summary lists.
-const MAX_REASONS: usize = 5;
+/// How many reasons for inconclusive runs, and pieces of unfinished work, a summary lists.
+const MAX_LISTED: usize = 5;
 
-/// Formats the defects with their rates on each server version.
-pub(crate) fn exploration_text(found: &Exploration, directory: &Path) -> String {
-    let mut parts = Vec::new();
-    let defects = &found.defects;
-    let servers: BTreeSet<&String> = defects.iter().flat_map(|one| one.rates.keys()).collect();
-    if !defects.is_empty() {
-        let mut table = text_table();
-        let columns = ["defect", "steps"].into_iter();
-        let columns = columns.chain(servers.iter().map(|server| server.as_str()));
-        table.set_header(columns.chain(["since", "seen", "similar drill"]));
-        for defect in defects {
-            let mut row = vec![defect.name.clone(), defect.faults().join(", ")];
-            row.extend(servers.iter().map(|server| rate_text(defect, server)));
-            row.push(first_version_text(defect));
-            row.push(defect.seen.to_string());
-            row.push(defect.similar_drill.clone().unwrap_or_default());
-            table.add_row(row);
-        }
-        parts.push(table.to_string());
+/// A heading and its lines.
+type List = (&'static str, Vec<String>);
+
+/// Formats the defects with their rates on each server version, the other runs, and the unfinished work.
+pub(crate) fn exploration_text(summary: &Summary<'_>) -> String {
+    let mut parts = Vec::from_iter(defect_table(&summary.defects).map(|table| table.to_string()));
+    for (heading, lines) in lists(summary) {
+        parts.push(format!("{heading}:\n  {}", lines.join("\n  ")));
     }
-    let tallies = found.tallies.iter().map(|(server, tally)| {
+    let commands = commands(summary).into_iter();
+    parts.extend(commands.map(|(purpose, command)| format!("{purpose}: {command}")));
+    parts.push(headline(summary));
+    parts.join("\n\n")
+}
+
+/// Like [`exploration_text`], in Markdown.
+pub(crate) fn exploration_markdown(summary: &Summary<'_>) -> String {
+    let mut parts = vec![format!("### Lifeboat exploration: {}", headline(summary))];
+    parts.extend(defect_table(&summary.defects).as_ref().map(markdown_table));
+    for (heading, lines) in lists(summary) {
+        let lines: Vec<_> = lines.iter().map(|line| escape(line)).collect();
+        parts.push(format!("{heading}:\n\n- {}", lines.join("\n- ")));
+    }
+    for (purpose, command) in commands(summary) {
+        parts.push(format!("{purpose}:\n\n{}", code_block("sh", &command)));
+    }
+    parts.join("\n\n") + "\n"
+}
+
+/// Creates a JUnit report: a case for the whole exploration, a failure for each defect, and an error for each piece of
+/// unfinished work.
+///
+/// # Errors
+/// Does not fail in practice, because the report is written to memory.
+pub(crate) fn exploration_junit(summary: &Summary<'_>) -> Result<String, SerializeError> {
+    let case = |name: &str, kind: Option<NonSuccessKind>, message: String| {
+        let mut status = kind.map_or_else(TestCaseStatus::success, TestCaseStatus::non_success);
+        status.set_message(message);
+        TestCase::new(name, status)
+    };
+    let kind = match summary.result {
+        TestResult::Pass => None,
+        TestResult::Fail => Some(NonSuccessKind::Failure),
+        TestResult::Inconclusive => Some(NonSuccessKind::Error),
+    };
+    let mut suite = TestSuite::new(format!("seed {}", summary.seed));
+    suite.add_test_case(case("exploration", kind, headline(summary)));
+    for defect in &summary.defects {
+        let texts = defect.texts.join("; ");
+        suite.add_test_case(case(defect.name, Some(NonSuccessKind::Failure), texts));
+    }
+    for work in summary.unfinished_lines() {
+        let resume = summary.resume.as_deref().unwrap_or_default();
+        let (name, message) = (
+            format!("unfinished: {work}"),
+            format!("to continue: {resume}"),
+        );
+        suite.add_test_case(case(&name, Some(NonSuccessKind::Error), message));
+    }
+    let mut report = Report::new("lifeboat exploration");
+    report.add_test_suite(suite);
+    report.to_string()
+}
+
+fn headline(summary: &Summary<'_>) -> String {
+    let runs: usize = summary.tallies.values().map(|tally| tally.runs).sum();
+    let ending = match summary.ended {
+        Ending::Finished => "",
+        Ending::TimeLimit => "; stopped at the time limit",
+        Ending::Interrupted => "; interrupted",
+        Ending::Error => "; stopped by an error",
+    };
+    let unfinished = summary.resume.as_ref().map(|_| "; work is unfinished");
+    format!(
+        "{}, {} in {}{ending}{}",
+        summary.result,
+        count(summary.defects.len() as u64, "defect"),
+        count(runs as u64, "random drill"),
+        unfinished.unwrap_or_default()
+    )
+}
+
+fn defect_table(defects: &[DefectSummary<'_>]) -> Option<Table> {
+    let servers: BTreeSet<&String> = defects.iter().flat_map(|one| one.rates.keys()).collect();
+    let mut table = text_table();
+    let columns = ["defect", "steps"].into_iter();
+    let columns = columns.chain(servers.iter().map(|server| server.as_str()));
+    table.set_header(columns.chain(["since", "seen", "similar drill"]));
+    for defect in defects {
+        let mut row = vec![defect.name.to_owned(), defect.faults.join(", ")];
+        let rates = servers.iter().map(|server| defect.rates.get(*server));
+        row.extend(rates.map(|rate| rate.map(rate_text).unwrap_or_default()));
+        let first_version = defect.first_version.map(Version::to_string);
+        row.push(first_version.unwrap_or_default());
+        row.push(defect.seen.to_string());
+        row.push(defect.similar_drill.unwrap_or_default().to_owned());
+        table.add_row(row);
+    }
+    (!defects.is_empty()).then_some(table)
+}
+
+fn lists(summary: &Summary<'_>) -> impl Iterator<Item = List> {
+    let tallies = summary.tallies.iter().map(|(server, tally)| {
         format!(
             "{server}: {}, {} failed, {} inconclusive",
             count(tally.runs as u64, "run"),
@@ -44,53 +127,43 @@ pub(crate) fn exploration_text(found: &Exploration, directory: &Path) -> String 
             tally.inconclusive
         )
     });
-    parts.push(tallies.collect::<Vec<_>>().join("\n"));
-    if !found.known.is_empty() {
-        let known = found.known.iter();
-        let known = known.map(|(drill, failures)| format!("  {failures}x {drill}"));
-        let known: Vec<_> = known.collect();
-        parts.push(format!(
-            "Failures that built-in drills explain:\n{}",
-            known.join("\n")
-        ));
-    }
-    let groups = found.inconclusive.groups().iter().take(MAX_REASONS);
-    let reasons: Vec<_> = groups
-        .map(|group| format!("  {}x {}", group.runs, group.reason))
-        .collect();
-    if !reasons.is_empty() {
-        parts.push(format!(
-            "Most frequent reasons for inconclusive runs (exploration.json has all, with examples):\n{}",
-            reasons.join("\n")
-        ));
-    }
-    let (rare, waiting) = (found.rare.len(), found.waiting.len());
-    let others = rare + waiting;
-    if others > 0 {
-        parts.push(format!(
-            "{} in exploration.json: {rare} too rare to reduce, {waiting} not examined yet",
-            count(others as u64, "other failure"),
-        ));
-    }
-    if let Some(defect) = defects.first() {
-        parts.push(format!(
-            "To repeat one: lifeboat drill run {}",
-            quote_path(&directory.join(format!("{}.toml", defect.name)))
-        ));
-    }
-    parts.join("\n\n")
+    let known = summary.known.iter();
+    let known = known.map(|(drill, failures)| format!("{failures}x {drill}"));
+    let reasons = summary.inconclusive.iter();
+    let reasons = reasons.map(|group| format!("{}x {}", group.runs, group.reason));
+    let rare = (summary.rare > 0).then(|| format!("{} in exploration.json", summary.rare));
+    let lists: [List; 5] = [
+        ("Random drills", tallies.collect()),
+        ("Failures that built-in drills explain", known.collect()),
+        ("Failures that are too rare to reduce", Vec::from_iter(rare)),
+        ("Reasons for inconclusive runs", shorten(reasons.collect())),
+        ("Unfinished work", shorten(summary.unfinished_lines())),
+    ];
+    lists.into_iter().filter(|(_, lines)| !lines.is_empty())
 }
 
-/// The first server version that shows a defect.
-fn first_version_text(defect: &ExploredDefect) -> String {
-    let version = defect.first_version.as_ref();
-    version.map(Version::to_string).unwrap_or_default()
+fn shorten(mut lines: Vec<String>) -> Vec<String> {
+    if lines.len() > MAX_LISTED {
+        let more = lines.split_off(MAX_LISTED).len();
+        lines.push(format!("{more} more in exploration.json"));
+    }
+    lines
+}
+
+/// The next commands, each with its purpose.
+fn commands(summary: &Summary<'_>) -> Vec<(&'static str, String)> {
+    let repeat = summary.defects.first().map(|defect| {
+        let scenario = quote_path(&defect.scenario);
+        ("To repeat one", format!("lifeboat drill run {scenario}"))
+    });
+    let resume = summary.resume.clone();
+    let resume = resume.map(|command| ("To finish the work", command));
+    repeat.into_iter().chain(resume).collect()
 }
 
 /// How many runs failed, such as `3/4`.
-pub(crate) fn rate_text(defect: &ExploredDefect, server: &str) -> String {
-    let rate = defect.rates.get(server);
-    rate.map_or_else(String::new, |rate| format!("{}/{}", rate.failed, rate.runs))
+pub(crate) fn rate_text(rate: &Rate) -> String {
+    format!("{}/{}", rate.failed, rate.runs)
 }
 
 /// Writes the draft of an issue in Markdown.
@@ -111,8 +184,8 @@ pub(crate) fn defect_draft(defect: &ExploredDefect, source: &Source) -> String {
         add(&format!("- {}", escape(&finding.to_string())));
     }
     add("\n| nats-server | failed runs |\n|---|---|");
-    for server in defect.rates.keys() {
-        add(&format!("| {server} | {} |", rate_text(defect, server)));
+    for (server, rate) in &defect.rates {
+        add(&format!("| {server} | {} |", rate_text(rate)));
     }
     if let Some(version) = &defect.first_version {
         add(&format!("\nThe first version with this result: {version}."));
