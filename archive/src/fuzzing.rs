@@ -1,7 +1,8 @@
 //! Entry points for `cargo fuzz`: parsers that the public API reaches only after a checksum was verified.
 
-use super::block_archive::{self, Index};
+use super::block_archive;
 use super::consumer_state;
+use super::stream_index::Index;
 
 /// Reads the records of a block without checking their hashes.
 pub fn block(bytes: &[u8]) {

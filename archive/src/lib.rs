@@ -39,6 +39,7 @@ mod scanner;
 mod sequences;
 mod stats;
 mod stream_directory;
+mod stream_index;
 mod stream_state;
 mod supplement;
 mod visitor;

@@ -9,7 +9,6 @@ use std::collections::{BTreeMap, HashSet};
 use std::io::Read;
 
 use super::archive::{Archive, ArchiveReader};
-use super::block_archive::Index;
 use super::compression::Decoder;
 use super::consumer::Consumer;
 use super::defect::{Defect, DefectKind, Level};
@@ -21,6 +20,7 @@ use super::read_callback::ReadCallback;
 use super::scan::Scan;
 use super::sequences::{SequenceCollector, Sequences};
 use super::stats::{MessageTotals, SubjectCounts};
+use super::stream_index::Index;
 use super::stream_state::StreamState;
 use super::visitor::{Item, VisitResult};
 

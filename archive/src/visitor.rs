@@ -2,11 +2,11 @@
 
 use serde_json::{Map, Value};
 
-use super::block_archive::Index;
 use super::consumer::Consumer;
 use super::defect::Defect;
 use super::error::{ArchiveError, Result};
 use super::message::Message;
+use super::stream_index::Index;
 use super::stream_state::StreamState;
 
 /// Name and configuration of a stream.

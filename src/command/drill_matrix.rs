@@ -12,6 +12,7 @@ use semver::Version;
 use super::drill::{Runner, exit_of, find_binary, find_engine, is_runnable, run_name, select};
 use super::matrix_files::{TABLE, TrackRecord, read_table};
 use super::output::print_result;
+use super::partition_file::write_partition;
 use super::report_files::MetricsFile;
 use super::{Failure, Outcome};
 use crate::checker::RunRecord;
@@ -87,6 +88,7 @@ pub(super) async fn run(options: DrillMatrix) -> Outcome {
     if max_rounds > rounds {
         matrix.repeat(&sources, max_rounds, &mut results).await?;
     }
+    write_partition(&options, &sources, &matrix.servers, rounds, &results)?;
     if let Some(record) = &record {
         record.add(&results)?;
     }

@@ -25,7 +25,9 @@ pub use backup::{info_json, info_text, message_line, verification_json, verifica
 pub use catalogue::{catalogue, drills_text};
 pub use cluster::{align_lines, cluster_lines, workload_lines};
 pub(crate) use comparison::comparison_counts;
-pub(crate) use explore::{defect_draft, exploration_text, rate_text};
+pub(crate) use explore::{
+    defect_draft, exploration_junit, exploration_markdown, exploration_text, rate_text,
+};
 pub(crate) use json::{MatrixOutput, RunsOutput};
 pub use json::{RunDocument, RunsDocument, SCHEMAS, runs_as_json, schema};
 pub use junit::runs_as_junit;

@@ -15,6 +15,7 @@ use super::super::defect::{Defect, DefectKind};
 use super::super::message::MAX_SEQUENCE;
 use super::super::sequences::Sequences;
 use super::super::stats::SubjectCounts;
+use super::super::stream_index::{HASH_BYTES, Index, IndexedBlock};
 use super::hash::HashKey;
 
 const PLACE: &str = "index.db";
@@ -27,28 +28,6 @@ const TTLS_VERSION: u8 = 2;
 const SCHEDULES_VERSION: u8 = 3;
 /// The first version in which every subject has a last block. Before, only subjects with several messages had one.
 const LAST_BLOCK_VERSION: u8 = 4;
-const HASH_BYTES: usize = 8;
-
-/// The index of a stream.
-#[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Index {
-    pub(crate) messages: u64,
-    pub(crate) first_sequence: u64,
-    pub(crate) last_sequence: u64,
-    pub(crate) subjects: SubjectCounts,
-    /// The hash of the last record of the last block.
-    pub(crate) last_hash: [u8; HASH_BYTES],
-    pub(crate) last_block: u64,
-    pub(crate) blocks: BTreeMap<u64, IndexedBlock>,
-}
-
-/// A block in the index.
-#[derive(Debug, Clone, PartialEq)]
-pub(crate) struct IndexedBlock {
-    first: u64,
-    last: u64,
-    deleted: Sequences,
-}
 
 impl Index {
     /// Decodes an index. With the name of the stream, its hash is also checked. If only the hash is wrong, the

@@ -145,8 +145,8 @@ impl IndexWriter {
 mod tests {
     use serde_json::json;
 
-    use super::super::Index;
     use super::*;
+    use crate::stream_index::Index;
 
     fn write(config: &Value, messages: &[(u64, u64, &str)]) -> Option<Index> {
         let mut writer = IndexWriter::begin(config.as_object().unwrap());

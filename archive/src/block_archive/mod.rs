@@ -14,7 +14,6 @@ mod write;
 
 pub(super) use directory::DirectoryFiles;
 pub(super) use files::{BlockFiles, FileName};
-pub(super) use index::Index;
 pub use offsets::{HeaderLength, header_lengths, payload_ranges};
 pub(super) use tar_read::TarFiles;
 pub(super) use walk::walk;

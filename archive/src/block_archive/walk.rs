@@ -13,11 +13,11 @@ use super::super::consumer::{Consumer, ConsumerMemory, ConsumerState, is_valid_n
 use super::super::consumer_state;
 use super::super::defect::{Defect, DefectKind, Level};
 use super::super::error::ArchiveError;
+use super::super::stream_index::Index;
 use super::super::visitor::{Item, StreamMeta, VisitResult, Visitor};
 use super::compressed;
 use super::files::{BlockFiles, FileName};
 use super::hash::HashKey;
-use super::index::Index;
 use super::record::{Record, Records};
 
 /// Maximum length of the server error that is included in a defect.

@@ -1,0 +1,29 @@
+//! The content of `index.db`. `block_archive` reads and writes the file.
+
+use std::collections::BTreeMap;
+
+use super::sequences::Sequences;
+use super::stats::SubjectCounts;
+
+pub(crate) const HASH_BYTES: usize = 8;
+
+/// The index of a stream.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct Index {
+    pub(crate) messages: u64,
+    pub(crate) first_sequence: u64,
+    pub(crate) last_sequence: u64,
+    pub(crate) subjects: SubjectCounts,
+    /// The hash of the last record of the last block.
+    pub(crate) last_hash: [u8; HASH_BYTES],
+    pub(crate) last_block: u64,
+    pub(crate) blocks: BTreeMap<u64, IndexedBlock>,
+}
+
+/// A block in the index.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct IndexedBlock {
+    pub(crate) first: u64,
+    pub(crate) last: u64,
+    pub(crate) deleted: Sequences,
+}
