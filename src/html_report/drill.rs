@@ -43,9 +43,11 @@ pub(super) fn render(run: &RunArtifacts) -> Markup {
     let result = record.map_or("no result", |record| record.result().name());
     let title = format!("{} on nats-server {}: {result}", info.scenario, info.server);
     let summary = record.map(headline);
+    let rules = run.scenario.as_ref().map(rules);
+    let recovery = rules.map(|rules| RecoveryMetrics::measure(&rules, &index));
     let body = html! {
         (problems(run))
-        @if let Some(report) = &report { (metrics::section(report)) }
+        @if let Some(report) = &report { (metrics::section(report, recovery.unwrap_or_default())) }
         @if let Some(record) = record { (findings(&record.report.findings)) }
         (timeline_panels::section(&timeline, cluster.as_ref()))
         @if let Some(report) = &report { (lost_messages(run, &index, report)) }

@@ -9,12 +9,14 @@ use super::artifacts::RunArtifacts;
 use super::document::metric;
 use super::format::{number, optional_seconds};
 use super::losses;
-use crate::checker::{CheckReport, FindingKind, HistoryIndex, Metrics, check, recovery_span};
+use crate::checker::{
+    CheckReport, FindingKind, HistoryIndex, Metrics, RecoveryMetrics, check, recovery_span,
+};
 use crate::drill::rules;
 use crate::model::TestResult;
 
 /// Renders the metrics of a run as tiles.
-pub(super) fn section(report: &CheckReport) -> Markup {
+pub(super) fn section(report: &CheckReport, recovery: RecoveryMetrics) -> Markup {
     let metrics = &report.metrics;
     let lost = match metrics.unread_streams {
         0 => number(metrics.lost),
@@ -34,6 +36,13 @@ pub(super) fn section(report: &CheckReport) -> Markup {
                 (metric("Rejected", &number(metrics.rejected), false))
                 (metric("Unknown", &number(metrics.unknown), false))
                 (metric("Lost (recovery point)", &lost, has_failed(&losses::LOST)))
+                @if metrics.lost > 0 {
+                    (metric("Recovery point in time", &optional_seconds(recovery.recovery_point_seconds), false))
+                    (metric("Destroyed during the recovery", &number(recovery.destroyed_in_recovery), false))
+                }
+                @if recovery.foreign_messages > 0 {
+                    (metric("From other clients", &number(recovery.foreign_messages), false))
+                }
                 (metric("Recovery time", &optional_seconds(metrics.recovery_seconds), is_slow))
                 (metric("Write outage", &optional_seconds(metrics.write_outage_seconds), is_slow))
                 @for (region, seconds) in &metrics.write_outage_by_region {

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use schemars::{JsonSchema, Schema, schema_for};
 use serde::Serialize;
 
-use crate::checker::{Finding, RunRecord};
+use crate::checker::{Finding, RecoveryMetrics, RunRecord};
 use crate::matrix::{Comparison, RetestedFailure, Table};
 use crate::model::TestResult;
 use crate::restore_test::RestoreTest;
@@ -40,17 +40,31 @@ impl<'a> MatrixOutput<'a> {
 #[derive(Debug, Serialize, JsonSchema)]
 #[schemars(rename = "RunsDocument")]
 pub(crate) struct RunsOutput {
-    #[serde(flatten)]
-    runs: RunsDocument,
+    /// The runs, in the order of the arguments.
+    runs: Vec<RunOutput>,
     /// Known failures on versions that are newer than the last measured one.
     #[serde(default)]
     retested: Vec<RetestedFailure>,
 }
 
+/// One run of a drill.
+#[derive(Debug, Serialize, JsonSchema)]
+#[schemars(rename = "RunDocument")]
+struct RunOutput {
+    #[serde(flatten)]
+    run: RunDocument,
+    #[serde(flatten)]
+    recovery: Option<RecoveryMetrics>,
+}
+
 impl RunsOutput {
     pub(crate) fn new(runs: &[RunRecord]) -> Self {
+        let output = |run| RunOutput {
+            run: run_document(run),
+            recovery: RecoveryMetrics::read(&run.artifacts),
+        };
         Self {
-            runs: runs_as_json(runs),
+            runs: runs.iter().map(output).collect(),
             retested: RetestedFailure::in_runs(runs),
         }
     }

@@ -11,7 +11,7 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use super::audit::AuditView;
-use crate::checker::RunRecord;
+use crate::checker::{RecoveryMetrics, RunRecord};
 use crate::compat::drill_data::metrics::{OldMetric, old_guarantee_label};
 use crate::model::TestResult;
 use crate::restore_test::RestoreTest;
@@ -125,6 +125,10 @@ pub fn runs_as_metrics(runs: &[RunRecord]) -> Result<String, fmt::Error> {
     let expected = metrics.numbers("as_expected", help);
     let lost = metrics.numbers("lost_messages", "Lost acknowledged messages");
     let recovery = metrics.seconds("recovery", "Recovery time after the first fault");
+    let help = "Age of the oldest lost message at the time of the fault";
+    let point = metrics.seconds("recovery_point", help);
+    let help = "Messages that were acknowledged after the fault, and lost during the recovery";
+    let destroyed = metrics.numbers("destroyed_in_recovery_messages", help);
     let help = "Longest time without an acknowledged publish";
     let outage = metrics.seconds("write_outage", help);
     let began = metrics.seconds("began_timestamp", "Start of the last run");
@@ -149,6 +153,10 @@ pub fn runs_as_metrics(runs: &[RunRecord]) -> Result<String, fmt::Error> {
         let is_read = metrics.unread_streams == 0;
         set(&lost, &labels, is_read.then_some(count(metrics.lost)));
         set(&recovery, &labels, metrics.recovery_seconds);
+        if let Some(more) = RecoveryMetrics::read(&run.artifacts).filter(|_| is_read) {
+            set(&point, &labels, more.recovery_point_seconds);
+            set(&destroyed, &labels, count(more.destroyed_in_recovery));
+        }
         set(&outage, &labels, metrics.write_outage_seconds);
         set(&began, &labels, timestamp(&run.began_at));
     }

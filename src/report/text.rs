@@ -3,9 +3,10 @@
 use comfy_table::{CellAlignment, ColumnConstraint, Table};
 
 use super::text_table;
-use crate::checker::RunRecord;
+use crate::checker::{RecoveryMetrics, RunRecord};
 use crate::matrix::RetestedFailure;
 use crate::model::{TestResult, quote_path};
+use lifeboat_archive::model::count;
 
 /// The number of findings that are shown for each run. The artifacts contain all of them.
 const MAX_FINDINGS: usize = 8;
@@ -40,6 +41,7 @@ pub fn summary(runs: &[RunRecord]) -> String {
     let mut parts = vec![runs_table(runs).to_string()];
     parts.extend(runs.iter().filter_map(findings));
     parts.extend(runs.iter().filter_map(regional_outages));
+    parts.extend(runs.iter().filter_map(recovery_point));
     parts.extend(Some(retested(runs).join("\n")).filter(|text| !text.is_empty()));
     parts.push(counts(runs));
     parts.push(artifacts(runs));
@@ -153,6 +155,31 @@ fn regional_outages(run: &RunRecord) -> Option<String> {
             texts.join(", ")
         )
     })
+}
+
+/// Returns the recovery point if messages are lost, and the number of messages of other clients if there are some.
+fn recovery_point(run: &RunRecord) -> Option<String> {
+    let metrics = RecoveryMetrics::read(&run.artifacts)?;
+    let destroyed = metrics.destroyed_in_recovery;
+    let before = run.report.metrics.lost.saturating_sub(destroyed);
+    let messages = |number| count(number, "message");
+    let point = (metrics.recovery_point_seconds.filter(|_| before > 0)).map(|seconds| {
+        format!(
+            "recovery point {} before the fault, {} lost",
+            seconds_text(seconds),
+            messages(before)
+        )
+    });
+    let destroyed = (destroyed > 0).then(|| {
+        format!(
+            "{} acknowledged and then destroyed during the recovery",
+            messages(destroyed)
+        )
+    });
+    let foreign = (metrics.foreign_messages > 0)
+        .then(|| format!("{} of other clients", messages(metrics.foreign_messages)));
+    let parts: Vec<_> = [point, destroyed, foreign].into_iter().flatten().collect();
+    (!parts.is_empty()).then(|| format!("{} on {}: {}", run.scenario, run.server, parts.join("; ")))
 }
 
 /// Counts the expected results and each kind of result.
