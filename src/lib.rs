@@ -27,6 +27,7 @@ mod steps;
 
 mod environment;
 
+mod probe;
 mod spec;
 
 pub mod history;

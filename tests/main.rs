@@ -29,6 +29,7 @@ mod leaks;
 mod machine;
 mod matrix;
 mod properties;
+mod recoveries;
 mod restore_test;
 mod structure;
 mod support;

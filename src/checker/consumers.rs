@@ -20,6 +20,10 @@ struct ConsumerRestore<'a> {
 impl StreamCheck<'_> {
     pub(super) fn check_consumer(&self, consumer: &str, report: &mut CheckReport) {
         self.check_redeliveries(consumer, report);
+        let account = &self.stream.account;
+        if account.is_consumer_deleted(consumer) || account.is_consumer_missing(consumer) {
+            return;
+        }
         self.check_undelivered(consumer, report);
         self.check_position(consumer, report);
     }

@@ -42,6 +42,9 @@ impl StreamCheck<'_> {
 
     /// Returns the expected state of an acknowledged message.
     pub(super) fn expected_state(&self, message: &AckedMessage<'_>) -> ExpectedState {
+        if self.stream.is_deleted() {
+            return ExpectedState::Deleted;
+        }
         let state = self.state_after_faults(message);
         match self.stream.deletion_of(message) {
             None if state == ExpectedState::Stored && self.stream.may_be_deleted(message) => {
@@ -62,7 +65,8 @@ impl StreamCheck<'_> {
         events.any(|event| event > deletion)
     }
 
-    fn state_after_faults(&self, message: &AckedMessage<'_>) -> ExpectedState {
+    /// Returns the expected state of a message without the deletions of steps.
+    pub(super) fn state_after_faults(&self, message: &AckedMessage<'_>) -> ExpectedState {
         match (self.rules.lost, self.index.faults.last()) {
             (LossScope::Nothing, _) | (LossScope::BeforeFault, None) => ExpectedState::Stored,
             (LossScope::BeforeFault, Some(fault)) => {

@@ -7,7 +7,7 @@ pub(crate) use super::stream_events::{
     Restore, SentMessage,
 };
 pub(crate) use super::stream_index::StreamIndex;
-use crate::history::{AckOutcome, Event, StepResult, TimedEvent};
+use crate::history::{AccountFact, AckOutcome, Event, StepResult, TimedEvent};
 use lifeboat_archive::model::ConsumerPosition;
 
 /// The index of a whole history.
@@ -23,6 +23,8 @@ pub(crate) struct HistoryIndex<'a> {
     pub(crate) recovered_at_us: Option<u64>,
     /// Start and end of the workload.
     pub(crate) workload_us: Option<(u64, Option<u64>)>,
+    /// The streams of the account that the scenario does not declare.
+    pub(super) undeclared: &'a [String],
 }
 
 /// A fault that was injected.
@@ -82,6 +84,7 @@ impl<'a> HistoryIndex<'a> {
                 }
             }
             Event::DiskRollbackStarted { copy, .. } => self.rollback = Some((number, copy)),
+            Event::Account { fact } => self.add_account_fact(number, fact),
             other => self.add_message_event(number, at_us, other),
         }
     }
@@ -301,6 +304,34 @@ impl<'a> HistoryIndex<'a> {
                 });
             }
             _ => {}
+        }
+    }
+
+    fn add_account_fact(&mut self, number: EventNumber, fact: &'a AccountFact) {
+        match fact {
+            AccountFact::Intended(stream) => {
+                self.stream(&stream.name).account.intended = Some(stream);
+            }
+            AccountFact::Stream { stream, found } => {
+                self.stream(stream).account.found = Some(found);
+            }
+            AccountFact::Consumer {
+                stream,
+                consumer,
+                found,
+            } => {
+                let consumers = &mut self.stream(stream).account.consumers;
+                consumers.insert(consumer, found);
+            }
+            AccountFact::Probed {
+                stream,
+                consumer,
+                outcome,
+            } => {
+                let probes = &mut self.stream(stream).account.probes;
+                probes.push((number, consumer.as_deref(), outcome));
+            }
+            AccountFact::Undeclared { streams } => self.undeclared = streams,
         }
     }
 

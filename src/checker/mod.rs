@@ -1,6 +1,9 @@
 //! Checkers: pure functions from the history of a drill to findings and metrics. They can be repeated on any
 //! recorded history.
 
+mod account;
+mod account_index;
+mod configuration;
 mod consumers;
 mod expectation;
 mod finding;
@@ -12,6 +15,7 @@ mod mirrors;
 mod object_store;
 mod record;
 mod recovery;
+mod sequences;
 mod stored_messages;
 mod stream_check;
 mod stream_events;
@@ -25,6 +29,8 @@ pub use losses::{LostMessage, StreamLosses};
 pub use record::RunRecord;
 pub use recovery::WriteOutage;
 
+pub(crate) use account::consumer_violations;
+pub(crate) use configuration::stream_changes;
 pub(crate) use index::{HistoryIndex, Replica, StreamIndex};
 pub(crate) use losses::losses;
 pub(crate) use recovery::{recovery_span, write_outage};
@@ -85,6 +91,7 @@ pub fn check(rules: &Rules, events: &[TimedEvent]) -> CheckReport {
         }
     }
     kv_bucket::check_reads(rules, events, &index, &mut report);
+    account::check(&index, &mut report);
     recovery::check(rules, &index, &mut report);
     let mut findings = report.findings.iter();
     if findings.any(|finding| finding.kind == FindingKind::NotRun) {
@@ -97,6 +104,13 @@ fn check_stream(stream: &StreamCheck<'_>, report: &mut CheckReport) {
     if stream.stream_rules.source.is_published() {
         stream.count_publishes(report);
     }
+    if stream.stream.is_deleted() && stream.stream.is_missing {
+        if stream.stream_rules.source.is_published() {
+            stream.check_published(report);
+        }
+        stream.check_sequences(report);
+        return;
+    }
     stream.check_readability(report);
     match stream.stream_rules.source {
         StreamSource::Publishers => stream.check_published(report),
@@ -104,6 +118,7 @@ fn check_stream(stream: &StreamCheck<'_>, report: &mut CheckReport) {
         // The history does not contain the messages that clients publish for an object. Reads are checked instead.
         StreamSource::Objects => {}
     }
+    stream.check_sequences(report);
     stream.compare_replicas(report);
     stream.compare_reported_states(report);
     for consumer in &stream.stream_rules.consumers {
@@ -120,7 +135,7 @@ fn ignore_liveness(lost: LossScope, findings: &mut [Finding]) {
             Safety::UnlessLossExpected => lost == LossScope::Nothing,
             Safety::No => false,
         };
-        if !is_safety {
+        if !is_safety && finding.result == TestResult::Fail {
             finding.result = TestResult::Inconclusive;
         }
     }

@@ -3,11 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
+use super::account_index::AccountIndex;
 use super::stream_events::{
     AckedMessage, Backup, Delivery, EventNumber, FinalPosition, Promotion, RegionalPublish,
     Replica, Restore, SentMessage,
 };
-use crate::history::PublishOutcome;
+use crate::history::{Presence, PublishOutcome};
 use lifeboat_archive::model::ConsumerPosition;
 
 /// The events of one stream.
@@ -64,9 +65,22 @@ pub(crate) struct StreamIndex<'a> {
     pub(crate) newest_in_first_cluster: Option<&'a str>,
     /// The promoted mirror that replaced the stream.
     pub(crate) successor: Option<&'a str>,
+    pub(super) account: AccountIndex<'a>,
 }
 
 impl<'a> StreamIndex<'a> {
+    /// Whether the stream was deleted on purpose, so that its messages are no loss. If a promoted mirror replaces it, that
+    /// has to store them.
+    pub(super) fn is_deleted(&self) -> bool {
+        let presence = self.account.intended.map(|stream| stream.presence);
+        let is_deleted = match presence {
+            Some(Presence::Deleted) => true,
+            Some(Presence::Either) => self.is_missing,
+            Some(Presence::Present) | None => false,
+        };
+        is_deleted && self.successor.is_none()
+    }
+
     /// Whether the message at a sequence can be a copy: see [`StreamIndex::copied_after`].
     pub(super) fn may_be_copied(&self, sequence: u64) -> bool {
         self.copied_after.is_some_and(|after| sequence > after)

@@ -4,14 +4,22 @@ use std::time::Duration;
 
 use lifeboat_harness::Cluster;
 use lifeboat_wait::{Probe, until};
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
-use crate::environment::{DrillContext, connect, placement_tag, upstream_in_first_cluster};
+use crate::environment::{
+    DrillContext, connect, create_consumer, placement_tag, upstream_in_first_cluster,
+};
 use crate::spec::StreamSpec;
 use lifeboat_engine::jetstream::Connection;
 
 /// How long a new cluster may take to create a stream.
 const CREATED_WITHIN: Duration = Duration::from_secs(30);
+
+/// The configurations of a new stream and of its consumers, with the defaults of the server.
+struct Created {
+    config: Map<String, Value>,
+    consumers: Vec<(String, Map<String, Value>)>,
+}
 
 /// Creates all streams with their consumers and standbys.
 pub(super) async fn create_streams(context: &DrillContext<'_>) -> Result<(), String> {
@@ -20,7 +28,13 @@ pub(super) async fn create_streams(context: &DrillContext<'_>) -> Result<(), Str
         context.setup.cluster.nodes,
     );
     for stream in &context.setup.streams {
-        create_stream(&connection, stream, nodes).await?;
+        let created = create_stream(&connection, stream, nodes).await?;
+        context.intent().create_stream(&stream.name, created.config);
+        for (name, config) in created.consumers {
+            context
+                .intent()
+                .create_consumer(&stream.name, &name, config);
+        }
         if let Some(cluster) = context.clusters.standby_of(stream) {
             create_standby(cluster, stream).await?;
         }
@@ -33,10 +47,10 @@ async fn create_stream(
     connection: &Connection,
     stream: &StreamSpec,
     nodes: usize,
-) -> Result<(), String> {
+) -> Result<Created, String> {
     let created = until(CREATED_WITHIN, || async {
         match try_create_stream(connection, stream, nodes).await {
-            Ok(()) => Probe::Ready(()),
+            Ok(created) => Probe::Ready(created),
             Err(error) => Probe::Pending(error.to_string()),
         }
     });
@@ -58,19 +72,22 @@ async fn create_standby(cluster: &Cluster, stream: &StreamSpec) -> Result<(), St
     standby.config.insert(String::from("mirror"), mirror);
     let connection = connect(cluster, cluster.client_urls()).await?;
     let created = create_stream(&connection, &standby, cluster.nodes().len()).await;
-    created.map_err(|error| format!("in the recovery cluster, {error}"))
+    created
+        .map(drop)
+        .map_err(|error| format!("in the recovery cluster, {error}"))
 }
 
 async fn try_create_stream(
     connection: &Connection,
     stream: &StreamSpec,
     nodes: usize,
-) -> lifeboat_engine::jetstream::Result<()> {
-    let config = Value::Object(stream.config.clone());
+) -> lifeboat_engine::jetstream::Result<Created> {
     // Servers of 2.12.1 and 2.12.2 that are killed soon after an update delete the stream (fixed in 2.12.3). Without a
     // choice of nodes, none is needed.
-    if stream.nodes.is_empty() || stream.nodes.len() == nodes {
-        connection.create_stream(&stream.name, &config).await?;
+    let config = if stream.nodes.is_empty() || stream.nodes.len() == nodes {
+        connection
+            .put_stream(&stream.name, &stream.config, true)
+            .await?
     } else {
         // The placement only chooses the first nodes. It must not restrict which nodes replace them.
         let mut placed = stream.config.clone();
@@ -83,11 +100,13 @@ async fn try_create_stream(
         let placed = Value::Object(placed);
         connection.create_stream(&stream.name, &placed).await?;
         let updated = connection.put_stream(&stream.name, &stream.config, false);
-        updated.await?;
-    }
+        updated.await?
+    };
+    let mut consumers = Vec::new();
     for consumer in stream.initial_consumers() {
         let config = stream.consumer_config(consumer);
-        connection.create_consumer(&stream.name, &config).await?;
+        let config = create_consumer(connection, &stream.name, &config).await?;
+        consumers.push((consumer.clone(), config));
     }
-    Ok(())
+    Ok(Created { config, consumers })
 }

@@ -1,7 +1,11 @@
 //! Runs a scenario: starts the clusters and the workload, runs the steps, reads every replica from its disk, and
 //! checks the history. Start with [`run_drill`].
 
+mod absence;
+mod account_probe;
+mod account_read;
 mod create_streams;
+mod drain;
 mod final_read;
 mod free_space;
 mod lab;

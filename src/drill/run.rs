@@ -11,7 +11,11 @@ use lifeboat_harness::Runtime;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
+use super::account_probe::probe_account;
+use super::account_read::read_account;
 use super::create_streams::create_streams;
+use super::drain::drain_consumers;
+use super::final_read::SettledStream;
 use super::step_sequence::{SkipRule, run_steps};
 use super::task_scope::TaskScope;
 use super::{final_read, free_space, replica_read_api};
@@ -22,7 +26,7 @@ use crate::environment::{
 };
 use crate::history::{Event, HistoryError, HistoryWriter, read_history};
 use crate::scenario::{Scenario, Source};
-use crate::spec::{Diagnostic, StreamSpec};
+use crate::spec::Diagnostic;
 use lifeboat_archive::model::count;
 
 /// A run that could not be recorded. All other problems are part of the result.
@@ -252,21 +256,23 @@ impl Stage<'_> {
         let context = DrillContext::new(setup, &clusters, artifacts, recorder, publishers);
         // Errors do not end the drill: the logs are still copied, and the disks are read.
         let abort = |reason| history.record(Event::DrillAborted { reason });
-        let mut holders = match prepare_streams(&context).await {
+        let mut streams = match prepare_streams(&context).await {
             Ok(()) => run_script(&context, self.on_hang, script, recorded).await,
             Err(reason) => {
                 abort(reason);
                 Vec::new()
             }
         };
-        // A server that exited on its own was not part of the scenario.
-        check_exits(&context).await.unwrap_or_else(abort);
-        for (stream, nodes) in &holders {
-            if replica_read_api::is_required(&context, stream) {
-                replica_read_api::read(&context, stream, nodes).await;
+        let correct = read_account(&context, &streams).await;
+        for stream in streams.iter().filter(|stream| !stream.is_missing) {
+            if replica_read_api::is_required(&context, &stream.spec) {
+                replica_read_api::read(&context, &stream.spec, &stream.nodes).await;
             }
         }
-        holders.retain(|(stream, _)| !replica_read_api::is_required(&context, stream));
+        let probes = probe_account(&context, &streams, &correct).await;
+        // A server that exited on its own was not part of the scenario.
+        check_exits(&context).await.unwrap_or_else(abort);
+        streams.retain(|stream| !replica_read_api::is_required(&context, &stream.spec));
         listener.stage("stopping the servers");
         let stopped = clusters.stop_all().await;
         stopped.unwrap_or_else(|error| abort(error.to_string()));
@@ -274,7 +280,7 @@ impl Stage<'_> {
             context.note(format!("not all logs could be copied: {error}"));
         }
         listener.stage("reading every replica from its disk");
-        final_read::read_replicas(&context, holders).await;
+        final_read::read_replicas(&context, streams, &probes).await;
         Ok(())
     }
 }
@@ -291,13 +297,13 @@ async fn prepare_streams(context: &DrillContext<'_>) -> Result<(), String> {
     Ok(())
 }
 
-/// Runs the script under the workload, and waits until the streams have settled. Returns the nodes that hold each stream.
+/// Runs the script under the workload, and waits until the streams have settled.
 async fn run_script<S>(
     context: &DrillContext<'_>,
     on_hang: OnHang,
     script: S,
     recorded: &mut Option<Source>,
-) -> Vec<(StreamSpec, Vec<String>)>
+) -> Vec<SettledStream>
 where
     S: AsyncFnOnce(&DrillContext<'_>) -> Option<Source>,
 {
@@ -312,14 +318,16 @@ where
         let listener = &recorder.listener;
         listener.stage("stopping the workload, letting consumers finish");
         workload.stop_publishing(&recorder.history).await;
-        final_read::drain_consumers(context, started.elapsed()).await;
+        drain_consumers(context, started.elapsed()).await;
         workload.stop_consuming().await;
         listener.stage("waiting until replicas are equal");
-        let holders = final_read::settle(context).await;
+        // The steps of a lab can change the number of replicas.
+        let setup = recorded.as_ref().map(|source| &source.scenario.setup);
+        let streams = final_read::settle(context, &setup.unwrap_or(context.setup).streams).await;
         if on_hang == OnHang::End {
             context.wait_for_blocked_servers().await;
         }
-        holders
+        streams
     };
     let hang = async {
         let node = context.detect_hang().await;
@@ -329,7 +337,7 @@ where
         node
     };
     let node = tokio::select! {
-        holders = under_workload => return holders,
+        streams = under_workload => return streams,
         node = hang => node,
         never = polling => never,
     };

@@ -86,8 +86,15 @@ impl DrillContext<'_> {
         Ok(())
     }
 
-    /// Records that a restore starts: from now on consumers may deliver restored messages.
-    pub(crate) fn record_restore_start(&self, stream: &str, backup: &str) {
+    /// Records that a restore starts: from now on consumers may deliver restored messages. It sets `fields` of the
+    /// configuration.
+    pub(crate) fn record_restore_start(
+        &self,
+        stream: &str,
+        backup: &str,
+        fields: Map<String, Value>,
+    ) {
+        self.intent().begin_restore(stream, backup, fields);
         self.record(Event::RestoreStarted {
             stream: stream.to_owned(),
             backup: backup.to_owned(),
@@ -100,6 +107,7 @@ impl DrillContext<'_> {
             summary.messages, summary.consumers, summary.elapsed
         ));
         let stream = summary.stream.clone();
+        self.intent().end_restore(&stream, summary.skipped);
         self.record(Event::RestoreFinished {
             stream: stream.clone(),
             backup: backup.to_owned(),

@@ -11,6 +11,7 @@ use super::artifacts::Artifacts;
 use super::background_transfers::Transfer;
 use super::clients::connect;
 use super::clusters::Clusters;
+use super::intent::Intent;
 use super::recorder::Recorder;
 use super::step_error::{Outcome, StepError, failed, not_run};
 use super::workload::Publisher;
@@ -27,6 +28,7 @@ pub(crate) struct DrillContext<'a> {
     pub(super) observation: tokio::sync::Mutex<Observation>,
     changes: AtomicU64,
     names: Mutex<Names>,
+    intent: Mutex<Intent>,
     /// Transfers in the background, by the name of their backup.
     transfers: Mutex<BTreeMap<String, Transfer>>,
 }
@@ -42,6 +44,8 @@ struct Names {
     promotions: BTreeMap<String, u64>,
     /// The panics of servers that were recorded, each with its node.
     panics: BTreeSet<(String, String)>,
+    /// The consumers that did not catch up at the end, each after its stream.
+    stuck: BTreeSet<(String, String)>,
     corruptions: u64,
     objects: u64,
 }
@@ -81,6 +85,7 @@ impl<'a> DrillContext<'a> {
             observation: tokio::sync::Mutex::default(),
             changes: AtomicU64::new(0),
             names: Mutex::default(),
+            intent: Mutex::default(),
             transfers: Mutex::default(),
         }
     }
@@ -135,12 +140,29 @@ impl<'a> DrillContext<'a> {
         self.names().promotions.get(mirror).copied()
     }
 
+    /// The account as the scenario and the steps so far intend it.
+    pub(crate) fn intent(&self) -> MutexGuard<'_, Intent> {
+        self.intent.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Remembers that a consumer did not catch up, so that the drill does not wait for it again.
+    pub(crate) fn set_stuck(&self, stream: &str, consumer: &str) {
+        let key = (stream.to_owned(), consumer.to_owned());
+        self.names().stuck.insert(key);
+    }
+
+    pub(crate) fn is_stuck(&self, stream: &str, consumer: &str) -> bool {
+        let key = (stream.to_owned(), consumer.to_owned());
+        self.names().stuck.contains(&key)
+    }
+
     // History
 
     pub(crate) fn record(&self, event: Event) {
         if is_change(&event) {
             self.changes.fetch_add(1, Ordering::Relaxed);
         }
+        self.intent().observe(&event);
         self.recorder.record(event);
     }
 

@@ -8,6 +8,7 @@ mod clusters;
 mod consumer;
 mod context;
 mod hangs;
+mod intent;
 mod leadership;
 mod mirror_lag;
 mod network;
@@ -31,6 +32,7 @@ pub(crate) use clusters::{
     Clusters, Servers, encryption_key, find_server, placement_tag, upstream_in_first_cluster,
 };
 pub(crate) use context::{DrillContext, NamedBackup};
+pub(crate) use intent::changed_fields;
 pub(crate) use mirror_lag::{is_caught_up, is_complete, newest_in_first_cluster};
 pub(crate) use node_faults::{freeze, names_of, thaw};
 pub(crate) use progress::{LoadCounters, ProgressListener, Throughput};
@@ -41,5 +43,7 @@ pub(crate) use replica_health::{
 };
 pub(crate) use settings::DrillSettings;
 pub(crate) use step_error::{Outcome, StepError, failed, not_run};
-pub(crate) use stream_update::{change_stream, change_unavailable_stream, set_field};
+pub(crate) use stream_update::{
+    change_stream, change_unavailable_stream, create_consumer, set_field,
+};
 pub(crate) use workload::{BULK_IN_FLIGHT, MAX_REPUBLISHED, Publisher, RunningWorkload};

@@ -1,8 +1,8 @@
 //! The events of a drill.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::account::AccountFact;
 use super::bucket::{BucketObject, BucketValue};
 use super::observation::Observation;
 use super::outcome::{AckOutcome, PublishOutcome, StepResult};
@@ -19,20 +19,6 @@ pub struct TimedEvent {
     /// The event.
     #[serde(flatten)]
     pub event: Event,
-}
-
-/// The acknowledged messages that a scenario expects to be lost. All others must be stored.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum LossScope {
-    /// No messages.
-    Nothing,
-    /// Messages that were acknowledged after the backup and before the restore.
-    AfterBackup,
-    /// Messages that were acknowledged after the disk snapshot and before the disks were rolled back to it.
-    AfterCopy,
-    /// Messages that were acknowledged before the fault.
-    BeforeFault,
 }
 
 /// An event of a drill.
@@ -351,6 +337,11 @@ pub enum Event {
         stream: String,
         /// The objects.
         objects: Vec<BucketObject>,
+    },
+    /// A fact about the account after the last step.
+    Account {
+        /// The fact.
+        fact: AccountFact,
     },
     /// The state of the cluster changed. Checkers ignore it; reports show it until the next observation.
     ClusterObserved {

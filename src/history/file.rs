@@ -6,10 +6,23 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
+use serde::Serialize;
+
 use super::event::{Event, TimedEvent};
-use crate::compat::drill_data::format::check_format;
+use crate::compat::drill_data::format::check_format_up_to;
 use crate::compat::drill_data::history::parse_event;
 use lifeboat_archive::files;
+
+/// The format, which the first line states. Format 1 has no [`Event::Account`].
+const FORMAT: u64 = 2;
+
+#[derive(Serialize)]
+struct Line {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    format: Option<u64>,
+    #[serde(flatten)]
+    event: TimedEvent,
+}
 
 /// A history file cannot be written or read.
 #[derive(Debug, thiserror::Error)]
@@ -49,6 +62,8 @@ pub struct HistoryWriter {
 #[derive(Debug)]
 struct Inner {
     file: BufWriter<File>,
+    /// Set until the first line is written.
+    format: Option<u64>,
     /// The first write error. The history is incomplete after it.
     failed: Option<io::Error>,
 }
@@ -69,6 +84,7 @@ impl HistoryWriter {
             began: Instant::now(),
             inner: Mutex::new(Inner {
                 file: BufWriter::new(file),
+                format: Some(FORMAT),
                 failed: None,
             }),
         })
@@ -81,7 +97,11 @@ impl HistoryWriter {
         // The time is taken under the lock, so that lines are in the order of their times.
         let at_us = u64::try_from(self.began.elapsed().as_micros()).unwrap_or(u64::MAX);
         let is_frequent = event.is_frequent();
-        let written = serde_json::to_writer(&mut inner.file, &TimedEvent { at_us, event })
+        let line = Line {
+            format: inner.format.take(),
+            event: TimedEvent { at_us, event },
+        };
+        let written = serde_json::to_writer(&mut inner.file, &line)
             .map_err(io::Error::from)
             .and_then(|()| inner.file.write_all(b"\n"))
             // If the program is killed, the file still shows which step was running.
@@ -148,7 +168,7 @@ pub fn read_partial_history(
             break;
         }
         if number == 1 {
-            check_format(&line).map_err(failed)?;
+            check_format_up_to(&line, FORMAT).map_err(failed)?;
         }
         match parse_event(&line) {
             Ok(event) => events.push(event),

@@ -1,14 +1,20 @@
 //! The history of a drill: its events in order, written to disk as they happen and read back by checkers.
 
+mod account;
 mod bucket;
 mod event;
 mod file;
+mod loss_scope;
 mod observation;
 mod outcome;
 
+pub use account::{
+    AccountFact, ConsumerState, IntendedConsumer, IntendedStream, Lookup, Presence, ProbeOutcome,
+};
 pub use bucket::{BucketObject, BucketValue};
-pub use event::{Event, LossScope, STANDBY, TimedEvent};
+pub use event::{Event, STANDBY, TimedEvent};
 pub use file::{HistoryError, HistoryWriter, read_history, read_partial_history};
+pub use loss_scope::LossScope;
 pub use observation::{
     NodeObservation, NodeStatus, Observation, ReplicaObservation, StreamObservation, WorkloadStatus,
 };

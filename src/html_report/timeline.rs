@@ -181,6 +181,7 @@ fn is_during_drill(event: &Event) -> bool {
             | Event::ReplicaUnreadable { .. }
             | Event::StreamMissing { .. }
             | Event::StreamBounds { .. }
+            | Event::Account { .. }
             | Event::NewestInFirstCluster { .. }
             | Event::Remark { .. }
     )

@@ -70,7 +70,7 @@ findings! {
     Altered, "altered", Always,
         "A stored message differs from the published one in subject, headers, payload or time.";
     Unexpected, "unexpected", No,
-        "The stream holds messages that were rejected, never published, or deleted.";
+        "The stream holds messages that were rejected, never published, or deleted. Or a stream or consumer exists that should stay deleted.";
     WrongRead, "wrong-read", Always,
         "A client read a value from a bucket, and it was not the last acknowledged value.";
     Redelivered, "redelivered", Always,
@@ -91,6 +91,16 @@ findings! {
         "A step could not run, so the drill does not show how the scenario ends.";
     NotChecked, "not-checked", No,
         "A check could not run, so the drill does not show whether the expectation holds.";
+    ConsumerMissing, "consumer-missing", No,
+        "A consumer no longer exists, so its application receives nothing.";
+    Misconfigured, "misconfigured", No,
+        "The configuration of a stream or consumer differs from the one that the scenario and its steps intend.";
+    Unusable, "unusable", No,
+        "A stream rejects new messages at the end of the drill, although its configuration allows them.";
+    SequenceReused, "sequence-reused", UnlessLossExpected,
+        "A stream acknowledged the same sequence for two messages, without a restore or an expected loss. Clients that remember a sequence skip messages.";
+    Undeclared, "undeclared", No,
+        "The account has streams that the scenario does not declare. They were not checked, and do not change the result.";
 }
 
 #[cfg(test)]

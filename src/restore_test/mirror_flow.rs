@@ -10,7 +10,7 @@ use semver::Version;
 use serde_json::{Map, Value};
 
 use super::check::{Check, CheckName, CheckResult};
-use super::usability::{ProbeMessage, is_enabled, publish, wait_until_stored};
+use crate::probe::{ProbeMessage, is_enabled};
 use lifeboat_archive::model::{StoredMessage, count, upstream_configs, upstreams};
 use lifeboat_archive::offline::is_mirror;
 use lifeboat_engine::jetstream::{Connection, RequestError, read_messages};
@@ -122,16 +122,20 @@ async fn check_upstream(
             ),
         ));
     }
-    let message = publish(connection, &upstream.name, &upstream.config).await?;
+    let message = ProbeMessage::new(&upstream.config)?;
+    let sequence = message.publish(connection, &upstream.name).await?.sequence;
     let received = match &known {
-        None => wait_until_stored(connection, &stream.name, &message).await,
+        None => {
+            let stored = message.wait_until_stored(connection, &stream.name, sequence);
+            stored.await.map_err(Check::from)
+        }
         Some(known) => wait_until_sourced(connection, stream, known, &message).await,
     };
     received.map_err(|check| {
         check.map_detail(|reason| {
             format!(
-                "sequence {} was published to its upstream {}, but not received: {reason}",
-                message.sequence, upstream.name
+                "sequence {sequence} was published to its upstream {}, but not received: {reason}",
+                upstream.name
             )
         })
     })
@@ -182,8 +186,7 @@ async fn wait_until_sourced(
         if let Some(reason) = known.find_repeated(&first_messages) {
             return Probe::Ready(Err(Check::fail(CheckName::Usable, reason)));
         }
-        let mut payloads = last_messages.iter().map(|stored| &stored.payload);
-        if payloads.any(|payload| *payload == message.payload) {
+        if last_messages.iter().any(|stored| message.is(stored)) {
             return Probe::Ready(Ok(()));
         }
         let count = last.saturating_sub(end);

@@ -12,6 +12,7 @@ mod node_selector;
 mod scope;
 mod stream;
 mod stream_config;
+mod stream_expect;
 mod values;
 mod workload;
 

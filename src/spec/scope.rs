@@ -87,7 +87,7 @@ impl Scope {
     }
 
     /// Returns what the drill runs on, with the requirements of all steps.
-    pub(crate) fn finish(self, is_unfinished: bool) -> Result<(Setup, Effects)> {
+    pub(crate) fn finish(mut self, is_unfinished: bool) -> Result<(Setup, Effects)> {
         if let Some((name, started)) = self.transfers.first_key_value()
             && !is_unfinished
         {
@@ -98,6 +98,12 @@ impl Scope {
                 span: started.clone(),
                 message,
             });
+        }
+        for spec in &mut self.setup.streams {
+            if let Some(config) = self.configs.get_mut(&spec.name) {
+                config.extend(spec.expect.config.clone());
+                add_retention(&mut spec.retention, config);
+            }
         }
         Ok((self.setup, self.effects))
     }

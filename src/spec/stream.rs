@@ -8,6 +8,7 @@ use super::MAX_REPLICAS;
 use super::at::{At, Result, SpecError};
 use super::cluster::ClusterSpec;
 use super::stream_config::{Config, Place, check_evicts_nothing, config_fields};
+use super::stream_expect::{StreamExpectTable, StreamExpectation};
 use crate::model::StreamSource;
 use lifeboat_archive::model::{Retention, RetentionPolicy, did_you_mean};
 
@@ -52,6 +53,9 @@ pub(crate) struct StreamTable {
     /// Other fields of the stream configuration, as the server names them
     #[serde(default)]
     config: Config,
+    /// The state at the end, if other clients change the stream
+    #[serde(default)]
+    expect: StreamExpectTable,
 }
 
 #[derive(Debug, Clone)]
@@ -81,6 +85,7 @@ pub struct StreamSpec {
     pub in_memory: bool,
     /// The configuration, as the server takes it.
     pub config: Map<String, Value>,
+    pub(crate) expect: StreamExpectation,
 }
 
 #[derive(Default)]
@@ -88,16 +93,6 @@ struct Subjects {
     /// The subject, or the prefix of the subject of each key.
     subject: String,
     keys: Option<u64>,
-}
-
-impl StreamSpec {
-    /// The subject of the n-th message.
-    pub fn subject_of(&self, number: u64) -> String {
-        match self.keys {
-            None => self.subject.clone(),
-            Some(keys) => format!("{}{}", self.subject, number % keys),
-        }
-    }
 }
 
 impl StreamTable {
@@ -121,6 +116,7 @@ impl StreamTable {
         let (source, subjects) = self.source(earlier, &mut config)?;
         config.insert(String::from("name"), json!(*self.name));
         config.insert(String::from("num_replicas"), json!(replicas));
+        let expect = self.expect.resolve(&source, &consumers)?;
         let (consumers, idle_consumers) = consumers.split_at(self.consumers.len());
         Ok(StreamSpec {
             name: (*self.name).clone(),
@@ -138,6 +134,7 @@ impl StreamTable {
             retention,
             in_memory,
             config,
+            expect,
         })
     }
 

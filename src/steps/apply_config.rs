@@ -1,7 +1,9 @@
 //! Applies saved configurations.
 
+use serde_json::Map;
+
 use super::prelude::*;
-use lifeboat_engine::config_files::{Plan, apply, read};
+use lifeboat_engine::config_files::{Action as PlanAction, Plan, apply, read};
 
 /// Create the streams and consumers of saved configurations that do not exist
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
@@ -50,9 +52,17 @@ impl Action for ApplyConfig {
                 });
             }
         }
+        let streams = plan.steps.iter().filter(|step| step.consumer.is_none());
+        let created = streams.filter(|step| step.action == PlanAction::Create);
+        for step in created.clone() {
+            (context.intent()).begin_restore(&step.stream, &self.from, Map::new());
+        }
         let applied = apply(&connection, &plan, &|_| {}).await.map_err(failed)?;
         if let Some(problem) = applied.rejected.first().or(applied.missing.first()) {
             return Err(failed(problem));
+        }
+        for step in created {
+            context.intent().end_restore(&step.stream, false);
         }
         context.note(format!(
             "{} streams and consumers created, {} updated, {} unchanged",

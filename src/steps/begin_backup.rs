@@ -47,6 +47,7 @@ impl Action for BeginBackup {
             };
         }
         let (target, stream) = (context.artifacts.backup(&self.name), (*self.stream).clone());
+        context.intent().save(&self.name);
         let transfer = Transfer::start("receiving", |progress| async move {
             let progress = Arc::new(progress);
             let summary = back_up_stream(&connection, &stream, &target, options, progress);

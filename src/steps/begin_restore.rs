@@ -2,7 +2,7 @@
 
 use super::begin_backup::SLOW_CHUNK;
 use super::prelude::*;
-use super::restore::{check_changes, write_changes};
+use super::restore::{changed_fields, check_changes, write_changes};
 use crate::environment::{NamedBackup, Transfer, TransferResult, restore_options};
 use crate::spec::{Config, ExistingStream, fields_of};
 use lifeboat_engine::backup::restore_stream;
@@ -49,7 +49,8 @@ impl Action for BeginRestore {
                 in_flight: 1,
             });
         }
-        context.record_restore_start(&stream, &self.backup);
+        let fields = changed_fields(replicas, &self.config);
+        context.record_restore_start(&stream, &self.backup, fields);
         let transfer = Transfer::start("sending", |progress| async move {
             let never = std::future::pending();
             let summary = restore_stream(&connection, &path, &options, &progress, never);

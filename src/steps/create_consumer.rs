@@ -3,6 +3,7 @@
 use lifeboat_wait::{Probe, until};
 
 use super::prelude::*;
+use crate::environment::create_consumer;
 
 /// Create a consumer of a stream, which has to be one of its `consumers`. It does not exist before this step
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
@@ -39,13 +40,15 @@ impl Action for CreateConsumer {
             return Err(not_run(format!("{} exists already", self.consumer)));
         }
         let created = until(*self.within, || async {
-            match connection.create_consumer(&self.stream, &config).await {
-                Ok(_) => Probe::Ready(()),
+            match create_consumer(&connection, &self.stream, &config).await {
+                Ok(created) => Probe::Ready(created),
                 Err(error) => Probe::Pending(error.to_string()),
             }
         });
-        let created = created.await;
-        created
-            .map_err(|timed_out| failed(format!("{} was not created: {timed_out}", self.consumer)))
+        let created = created.await.map_err(|timed_out| {
+            failed(format!("{} was not created: {timed_out}", self.consumer))
+        })?;
+        (context.intent()).create_consumer(&self.stream, &self.consumer, created);
+        Ok(())
     }
 }

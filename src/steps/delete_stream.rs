@@ -1,6 +1,7 @@
 //! Deletes a stream.
 
 use super::prelude::*;
+use crate::history::Presence;
 use lifeboat_engine::backup;
 
 /// Delete a stream, and wait until it is gone
@@ -36,7 +37,9 @@ impl Action for DeleteStream {
         }
         let connection = context.connection().await?;
         let deleted = backup::delete_stream(&connection, &self.stream, *self.within).await;
-        deleted.map_err(failed)
+        deleted.map_err(failed)?;
+        (context.intent()).set_presence(&self.stream, Presence::Deleted);
+        Ok(())
     }
 
     fn must_fail(&self) -> bool {

@@ -3,6 +3,7 @@
 use std::fs;
 
 use lifeboat_harness::StoreArea;
+use serde_json::Map;
 
 use super::prelude::*;
 use crate::environment::NamedBackup;
@@ -63,7 +64,7 @@ impl Action for Extract {
             offline::extract(&BackupFiles::open(&path)?, &data, &options, None)
         });
         let extracted = extracting.await.map_err(not_run)?.map_err(failed)?;
-        context.record_restore_start(&stream, &self.backup);
+        context.record_restore_start(&stream, &self.backup, Map::new());
         let area = StoreArea::Stream {
             account: account.clone(),
             stream: stream.clone(),

@@ -6,6 +6,7 @@ use lifeboat_wait::{Probe, pause_for, until};
 use serde_json::{Map, Value, json};
 
 use super::prelude::*;
+use super::promote::set_role;
 use super::release_subjects::unused_subject;
 use crate::environment::set_field;
 use lifeboat_engine::backup::delete_stream;
@@ -86,7 +87,8 @@ impl Action for FailBack {
         pause_for(STORED_WITHIN).await;
         let last_sequence = change.wait_caught_up(upstream, mirror).await?;
         // This configuration has no `mirror`, so the stream becomes an ordinary one again.
-        config.insert(String::from("subjects"), subjects.unwrap_or_default());
+        let subjects = subjects.unwrap_or_default();
+        config.insert(String::from("subjects"), subjects.clone());
         change.put(upstream, &config, false).await?;
         let last = change.last_sequence(mirror).await.map_err(not_run)?;
         if last > last_sequence {
@@ -94,6 +96,8 @@ impl Action for FailBack {
             return Err(not_run(text));
         }
         context.clear_promotion(mirror);
+        set_role(context, upstream, subjects, Value::Null);
+        set_role(context, mirror, Value::Null, json!({ "name": upstream }));
         context.record(Event::FailedBack {
             stream: upstream.clone(),
             mirror: mirror.to_owned(),

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use lifeboat_wait::{Probe, until};
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use super::prelude::*;
 use super::release_subjects::unused_subject;
@@ -59,6 +59,11 @@ impl Action for Promote {
         promoted.await.map_err(|timed_out| {
             failed(format!("{} was not promoted: {timed_out}", mirror.name))
         })?;
+        // The upstream got its declared configuration with other subjects.
+        context.intent().allow_former(upstream);
+        let unused = json!([unused_subject(upstream)]);
+        set_role(context, upstream, unused, Value::Null);
+        set_role(context, &mirror.name, subjects, Value::Null);
         context.record(Event::MirrorPromoted {
             stream: mirror.name.clone(),
             upstream: upstream.clone(),
@@ -87,7 +92,7 @@ impl Promote {
             last_sequence,
             consumers: Vec::new(),
         });
-        context.record_restore_start(name, STANDBY);
+        context.record_restore_start(name, STANDBY, Map::new());
         let subjects = stream.config.get("subjects").cloned().unwrap_or_default();
         set_field(&connection, name, ("subjects", &subjects), *self.within).await?;
         context.record(Event::RestoreFinished {
@@ -99,6 +104,18 @@ impl Promote {
             "the standby of {name} has its messages up to sequence {last_sequence}"
         ));
         Ok(())
+    }
+}
+
+/// Notes the subjects and the upstream that a stream should have from now on.
+pub(super) fn set_role(context: &DrillContext<'_>, stream: &str, subjects: Value, mirror: Value) {
+    let fields = [("subjects", subjects), ("mirror", mirror)];
+    let fields = fields.map(|(field, value)| (field.to_owned(), value));
+    context.intent().change(stream, Map::from_iter(fields));
+    // Servers derive it from the upstream.
+    for value in [false, true] {
+        let field = (String::from("mirror_direct"), Value::from(value));
+        context.intent().allow(stream, Map::from_iter([field]));
     }
 }
 

@@ -1,5 +1,7 @@
 //! Restores a stream.
 
+use serde_json::{Map, Value};
+
 use super::prelude::*;
 use crate::environment::{NamedBackup, ProgressChecker, restore_options};
 use crate::spec::{Config, ExistingStream, MAX_REPLICAS, Place, config_fields, fields_of};
@@ -47,10 +49,11 @@ impl Action for Restore {
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
         let NamedBackup { stream, path } = context.named_backup(&self.backup)?;
-        if !self.fails {
-            context.record_restore_start(&stream, &self.backup);
-        }
         let replicas = self.replicas.as_deref().copied();
+        if !self.fails {
+            let fields = changed_fields(replicas, &self.config);
+            context.record_restore_start(&stream, &self.backup, fields);
+        }
         let options = restore_options(replicas, fields_of(&self.config), self.if_exists);
         let connection = context.connection().await?;
         let never = std::future::pending();
@@ -86,6 +89,13 @@ pub(super) fn check_changes(
     }
     scope.restore_replicas(&stream, backup, replicas.map(|replicas| **replicas));
     scope.change_config(&stream, config, Place::Restore)
+}
+
+/// The fields of the configuration that a restore sets.
+pub(super) fn changed_fields(replicas: Option<u64>, config: &Config) -> Map<String, Value> {
+    let mut fields = fields_of(config);
+    fields.extend(replicas.map(|count| (String::from("num_replicas"), Value::from(count))));
+    fields
 }
 
 pub(super) fn write_changes(

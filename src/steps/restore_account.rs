@@ -51,7 +51,7 @@ impl Action for RestoreAccount {
             .streams()
             .filter(|stream| stream.action != RestoreAction::Skip)
         {
-            context.record_restore_start(&stream.stream, &self.backup);
+            context.record_restore_start(&stream.stream, &self.backup, Map::new());
         }
         let never = std::future::pending();
         let summary = restore_account(&connection, plan, &options, &(), never).await?;

@@ -57,6 +57,7 @@ impl Action for SaveConfig {
         if let Some(lack) = saved.missing.first() {
             return Err(failed(lack));
         }
+        context.intent().save(&self.name);
         context.note(format!(
             "saved {} streams and {} consumers",
             saved.streams.len(),

@@ -6,8 +6,9 @@ use lifeboat_wait::{Probe, until};
 use serde_json::Value;
 
 use super::prelude::*;
-use crate::environment::change_unavailable_stream;
+use crate::environment::{change_unavailable_stream, changed_fields};
 use crate::spec::{Config, Place, config_fields, fields_of};
+use lifeboat_engine::jetstream::RequestError;
 
 /// An election takes up to nine seconds, and can fail.
 const UPDATED_WITHIN: Duration = Duration::from_secs(30);
@@ -68,7 +69,11 @@ impl Action for Update {
         let connection = context.connection().await?;
         if self.unavailable {
             let changes = fields_of(&self.config);
-            change_unavailable_stream(&connection, context.stream(stream)?, changes).await;
+            change_unavailable_stream(&connection, context.stream(stream)?, changes.clone()).await;
+            // The request has the declared values of all other fields, and may be lost.
+            let mut intent = context.intent();
+            intent.allow_former(stream);
+            intent.allow(stream, changes);
             return Ok(());
         }
         let config = connection.stream_config(stream).await.map_err(failed)?;
@@ -76,8 +81,14 @@ impl Action for Update {
         config.extend(fields_of(&self.config));
         let request = async || connection.put_stream(stream, &config, false).await;
         if self.fails {
-            return request().await.map(drop).map_err(failed);
+            let response = request().await;
+            // A request without a response can be carried out later.
+            if !response.as_ref().is_err_and(RequestError::is_rejection) {
+                context.intent().allow(stream, fields_of(&self.config));
+            }
+            return response.map(drop).map_err(failed);
         }
+        context.intent().allow(stream, fields_of(&self.config));
         // There may be no meta leader at the moment.
         let updated = until(UPDATED_WITHIN, || async {
             match request().await {
@@ -86,6 +97,10 @@ impl Action for Update {
             }
         });
         let updated = updated.await.map_err(failed)?.map_err(failed)?;
+        // Servers change other fields, too: for example, when they seal a stream.
+        let mut changes = fields_of(&self.config);
+        changes.extend(changed_fields(&config, &updated));
+        context.intent().change(stream, changes);
         // Older servers ignore fields that they do not know.
         let is_scalar = |value: &Value| !value.is_object() && !value.is_array();
         let mut scalars = self.config.iter().filter(|(_, value)| is_scalar(value));

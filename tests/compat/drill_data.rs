@@ -524,7 +524,7 @@ fn recorded_runs_are_not_repeated(#[case] release: &str, #[case] scenario: &str)
 #[case::scenario_of_a_lab("newer.toml", "format = 2", "lab up --scenario newer.toml")]
 #[case::history(
     "history.jsonl",
-    "{\"format\":2,\"at_us\":1,\"event\":\"ready\"}\n",
+    "{\"format\":3,\"at_us\":1,\"event\":\"ready\"}\n",
     "report ."
 )]
 #[case::result("result.json", "{\"format\":2}", "report .")]
@@ -549,7 +549,9 @@ fn a_newer_format_is_unsupported(#[case] file: &str, #[case] content: &str, #[ca
     let path = lifeboat.scenario(file, content);
     let called = lifeboat.call(&command.split(' ').collect::<Vec<_>>());
     let error = called.expect_code(16).stderr;
-    for text in [file, "unsupported format 2", "upgrade Lifeboat"] {
+    let format = if file == "history.jsonl" { 3 } else { 2 };
+    let unsupported = format!("unsupported format {format}");
+    for text in [file, &unsupported, "upgrade Lifeboat"] {
         assert!(error.contains(text), "{error}");
     }
     assert_eq!(read(Path::new(&path)), content);

@@ -126,6 +126,19 @@ pub(super) fn differences(
     changes.collect()
 }
 
+/// Returns the fields in which the configuration of a stream on the server differs from the intended one.
+pub fn stream_differences(intended: &Map<String, Value>, live: &Map<String, Value>) -> Vec<Change> {
+    differences(ConfigKind::Stream, intended, live)
+}
+
+/// Returns the fields in which the configuration of a consumer on the server differs from the intended one.
+pub fn consumer_differences(
+    intended: &Map<String, Value>,
+    live: &Map<String, Value>,
+) -> Vec<Change> {
+    differences(ConfigKind::Consumer, intended, live)
+}
+
 /// Returns the value of a field, or null if it is missing, empty or the default.
 fn normalized_value(kind: ConfigKind, field: &str, config: &Map<String, Value>) -> Value {
     // Older servers omit the name of a consumer, which its file contains anyway.

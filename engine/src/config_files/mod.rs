@@ -13,7 +13,7 @@ mod read;
 mod save;
 
 pub use apply::{ApplySummary, apply};
-pub use compare::Change;
+pub use compare::{Change, consumer_differences, stream_differences};
 pub use data::SavedData;
 pub use error::{ConfigFilesError, Result};
 pub use plan::{Action, Plan, Step};

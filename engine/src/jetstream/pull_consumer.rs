@@ -73,7 +73,11 @@ impl PullConsumer {
         Ok(self.info().await?.leader().map(str::to_owned))
     }
 
-    async fn info(&self) -> Result<ConsumerInfo> {
+    /// Returns the configuration and state.
+    ///
+    /// # Errors
+    /// [`super::RequestError::is_consumer_not_found`] is true if the consumer does not exist.
+    pub async fn info(&self) -> Result<ConsumerInfo> {
         let call = format!("CONSUMER.INFO.{}.{}", self.stream, self.name);
         self.connection.call(&call, &json!({})).await
     }

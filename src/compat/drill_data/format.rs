@@ -7,15 +7,15 @@ use serde_json::Value;
 
 pub(super) const KEY: &str = "format";
 
-/// The newest format of scenarios, histories, results, restore tests, matrices and explorations.
+/// The newest format of scenarios, results, restore tests, matrices and explorations.
 pub(super) const NEWEST: u64 = 1;
 
 const UNSUPPORTED: &str = "unsupported format";
 
-/// A file that a later release wrote.
+/// A file that a later release wrote: its format, and the newest one that this release reads.
 #[derive(Debug, thiserror::Error)]
-#[error("{UNSUPPORTED} {0}: this release reads format {NEWEST}; upgrade Lifeboat")]
-pub(crate) struct NewerFormat(pub(super) u64);
+#[error("{UNSUPPORTED} {0}: this release reads format {1}; upgrade Lifeboat")]
+pub(crate) struct NewerFormat(pub(super) u64, pub(super) u64);
 
 impl NewerFormat {
     /// Whether it is the cause of an error. The public error types carry it as an [`io::Error`].
@@ -33,11 +33,16 @@ impl NewerFormat {
 
 /// Rejects a JSON document of a later release. Invalid JSON is left to the parser, which has the better message.
 pub(crate) fn check_format(json: &[u8]) -> io::Result<()> {
+    check_format_up_to(json, NEWEST)
+}
+
+/// Like [`check_format`], for a kind of file with formats of its own.
+pub(crate) fn check_format_up_to(json: &[u8], newest: u64) -> io::Result<()> {
     let document: Value = serde_json::from_slice(json).unwrap_or_default();
     match document.get(KEY).and_then(Value::as_u64) {
-        Some(format) if format > NEWEST => Err(io::Error::new(
+        Some(format) if format > newest => Err(io::Error::new(
             io::ErrorKind::Unsupported,
-            NewerFormat(format),
+            NewerFormat(format, newest),
         )),
         Some(_) | None => Ok(()),
     }

@@ -80,7 +80,7 @@ impl<'a> Upgrade<'a> {
         let mut editor = Editor::new(text);
         if let Some((span, number)) = format_of(root) {
             if number > format::NEWEST {
-                return Err(Spanned::new(span, NewerFormat(number)));
+                return Err(Spanned::new(span, NewerFormat(number, format::NEWEST)));
             }
             editor.remove(root, format::KEY);
         }

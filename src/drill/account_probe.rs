@@ -1,0 +1,230 @@
+//! Sends a probe message through each stream at the end of a drill: to its consumers, and to the streams that copy it.
+//!
+//! Probe messages are left out when the replicas are read, so the other checkers do not see them.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use lifeboat_wait::{Probe, until};
+use serde_json::Value;
+
+use super::account_read::{CorrectStream, record};
+use super::final_read::{PATIENCE, SettledStream, record_bounds};
+use super::replica_read_api;
+use crate::environment::{DrillContext, have_same_end, replicas_equal};
+use crate::history::{AccountFact, ProbeOutcome, PubAck};
+use crate::probe::{OPERATION_TIMEOUT, ProbeError, ProbeMessage, RESPONSE_TIMEOUT, receive};
+use lifeboat_archive::model::Digest;
+use lifeboat_engine::jetstream::{Connection, Delivery};
+
+/// How long replicas get to store a probe message and its acknowledgement, so that the servers stop while they are idle.
+const REPLICATED_WITHIN: Duration = Duration::from_secs(2);
+
+/// Probes the streams that are as intended. Returns the payload digests of the probe messages.
+pub(super) async fn probe_account(
+    context: &DrillContext<'_>,
+    all: &[SettledStream],
+    correct: &[CorrectStream<'_>],
+) -> Vec<Digest> {
+    let available = correct.iter();
+    let available = available.filter(|one| one.intended.has_quorum || one.settled.is_settled);
+    let streams: Vec<_> = available
+        .filter(|one| one.intended.accepts_messages)
+        .collect();
+    if streams.is_empty() {
+        return Vec::new();
+    }
+    let connection = match context.connection().await {
+        Ok(connection) => connection,
+        Err(error) => {
+            for stream in streams {
+                let reason = error.reason().to_owned();
+                record_probe(context, stream, None, ProbeOutcome::Unknown { reason });
+            }
+            return Vec::new();
+        }
+    };
+    let prober = Prober {
+        context,
+        connection,
+        all,
+        streams: &streams,
+    };
+    let origins = streams
+        .iter()
+        .filter(|one| upstreams_of(context, one.settled).is_empty());
+    let digests = join_all(origins.map(|stream| prober.probe(stream))).await;
+    digests.into_iter().flatten().collect()
+}
+
+/// The streams that a stream copies now. A promoted mirror has none.
+fn upstreams_of<'a>(context: &DrillContext<'_>, stream: &'a SettledStream) -> &'a [String] {
+    match context.promotion(&stream.spec.name) {
+        Some(_) => &[],
+        None => stream.spec.source.upstreams(),
+    }
+}
+
+fn record_probe(
+    context: &DrillContext<'_>,
+    stream: &CorrectStream<'_>,
+    consumer: Option<String>,
+    outcome: ProbeOutcome,
+) {
+    let fact = AccountFact::Probed {
+        stream: stream.intended.name.clone(),
+        consumer,
+        outcome,
+    };
+    record(context, fact);
+}
+
+fn outcome_of(error: ProbeError) -> ProbeOutcome {
+    match error {
+        ProbeError::NotApplicable(reason) => ProbeOutcome::NotApplicable { reason },
+        ProbeError::Rejected(reason) => ProbeOutcome::Rejected { reason },
+        ProbeError::Unknown(reason) => ProbeOutcome::Unknown { reason },
+    }
+}
+
+struct Prober<'p, 'a> {
+    context: &'p DrillContext<'a>,
+    connection: Connection,
+    all: &'p [SettledStream],
+    /// The streams that should pass a probe message on.
+    streams: &'p [&'p CorrectStream<'p>],
+}
+
+impl Prober<'_, '_> {
+    /// Returns the digest of the probe message, if one was sent.
+    async fn probe(&self, stream: &CorrectStream<'_>) -> Option<Digest> {
+        let (context, name) = (self.context, &stream.intended.name);
+        let message = match self.prepare(stream).await {
+            Ok(message) => message,
+            Err(error) => {
+                if matches!(error, ProbeError::NotApplicable(_)) {
+                    self.pull_consumers(stream, None).await;
+                }
+                record_probe(context, stream, None, outcome_of(error));
+                return None;
+            }
+        };
+        match message.publish(&self.connection, name).await {
+            Ok(ack) => {
+                let ack = PubAck {
+                    sequence: ack.sequence,
+                    stream: Some(ack.stream).filter(|other| other != name),
+                    domain: ack.domain,
+                };
+                record_probe(context, stream, None, ProbeOutcome::Acknowledged(ack));
+                self.pull_consumers(stream, Some(&message)).await;
+                self.follow_copies(stream, &message).await;
+            }
+            Err(error) => {
+                if matches!(error, ProbeError::NotApplicable(_)) {
+                    self.pull_consumers(stream, None).await;
+                }
+                record_probe(context, stream, None, outcome_of(error));
+            }
+        }
+        self.settle(stream.settled).await;
+        Some(message.digest())
+    }
+
+    /// Creates the probe message, unless it would change what the other checkers find.
+    async fn prepare(&self, stream: &CorrectStream<'_>) -> Result<ProbeMessage, ProbeError> {
+        let (spec, config) = (&stream.settled.spec, &stream.intended.config);
+        let message = ProbeMessage::new(config)?;
+        let subjects = config.get("subjects").and_then(|subjects| subjects.get(0));
+        if spec.retention.per_subject.is_some()
+            && subjects.and_then(Value::as_str) == Some(message.subject())
+        {
+            let reason = "a probe message would replace a message of the same subject";
+            return Err(ProbeError::NotApplicable(reason.to_owned()));
+        }
+        // A new message makes replicas and mirrors catch up, which would hide that they had not.
+        for other in self.all.iter().filter(|other| !other.is_settled) {
+            let is_copy = upstreams_of(self.context, other).contains(&spec.name);
+            let is_behind =
+                other.spec.name == spec.name && !have_same_end(self.context.cluster(), spec).await;
+            if is_behind || is_copy && !other.is_missing {
+                let reason = format!("the replicas of {} are incomplete", other.spec.name);
+                return Err(ProbeError::Unknown(reason));
+            }
+        }
+        Ok(message)
+    }
+
+    /// Waits for the message in the mirrors of a stream and in the streams that source it.
+    async fn follow_copies(&self, upstream: &CorrectStream<'_>, message: &ProbeMessage) {
+        // Other streams can remove the message before it is copied.
+        let retention = upstream.intended.config.get("retention");
+        let keeps_messages = retention.is_none_or(|policy| policy == "limits");
+        let copies = self.streams.iter().filter(|copy| {
+            keeps_messages
+                && upstreams_of(self.context, copy.settled).contains(&upstream.intended.name)
+        });
+        let follow = copies.map(|copy| async move {
+            let received = until(OPERATION_TIMEOUT, || async {
+                let name = &copy.intended.name;
+                match self.connection.last_message(name, message.subject()).await {
+                    Ok(Some(stored)) if message.is(&stored) => Probe::Ready(()),
+                    Ok(_) => Probe::Pending(format!("{name} does not have it")),
+                    Err(error) => Probe::Pending(error.to_string()),
+                }
+            });
+            if let Err(timed_out) = received.await {
+                let reason = format!("copying from {}: {timed_out}", upstream.intended.name);
+                return record_probe(self.context, copy, None, ProbeOutcome::Unknown { reason });
+            }
+            record_probe(self.context, copy, None, ProbeOutcome::Received);
+            // A stream with several sources receives several probe messages. One shows that its consumers deliver.
+            if upstreams_of(self.context, copy.settled).first() == Some(&upstream.intended.name) {
+                self.pull_consumers(copy, Some(message)).await;
+            }
+            self.settle(copy.settled).await;
+        });
+        join_all(follow).await;
+    }
+
+    /// Pulls from each consumer that has something to deliver. Idle ones deliver the start of their backlog. Only the probe
+    /// message is acknowledged, so that streams remove no other.
+    async fn pull_consumers(&self, stream: &CorrectStream<'_>, message: Option<&ProbeMessage>) {
+        let consumers = stream.consumers.iter();
+        let consumers = consumers.filter(|(_, state)| message.is_some() || state.backlog > 0);
+        let pulls = consumers.map(|(intended, _)| async move {
+            let consumer = &self
+                .connection
+                .consumer(&stream.intended.name, &intended.name);
+            let accept = |delivery: Delivery| async move {
+                if message.is_some_and(|message| message.is(&delivery.message)) {
+                    // The delivery is the result.
+                    let _confirmed = consumer.acknowledge(&delivery, RESPONSE_TIMEOUT).await;
+                }
+                Probe::Ready(())
+            };
+            let received = receive(consumer, accept).await;
+            let outcome = received.map_or_else(outcome_of, |()| ProbeOutcome::Received);
+            record_probe(self.context, stream, Some(intended.name.clone()), outcome);
+        });
+        join_all(pulls).await;
+    }
+
+    /// Waits until all replicas have the probe message. In a stream with limits, it evicts the oldest one.
+    async fn settle(&self, stream: &SettledStream) {
+        let (context, spec) = (self.context, &stream.spec);
+        if replica_read_api::is_required(context, spec) {
+            // Its replicas were read before.
+            return;
+        }
+        let retention = &spec.retention;
+        let evicts = retention.messages.is_some() || retention.bytes.is_some();
+        let within = if evicts { PATIENCE } else { REPLICATED_WITHIN };
+        if stream.nodes.len() > 1 && stream.is_settled {
+            let _equal = until(within, || replicas_equal(context.cluster(), &spec.name)).await;
+        }
+        if evicts {
+            record_bounds(context, &spec.name).await;
+        }
+    }
+}

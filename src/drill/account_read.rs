@@ -1,0 +1,230 @@
+//! Reads the streams and consumers of the account after the last step, as a client finds them.
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use futures_util::future::{join, join_all};
+use lifeboat_wait::{Probe, until};
+use serde_json::{Map, Value};
+use tokio::time::timeout;
+
+use super::absence::{is_consumer_absent, is_stream_absent};
+use super::final_read::{PATIENCE, SettledStream};
+use crate::checker::{consumer_violations, stream_changes};
+use crate::environment::{DrillContext, leader_state};
+use crate::history::{
+    AccountFact, ConsumerState, Event, IntendedConsumer, IntendedStream, Lookup, Presence,
+};
+use lifeboat_engine::jetstream::{Connection, RequestError};
+
+/// The time for a stream or consumer that the drill has waited for in vain.
+const LAST_ATTEMPT: Duration = Duration::from_secs(1);
+/// Without a meta leader there is no list of streams, and no response.
+const LISTED_WITHIN: Duration = Duration::from_secs(1);
+
+/// A stream that is as intended.
+pub(super) struct CorrectStream<'a> {
+    pub(super) settled: &'a SettledStream,
+    pub(super) intended: IntendedStream,
+    /// Its consumers that are as intended and have caught up, each with its state.
+    pub(super) consumers: Vec<(IntendedConsumer, ConsumerState)>,
+}
+
+/// Records the intended account and, if all steps succeeded, the actual one. Returns the streams that are as intended.
+pub(super) async fn read_account<'a>(
+    context: &DrillContext<'_>,
+    streams: &'a [SettledStream],
+) -> Vec<CorrectStream<'a>> {
+    let intended = streams.iter();
+    let intended = intended.filter_map(|one| Some((one, context.intent().intended(&one.spec)?)));
+    let intended: Vec<_> = intended.collect();
+    for (_, stream) in &intended {
+        record(context, AccountFact::Intended(stream.clone()));
+    }
+    if intended.is_empty() || !context.intent().is_finished() {
+        return Vec::new();
+    }
+    let connection = match context.connection().await {
+        Ok(connection) => connection,
+        Err(error) => {
+            for (_, stream) in intended {
+                let (stream, reason) = (stream.name, error.reason().to_owned());
+                let found = Lookup::Unknown { reason };
+                record(context, AccountFact::Stream { stream, found });
+            }
+            return Vec::new();
+        }
+    };
+    let reader = Reader {
+        context,
+        connection,
+    };
+    let intended = intended.into_iter();
+    let reads = intended.map(|(settled, intended)| reader.read_stream(settled, intended));
+    let (correct, ()) = join(join_all(reads), reader.list_undeclared()).await;
+    correct.into_iter().flatten().collect()
+}
+
+pub(super) fn record(context: &DrillContext<'_>, fact: AccountFact) {
+    context.record(Event::Account { fact });
+}
+
+struct Reader<'c, 'a> {
+    context: &'c DrillContext<'a>,
+    connection: Connection,
+}
+
+impl Reader<'_, '_> {
+    async fn read_stream<'s>(
+        &self,
+        settled: &'s SettledStream,
+        intended: IntendedStream,
+    ) -> Option<CorrectStream<'s>> {
+        let name = &intended.name;
+        let has_leader = settled.is_settled
+            || intended.has_quorum && leader_state(self.context.cluster(), name).await.is_ok();
+        let within = if has_leader { PATIENCE } else { LAST_ATTEMPT };
+        let found = if settled.is_missing {
+            Lookup::Missing
+        } else {
+            self.stream_config(&intended, within).await
+        };
+        let fact = AccountFact::Stream {
+            stream: name.clone(),
+            found: found.clone(),
+        };
+        record(self.context, fact);
+        let Lookup::Exists(config) = found else {
+            return None;
+        };
+        if intended.presence == Presence::Deleted {
+            return None;
+        }
+        let consumers = intended.consumers.iter().map(|consumer| {
+            // The drill has waited for the consumers with clients already.
+            let is_stuck = self.context.is_stuck(name, &consumer.name);
+            let within = if is_stuck { LAST_ATTEMPT } else { within };
+            self.read_consumer(name, &config, consumer, within)
+        });
+        let consumers = join_all(consumers).await.into_iter().flatten().collect();
+        let is_correct = stream_changes(&intended, &config).is_empty();
+        is_correct.then_some(CorrectStream {
+            settled,
+            intended,
+            consumers,
+        })
+    }
+
+    async fn stream_config(
+        &self,
+        intended: &IntendedStream,
+        within: Duration,
+    ) -> Lookup<Map<String, Value>> {
+        let name = &intended.name;
+        let is_clustered = self.context.cluster().nodes().len() > 1;
+        let may_lag = is_clustered && self.context.intent().was_changed(name);
+        let last = RefCell::new(None);
+        let found = until(within, || async {
+            let config = match self.connection.stream_info(name).await {
+                Ok(info) => info.config.as_object().cloned().unwrap_or_default(),
+                Err(error)
+                    if error.is_stream_not_found()
+                        && is_stream_absent(self.context, name).await =>
+                {
+                    return Probe::Ready(Lookup::Missing);
+                }
+                Err(error) => return Probe::Pending(error.to_string()),
+            };
+            if may_lag && !stream_changes(intended, &config).is_empty() {
+                last.replace(Some(Lookup::Exists(config)));
+                return Probe::Pending(String::from("it has another configuration"));
+            }
+            Probe::Ready(Lookup::Exists(config))
+        });
+        found.await.unwrap_or_else(|timed_out| {
+            let reason = timed_out.to_string();
+            last.take().unwrap_or(Lookup::Unknown { reason })
+        })
+    }
+
+    /// Records a consumer. Returns it if it should deliver a probe message.
+    async fn read_consumer(
+        &self,
+        stream: &str,
+        stream_config: &Map<String, Value>,
+        intended: &IntendedConsumer,
+        within: Duration,
+    ) -> Option<(IntendedConsumer, ConsumerState)> {
+        let (context, name) = (self.context, &intended.name);
+        let last = RefCell::new(None);
+        let found = until(within, || async {
+            match self.consumer_state(stream, name).await {
+                Ok(state) => Probe::Ready(Lookup::Exists(state)),
+                Err(error) if error.is_consumer_not_found() => {
+                    last.replace(Some(Lookup::Missing));
+                    if is_consumer_absent(context, &self.connection, stream, name).await {
+                        return Probe::Ready(Lookup::Missing);
+                    }
+                    Probe::Pending(error.to_string())
+                }
+                Err(error) => {
+                    last.replace(None);
+                    Probe::Pending(error.to_string())
+                }
+            }
+        });
+        let found = found.await.unwrap_or_else(|timed_out| {
+            let reason = timed_out.to_string();
+            last.take().unwrap_or(Lookup::Unknown { reason })
+        });
+        let fact = AccountFact::Consumer {
+            stream: stream.to_owned(),
+            consumer: name.clone(),
+            found: found.clone(),
+        };
+        record(context, fact);
+        let Lookup::Exists(state) = found else {
+            return None;
+        };
+        let is_correct = intended.presence == Presence::Present
+            && consumer_violations(intended, &state, stream_config).is_empty()
+            && state.delivered <= state.last_sequence
+            && !context.is_stuck(stream, name);
+        is_correct.then(|| (intended.clone(), state))
+    }
+
+    async fn consumer_state(
+        &self,
+        stream: &str,
+        name: &str,
+    ) -> Result<ConsumerState, RequestError> {
+        // Other clients can add messages between the requests, and messages can expire.
+        let before = self.connection.stream_info(stream).await?.state;
+        let info = self.connection.consumer(stream, name).info().await?;
+        let after = self.connection.stream_info(stream).await?.state;
+        Ok(ConsumerState {
+            config: info.config,
+            delivered: info.delivered.stream,
+            backlog: info.num_pending.saturating_add(info.num_ack_pending),
+            messages: before.messages.min(after.messages),
+            first_sequence: after.first_seq,
+            last_sequence: after.last_seq,
+        })
+    }
+
+    async fn list_undeclared(&self) {
+        let Ok(Ok(mut streams)) = timeout(LISTED_WITHIN, self.connection.stream_names()).await
+        else {
+            let text = "no meta leader listed the streams, so undeclared ones are unknown";
+            return self.context.note(text.to_owned());
+        };
+        let declared = self.context.setup.streams.iter();
+        let declared: BTreeSet<_> = declared.map(|stream| &stream.name).collect();
+        streams.retain(|name| !declared.contains(name));
+        streams.sort();
+        if !streams.is_empty() {
+            record(self.context, AccountFact::Undeclared { streams });
+        }
+    }
+}

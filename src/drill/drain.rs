@@ -1,0 +1,124 @@
+//! Lets mirrors and consumers catch up after the last step.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use lifeboat_wait::{Probe, until};
+
+use super::absence::{is_consumer_absent, is_stream_absent};
+use super::final_read::PATIENCE;
+use crate::environment::{DrillContext, is_caught_up};
+use crate::history::Event;
+
+/// The most time for mirrors to catch up. Servers ask an upstream less often the longer it is unavailable: after many minutes,
+/// every 150 seconds.
+const MAX_MIRROR_PATIENCE: Duration = Duration::from_secs(180);
+/// How often a consumer that makes progress gets that time again.
+const MAX_ROUNDS: usize = 20;
+
+/// Waits until consumers have received everything, and records their positions. The steps ran for `steps_took`, so no
+/// outage was longer.
+pub(super) async fn drain_consumers(context: &DrillContext<'_>, steps_took: Duration) {
+    let mirror_patience = (PATIENCE + steps_took).min(MAX_MIRROR_PATIENCE);
+    // The consumers of mirrors are still missing what the mirrors are missing.
+    let streams = &context.setup.streams;
+    let mirrors = streams.iter().filter(|one| !one.source.is_published());
+    let catching_up = mirrors.map(async |stream| {
+        if is_stream_absent(context, &stream.name).await {
+            return;
+        }
+        let caught_up = until(mirror_patience, || is_caught_up(context, stream)).await;
+        if let Err(timed_out) = caught_up {
+            context.note(format!("{} did not catch up: {timed_out}", stream.name));
+        }
+    });
+    join_all(catching_up).await;
+    // In parallel, because a consumer without a leader takes the whole time.
+    let consumers = streams.iter().flat_map(|stream| {
+        let names = stream.consumers.iter();
+        names.map(move |name| (stream.name.as_str(), name.as_str()))
+    });
+    let draining = consumers.map(async |(stream, name)| {
+        let drained = drain_consumer(context, stream, name).await;
+        (stream, name, drained)
+    });
+    for (stream, name, drained) in join_all(draining).await {
+        match drained {
+            Ok(event) => context.record(event),
+            Err(reason) => {
+                context.set_stuck(stream, name);
+                context.note(format!("{name} of {stream}: {reason}"));
+            }
+        }
+    }
+}
+
+/// Waits for a consumer as long as it makes progress. Returns its position.
+async fn drain_consumer(
+    context: &DrillContext<'_>,
+    stream: &str,
+    name: &str,
+) -> Result<Event, String> {
+    let connection = context.connection().await;
+    let connection = connection.map_err(|error| error.reason().to_owned())?;
+    let consumer = connection.consumer(stream, name);
+    let event = |position, undelivered, last_sequence| Event::ConsumerPosition {
+        stream: stream.to_owned(),
+        position,
+        undelivered,
+        last_sequence,
+    };
+    let mut last_floor = None;
+    for _ in 0..MAX_ROUNDS {
+        let drained = until(PATIENCE, || async {
+            let info = connection.stream_info(stream).await;
+            match (info, consumer.position().await) {
+                (Ok(info), Ok((position, unacknowledged, undelivered))) => {
+                    // A consumer that was just assigned reports for a moment that nothing is pending, so it also has
+                    // to be at the end of the stream.
+                    let (floor, last) = (position.ack_floor.stream, info.state.last_seq);
+                    if unacknowledged + undelivered == 0 && floor >= last {
+                        return Probe::Ready(Some((position, last)));
+                    }
+                    Probe::Pending(format!(
+                        "{undelivered} undelivered, {unacknowledged} unacknowledged, ack floor {floor} of {last}"
+                    ))
+                }
+                (Err(error), _)
+                    if error.is_stream_not_found() && is_stream_absent(context, stream).await =>
+                {
+                    Probe::Ready(None)
+                }
+                (_, Err(error))
+                    if error.is_consumer_not_found()
+                        && is_consumer_absent(context, &connection, stream, name).await =>
+                {
+                    Probe::Ready(None)
+                }
+                (Err(error), _) | (_, Err(error)) => Probe::Pending(error.to_string()),
+            }
+        })
+        .await;
+        let timed_out = match drained {
+            Ok(Some((position, last))) => return Ok(event(position, 0, Some(last))),
+            Ok(None) => return Err(String::from("it does not exist")),
+            Err(timed_out) => timed_out,
+        };
+        let response = consumer.position().await;
+        // A consumer that does not respond twice in a row makes no progress either.
+        let floor = response
+            .as_ref()
+            .ok()
+            .map(|(position, ..)| position.ack_floor);
+        if last_floor.replace(floor) == Some(floor) {
+            let (position, _, undelivered) =
+                response.map_err(|error| format!("its position is unknown: {error}"))?;
+            context.set_stuck(stream, name);
+            context.note(format!("{name} of {stream} did not finish: {timed_out}"));
+            return Ok(event(position, undelivered, None));
+        }
+    }
+    Err(String::from(
+        "it was still receiving messages when the drill ended",
+    ))
+}

@@ -1,0 +1,238 @@
+//! The intended account: the streams and consumers of the scenario, changed by the steps that ran.
+//!
+//! A step announces a change before its request, and confirms it afterwards. In between, and if it never confirms, both
+//! values are correct.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Map, Value};
+
+use crate::history::{Event, IntendedConsumer, IntendedStream, Presence, STANDBY, StepResult};
+use crate::spec::StreamSpec;
+
+type Config = Map<String, Value>;
+
+#[derive(Default)]
+pub(crate) struct Intent {
+    streams: BTreeMap<String, StreamIntent>,
+    /// Whether a step did not succeed, so that the account is not as the scenario intends.
+    is_unfinished: bool,
+}
+
+#[derive(Default)]
+struct StreamIntent {
+    /// Unset until a step deletes or restores the stream.
+    presence: Option<Presence>,
+    current: Settings,
+    /// The configuration when the stream was created.
+    initial: Config,
+    /// The values that steps have replaced.
+    former: Vec<(String, Value)>,
+    /// The settings in each backup and each saved configuration, by its name.
+    saved: BTreeMap<String, Settings>,
+    /// The settings of the restore in progress.
+    restoring: Option<Settings>,
+    consumers: BTreeMap<String, Config>,
+    /// Whether a promoted mirror has its subjects.
+    is_replaced: bool,
+}
+
+#[derive(Default, Clone)]
+struct Settings {
+    config: Config,
+    /// Other correct values.
+    alternatives: Vec<(String, Value)>,
+}
+
+impl Settings {
+    /// Accepts the values of other settings, too.
+    fn allow(&mut self, other: &Self) {
+        let changed = changed_fields(&self.config, &other.config);
+        self.alternatives.extend(changed);
+        self.alternatives.extend(other.alternatives.clone());
+    }
+}
+
+/// Returns the fields of `new` that differ from `old`. Removed ones are null.
+pub(crate) fn changed_fields(old: &Config, new: &Config) -> Config {
+    let fields = old.keys().chain(new.keys());
+    let changed = fields.filter(|field| old.get(*field) != new.get(*field));
+    changed
+        .map(|field| (field.clone(), new.get(field).cloned().unwrap_or_default()))
+        .collect()
+}
+
+impl StreamIntent {
+    fn replace(&mut self, settings: Settings) {
+        let former = changed_fields(&settings.config, &self.current.config);
+        self.former.extend(former);
+        self.current = settings;
+    }
+
+    fn allow_former(&mut self) {
+        self.current.alternatives.extend(self.former.clone());
+    }
+
+    /// The settings that a backup restores.
+    fn settings_of(&self, backup: &str) -> Settings {
+        if backup != STANDBY {
+            return self.saved.get(backup).unwrap_or(&self.current).clone();
+        }
+        // A standby is created with the stream, in a cluster with other nodes, and receives no updates.
+        let mut standby = self.current.clone();
+        let initial = changed_fields(&standby.config, &self.initial);
+        standby.alternatives.extend(initial);
+        standby.config.remove("placement");
+        standby
+    }
+}
+
+impl Intent {
+    fn stream(&mut self, name: &str) -> &mut StreamIntent {
+        self.streams.entry(name.to_owned()).or_default()
+    }
+
+    /// Adds a new stream with the configuration that the server returned, which has its defaults.
+    pub(crate) fn create_stream(&mut self, name: &str, config: Config) {
+        let stream = self.stream(name);
+        stream.initial.clone_from(&config);
+        stream.current.config = config;
+    }
+
+    /// Adds a new consumer with the configuration that the server returned.
+    pub(crate) fn create_consumer(&mut self, stream: &str, name: &str, config: Config) {
+        let consumers = &mut self.stream(stream).consumers;
+        consumers.insert(name.to_owned(), config);
+    }
+
+    /// Announces a change of fields.
+    pub(crate) fn allow(&mut self, stream: &str, fields: Config) {
+        self.stream(stream).current.alternatives.extend(fields);
+    }
+
+    /// Accepts all values that the fields of a stream had before.
+    pub(crate) fn allow_former(&mut self, stream: &str) {
+        self.stream(stream).allow_former();
+    }
+
+    /// Confirms a change of fields.
+    pub(crate) fn change(&mut self, stream: &str, fields: Config) {
+        let stream = self.stream(stream);
+        let mut settings = stream.current.clone();
+        (settings.alternatives).retain(|(field, _)| !fields.contains_key(field));
+        settings.config.extend(fields);
+        stream.replace(settings);
+    }
+
+    pub(crate) fn set_presence(&mut self, stream: &str, presence: Presence) {
+        self.stream(stream).presence = Some(presence);
+    }
+
+    /// Remembers the configurations that a backup contains. If they change while it runs, it can contain either.
+    pub(crate) fn save(&mut self, backup: &str) {
+        for stream in self.streams.values_mut() {
+            let mut settings = stream.current.clone();
+            if let Some(earlier) = stream.saved.get(backup) {
+                settings.allow(earlier);
+            }
+            stream.saved.insert(backup.to_owned(), settings);
+        }
+    }
+
+    /// Announces that a stream is restored, with other values of some fields.
+    pub(crate) fn begin_restore(&mut self, stream: &str, backup: &str, fields: Config) {
+        let stream = self.stream(stream);
+        let mut settings = stream.settings_of(backup);
+        (settings.alternatives).retain(|(field, _)| !fields.contains_key(field));
+        settings.config.extend(fields);
+        // Old servers cannot restore into memory. The restore reports that.
+        let storage = (String::from("storage"), Value::from("file"));
+        settings.alternatives.push(storage);
+        stream.presence = Some(Presence::Present);
+        stream.restoring = Some(settings);
+    }
+
+    /// Confirms a restore, or that it kept the existing stream.
+    pub(crate) fn end_restore(&mut self, stream: &str, is_skipped: bool) {
+        let stream = self.stream(stream);
+        if let Some(settings) = stream.restoring.take().filter(|_| !is_skipped) {
+            stream.replace(settings);
+        }
+    }
+
+    /// Follows the events that concern all steps.
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "most events change no stream"
+    )]
+    pub(super) fn observe(&mut self, event: &Event) {
+        match event {
+            Event::StepFinished {
+                result: StepResult::Failed { .. } | StepResult::NotRun { .. },
+                ..
+            }
+            | Event::DrillAborted { .. } => self.is_unfinished = true,
+            Event::BackupFinished { backup, .. } => self.save(backup),
+            Event::RestoreFinished { stream, .. } => self.end_restore(stream, false),
+            Event::DeleteStarted { stream } => self.set_presence(stream, Presence::Either),
+            Event::MirrorPromoted { upstream, .. } => self.stream(upstream).is_replaced = true,
+            Event::FailedBack { stream, .. } => {
+                self.stream(stream).is_replaced = false;
+                self.set_presence(stream, Presence::Present);
+            }
+            Event::DiskRollbackStarted { .. } => {
+                for stream in self.streams.values_mut() {
+                    stream.allow_former();
+                    if stream.presence == Some(Presence::Deleted) {
+                        stream.presence = Some(Presence::Either);
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Whether all steps succeeded.
+    pub(crate) fn is_finished(&self) -> bool {
+        !self.is_unfinished
+    }
+
+    /// Whether a step has changed the configuration of a stream. Servers that were away learn that late.
+    pub(crate) fn was_changed(&self, stream: &str) -> bool {
+        let stream = self.streams.get(stream);
+        stream.is_some_and(|stream| !stream.former.is_empty())
+    }
+
+    /// Returns a stream as it should be now, with the expectations of the scenario.
+    pub(crate) fn intended(&self, spec: &StreamSpec) -> Option<IntendedStream> {
+        let (stream, expect) = (self.streams.get(&spec.name)?, &spec.expect);
+        let presence = |exists| match exists {
+            true => Presence::Present,
+            false => Presence::Deleted,
+        };
+        let mut settings = stream.current.clone();
+        if let Some(unconfirmed) = &stream.restoring {
+            settings.allow(unconfirmed);
+        }
+        (settings.alternatives).retain(|(field, _)| !expect.config.contains_key(field));
+        settings.config.extend(expect.config.clone());
+        let configured = settings.config.get("num_replicas").and_then(Value::as_u64);
+        let consumers = stream.consumers.iter();
+        let consumers = consumers.map(|(name, config)| IntendedConsumer {
+            name: name.clone(),
+            presence: presence(!expect.deleted_consumers.contains(name)),
+            is_idle: spec.idle_consumers.contains(name),
+            config: config.clone(),
+        });
+        Some(IntendedStream {
+            name: spec.name.clone(),
+            presence: (expect.exists.map(presence).or(stream.presence))
+                .unwrap_or(Presence::Present),
+            has_quorum: spec.replicas as u64 > configured.unwrap_or(1) / 2,
+            accepts_messages: !expect.no_probe && !stream.is_replaced,
+            consumers: consumers.collect(),
+            config: settings.config,
+            alternatives: settings.alternatives,
+        })
+    }
+}
