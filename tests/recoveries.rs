@@ -4,9 +4,11 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use async_nats::{Client, ConnectOptions};
+use futures_util::StreamExt as _;
 use lifeboat_wait::{Probe, until};
 use rstest::rstest;
 use serde_json::{Value, json};
+use tokio::time::timeout;
 
 use crate::support::{Lifeboat, expect_valid};
 use Action::{Acknowledge, Api, Consumer, Drained, Peek, Program, Recreate, Step, Update};
@@ -115,6 +117,7 @@ async fn a_wrong_recovery_fails(
 #[case::expected_consumer_deletion("idle_consumers = ['audit']\nexpect = { deleted_consumers = ['audit'] }", &[DELETE_AUDIT], 1, "")]
 #[case::full_stream("config = { max_msgs = 100, discard = 'new' }", &[], 0, "")]
 #[case::probe_evicts_a_message("config = { max_msgs = 100 }", &[], 1, "")]
+#[case::probe_would_replace_a_message("expect = { subjects = ['orders.load'], config = { max_msgs_per_subject = 5 } }", &[Update("ORDERS", r#"{ "subjects": ["orders.load"], "max_msgs_per_subject": 5 }"#)], 0, "")]
 #[case::work_queue(QUEUE, &[], 2, "")]
 #[case::in_memory("consumers = ['billing']\nconfig = { storage = 'memory' }", &[], 2, "")]
 #[case::mirrored(MIRRORED, &[], 3, "")]
@@ -139,8 +142,6 @@ async fn a_right_recovery_passes(
     let outcomes = events.map(|event| event["fact"]["probed"]["outcome"].clone());
     let passed = outcomes.filter(|one| one == "received" || one["acknowledged"].is_object());
     assert_eq!(passed.count(), probes);
-    // Waiting for a stream or consumer that is gone would leave this note.
-    assert!(!history.contains("waited"), "{run}");
 }
 
 fn findings<'a>(run: &'a Value, result: &str) -> BTreeSet<&'a str> {
@@ -178,8 +179,10 @@ async fn recover(stream: &str, actions: &[Action], code: i32) -> (Value, String)
     let run = document["runs"][0].clone();
     let artifacts = lab.lifeboat.home.path();
     let artifacts = artifacts.join(run["artifacts"].as_str().unwrap());
-    let history = std::fs::read_to_string(artifacts.join("history.jsonl"));
-    (run, history.unwrap())
+    let history = std::fs::read_to_string(artifacts.join("history.jsonl")).unwrap();
+    // Waiting in vain for a stream or consumer that is gone would leave a remark.
+    assert!(!history.contains("last seen"), "{run}");
+    (run, history)
 }
 
 /// A lab that ends with the test, and a client outside of it.
@@ -232,7 +235,12 @@ impl Lab {
             }
             Peek | Acknowledge => {
                 let next = "$JS.API.CONSUMER.MSG.NEXT.ORDERS.audit";
-                let message = self.client.request(next, "1".into()).await.unwrap();
+                // The message has its own subject, so it is no response to a request.
+                let inbox = self.client.new_inbox();
+                let mut messages = self.client.subscribe(inbox.clone()).await.unwrap();
+                let pull = self.client.publish_with_reply(next, inbox, "1".into());
+                pull.await.unwrap();
+                let message = timeout(WITHIN, messages.next()).await.unwrap().unwrap();
                 if matches!(action, Acknowledge) {
                     let ack = self.client.request(message.reply.unwrap(), "+ACK".into());
                     ack.await.unwrap();

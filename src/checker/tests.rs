@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use serde_json::{Value, json};
+
 use super::*;
 use crate::history::{AckOutcome, BucketObject, BucketValue, PubAck, PublishOutcome, STANDBY};
 use crate::model::TestResult;
@@ -1828,4 +1830,91 @@ fn buckets_can_lack_expired_values() {
     };
     assert!(findings(None));
     assert!(!findings(Some(0)));
+}
+
+/// Checks a history with more facts about the account. The stream is intended with two sources, and with
+/// `max_msgs` 5 or 7.
+fn check_account(history: &mut HistoryBuilder, rules: &Rules, facts: &[Value]) -> CheckReport {
+    let intended = json!({ "intended": {
+        "name": S, "presence": "present", "config": { "max_msgs": 5, "sources": [{ "name": "A" }, { "name": "B" }] },
+        "alternatives": [["max_msgs", 7]], "has_quorum": true, "accepts_messages": true, "consumers": [],
+    } });
+    let mut events = history.end(&[unchanged]);
+    for fact in [intended].iter().chain(facts) {
+        let fact = serde_json::from_value(fact.clone()).unwrap();
+        let event = Event::Account { fact };
+        events.push(TimedEvent { at_us: 99, event });
+    }
+    check(rules, &events)
+}
+
+fn found_with(max_msgs: u64) -> Value {
+    let sources = json!([{ "name": "B", "opt_start_seq": 9 }, { "name": "A" }]);
+    json!({ "stream": { "stream": S, "found": { "exists": { "max_msgs": max_msgs, "sources": sources } } } })
+}
+
+#[test]
+fn the_account_fails_only_with_a_definite_response() {
+    use FindingKind::{Misconfigured, NotChecked, Undeclared, Unusable};
+    use TestResult::{Fail, Inconclusive, Pass};
+    let probed = |outcome: &str| json!({ "probed": { "stream": S, "outcome": { outcome: { "reason": "r" } } } });
+    let silent = json!({ "stream": { "stream": S, "found": { "unknown": { "reason": "r" } } } });
+    let undeclared = json!({ "undeclared": { "streams": ["X"] } });
+    let cases: [(&[Value], TestResult, &[FindingKind]); 7] = [
+        (&[found_with(5)], Pass, &[]),
+        (&[found_with(7)], Pass, &[]),
+        (&[found_with(6)], Fail, &[Misconfigured]),
+        (&[found_with(5), probed("not-applicable")], Pass, &[]),
+        (&[found_with(5), probed("rejected")], Fail, &[Unusable]),
+        (
+            &[found_with(5), probed("unknown")],
+            Inconclusive,
+            &[NotChecked],
+        ),
+        (
+            &[undeclared, silent],
+            Inconclusive,
+            &[NotChecked, Undeclared],
+        ),
+    ];
+    for (facts, result, expected) in cases {
+        let rules = rules(LossScope::Nothing, 1);
+        let report = check_account(HistoryBuilder::new().publish(1..=3), &rules, facts);
+        assert_eq!(
+            (report.result, &*kinds(&report)),
+            (result, expected),
+            "{facts:?}"
+        );
+    }
+}
+
+#[test]
+fn a_sequence_may_be_acknowledged_again_only_after_a_restore_or_an_expected_loss() {
+    let is_found = |lost, between: fn(&mut HistoryBuilder), has_account| {
+        let mut rules = rules_with_retention(Retention {
+            policy: RetentionPolicy::WorkQueue,
+            ..Retention::default()
+        });
+        rules.lost = lost;
+        let mut history = HistoryBuilder::new();
+        between(history.publish(1..=3));
+        history.stream.clear();
+        history.publish(4..=5);
+        let report = if has_account {
+            check_account(&mut history, &rules, &[])
+        } else {
+            check(&rules, &history.end(&[unchanged]))
+        };
+        kinds(&report).contains(&FindingKind::SequenceReused)
+    };
+    let fault = |history: &mut HistoryBuilder| {
+        history.fault();
+    };
+    let restore = |history: &mut HistoryBuilder| {
+        history.backup(3).restore(0);
+    };
+    assert!(is_found(LossScope::Nothing, fault, true));
+    assert!(!is_found(LossScope::BeforeFault, fault, true));
+    assert!(!is_found(LossScope::Nothing, restore, true));
+    assert!(!is_found(LossScope::Nothing, fault, false), "format 1");
 }

@@ -11,17 +11,25 @@ use tokio::time::timeout;
 use crate::environment::DrillContext;
 use lifeboat_engine::jetstream::{Connection, Result};
 
-/// A stream that needs longer to respond has no leader, so it exists.
-const RESPONSE_WITHIN: Duration = Duration::from_secs(1);
 const LISTED_WITHIN: Duration = Duration::from_secs(5);
 /// A new meta leader may not have applied its whole log yet.
 const APPLIED_WITHIN: Duration = Duration::from_millis(500);
+
+/// How long to wait for a response that only a leader sends. While nodes are away, there may be none.
+pub(super) fn response_limit(context: &DrillContext<'_>) -> Duration {
+    let cluster = context.cluster();
+    if cluster.reachable().len() == cluster.nodes().len() {
+        LISTED_WITHIN
+    } else {
+        Duration::from_secs(1)
+    }
+}
 
 pub(super) async fn is_stream_absent(context: &DrillContext<'_>, stream: &str) -> bool {
     let Ok(connection) = context.connection().await else {
         return false;
     };
-    let info = timeout(RESPONSE_WITHIN, connection.stream_info(stream)).await;
+    let info = timeout(response_limit(context), connection.stream_info(stream)).await;
     matches!(info, Ok(Err(error)) if error.is_stream_not_found())
         && is_unlisted(context, stream, || connection.stream_names()).await
 }

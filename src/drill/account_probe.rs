@@ -14,6 +14,7 @@ use super::replica_read_api;
 use crate::environment::{DrillContext, have_same_end, replicas_equal};
 use crate::history::{AccountFact, ProbeOutcome, PubAck};
 use crate::probe::{OPERATION_TIMEOUT, ProbeError, ProbeMessage, RESPONSE_TIMEOUT, receive};
+use crate::spec::StreamSpec;
 use lifeboat_archive::model::Digest;
 use lifeboat_engine::jetstream::{Connection, Delivery};
 
@@ -63,6 +64,11 @@ fn upstreams_of<'a>(context: &DrillContext<'_>, stream: &'a SettledStream) -> &'
         Some(_) => &[],
         None => stream.spec.source.upstreams(),
     }
+}
+
+/// Whether a probe message can evict the oldest message.
+fn is_limited(stream: &StreamSpec) -> bool {
+    stream.retention.messages.is_some() || stream.retention.bytes.is_some()
 }
 
 fn record_probe(
@@ -145,8 +151,8 @@ impl Prober<'_, '_> {
         // A new message makes replicas and mirrors catch up, which would hide that they had not.
         for other in self.all.iter().filter(|other| !other.is_settled) {
             let is_copy = upstreams_of(self.context, other).contains(&spec.name);
-            let is_behind =
-                other.spec.name == spec.name && !have_same_end(self.context.cluster(), spec).await;
+            let is_behind = other.spec.name == spec.name
+                && (is_limited(spec) || !have_same_end(self.context.cluster(), spec).await);
             if is_behind || is_copy && !other.is_missing {
                 let reason = format!("the replicas of {} are incomplete", other.spec.name);
                 return Err(ProbeError::Unknown(reason));
@@ -217,8 +223,7 @@ impl Prober<'_, '_> {
             // Its replicas were read before.
             return;
         }
-        let retention = &spec.retention;
-        let evicts = retention.messages.is_some() || retention.bytes.is_some();
+        let evicts = is_limited(spec);
         let within = if evicts { PATIENCE } else { REPLICATED_WITHIN };
         if stream.nodes.len() > 1 && stream.is_settled {
             let _equal = until(within, || replicas_equal(context.cluster(), &spec.name)).await;

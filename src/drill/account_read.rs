@@ -9,7 +9,7 @@ use lifeboat_wait::{Probe, until};
 use serde_json::{Map, Value};
 use tokio::time::timeout;
 
-use super::absence::{is_consumer_absent, is_stream_absent};
+use super::absence::{is_consumer_absent, is_stream_absent, response_limit};
 use super::final_read::{PATIENCE, SettledStream};
 use crate::checker::{consumer_violations, stream_changes};
 use crate::environment::{DrillContext, leader_state};
@@ -20,8 +20,6 @@ use lifeboat_engine::jetstream::{Connection, RequestError};
 
 /// The time for a stream or consumer that the drill has waited for in vain.
 const LAST_ATTEMPT: Duration = Duration::from_secs(1);
-/// Without a meta leader there is no list of streams, and no response.
-const LISTED_WITHIN: Duration = Duration::from_secs(1);
 
 /// A stream that is as intended.
 pub(super) struct CorrectStream<'a> {
@@ -214,8 +212,8 @@ impl Reader<'_, '_> {
     }
 
     async fn list_undeclared(&self) {
-        let Ok(Ok(mut streams)) = timeout(LISTED_WITHIN, self.connection.stream_names()).await
-        else {
+        let names = self.connection.stream_names();
+        let Ok(Ok(mut streams)) = timeout(response_limit(self.context), names).await else {
             let text = "no meta leader listed the streams, so undeclared ones are unknown";
             return self.context.note(text.to_owned());
         };

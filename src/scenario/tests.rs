@@ -205,6 +205,26 @@ fn wrong_clusters_are_rejected() {
 }
 
 #[test]
+fn wrong_expectations_of_a_stream_are_rejected() {
+    for (fields, expected) in [
+        ("exist = false", "did you mean `exists`?"),
+        ("subjects = []", "x.toml:9:23: a stream needs a subject"),
+        (
+            "config = { num_replicas = 1 }",
+            "use `replicas` in [expect]",
+        ),
+        ("config = { max_msg = 1 }", "did you mean `max_msgs`?"),
+        (
+            "deleted_consumers = [\"x\"]",
+            "the stream has no consumer `x`",
+        ),
+    ] {
+        let table = format!("replicas = 3\nexpect = {{ {fields} }}\n");
+        expect_error("replicas = 3\n", &table, expected);
+    }
+}
+
+#[test]
 fn wrong_streams_are_rejected() {
     for (line, expected) in [
         (

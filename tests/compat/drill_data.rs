@@ -259,6 +259,15 @@ fn every_old_event_is_read_as_its_current_kind() {
     assert_eq!(old, current);
 }
 
+#[test]
+fn a_history_of_format_2_is_checked_again_with_its_account() {
+    let html = report(&Lifeboat::new(), &sample("history-2", "drill"));
+    for kind in ["misconfigured", "consumer-missing", "undeclared"] {
+        assert!(html.contains(&format!("<b>{kind}</b>")), "{kind}");
+    }
+    assert!(!html.contains("in result.json, but"));
+}
+
 #[rstest]
 fn a_restore_test_is_reported_with_its_checks(#[values(FIRST, SECOND)] release: &str) {
     let html = report(&Lifeboat::new(), &sample(release, "restore-test/run"));
