@@ -9,11 +9,12 @@ use lifeboat_wait::{Probe, until};
 use serde_json::Value;
 
 use super::account_read::{CorrectStream, record};
+use super::drain::MAX_MIRROR_PATIENCE;
 use super::final_read::{PATIENCE, SettledStream, record_bounds};
 use super::replica_read_api;
 use crate::environment::{DrillContext, have_same_end, replicas_equal};
 use crate::history::{AccountFact, ProbeOutcome, PubAck};
-use crate::probe::{OPERATION_TIMEOUT, ProbeError, ProbeMessage, RESPONSE_TIMEOUT, receive};
+use crate::probe::{ProbeError, ProbeMessage, RESPONSE_TIMEOUT, receive};
 use crate::spec::StreamSpec;
 use lifeboat_archive::model::Digest;
 use lifeboat_engine::jetstream::{Connection, Delivery};
@@ -163,15 +164,24 @@ impl Prober<'_, '_> {
 
     /// Waits for the message in the mirrors of a stream and in the streams that source it.
     async fn follow_copies(&self, upstream: &CorrectStream<'_>, message: &ProbeMessage) {
-        // Other streams can remove the message before it is copied.
+        // Other streams can remove the message before it is copied. The last messages of a continuous workload have
+        // just shown that the copies work.
         let retention = upstream.intended.config.get("retention");
-        let keeps_messages = retention.is_none_or(|policy| policy == "limits");
-        let copies = self.streams.iter().filter(|copy| {
-            keeps_messages
-                && upstreams_of(self.context, copy.settled).contains(&upstream.intended.name)
-        });
+        let is_awaited = retention.is_none_or(|policy| policy == "limits")
+            && self.context.setup.workload.rate == 0;
+        let name = &upstream.intended.name;
+        let copies = self.streams.iter();
+        let copies = copies.filter(|copy| upstreams_of(self.context, copy.settled).contains(name));
         let follow = copies.map(|copy| async move {
-            let received = until(OPERATION_TIMEOUT, || async {
+            // A stream with several sources receives several probe messages. One shows that its consumers deliver.
+            let is_first = upstreams_of(self.context, copy.settled).first() == Some(name);
+            if !is_awaited {
+                if is_first {
+                    self.pull_consumers(copy, None).await;
+                }
+                return;
+            }
+            let received = until(MAX_MIRROR_PATIENCE, || async {
                 let name = &copy.intended.name;
                 match self.connection.last_message(name, message.subject()).await {
                     Ok(Some(stored)) if message.is(&stored) => Probe::Ready(()),
@@ -180,12 +190,11 @@ impl Prober<'_, '_> {
                 }
             });
             if let Err(timed_out) = received.await {
-                let reason = format!("copying from {}: {timed_out}", upstream.intended.name);
+                let reason = format!("copying from {name}: {timed_out}");
                 return record_probe(self.context, copy, None, ProbeOutcome::Unknown { reason });
             }
             record_probe(self.context, copy, None, ProbeOutcome::Received);
-            // A stream with several sources receives several probe messages. One shows that its consumers deliver.
-            if upstreams_of(self.context, copy.settled).first() == Some(&upstream.intended.name) {
+            if is_first {
                 self.pull_consumers(copy, Some(message)).await;
             }
             self.settle(copy.settled).await;

@@ -18,8 +18,10 @@ use crate::history::{
 };
 use lifeboat_engine::jetstream::{Connection, RequestError};
 
-/// The time for a stream or consumer that the drill has waited for in vain.
-const LAST_ATTEMPT: Duration = Duration::from_secs(1);
+/// The time for a stream without a leader, for which the drill has waited already.
+const WITHOUT_LEADER: Duration = Duration::from_secs(1);
+/// The time for a consumer that did not catch up, for which the drill has waited already.
+const WHEN_STUCK: Duration = Duration::from_secs(5);
 
 /// A stream that is as intended.
 pub(super) struct CorrectStream<'a> {
@@ -82,7 +84,7 @@ impl Reader<'_, '_> {
         let name = &intended.name;
         let has_leader = settled.is_settled
             || intended.has_quorum && leader_state(self.context.cluster(), name).await.is_ok();
-        let within = if has_leader { PATIENCE } else { LAST_ATTEMPT };
+        let within = if has_leader { PATIENCE } else { WITHOUT_LEADER };
         let found = if settled.is_missing {
             Lookup::Missing
         } else {
@@ -100,9 +102,8 @@ impl Reader<'_, '_> {
             return None;
         }
         let consumers = intended.consumers.iter().map(|consumer| {
-            // The drill has waited for the consumers with clients already.
             let is_stuck = self.context.is_stuck(name, &consumer.name);
-            let within = if is_stuck { LAST_ATTEMPT } else { within };
+            let within = if is_stuck { WHEN_STUCK } else { within };
             self.read_consumer(name, &config, consumer, within)
         });
         let consumers = join_all(consumers).await.into_iter().flatten().collect();
@@ -188,7 +189,7 @@ impl Reader<'_, '_> {
         let is_correct = intended.presence == Presence::Present
             && consumer_violations(intended, &state, stream_config).is_empty()
             && state.delivered <= state.last_sequence
-            && !context.is_stuck(stream, name);
+            && (state.backlog == 0 || !context.is_stuck(stream, name));
         is_correct.then(|| (intended.clone(), state))
     }
 

@@ -12,7 +12,7 @@ use crate::history::Event;
 
 /// The most time for mirrors to catch up. Servers ask an upstream less often the longer it is unavailable: after many minutes,
 /// every 150 seconds.
-const MAX_MIRROR_PATIENCE: Duration = Duration::from_secs(180);
+pub(super) const MAX_MIRROR_PATIENCE: Duration = Duration::from_secs(180);
 /// How often a consumer that makes progress gets that time again.
 const MAX_ROUNDS: usize = 20;
 
