@@ -9,12 +9,12 @@ use lifeboat_harness::{Cluster, Error as HarnessError, Node};
 
 use super::artifacts::Artifacts;
 use super::background_transfers::Transfer;
-use super::clients::connect;
 use super::clusters::Clusters;
 use super::intent::Intent;
-use super::recorder::Recorder;
 use super::step_error::{Outcome, StepError, failed, not_run};
 use super::workload::Publisher;
+use super::workload::Recorder;
+use super::workload::connect;
 use crate::history::{Event, Observation};
 use crate::spec::{ClusterSpec, NodeSelector, Setup, StreamSpec};
 use lifeboat_engine::jetstream::Connection;

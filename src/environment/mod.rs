@@ -3,22 +3,14 @@
 mod artifacts;
 mod background_transfers;
 mod backups;
-mod clients;
 mod clusters;
-mod consumer;
 mod context;
-mod hangs;
+mod faults;
 mod intent;
 mod leadership;
-mod mirror_lag;
-mod network;
-mod node_faults;
 mod node_selection;
-mod poller;
-mod progress;
+mod observation;
 mod progress_checker;
-mod recorder;
-mod replica_health;
 mod settings;
 mod step_error;
 mod stream_update;
@@ -27,23 +19,23 @@ mod workload;
 pub(crate) use artifacts::{Artifacts, ArtifactsError};
 pub(crate) use background_transfers::{Transfer, TransferResult};
 pub(crate) use backups::restore_options;
-pub(crate) use clients::{ClientSet, Clients, connect};
 pub(crate) use clusters::{
     Clusters, Servers, encryption_key, find_server, placement_tag, upstream_in_first_cluster,
 };
 pub(crate) use context::{DrillContext, NamedBackup};
+pub(crate) use faults::{freeze, names_of, thaw};
 pub(crate) use intent::changed_fields;
-pub(crate) use mirror_lag::{is_caught_up, is_complete, newest_in_first_cluster};
-pub(crate) use node_faults::{freeze, names_of, thaw};
-pub(crate) use progress::{LoadCounters, ProgressListener, Throughput};
-pub(crate) use progress_checker::ProgressChecker;
-pub(crate) use recorder::{ANSWER_WITHIN, RETRY_DELAY, Recorder};
-pub(crate) use replica_health::{
-    have_same_end, holders, leader_state, replicas_complete, replicas_equal, running_members,
+pub(crate) use observation::{
+    have_same_end, holders, is_caught_up, is_complete, leader_state, newest_in_first_cluster,
+    replicas_complete, replicas_equal, running_members,
 };
+pub(crate) use progress_checker::ProgressChecker;
 pub(crate) use settings::DrillSettings;
 pub(crate) use step_error::{Outcome, StepError, failed, not_run};
 pub(crate) use stream_update::{
     change_stream, change_unavailable_stream, create_consumer, set_field,
 };
-pub(crate) use workload::{BULK_IN_FLIGHT, MAX_REPUBLISHED, Publisher, RunningWorkload};
+pub(crate) use workload::{
+    ANSWER_WITHIN, BULK_IN_FLIGHT, ClientSet, Clients, LoadCounters, MAX_REPUBLISHED,
+    ProgressListener, Publisher, RETRY_DELAY, Recorder, RunningWorkload, Throughput, connect,
+};

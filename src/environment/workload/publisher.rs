@@ -1,4 +1,4 @@
-//! The workload: publishers and consumers that run while the steps run, and record everything.
+//! The publishers of the workload, and the tasks that run them and the consumers.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};

@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 use lifeboat_harness::{Cluster, JetStreamView, Node, NodeState};
 use tokio::time::{MissedTickBehavior, interval, timeout};
 
-use super::context::DrillContext;
+use crate::environment::context::DrillContext;
 use crate::history::{
     Event, NodeObservation, NodeStatus, Observation, ReplicaObservation, StreamObservation,
 };

@@ -2,8 +2,8 @@
 
 use lifeboat_harness::NetworkPath;
 
-use super::context::DrillContext;
-use super::step_error::{Outcome, not_run};
+use crate::environment::context::DrillContext;
+use crate::environment::step_error::{Outcome, not_run};
 use crate::history::Event;
 use crate::spec::Nodes;
 

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use futures_util::future::join_all;
 use lifeboat_wait::pause_for;
 
-use super::context::DrillContext;
+use crate::environment::context::DrillContext;
 use crate::history::{Event, NodeStatus};
 
 const INTERVAL: Duration = Duration::from_secs(5);

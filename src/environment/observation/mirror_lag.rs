@@ -3,9 +3,9 @@
 
 use lifeboat_wait::Probe;
 
-use super::clients::connect;
-use super::context::DrillContext;
 use super::replica_health::{leader_state, replicas_complete};
+use crate::environment::context::DrillContext;
+use crate::environment::workload::connect;
 use crate::spec::StreamSpec;
 use lifeboat_archive::model::StoredMessage;
 use lifeboat_engine::jetstream::{Connection, RequestError};

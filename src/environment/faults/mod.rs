@@ -1,0 +1,6 @@
+//! Injects faults into nodes and into the network between them, and records them.
+
+mod network;
+mod node_faults;
+
+pub(crate) use node_faults::{freeze, names_of, thaw};

@@ -1,0 +1,11 @@
+//! Observes the servers while a drill runs: their replicas, the lag of mirrors, and whether they hang.
+
+mod hangs;
+mod mirror_lag;
+mod poller;
+mod replica_health;
+
+pub(crate) use mirror_lag::{is_caught_up, is_complete, newest_in_first_cluster};
+pub(crate) use replica_health::{
+    have_same_end, holders, leader_state, replicas_complete, replicas_equal, running_members,
+};

@@ -1,0 +1,12 @@
+//! The workload: the clients that publish and consume while the steps run, and record everything.
+
+mod clients;
+mod consumer;
+mod progress;
+mod publisher;
+mod recorder;
+
+pub(crate) use clients::{ClientSet, Clients, connect};
+pub(crate) use progress::{LoadCounters, ProgressListener, Throughput};
+pub(crate) use publisher::{BULK_IN_FLIGHT, MAX_REPUBLISHED, Publisher, RunningWorkload};
+pub(crate) use recorder::{ANSWER_WITHIN, RETRY_DELAY, Recorder};
