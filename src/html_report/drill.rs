@@ -9,7 +9,8 @@ use super::format::{date, optional_seconds, parse_time, pluralize, result_class,
 use super::timeline::{StepSpan, Timeline};
 use super::{logs, losses, metrics, replicas, timeline_panels};
 use crate::checker::{
-    CheckReport, Finding, HistoryIndex, RunRecord, StreamIndex, check, losses as find_losses,
+    CheckReport, Finding, HistoryIndex, RecoveryMetrics, RunRecord, StreamIndex, check,
+    losses as find_losses,
 };
 use crate::drill::rules;
 use crate::history::{Event, StepResult, TimedEvent};

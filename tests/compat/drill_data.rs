@@ -259,6 +259,15 @@ fn every_old_event_is_read_as_its_current_kind() {
     assert_eq!(old, current);
 }
 
+#[test]
+fn a_history_of_format_2_is_checked_again_with_its_account() {
+    let html = report(&Lifeboat::new(), &sample("history-2", "drill"));
+    for kind in ["misconfigured", "consumer-missing", "undeclared"] {
+        assert!(html.contains(&format!("<b>{kind}</b>")), "{kind}");
+    }
+    assert!(!html.contains("in result.json, but"));
+}
+
 #[rstest]
 fn a_restore_test_is_reported_with_its_checks(#[values(FIRST, SECOND)] release: &str) {
     let html = report(&Lifeboat::new(), &sample(release, "restore-test/run"));
@@ -524,7 +533,7 @@ fn recorded_runs_are_not_repeated(#[case] release: &str, #[case] scenario: &str)
 #[case::scenario_of_a_lab("newer.toml", "format = 2", "lab up --scenario newer.toml")]
 #[case::history(
     "history.jsonl",
-    "{\"format\":2,\"at_us\":1,\"event\":\"ready\"}\n",
+    "{\"format\":3,\"at_us\":1,\"event\":\"ready\"}\n",
     "report ."
 )]
 #[case::result("result.json", "{\"format\":2}", "report .")]
@@ -549,7 +558,9 @@ fn a_newer_format_is_unsupported(#[case] file: &str, #[case] content: &str, #[ca
     let path = lifeboat.scenario(file, content);
     let called = lifeboat.call(&command.split(' ').collect::<Vec<_>>());
     let error = called.expect_code(16).stderr;
-    for text in [file, "unsupported format 2", "upgrade Lifeboat"] {
+    let format = if file == "history.jsonl" { 3 } else { 2 };
+    let unsupported = format!("unsupported format {format}");
+    for text in [file, &unsupported, "upgrade Lifeboat"] {
         assert!(error.contains(text), "{error}");
     }
     assert_eq!(read(Path::new(&path)), content);
