@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use tokio::time::timeout;
 
 use crate::support::{Lifeboat, expect_valid};
-use Action::{Acknowledge, Api, Consumer, Drained, Peek, Program, Recreate, Step, Update};
+use Action::{Acknowledge, Api, Consumer, Drained, Peek, Program, Publish, Recreate, Step, Update};
 
 const WITHIN: Duration = Duration::from_secs(30);
 /// More fields of the stream `ORDERS`, and tables after it.
@@ -46,6 +46,8 @@ enum Action {
     Consumer(&'static str, &'static str),
     /// Deletes `ORDERS`, and creates it and `billing` with the same configurations.
     Recreate,
+    /// Publishes this number of equal messages without an id, as an application would.
+    Publish(u64),
     /// Pulls a message of `audit`.
     Peek,
     /// Pulls and acknowledges a message of `audit`.
@@ -118,6 +120,8 @@ async fn a_wrong_recovery_fails(
 #[case::full_stream("config = { max_msgs = 100, discard = 'new' }", &[], 0, "")]
 #[case::probe_evicts_a_message("config = { max_msgs = 100 }", &[], 1, "")]
 #[case::probe_would_replace_a_message("expect = { subjects = ['orders.load'], config = { max_msgs_per_subject = 5 } }", &[Update("ORDERS", r#"{ "subjects": ["orders.load"], "max_msgs_per_subject": 5 }"#)], 0, "")]
+#[case::application_publishes(REPLICATED, &[Publish(3), PUBLISH], 3, "")]
+#[case::application_publishes_to_a_mirrored_stream(MIRRORED, &[Publish(2)], 3, "")]
 #[case::work_queue(QUEUE, &[], 2, "")]
 #[case::in_memory("consumers = ['billing']\nconfig = { storage = 'memory' }", &[], 2, "")]
 #[case::mirrored(MIRRORED, &[], 3, "")]
@@ -138,6 +142,14 @@ async fn a_right_recovery_passes(
         publishes.filter(|one| matches!(one, Step(step) if step.starts_with("publish")));
     assert_eq!(run["acknowledged"], 100 * (1 + publishes.count()), "{run}");
     assert_eq!(run["lost"], 0, "{run}");
+    let foreign = actions.iter().map(|one| {
+        if let Publish(messages) = one {
+            *messages
+        } else {
+            0
+        }
+    });
+    assert_eq!(run["foreign_messages"], foreign.sum::<u64>(), "{run}");
     let events = history.lines().map(parse);
     let outcomes = events.map(|event| event["fact"]["probed"]["outcome"].clone());
     let passed = outcomes.filter(|one| one == "received" || one["acknowledged"].is_object());
@@ -244,6 +256,13 @@ impl Lab {
                 if matches!(action, Acknowledge) {
                     let ack = self.client.request(message.reply.unwrap(), "+ACK".into());
                     ack.await.unwrap();
+                }
+            }
+            Publish(messages) => {
+                for _ in 0..messages {
+                    let response = self.client.request("orders.new", "{}".into()).await;
+                    let ack = parse(std::str::from_utf8(&response.unwrap().payload).unwrap());
+                    assert!(ack["seq"].is_u64(), "{ack}");
                 }
             }
             Drained => self.wait_until_drained().await,

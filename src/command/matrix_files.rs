@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use super::Failure;
 use super::report_files::{temp_file_next_to, write_atomically};
 use crate::compat::drill_data::documents::MATRIX;
-use crate::compat::drill_data::format::check_format;
+use crate::compat::drill_data::format::{NEWEST, check_format};
 use crate::exit::Exit;
 use crate::matrix::{CurrentDigests, Results, RunKey, Table};
 use crate::scenario::Source;
@@ -73,7 +73,9 @@ impl TrackRecord {
         let rows = kept.rows.iter().map(serde_json::to_string);
         let rows = rows.collect::<Result<Vec<_>, _>>()?.join(",\n");
         let servers = serde_json::to_string(&kept.servers)?;
-        let text = format!("{{\n\"servers\": {servers},\n\"rows\": [\n{rows}\n]\n}}\n");
+        let text = format!(
+            "{{\n\"format\": {NEWEST},\n\"servers\": {servers},\n\"rows\": [\n{rows}\n]\n}}\n"
+        );
         write_atomically(&self.path, &text)
     }
 }

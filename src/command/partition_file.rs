@@ -14,12 +14,13 @@ use serde::{Deserialize, Serialize};
 use super::Failure;
 use super::report_files::write_atomically;
 use crate::cli::DrillMatrix;
-use crate::compat::drill_data::format::check_format;
+use crate::compat::drill_data::format::check_format_up_to;
 use crate::exit::Exit;
 use crate::matrix::{Results, RunKey};
 use crate::scenario::Source;
 
 const FILE: &str = "partition.json";
+const FORMAT: u64 = 1;
 const RESULTS: &str = "results.jsonl";
 
 /// What all partitions of a matrix have in common.
@@ -84,7 +85,7 @@ pub(super) fn write_partition(
         results_sha256: results_digest(&options.out)?,
     };
     let file = PartitionFile {
-        format: 1,
+        format: FORMAT,
         sha256: sha256(&serde_json::to_vec(&partition)?),
         partition,
     };
@@ -102,7 +103,7 @@ pub(super) fn read_partition(directory: &Path) -> Result<Content, Failure> {
         Failure::new(Exit::Damaged, text)
     };
     let text = files::read(&path).map_err(|error| unreadable(directory, &error))?;
-    check_format(&text)
+    check_format_up_to(&text, FORMAT)
         .map_err(|newer| Failure::new(Exit::Unsupported, format!("{}: {newer}", path.display())))?;
     let file: PartitionFile =
         serde_json::from_slice(&text).map_err(|error| damaged(&path, &error))?;

@@ -8,6 +8,7 @@ use serde_json::json;
 
 use crate::artifacts::{create_run_directory, write_json};
 use crate::checker::{RecoveryMetrics, RunRecord};
+use crate::compat::drill_data::format::with_format;
 
 #[derive(Debug, thiserror::Error)]
 #[error("can't write {}: {source}", path.display())]
@@ -93,7 +94,7 @@ impl Artifacts {
         recovery: RecoveryMetrics,
     ) -> Result<(), ArtifactsError> {
         let path = self.root.join("result.json");
-        let result = serde_json::to_value(record).map_err(io::Error::from);
+        let result = serde_json::to_value(with_format(record)).map_err(io::Error::from);
         let mut result = result.map_err(ArtifactsError::at(&path))?;
         result["recovery"] = json!(recovery);
         write_json(&path, &result).map_err(ArtifactsError::at(&path))?;

@@ -12,7 +12,7 @@ use super::inconclusive::InconclusiveRuns;
 use super::known_drills::known_drill;
 use super::reduce::Reduction;
 use crate::artifacts::write_json;
-use crate::compat::drill_data::format::check_format;
+use crate::compat::drill_data::format::{check_format, with_format};
 use crate::scenario::Catalog;
 
 /// The name of the file.
@@ -105,7 +105,7 @@ impl Exploration {
         saved.waiting.extend(reducing.iter().cloned());
         let path = directory.join(FILE);
         let temporary = path.with_extension("new");
-        write_json(&temporary, &saved)
+        write_json(&temporary, &with_format(&saved))
             .and_then(|()| fs::rename(&temporary, &path))
             .map_err(|source| ExplorationError::Io { path, source })
     }

@@ -9,12 +9,9 @@ use std::time::Instant;
 use serde::Serialize;
 
 use super::event::{Event, TimedEvent};
-use crate::compat::drill_data::format::check_format_up_to;
+use crate::compat::drill_data::format::{NEWEST, check_format};
 use crate::compat::drill_data::history::parse_event;
 use lifeboat_archive::files;
-
-/// The format, which the first line states. Format 1 has no [`Event::Account`].
-const FORMAT: u64 = 2;
 
 #[derive(Serialize)]
 struct Line {
@@ -84,7 +81,7 @@ impl HistoryWriter {
             began: Instant::now(),
             inner: Mutex::new(Inner {
                 file: BufWriter::new(file),
-                format: Some(FORMAT),
+                format: Some(NEWEST),
                 failed: None,
             }),
         })
@@ -168,7 +165,7 @@ pub fn read_partial_history(
             break;
         }
         if number == 1 {
-            check_format_up_to(&line, FORMAT).map_err(failed)?;
+            check_format(&line).map_err(failed)?;
         }
         match parse_event(&line) {
             Ok(event) => events.push(event),

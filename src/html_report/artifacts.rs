@@ -9,7 +9,7 @@ use super::error::HtmlReportError;
 use super::logs::NodeLog;
 use crate::checker::RunRecord;
 use crate::compat::drill_data::documents::{EXPLORATION, Layout, MATRIX, RESTORE_TEST, RUN_RECORD};
-use crate::compat::drill_data::format::check_format;
+use crate::compat::drill_data::format::{NEWEST, check_format_up_to};
 use crate::compat::drill_data::words::stored_name;
 use crate::explore::{Exploration, FILE as EXPLORATION_FILE};
 use crate::history::{TimedEvent, read_partial_history};
@@ -47,22 +47,26 @@ pub(super) struct RunArtifacts {
 impl Artifacts {
     pub(super) fn read(path: &Path) -> Result<Self, HtmlReportError> {
         if !path.is_dir() {
-            return Ok(Self::Matrix(read_json(path, "matrix", &MATRIX)?));
+            return Ok(Self::Matrix(read_json(path, "matrix", (&MATRIX, NEWEST))?));
         }
         let has = |name: &str| stored_name(path, name).is_some();
         if has(HISTORY) || has("result.json") {
             return Ok(Self::Drill(Box::new(RunArtifacts::read(path)?)));
         }
         if let Some(name) = stored_name(path, "restore-test.json") {
-            let record = read_json(&path.join(name), "restore test", &RESTORE_TEST)?;
+            let record = read_json(&path.join(name), "restore test", (&RESTORE_TEST, 1))?;
             return Ok(Self::RestoreTest(Box::new(record)));
         }
         if has(EXPLORATION_FILE) {
-            let found = read_json(&path.join(EXPLORATION_FILE), "exploration", &EXPLORATION)?;
+            let found = read_json(
+                &path.join(EXPLORATION_FILE),
+                "exploration",
+                (&EXPLORATION, NEWEST),
+            )?;
             return Ok(Self::Exploration(Box::new(found)));
         }
         if has("matrix.json") {
-            let table = read_json(&path.join("matrix.json"), "matrix", &MATRIX)?;
+            let table = read_json(&path.join("matrix.json"), "matrix", (&MATRIX, NEWEST))?;
             return Ok(Self::Matrix(table));
         }
         // An interrupted matrix has results, but no matrix.json yet.
@@ -81,7 +85,13 @@ impl RunArtifacts {
     fn read(directory: &Path) -> Result<Self, HtmlReportError> {
         let mut problems = Vec::new();
         let record = stored_name(directory, "result.json")
-            .map(|name| read_json(&resolve(directory, name)?, "run result", &RUN_RECORD))
+            .map(|name| {
+                read_json(
+                    &resolve(directory, name)?,
+                    "run result",
+                    (&RUN_RECORD, NEWEST),
+                )
+            })
             .transpose()?;
         let history = stored_name(directory, HISTORY).unwrap_or(HISTORY);
         let (events, truncated) = read_partial_history(&resolve(directory, history)?)?;
@@ -127,10 +137,10 @@ fn resolve(directory: &Path, name: &str) -> Result<PathBuf, HtmlReportError> {
 fn read_json<T: DeserializeOwned>(
     path: &Path,
     what: &'static str,
-    layout: &Layout,
+    (layout, newest_format): (&Layout, u64),
 ) -> Result<T, HtmlReportError> {
     let text = files::read(path).map_err(HtmlReportError::io(path))?;
-    check_format(&text).map_err(HtmlReportError::io(path))?;
+    check_format_up_to(&text, newest_format).map_err(HtmlReportError::io(path))?;
     layout
         .parse(&text)
         .map_err(|source| HtmlReportError::Malformed {

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::digests::CurrentDigests;
 use crate::checker::RunRecord;
 use crate::compat::drill_data::documents::RUN_RECORD;
-use crate::compat::drill_data::format::check_format;
+use crate::compat::drill_data::format::{check_format, with_format};
 use crate::scenario::{Catalog, Source};
 use lifeboat_archive::files;
 use lifeboat_archive::model::count;
@@ -217,7 +217,7 @@ impl Results {
         let about = about.to_owned();
         let line = Line { key, about, run };
         let write = || {
-            let mut text = serde_json::to_string(&line)?;
+            let mut text = serde_json::to_string(&with_format(&line))?;
             text.push('\n');
             let mut file = OpenOptions::new()
                 .create(true)

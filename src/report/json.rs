@@ -7,15 +7,19 @@ use schemars::{JsonSchema, Schema, schema_for};
 use serde::Serialize;
 
 use crate::checker::{Finding, RecoveryMetrics, RunRecord};
+use crate::compat::drill_data::format::NEWEST;
 use crate::matrix::{Comparison, RetestedFailure, Table};
 use crate::model::TestResult;
 use crate::restore_test::RestoreTest;
 use crate::scenario;
 
-/// The document that `drill matrix --json` prints, and `matrix.json`. Track records have only `servers` and `rows`.
+/// The document that `drill matrix --json` prints, and `matrix.json`. Track records have only `format`, `servers` and `rows`.
 #[derive(Debug, Serialize, JsonSchema)]
 #[schemars(rename = "Table")]
 pub(crate) struct MatrixOutput<'a> {
+    /// Version of the layout. Without it, the layout is 1.
+    #[serde(default)]
+    format: u64,
     /// Each server version compared with the one before it.
     #[serde(default)]
     comparisons: Vec<Comparison>,
@@ -29,6 +33,7 @@ pub(crate) struct MatrixOutput<'a> {
 impl<'a> MatrixOutput<'a> {
     pub(crate) fn new(table: &'a Table) -> Self {
         Self {
+            format: NEWEST,
             comparisons: Comparison::all(table),
             retested: RetestedFailure::in_table(table),
             table,

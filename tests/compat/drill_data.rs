@@ -529,28 +529,28 @@ fn recorded_runs_are_not_repeated(#[case] release: &str, #[case] scenario: &str)
 }
 
 #[rstest]
-#[case::scenario("newer.toml", "format = 2\nsteps = 1", "drill check newer.toml")]
-#[case::scenario_of_a_lab("newer.toml", "format = 2", "lab up --scenario newer.toml")]
+#[case::scenario("newer.toml", "format = 3\nsteps = 1", "drill check newer.toml")]
+#[case::scenario_of_a_lab("newer.toml", "format = 3", "lab up --scenario newer.toml")]
 #[case::history(
     "history.jsonl",
     "{\"format\":3,\"at_us\":1,\"event\":\"ready\"}\n",
     "report ."
 )]
-#[case::result("result.json", "{\"format\":2}", "report .")]
+#[case::result("result.json", "{\"format\":3}", "report .")]
 #[case::restore_test("restore-test.json", "{\"format\":2}", "report .")]
-#[case::matrix("matrix.json", "{\"format\":2,\"servers\":[],\"rows\":[]}", "report .")]
-#[case::earlier_matrix("matrix.json", "{\"format\":2}", "maintain merge . --against .")]
+#[case::matrix("matrix.json", "{\"format\":3,\"servers\":[],\"rows\":[]}", "report .")]
+#[case::earlier_matrix("matrix.json", "{\"format\":3}", "maintain merge . --against .")]
 #[case::record(
     "record.json",
-    "{\"format\":2}",
+    "{\"format\":3}",
     "maintain merge . --record record.json"
 )]
-#[case::runs("results.jsonl", "{\"format\":2}\n", "maintain merge .")]
-#[case::reported_runs("results.jsonl", "{\"format\":2}\n", "report .")]
-#[case::exploration("exploration.json", "{\"format\":2}", "report .")]
+#[case::runs("results.jsonl", "{\"format\":3}\n", "maintain merge .")]
+#[case::reported_runs("results.jsonl", "{\"format\":3}\n", "report .")]
+#[case::exploration("exploration.json", "{\"format\":3}", "report .")]
 #[case::continued_exploration(
     "exploration.json",
-    "{\"format\":2}",
+    "{\"format\":3}",
     "drill explore --out . --drills 1"
 )]
 fn a_newer_format_is_unsupported(#[case] file: &str, #[case] content: &str, #[case] command: &str) {
@@ -558,7 +558,7 @@ fn a_newer_format_is_unsupported(#[case] file: &str, #[case] content: &str, #[ca
     let path = lifeboat.scenario(file, content);
     let called = lifeboat.call(&command.split(' ').collect::<Vec<_>>());
     let error = called.expect_code(16).stderr;
-    let format = if file == "history.jsonl" { 3 } else { 2 };
+    let format = if file == "restore-test.json" { 2 } else { 3 };
     let unsupported = format!("unsupported format {format}");
     for text in [file, &unsupported, "upgrade Lifeboat"] {
         assert!(error.contains(text), "{error}");

@@ -3,12 +3,14 @@
 use std::error::Error;
 use std::io;
 
+use serde::Serialize;
 use serde_json::Value;
 
 pub(super) const KEY: &str = "format";
 
-/// The newest format of scenarios, results, restore tests, matrices and explorations.
-pub(super) const NEWEST: u64 = 1;
+/// The newest format of scenarios, histories, results, matrices and explorations. Format 2 adds the comparison of the account,
+/// with its events and findings, and the bounds of known failures.
+pub(crate) const NEWEST: u64 = 2;
 
 const UNSUPPORTED: &str = "unsupported format";
 
@@ -28,6 +30,20 @@ impl NewerFormat {
     /// Whether it is the message of a scenario's error, which has no cause.
     pub(crate) fn is_message(message: &str) -> bool {
         message.starts_with(UNSUPPORTED)
+    }
+}
+
+/// Returns a document that begins with the newest format.
+pub(crate) fn with_format(content: impl Serialize) -> impl Serialize {
+    #[derive(Serialize)]
+    struct Document<T> {
+        format: u64,
+        #[serde(flatten)]
+        content: T,
+    }
+    Document {
+        format: NEWEST,
+        content,
     }
 }
 
