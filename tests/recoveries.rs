@@ -122,6 +122,7 @@ async fn a_wrong_recovery_fails(
 #[case::probe_would_replace_a_message("expect = { subjects = ['orders.load'], config = { max_msgs_per_subject = 5 } }", &[Update("ORDERS", r#"{ "subjects": ["orders.load"], "max_msgs_per_subject": 5 }"#)], 0, "")]
 #[case::application_publishes(REPLICATED, &[Publish(3), PUBLISH], 3, "")]
 #[case::application_publishes_to_a_mirrored_stream(MIRRORED, &[Publish(2)], 3, "")]
+#[case::mirror_outlives_a_deleted_stream(MIRRORED, &[Step("wait_replicas = { stream = 'COPY' }"), DELETE], 0, "")]
 #[case::work_queue(QUEUE, &[], 2, "")]
 #[case::in_memory("consumers = ['billing']\nconfig = { storage = 'memory' }", &[], 2, "")]
 #[case::mirrored(MIRRORED, &[], 3, "")]

@@ -13,7 +13,7 @@ use crate::model::TestResult;
 pub struct Finding {
     /// Kind of the finding.
     pub kind: FindingKind,
-    /// `fail` for a violated expectation, `inconclusive` for a check that could not run.
+    /// `fail` for a violated expectation, `inconclusive` for a check that could not run, `pass` for a mention.
     pub result: TestResult,
     /// What was violated and where, with numbers and an example.
     pub text: String,

@@ -137,7 +137,9 @@ impl<'a> StreamCheck<'a> {
             rules.is_none_or(|rules| rules.retention.policy == RetentionPolicy::Limits)
         };
         let mut names = self.stream_rules.source.upstreams().iter();
-        if compared < needed && self.stream.promotion.is_none() && names.all(keeps_messages) {
+        let has_upstreams =
+            self.stream.promotion.is_none() && !self.upstreams().any(StreamIndex::is_deleted);
+        if compared < needed && has_upstreams && names.all(keeps_messages) {
             report.not_checked(format!(
                 "stream {name}: its upstreams store only {}; the drill needs at least {needed}",
                 count(compared, "acknowledged message")

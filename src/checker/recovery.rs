@@ -83,9 +83,9 @@ fn outages_by_region(index: &HistoryIndex<'_>) -> BTreeMap<String, f64> {
 pub(crate) fn write_outage(index: &HistoryIndex<'_>) -> Option<WriteOutage> {
     let (started, ended) = index.workload_us?;
     let ended = ended?;
-    // Mirrors have no publishers, and thus no outage.
+    // Mirrors have no publishers, and thus no outage. Neither has a stream that was deleted on purpose.
     let published = index.streams.values();
-    let published = published.filter(|stream| !stream.sent.is_empty());
+    let published = published.filter(|stream| !stream.sent.is_empty() && !stream.is_deleted());
     let outages = published.map(|stream| {
         let acks = stream
             .acknowledged
