@@ -42,13 +42,16 @@ async fn mirror_lacks_what_a_lost_region_could_not_send() {
     // The region still accepts messages while it is isolated. A partition would deliver them to the mirror when it heals.
     let network = east.network().unwrap();
     network.reject().await.unwrap();
+    for node in ["east-1", "east-2", "east-3"] {
+        wait_connected(&cluster, (node, "west"), false).await;
+    }
     publish(&in_east, "S", 5).await;
     east.kill().await.unwrap();
-    network.heal().await.unwrap();
     // The two other regions are a majority of the meta group.
     create_stream(&in_west, "T", 3).await;
     wait_mirror(&cluster, 10).await;
 
+    network.heal().await.unwrap();
     east.start().await.unwrap();
     cluster.wait_ready(TIMEOUT).await.unwrap();
     for node in ["east-1", "east-2", "east-3"] {
@@ -64,9 +67,9 @@ async fn is_connected(cluster: &Cluster, node: &str, region: &str) -> bool {
     !gateways["outbound_gateways"][region].is_null()
 }
 
-async fn wait_connected(cluster: &Cluster, expected: bool) {
+async fn wait_connected(cluster: &Cluster, (node, region): (&str, &str), expected: bool) {
     until(TIMEOUT, || async {
-        match is_connected(cluster, "west-1", "east").await {
+        match is_connected(cluster, node, region).await {
             found if found == expected => Probe::Ready(()),
             found => Probe::Pending(format!("connected: {found}")),
         }
@@ -83,12 +86,12 @@ async fn regions_can_be_disconnected_and_extended() {
         cluster.region("east").unwrap(),
         cluster.region("west").unwrap(),
     );
-    wait_connected(&cluster, true).await;
+    wait_connected(&cluster, ("west-1", "east"), true).await;
     let network = east.network_to(&west).unwrap();
     network.reject().await.unwrap();
-    wait_connected(&cluster, false).await;
+    wait_connected(&cluster, ("west-1", "east"), false).await;
     network.heal().await.unwrap();
-    wait_connected(&cluster, true).await;
+    wait_connected(&cluster, ("west-1", "east"), true).await;
 
     let unclear = cluster.add_node().await.unwrap_err();
     assert!(
