@@ -158,7 +158,7 @@ fn select_one(catalog: &Catalog, name: &str) -> Result<Vec<Source>, Failure> {
 
 /// Reports a scenario file that has the words of an earlier release.
 pub(super) fn report_old_words(path: &Path, scenario: &Scenario) {
-    if scenario.upgraded.is_some() {
+    if (scenario.upgraded.as_ref()).is_some_and(|file| file.has_old_words) {
         ui::status(&format!(
             "note: {} has the words of an earlier release; `lifeboat drill show` prints it with the current ones",
             path.display()

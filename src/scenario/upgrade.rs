@@ -17,6 +17,8 @@ pub(crate) struct Upgraded {
     pub(super) text: String,
     /// The digest of the file as it is, which its earlier runs have.
     pub(super) digest: String,
+    /// Not set if the file only states its format.
+    pub(crate) has_old_words: bool,
 }
 
 /// Parses a scenario file of this or an earlier release. Positions refer to `text`.
@@ -38,6 +40,7 @@ pub(super) fn parse<T: DeserializeOwned>(
     let file = T::deserialize(Deserializer::from(upgrade.document.clone())).map_err(invalid)?;
     let upgraded = Upgraded {
         text: upgrade.text(),
+        has_old_words: upgrade.has_old_words,
         digest: digest(text.parse().unwrap_or_default()),
     };
     Ok((file, Some(upgraded)))

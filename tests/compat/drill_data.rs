@@ -261,11 +261,24 @@ fn every_old_event_is_read_as_its_current_kind() {
 
 #[test]
 fn a_history_of_format_2_is_checked_again_with_its_account() {
-    let html = report(&Lifeboat::new(), &sample("history-2", "drill"));
+    let html = report(&Lifeboat::new(), &sample("format-2", "drill"));
     for kind in ["misconfigured", "consumer-missing", "undeclared"] {
         assert!(html.contains(&format!("<b>{kind}</b>")), "{kind}");
     }
     assert!(!html.contains("in result.json, but"));
+}
+
+#[test]
+fn a_scenario_and_a_matrix_of_format_2_keep_their_known_failure() {
+    let lifeboat = Lifeboat::new();
+    copy(&lifeboat, "format-2", "changed.toml");
+    let checked = lifeboat.call(&["drill", "check", "changed.toml"]);
+    assert_eq!(checked.expect_code(0).stderr, "");
+    let matrix = copy(&lifeboat, "format-2", "matrix");
+    assert!(report(&lifeboat, &matrix).contains("still failing"));
+    let merged = lifeboat.call(&["merge", "matrix", "--out", "merged", "--json"]);
+    let cell = &merged.expect_code(0).json()["rows"][0]["cells"]["2.15.1"];
+    assert_eq!(cell["history"][0]["failed_by"][0], "misconfigured");
 }
 
 #[rstest]

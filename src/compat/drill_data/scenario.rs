@@ -64,6 +64,8 @@ const TRIMMED: &[(&str, &[&str])] = &[
 pub(crate) struct Upgrade<'a> {
     /// The document. Its spans are those of the user's file, so that errors point at it.
     pub(crate) document: Spanned<DeTable<'a>>,
+    /// Not set if the file only states its format.
+    pub(crate) has_old_words: bool,
     editor: Editor<'a>,
 }
 
@@ -84,8 +86,14 @@ impl<'a> Upgrade<'a> {
             }
             editor.remove(root, format::KEY);
         }
+        let of_format = editor.edits();
         upgrade(&mut editor, root);
-        Ok(editor.has_edits().then_some(Self { document, editor }))
+        let has_old_words = editor.edits() > of_format;
+        Ok((editor.edits() > 0).then_some(Self {
+            document,
+            has_old_words,
+            editor,
+        }))
     }
 
     /// The text in current words, with the comments and the layout of the file where that is possible.

@@ -17,8 +17,8 @@ impl<'a> Editor<'a> {
         Self { text, edits }
     }
 
-    pub(super) fn has_edits(&self) -> bool {
-        !self.edits.is_empty()
+    pub(super) fn edits(&self) -> usize {
+        self.edits.len()
     }
 
     pub(super) fn edited_text(&self) -> String {
