@@ -1,4 +1,4 @@
-//! Property tests: readers reject invalid input without a panic, and checkers find every injected violation.
+//! Property tests: readers reject invalid input without a panic, and checkers find every harmful mutation of a history.
 
 mod archive;
 mod checker;

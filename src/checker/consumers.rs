@@ -165,9 +165,10 @@ impl StreamCheck<'_> {
         };
         let (delivered, ack_floor) = (end.position.delivered.stream, end.position.ack_floor.stream);
         let is_incomplete = last_stored.is_some_and(|last| last.min(end.last_sequence) > ack_floor);
-        if delivered > last {
+        let position = delivered.max(ack_floor);
+        if position > last {
             let text = format!(
-                "consumer {consumer} of {name}: its position is {delivered}, but the last sequence of the stream is \
+                "consumer {consumer} of {name}: its position is {position}, but the last sequence of the stream is \
                  {last}"
             );
             report.fail(FindingKind::Position, text);

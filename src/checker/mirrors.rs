@@ -61,9 +61,16 @@ impl<'a> StreamCheck<'a> {
             return Some((FindingKind::Unexpected, text));
         }
         // Servers add a header with the upstream to sourced messages.
-        let keeps_headers = !matches!(self.stream_rules.source, StreamSource::Sources(_))
-            && !self.stream.may_be_copied(message.sequence);
-        let change = change_of(sent, message, keeps_headers)?;
+        let is_acknowledged_here = || {
+            upstream.acknowledged.iter().any(|one| {
+                (one.sequence, one.id) == (message.sequence, id)
+                    && one.ack.stream.as_deref() == Some(self.stream.name)
+            })
+        };
+        let has_wrong_headers = sent.headers != message.headers
+            && !matches!(self.stream_rules.source, StreamSource::Sources(_))
+            && (!self.stream.may_be_copied(message.sequence) || is_acknowledged_here());
+        let change = change_of(sent, message, has_wrong_headers)?;
         Some((FindingKind::Altered, change.to_owned()))
     }
 

@@ -5,6 +5,7 @@ mod account;
 mod account_index;
 mod configuration;
 mod consumers;
+mod copies;
 mod expectation;
 mod finding;
 mod foreign;
@@ -97,6 +98,12 @@ pub fn check(rules: &Rules, events: &[TimedEvent]) -> CheckReport {
     }
     kv_bucket::check_reads(rules, events, &index, &mut report);
     account::check(&index, &mut report);
+    if (report.findings.iter()).all(|finding| finding.result != TestResult::Fail) {
+        let names = rules.streams.keys();
+        for stream in names.filter_map(|name| StreamCheck::new(rules, &index, name)) {
+            stream.check_copies(&mut report);
+        }
+    }
     recovery::check(rules, &index, &mut report);
     let mut findings = report.findings.iter();
     if findings.any(|finding| finding.kind == FindingKind::NotRun) {

@@ -1,257 +1,124 @@
-//! Checking histories without a violation, and histories with exactly one.
+//! Tests the checkers by mutation. The histories in `histories/` were recorded by real drills, and pass. Each mutation
+//! changes one of them, and decides from the history alone whether that is harmful. No code of the checkers takes part in
+//! this decision.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod account;
+mod case;
+mod clients;
+mod sample;
+mod stores;
 
-use lifeboat::checker::{CheckReport, FindingKind, Rules, StreamRules, check};
-use lifeboat::history::{AckOutcome, Event, LossScope, PublishOutcome, TimedEvent};
-use lifeboat::model::{StreamSource, TestResult};
-use lifeboat_archive::model::{ConsumerPosition, Digest, Fingerprint, Retention, SequencePair};
-use proptest::collection::btree_set;
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+
+use lifeboat::checker::{CheckReport, check};
+use lifeboat::model::TestResult;
 use proptest::prelude::*;
-use proptest::sample::{Index, select};
+use proptest::test_runner::{Config, RngSeed, TestRunner};
 
-use super::config;
+use case::{Case, Choices, Mutation, Verdict};
+use sample::{Sample, samples};
 
-const STREAM: &str = "S";
-const CONSUMER: &str = "c";
+/// Each mutation is applied to each stream of each history, so it gets only this fraction of the cases.
+const CASES_DIVISOR: u32 = 50;
 
-/// A drill without a violation.
-#[derive(Debug, Clone)]
-struct Drill {
-    messages: u64,
-    replicas: usize,
-    /// Sequences without a message.
-    gaps: BTreeSet<u64>,
-}
-
-fn drill() -> impl Strategy<Value = Drill> {
-    // Swapping needs two messages.
-    (2..40_u64, 1..4_usize, btree_set(1..40_u64, 0..5)).prop_map(|(messages, replicas, gaps)| {
-        Drill {
-            messages,
-            replicas,
-            gaps,
-        }
-    })
-}
-
-/// A violation that concerns one message on one replica.
-#[derive(Debug, Clone, Copy)]
-enum Violation {
-    Drop,
-    Duplicate,
-    AlterSubject,
-    AlterHeaders,
-    AlterPayload,
-    AlterTime,
-    Swap,
-    Invent,
-}
-
-const VIOLATIONS: &[Violation] = &[
-    Violation::Drop,
-    Violation::Duplicate,
-    Violation::AlterSubject,
-    Violation::AlterHeaders,
-    Violation::AlterPayload,
-    Violation::AlterTime,
-    Violation::Swap,
-    Violation::Invent,
-];
-
-impl Violation {
-    /// The findings that it can cause.
-    fn findings(self, replicas: usize) -> &'static [FindingKind] {
-        match self {
-            // Without another replica the message is lost.
-            Self::Drop if replicas == 1 => &[
-                FindingKind::LostPrefix,
-                FindingKind::LostMiddle,
-                FindingKind::LostSuffix,
-            ],
-            Self::Drop => &[FindingKind::ReplicaIncomplete],
-            Self::Duplicate => &[FindingKind::Duplicated],
-            Self::AlterSubject | Self::AlterHeaders | Self::AlterPayload | Self::AlterTime => {
-                &[FindingKind::Altered]
-            }
-            Self::Swap => &[FindingKind::Reordered],
-            Self::Invent => &[FindingKind::Unexpected],
-        }
-    }
-
-    fn inject(self, stored: &mut Vec<Fingerprint>, at: Index) {
-        let number = at.index(stored.len());
-        let mut extra = stored[number].clone();
-        extra.sequence = stored.last().unwrap().sequence + 1;
-        match self {
-            Self::Drop => drop(stored.remove(number)),
-            Self::Duplicate => stored.push(extra),
-            Self::AlterSubject => stored[number].subject.push('x'),
-            Self::AlterHeaders => stored[number].headers = Digest::of(b"other"),
-            Self::AlterPayload => stored[number].payload = Digest::of(b"other"),
-            Self::AlterTime => stored[number].time_ns += 1,
-            Self::Swap => {
-                let other = (number + 1) % stored.len();
-                let sequences = (stored[number].sequence, stored[other].sequence);
-                stored.swap(number, other);
-                (stored[number].sequence, stored[other].sequence) = sequences;
-            }
-            Self::Invent => {
-                // With an id of another form, it would be a message of another client.
-                extra.id = String::from("m999999");
-                stored.push(extra);
-            }
-        }
+#[test]
+fn recorded_histories_pass() {
+    for sample in samples() {
+        let report = check(&sample.rules, &sample.events);
+        let (name, findings) = (sample.name, report.findings);
+        assert_eq!(report.result, TestResult::Pass, "{name}: {findings:#?}");
     }
 }
 
-impl Drill {
-    fn stream(&self) -> Vec<Fingerprint> {
-        let sequences = (1..).filter(|sequence| !self.gaps.contains(sequence));
-        (0..self.messages)
-            .zip(sequences)
-            .map(|(number, sequence)| Fingerprint {
-                sequence,
-                id: format!("m{number}"),
-                subject: format!("s.{}", number % 3),
-                time_ns: i64::try_from(sequence).unwrap() * 1000,
-                headers: Digest::of(b"headers"),
-                payload: Digest::of(&number.to_le_bytes()),
-            })
-            .collect()
-    }
-
-    /// Checks a history in which every message is published, delivered and acknowledged. `change` gets the number of
-    /// each replica and the messages that it stores.
-    fn check(&self, change: impl Fn(usize, &mut Vec<Fingerprint>)) -> CheckReport {
-        let messages = self.stream();
-        let mut events = vec![Event::WorkloadStarted];
-        events.extend(messages.iter().flat_map(message_events));
-        events.extend([Event::WorkloadStopped, self.position(&messages)]);
-        for number in 0..self.replicas {
-            let mut stored = messages.clone();
-            change(number, &mut stored);
-            events.extend(replica_events(number, stored));
-        }
-        let rules = Rules {
-            lost: LossScope::Nothing,
-            recovery_time: None,
-            write_outage: None,
-            min_acknowledged: 1,
-            streams: BTreeMap::from([(
-                STREAM.into(),
-                StreamRules {
-                    replicas: self.replicas,
-                    consumers: vec![CONSUMER.into()],
-                    retention: Retention::default(),
-                    source: StreamSource::default(),
-                },
-            )]),
-        };
-        let events: Vec<_> = (0..)
-            .zip(events)
-            .map(|(at_us, event)| TimedEvent { at_us, event })
-            .collect();
-        check(&rules, &events)
-    }
-
-    /// The position of a consumer that has acknowledged all messages.
-    fn position(&self, messages: &[Fingerprint]) -> Event {
-        let pair = SequencePair {
-            consumer: self.messages,
-            stream: messages.last().unwrap().sequence,
-        };
-        Event::ConsumerPosition {
-            stream: STREAM.into(),
-            position: ConsumerPosition {
-                name: CONSUMER.into(),
-                delivered: pair,
-                ack_floor: pair,
-                pending: BTreeSet::new(),
-            },
-            undelivered: 0,
-            last_sequence: None,
-        }
-    }
+#[test]
+fn mutations_of_replicas_are_judged_rightly() {
+    run(stores::MUTATIONS);
 }
 
-fn message_events(message: &Fingerprint) -> [Event; 4] {
-    [
-        Event::PublishStarted {
-            stream: STREAM.into(),
-            id: message.id.clone(),
-            subject: message.subject.clone(),
-            headers: message.headers,
-            payload: message.payload,
-        },
-        Event::PublishFinished {
-            stream: STREAM.into(),
-            id: message.id.clone(),
-            region: None,
-            outcome: PublishOutcome::acknowledged(message.sequence),
-        },
-        Event::MessageDelivered {
-            stream: STREAM.into(),
-            consumer: CONSUMER.into(),
-            attempt: 1,
-            message: message.clone(),
-        },
-        Event::MessageAcked {
-            stream: STREAM.into(),
-            consumer: CONSUMER.into(),
-            id: message.id.clone(),
-            outcome: AckOutcome::Confirmed,
-        },
-    ]
+#[test]
+fn mutations_of_what_clients_saw_are_judged_rightly() {
+    run(clients::MUTATIONS);
 }
 
-/// The events of reading a replica, in the order of sequences.
-fn replica_events(number: usize, mut stored: Vec<Fingerprint>) -> Vec<Event> {
-    let node = format!("n{number}");
-    stored.sort_by_key(|message| message.sequence);
-    let read = Event::ReplicaRead {
-        stream: STREAM.into(),
-        node: node.clone(),
-        messages: stored.len() as u64,
-        defects: Vec::new(),
+#[test]
+fn mutations_of_the_account_are_judged_rightly() {
+    run(account::MUTATIONS);
+}
+
+fn run(mutations: &[(&str, Mutation)]) {
+    let mut config = super::config();
+    config.cases = config.cases.div_ceil(CASES_DIVISOR);
+    if config.rng_seed == RngSeed::Random {
+        config.rng_seed = RngSeed::Fixed(40);
+    }
+    let config = Config {
+        max_shrink_iters: 50,
+        ..config
     };
-    let stored = stored.into_iter().map(|message| Event::ReplicaMessage {
-        stream: STREAM.into(),
-        node: node.clone(),
-        message,
-    });
-    stored.chain([read]).collect()
+    let mut seeds = TestRunner::new(config.clone());
+    let mut failures = Vec::new();
+    let judged = RefCell::new(BTreeMap::<_, [u64; 2]>::new());
+    for sample in samples() {
+        let is_harmed = Cell::new(false);
+        for stream in sample.streams.keys() {
+            for &(name, mutation) in mutations {
+                let mut runner = TestRunner::new_with_rng(config.clone(), seeds.new_rng());
+                let result = runner.run(&any::<Choices>(), |choices| {
+                    if let Some(verdict) = judge(&sample, stream, mutation, choices)? {
+                        let is_harmful = verdict != Verdict::Harmless;
+                        judged.borrow_mut().entry(name).or_default()[usize::from(is_harmful)] += 1;
+                        is_harmed.set(is_harmed.get() || is_harmful);
+                    }
+                    Ok(())
+                });
+                if let Err(error) = result {
+                    failures.push(format!("{}, {stream}, {name}: {error}", sample.name));
+                }
+            }
+        }
+        if !is_harmed.get() {
+            failures.push(format!("{}: no mutation was harmful", sample.name));
+        }
+    }
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
+    let judged = judged.into_inner();
+    for (name, _) in mutations {
+        let [harmless, harmful] = judged.get(name).copied().unwrap_or_default();
+        println!("{name}: {harmful} harmful, {harmless} harmless");
+        assert!(harmful + harmless > 0, "`{name}` applies to no history");
+    }
 }
 
-proptest! {
-    #![proptest_config(config())]
-
-    #[test]
-    fn drill_without_violations_passes(drill in drill()) {
-        let report = drill.check(|_, _| {});
-        prop_assert_eq!(&report.findings, &[]);
-        prop_assert_eq!(report.result, TestResult::Pass);
-        prop_assert_eq!(report.metrics.acknowledged, drill.messages);
+/// Applies a mutation, and compares the report of the checkers with its verdict.
+fn judge(
+    sample: &Sample,
+    stream: &str,
+    mutation: Mutation,
+    choices: Choices,
+) -> Result<Option<Verdict>, TestCaseError> {
+    let mut case = Case::new(sample, stream, choices);
+    let Some(verdict) = mutation(&mut case) else {
+        return Ok(None);
+    };
+    let report = check(&sample.rules, &case.events);
+    if agrees(&report, &verdict) {
+        return Ok(Some(verdict));
     }
+    let (notes, findings) = (case.notes.join(", "), report.findings);
+    Err(TestCaseError::fail(format!(
+        "{notes}: expected {verdict:?}, found {findings:?}"
+    )))
+}
 
-    #[test]
-    fn every_injected_violation_is_found(
-        drill in drill(),
-        violation in select(VIOLATIONS),
-        at: Index,
-        node: Index,
-    ) {
-        let node = node.index(drill.replicas);
-        let report = drill.check(|number, stored| {
-            if number == node {
-                violation.inject(stored, at);
-            }
-        });
-        prop_assert_eq!(report.result, TestResult::Fail);
-        let kinds: Vec<_> = report.findings.iter().map(|finding| finding.kind).collect();
-        let expected = violation.findings(drill.replicas);
-        prop_assert!(expected.iter().any(|kind| kinds.contains(kind)), "{kinds:?}");
-        let has_divergence = kinds.contains(&FindingKind::ReplicaDivergence);
-        prop_assert_eq!(has_divergence, drill.replicas > 1, "{:?}", kinds);
-    }
+fn agrees(report: &CheckReport, verdict: &Verdict) -> bool {
+    let Verdict::Harmful(groups) = verdict else {
+        return report.result == TestResult::Pass;
+    };
+    let failures = report.findings.iter();
+    let failures = failures.filter(|finding| finding.result == TestResult::Fail);
+    let kinds: Vec<_> = failures.map(|finding| finding.kind).collect();
+    let mut groups = groups.iter();
+    report.result == TestResult::Fail
+        && groups.all(|group| group.iter().any(|kind| kinds.contains(kind)))
 }
