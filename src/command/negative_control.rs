@@ -4,12 +4,12 @@ use futures_util::{StreamExt as _, TryStreamExt as _};
 
 use super::drill::{Runner, applies, find_server, is_runnable, select};
 use super::{Failure, Outcome};
-use crate::checker::{FindingKind, RunRecord};
+use crate::checker::{Finding, FindingKind, RunRecord};
 use crate::cli::NegativeControl;
 use crate::drill::ResourcePool;
 use crate::exit::Exit;
 use crate::model::TestResult;
-use crate::scenario::Source;
+use crate::scenario::{Control, Source};
 use crate::ui::{self, DrillProgress};
 
 pub(super) async fn run(options: NegativeControl) -> Outcome {
@@ -31,6 +31,7 @@ pub(super) async fn run(options: NegativeControl) -> Outcome {
         pool: ResourcePool::for_jobs(options.jobs.map(usize::from)),
         progress: DrillProgress::new(ui::can_draw(options.no_progress)),
     };
+    let kinds: Vec<_> = tried.iter().map(|one| one.scenario.control()).collect();
     let controls = tried.into_iter().map(|source| Source {
         scenario: source.scenario.negative_control(),
         ..source
@@ -41,6 +42,7 @@ pub(super) async fn run(options: NegativeControl) -> Outcome {
         .buffered(controls.len().max(1))
         .try_collect()
         .await?;
+    let runs: Vec<_> = kinds.into_iter().zip(runs).collect();
     let mut lines: Vec<_> = runs.iter().map(describe).collect();
     lines.extend(skipped.iter().map(|source| {
         let name = &source.scenario.name;
@@ -50,47 +52,98 @@ pub(super) async fn run(options: NegativeControl) -> Outcome {
     exit_of(&runs)
 }
 
-fn describe(run: &RunRecord) -> String {
+fn describe((control, run): &(Control, RunRecord)) -> String {
     let name = &run.scenario;
-    if let Some(reason) = refutation(run) {
-        return format!("{name}: the control fails: {reason}");
+    if let Some(reason) = refutation(*control, &run.report.findings) {
+        let shown = match control {
+            Control::NoLoss => "the steps lose messages, and the loss is found",
+            Control::Loss => "messages from before the fault are read",
+            Control::ExtraReplica => "replicas are counted",
+            Control::NoUpstream => "copied messages are read",
+        };
+        return format!("{name}: the control fails, which shows that {shown}: {reason}");
     }
     match run.report.findings.first() {
-        None => format!("{name}: passes with the opposite expectation, and proves nothing"),
-        Some(finding) => format!(
-            "{name}: the control is {}, which proves nothing: {}",
+        Some(finding) if run.result() != TestResult::Pass => format!(
+            "{name}: the control ends with `{}` for another reason, which proves nothing: {}",
             run.result(),
             finding.text
         ),
+        Some(_) | None => {
+            format!("{name}: passes with the opposite expectation, and proves nothing")
+        }
     }
 }
 
-/// The finding that refutes the opposite expectation. Other findings, such as a failed step, do not.
-fn refutation(run: &RunRecord) -> Option<&str> {
-    let mut findings = run.report.findings.iter();
-    let finding = findings.find(|finding| {
-        matches!(
-            finding.kind,
-            FindingKind::LostPrefix
-                | FindingKind::LostMiddle
-                | FindingKind::LostSuffix
-                | FindingKind::Unexpected
-                | FindingKind::ReplicaCount
-                | FindingKind::WrongRead
-        )
-    })?;
-    Some(&finding.text)
+/// The finding that refutes the wrong expectation. Other findings do not, nor does a loss after a step that went wrong.
+fn refutation(control: Control, findings: &[Finding]) -> Option<&str> {
+    use FindingKind::{
+        LostMiddle, LostPrefix, LostSuffix, NotRun, ReplicaCount, StepFailed, Unexpected, WrongRead,
+    };
+    let kinds: &[_] = match control {
+        Control::NoLoss => &[LostPrefix, LostMiddle, LostSuffix, WrongRead],
+        Control::Loss => &[Unexpected, WrongRead],
+        Control::ExtraReplica => &[ReplicaCount],
+        Control::NoUpstream => &[Unexpected],
+    };
+    let is_off_plan = (findings.iter()).any(|one| matches!(one.kind, StepFailed | NotRun));
+    if is_off_plan && control == Control::NoLoss {
+        return None;
+    }
+    let mut failures = findings.iter().filter(|one| one.result == TestResult::Fail);
+    Some(&failures.find(|one| kinds.contains(&one.kind))?.text)
 }
 
 /// Success if every control fails.
-fn exit_of(runs: &[RunRecord]) -> Outcome {
-    if runs.iter().any(|run| run.result() == TestResult::Pass) {
+fn exit_of(runs: &[(Control, RunRecord)]) -> Outcome {
+    let is_refuted = |(control, run): &(Control, RunRecord)| {
+        refutation(*control, &run.report.findings).is_some()
+    };
+    if runs.iter().any(|(_, run)| run.result() == TestResult::Pass) {
         Ok(Exit::Failed)
-    } else if runs.iter().any(|run| refutation(run).is_none()) {
+    } else if !runs.iter().all(is_refuted) {
         Ok(Exit::Inconclusive)
     } else if runs.is_empty() {
         Err(Failure::new(Exit::Usage, "no drill was run"))
     } else {
         Ok(Exit::Done)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_failure_of_the_wrong_expectation_counts() {
+        use FindingKind::{LostSuffix, ReplicaCount, StepFailed, Unexpected};
+        use TestResult::{Fail, Inconclusive};
+        for (control, findings, counts) in [
+            (Control::NoLoss, &[(LostSuffix, Fail)][..], true),
+            (Control::NoLoss, &[(ReplicaCount, Fail)], false),
+            (
+                Control::NoLoss,
+                &[(LostSuffix, Fail), (StepFailed, Fail)],
+                false,
+            ),
+            (Control::Loss, &[(Unexpected, Fail)], true),
+            (Control::Loss, &[(LostSuffix, Fail)], false),
+            (Control::ExtraReplica, &[(ReplicaCount, Fail)], true),
+            (
+                Control::ExtraReplica,
+                &[(ReplicaCount, Inconclusive)],
+                false,
+            ),
+            (Control::NoUpstream, &[(LostSuffix, Fail)], false),
+        ] {
+            let findings = findings.iter().map(|&(kind, result)| Finding {
+                kind,
+                result,
+                text: String::new(),
+            });
+            let findings: Vec<_> = findings.collect();
+            let is_refuted = refutation(control, &findings).is_some();
+            assert_eq!(is_refuted, counts, "{control:?}: {findings:?}");
+        }
     }
 }

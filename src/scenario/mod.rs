@@ -14,6 +14,7 @@ pub use documentation::{
     describe_tables,
 };
 pub use file::{Scenario, load, schema};
+pub(crate) use negative_control::Control;
 pub use recorder::{ScenarioRecorder, TypedStep};
 
 #[cfg(test)]
