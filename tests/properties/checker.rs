@@ -9,7 +9,7 @@ mod sample;
 mod stores;
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use lifeboat::checker::{CheckReport, check};
 use lifeboat::model::TestResult;
@@ -58,7 +58,7 @@ fn run(mutations: &[(&str, Mutation)]) {
     };
     let mut seeds = TestRunner::new(config.clone());
     let mut failures = Vec::new();
-    let judged = RefCell::new(BTreeMap::<_, [u64; 2]>::new());
+    let judged = RefCell::new(BTreeSet::new());
     for sample in samples() {
         let is_harmed = Cell::new(false);
         for stream in sample.streams.keys() {
@@ -67,7 +67,7 @@ fn run(mutations: &[(&str, Mutation)]) {
                 let result = runner.run(&any::<Choices>(), |choices| {
                     if let Some(verdict) = judge(&sample, stream, mutation, choices)? {
                         let is_harmful = verdict != Verdict::Harmless;
-                        judged.borrow_mut().entry(name).or_default()[usize::from(is_harmful)] += 1;
+                        judged.borrow_mut().insert(name);
                         is_harmed.set(is_harmed.get() || is_harmful);
                     }
                     Ok(())
@@ -84,9 +84,7 @@ fn run(mutations: &[(&str, Mutation)]) {
     assert!(failures.is_empty(), "{}", failures.join("\n"));
     let judged = judged.into_inner();
     for (name, _) in mutations {
-        let [harmless, harmful] = judged.get(name).copied().unwrap_or_default();
-        println!("{name}: {harmful} harmful, {harmless} harmless");
-        assert!(harmful + harmless > 0, "`{name}` applies to no history");
+        assert!(judged.contains(name), "`{name}` applies to no history");
     }
 }
 
