@@ -43,7 +43,8 @@ enum Health {
     Behind(u64),
     /// It lacks a leader, a replica, or older messages.
     Broken,
-    /// Nothing, for example because a node did not respond in time.
+    /// A node did not respond in time. After a fault that is its effect; later, the machine may just be busy.
+    Silent,
     Unknown,
 }
 
@@ -96,10 +97,14 @@ impl<'a> StreamTimeline<'a> {
         let injected = self.fault.end_event.unwrap_or(self.fault.start_event);
         let end = self.confirmation().or_else(|| self.failed_last_step());
         let (mut recovered, mut behind_since) = (Some(events[injected].at_us), None);
-        let mut is_restoring = false;
+        let (mut is_restoring, mut follows_fault) = (false, false);
         for (number, timed) in events.iter().enumerate().skip(self.fault.start_event) {
             let health = match &timed.event {
-                Event::ClusterObserved { seen } if !is_restoring => self.health(number, seen),
+                Event::ClusterObserved { seen } if !is_restoring => {
+                    // An isolated leader reports that it leads until another one is elected.
+                    recovered.take_if(|_| self.has_new_leader(number, seen));
+                    self.health(number, seen)
+                }
                 Event::RestoreStarted { stream, .. } if stream == name => {
                     is_restoring = true;
                     Health::Broken
@@ -112,19 +117,29 @@ impl<'a> StreamTimeline<'a> {
                     is_restoring = false;
                     Health::Unknown
                 }
-                Event::WorkloadStopped if recovered.is_some() => break,
+                Event::FaultStarted { .. } => {
+                    follows_fault = true;
+                    Health::Unknown
+                }
+                Event::MirrorPromoted { stream, .. } if stream == name => {
+                    recovered = None;
+                    Health::Complete(timed.at_us)
+                }
+                Event::WorkloadStopped if recovered.is_some() && !follows_fault => break,
                 _ => Health::Unknown,
             };
             match health {
                 Health::Complete(at_us) => {
                     (recovered, behind_since) = (recovered.or(Some(at_us)), None);
+                    follows_fault = false;
                 }
                 Health::Behind(until_us) => {
                     let since_us = *behind_since.get_or_insert(timed.at_us);
                     recovered.take_if(|_| until_us.saturating_sub(since_us) >= BEHIND_FOR_US);
                 }
                 Health::Broken => recovered = None,
-                Health::Unknown => {}
+                Health::Silent if follows_fault => recovered = None,
+                Health::Silent | Health::Unknown => {}
             }
             if end == Some(number) {
                 break;
@@ -156,6 +171,13 @@ impl<'a> StreamTimeline<'a> {
         .then_some(number)
     }
 
+    fn has_new_leader(&self, number: EventNumber, seen: &'a Observation) -> bool {
+        let leader = |seen: &'a Observation| Some(&seen.stream(self.stream.name)?.leader()?.node);
+        let mut earlier = self.observations.range(..number).rev();
+        let before = earlier.find_map(|(_, seen)| leader(seen));
+        (before.zip(leader(seen))).is_some_and(|(before, now)| before != now)
+    }
+
     fn health(&self, number: EventNumber, seen: &Observation) -> Health {
         let (events, name) = (self.index.events, self.stream.name);
         let stream = seen.stream(name);
@@ -164,7 +186,7 @@ impl<'a> StreamTimeline<'a> {
         else {
             let mut nodes = seen.nodes.iter();
             return match nodes.any(|node| node.state == NodeStatus::Unresponsive) {
-                true => Health::Unknown,
+                true => Health::Silent,
                 false => Health::Broken,
             };
         };
@@ -270,6 +292,8 @@ mod tests {
     #[case::election_after_the_wait("- *5 5, 7 *7 7, waited, 9 9 9, *9 9 9", Some(3))]
     #[case::harmless_fault("5 *5 5, 7 *7 7", Some(1))]
     #[case::empty_stream_is_replaced("- - -, *0 0 0, restore, *5 5 5, waited", Some(6))]
+    #[case::crashed_at_its_start("? *5 5, ? *7 7", None)]
+    #[case::isolated_leader("*5 5 5, *5 5 5, 5 *5 5", Some(4))]
     #[case::never("- *5 5, - *7 7", None)]
     fn recovery_ends_when_the_replicas_are_complete(
         #[case] after_fault: &str,
