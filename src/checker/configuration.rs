@@ -1,5 +1,7 @@
 //! Compares the configurations of streams and consumers with the intended ones, by the rules of `config apply`.
 
+use std::time::Duration;
+
 use serde_json::{Map, Value};
 
 use crate::history::IntendedStream;
@@ -11,6 +13,14 @@ type Config = Map<String, Value>;
 const START: [&str; 3] = ["deliver_policy", "opt_start_seq", "opt_start_time"];
 /// The check of the replicas counts them, which shows more than their configured number.
 const REPLICAS: &str = "num_replicas";
+/// The fields in nanoseconds.
+const DURATIONS: [&str; 5] = [
+    "ack_wait",
+    "duplicate_window",
+    "inactive_threshold",
+    "max_age",
+    "subject_delete_marker_ttl",
+];
 
 /// Describes the fields in which a stream differs from the intended one.
 pub(crate) fn stream_changes(intended: &IntendedStream, found: &Config) -> Vec<String> {
@@ -67,10 +77,13 @@ fn remove_start(upstream: &mut Value) {
 
 fn describe(change: &Change) -> String {
     let text = |value: &Value| {
-        if value.is_null() {
-            String::from("the default")
-        } else {
-            value.to_string()
+        let nanoseconds = value
+            .as_u64()
+            .filter(|_| DURATIONS.contains(&change.field.as_str()));
+        match nanoseconds.map(Duration::from_nanos) {
+            Some(duration) => humantime::format_duration(duration).to_string(),
+            None if value.is_null() => String::from("the default"),
+            None => value.to_string(),
         }
     };
     let (found, intended) = (text(&change.old), text(&change.new));

@@ -268,10 +268,18 @@ pub(super) fn group_by_loss_kind<'a>(
 /// Describes messages by their number, and by the id and sequence of the first and the last one.
 pub(super) fn describe(noun: &str, messages: &[&AckedMessage<'_>]) -> String {
     let count = count(messages.len() as u64, noun);
-    match messages {
-        [] => count,
-        [only] => format!("{count} ({} at sequence {})", only.id, only.sequence),
-        [first, .., last] => format!(
+    // Acknowledgements of concurrent publishes arrive in any order.
+    let sent = |message: &&&AckedMessage<'_>| message.sent_event;
+    match messages
+        .iter()
+        .min_by_key(sent)
+        .zip(messages.iter().max_by_key(sent))
+    {
+        None => count,
+        Some((only, _)) if messages.len() == 1 => {
+            format!("{count} ({} at sequence {})", only.id, only.sequence)
+        }
+        Some((first, last)) => format!(
             "{count} ({} at sequence {} to {} at sequence {})",
             first.id, first.sequence, last.id, last.sequence
         ),

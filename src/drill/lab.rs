@@ -12,6 +12,8 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 use super::placement::{Nodes, PlacementRecorder};
 use super::run::{DrillError, OnHang, run};
+use lifeboat_archive::model::count;
+
 use super::step_sequence::{heal_network, run_step};
 use crate::checker::RunRecord;
 use crate::environment::{DrillContext, DrillSettings, LoadCounters, ProgressListener, Publisher};
@@ -159,8 +161,9 @@ impl<'c, 'a> Lab<'c, 'a> {
         let planned = self.channels.state.borrow().planned.clone();
         if let Some(next) = planned.first() {
             let reason = format!(
-                "{} steps of the initial scenario did not run; the first one is {next}",
-                planned.len()
+                "{} of the initial scenario did not run, so the account was not compared with the intended one; run \
+                 `lab next` before `lab down`. The first one is {next}",
+                count(planned.len() as u64, "step")
             );
             self.context.record(Event::DrillAborted { reason });
         }

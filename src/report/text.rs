@@ -165,7 +165,7 @@ fn recovery_point(run: &RunRecord) -> Option<String> {
     let messages = |number| count(number, "message");
     let point = (metrics.recovery_point_seconds.filter(|_| before > 0)).map(|seconds| {
         format!(
-            "recovery point {} before the fault, {} lost",
+            "recovery point {} ({} from before the fault)",
             seconds_text(seconds),
             messages(before)
         )
