@@ -27,7 +27,7 @@ pub(crate) fn recovery_span(
             continue;
         };
         let timeline = StreamTimeline::new(index, fault, stream, rules.replicas);
-        if !stream.is_missing && !timeline.observations.is_empty() {
+        if !stream.is_missing && !timeline.observations.is_empty() && !timeline.stays_degraded() {
             last = last.max(Some(timeline.recovered_at_us()?));
         }
     }
@@ -146,6 +146,14 @@ impl<'a> StreamTimeline<'a> {
             }
         }
         recovered
+    }
+
+    /// Whether the scenario expects fewer replicas than the stream is configured for, and no step takes that as its recovery.
+    fn stays_degraded(&self) -> bool {
+        let intended = self.stream.account.intended;
+        let configured = intended.and_then(|stream| stream.config.get("num_replicas")?.as_u64());
+        configured.is_some_and(|configured| configured > self.replicas as u64)
+            && self.confirmation().is_none()
     }
 
     /// Returns the last step after all faults that found the stream complete. Later elections are no part of the recovery.

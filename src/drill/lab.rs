@@ -12,14 +12,13 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 use super::placement::{Nodes, PlacementRecorder};
 use super::run::{DrillError, OnHang, run};
-use lifeboat_archive::model::count;
-
 use super::step_sequence::{heal_network, run_step};
 use crate::checker::RunRecord;
 use crate::environment::{DrillContext, DrillSettings, LoadCounters, ProgressListener, Publisher};
 use crate::history::{Event, Observation, StepResult};
 use crate::scenario::{ScenarioRecorder, Source, TypedStep};
 use crate::spec::Diagnostic;
+use lifeboat_archive::model::count;
 
 #[derive(Debug)]
 pub(crate) enum LabCommand {
