@@ -7,7 +7,7 @@ pub(crate) use super::stream_events::{
     Restore, SentMessage,
 };
 pub(crate) use super::stream_index::StreamIndex;
-use crate::history::{AccountFact, AckOutcome, Event, StepResult, TimedEvent};
+use crate::history::{AccountFact, AckOutcome, Event, Observation, StepResult, TimedEvent};
 use lifeboat_archive::model::ConsumerPosition;
 
 /// The index of a whole history.
@@ -16,6 +16,8 @@ pub(crate) struct HistoryIndex<'a> {
     pub(crate) events: &'a [TimedEvent],
     pub(crate) streams: BTreeMap<&'a str, StreamIndex<'a>>,
     pub(crate) faults: Vec<Fault>,
+    /// What the nodes reported. It only dates a recovery.
+    pub(super) observations: BTreeMap<EventNumber, &'a Observation>,
     /// Disk snapshots by name, each with the events that started and finished it.
     pub(crate) snapshots: BTreeMap<&'a str, (EventNumber, Option<EventNumber>)>,
     /// The event that started the last disk rollback, and the name of its snapshot.
@@ -55,6 +57,9 @@ impl<'a> HistoryIndex<'a> {
 
     fn add(&mut self, number: EventNumber, at_us: u64, event: &'a Event) {
         match event {
+            Event::ClusterObserved { seen } => {
+                self.observations.insert(number, seen);
+            }
             Event::WorkloadStarted => self.workload_us = Some((at_us, None)),
             Event::WorkloadStopped => {
                 if let Some((_, end)) = &mut self.workload_us {

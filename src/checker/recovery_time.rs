@@ -27,7 +27,7 @@ pub(crate) fn recovery_span(
             continue;
         };
         let timeline = StreamTimeline::new(index, fault, stream, rules.replicas);
-        if !stream.is_missing && !timeline.observations.is_empty() && !timeline.stays_degraded() {
+        if !stream.is_missing && !index.observations.is_empty() && !timeline.stays_degraded() {
             last = last.max(Some(timeline.recovered_at_us()?));
         }
     }
@@ -55,7 +55,6 @@ struct StreamTimeline<'a> {
     replicas: usize,
     /// The newest message from before the fault that the stream has at the end.
     needed_sequence: u64,
-    observations: BTreeMap<EventNumber, &'a Observation>,
 }
 
 impl<'a> StreamTimeline<'a> {
@@ -65,12 +64,6 @@ impl<'a> StreamTimeline<'a> {
         stream: &'a StreamIndex<'a>,
         replicas: usize,
     ) -> Self {
-        let mut observations = BTreeMap::new();
-        for (number, timed) in index.events.iter().enumerate() {
-            if let Event::ClusterObserved { seen } = &timed.event {
-                observations.insert(number, seen);
-            }
-        }
         let stored = (stream.replicas.values()).flat_map(|replica| &replica.messages);
         let earlier = stored.filter(|message| {
             let sent = stream.sent.get(message.id.as_str());
@@ -82,7 +75,6 @@ impl<'a> StreamTimeline<'a> {
             stream,
             fault,
             replicas,
-            observations,
         }
     }
 
@@ -181,7 +173,7 @@ impl<'a> StreamTimeline<'a> {
 
     fn has_new_leader(&self, number: EventNumber, seen: &'a Observation) -> bool {
         let leader = |seen: &'a Observation| Some(&seen.stream(self.stream.name)?.leader()?.node);
-        let mut earlier = self.observations.range(..number).rev();
+        let mut earlier = self.index.observations.range(..number).rev();
         let before = earlier.find_map(|(_, seen)| leader(seen));
         (before.zip(leader(seen))).is_some_and(|(before, now)| before != now)
     }
@@ -205,7 +197,7 @@ impl<'a> StreamTimeline<'a> {
             return Health::Complete(events[number].at_us);
         }
         // Under load, followers are always a little behind. They have caught up if they have these messages next time.
-        let Some((next, later)) = self.observations.range(number + 1..).next() else {
+        let Some((next, later)) = self.index.observations.range(number + 1..).next() else {
             return Health::Unknown;
         };
         match (later.stream(name)).is_some_and(|later| self.have_caught_up(stream, later)) {

@@ -343,7 +343,7 @@ pub enum Event {
         /// The fact.
         fact: AccountFact,
     },
-    /// The state of the cluster changed. Checkers ignore it; reports show it until the next observation.
+    /// The state of the cluster changed. It dates a recovery, and reports show it until the next observation.
     ClusterObserved {
         /// The observed state.
         seen: Observation,

@@ -1,5 +1,5 @@
-//! Polls all nodes while a drill runs, and records what they report. Progress and reports show it; no checker
-//! uses it, because servers report wrong states during failures.
+//! Polls all nodes while a drill runs, and records what they report. Progress and reports show it; checkers
+//! only date a recovery by it, because servers report wrong states during failures.
 
 use std::time::Duration;
 
