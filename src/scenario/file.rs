@@ -1,6 +1,6 @@
 //! Loads scenario files. All names, numbers and times are checked before a drill starts.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use schemars::{JsonSchema, Schema, schema_for};
 use semver::{Version, VersionReq};
@@ -100,12 +100,23 @@ pub(super) fn load_unfinished(
 
 fn read(path: &Path, text: &str, is_unfinished: bool) -> std::result::Result<Scenario, Diagnostic> {
     let (file, upgraded) = upgrade::parse::<File>(path, text)?;
-    let scenario = file.resolve(is_unfinished, upgraded);
+    let scenario = file.resolve(directory_of(path), is_unfinished, upgraded);
     scenario.map_err(|error| Diagnostic::of(path, text, error))
 }
 
+fn directory_of(file: &Path) -> PathBuf {
+    let parent = file.parent().filter(|path| !path.as_os_str().is_empty());
+    let parent = parent.unwrap_or(Path::new("."));
+    std::path::absolute(parent).unwrap_or_else(|_| parent.to_owned())
+}
+
 impl File {
-    fn resolve(self, is_unfinished: bool, upgraded: Option<Upgraded>) -> Result<Scenario> {
+    fn resolve(
+        self,
+        directory: PathBuf,
+        is_unfinished: bool,
+        upgraded: Option<Upgraded>,
+    ) -> Result<Scenario> {
         self.name.check_name("scenario name")?;
         self.guarantee.check_name("guarantee name")?;
         if self.about.trim().is_empty() {
@@ -121,7 +132,7 @@ impl File {
         if self.step.is_empty() && !is_unfinished {
             return Err(missing("a drill needs steps: add a [[step]] table"));
         }
-        let mut scope = Scope::new(self.setup()?);
+        let mut scope = Scope::new(self.setup(directory)?);
         for step in &self.step {
             scope.start_step(step.span());
             step.check(&mut scope)?;
@@ -147,7 +158,7 @@ impl File {
         })
     }
 
-    fn setup(&self) -> Result<Setup> {
+    fn setup(&self, directory: PathBuf) -> Result<Setup> {
         let cluster = self.cluster.resolve()?;
         let recovery = self.recovery_cluster.as_ref();
         let recovery = recovery.map(|table| table.resolve_recovery()).transpose()?;
@@ -166,6 +177,7 @@ impl File {
             recovery_cluster: recovery,
             streams,
             workload: self.workload.resolve()?,
+            directory,
         })
     }
 }

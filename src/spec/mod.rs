@@ -31,6 +31,8 @@ pub(crate) use stream_config::{Config, Place, config_fields, fields_of};
 pub(crate) use values::{ServerVersion, Size, Time, Within};
 pub(crate) use workload::{Workload, WorkloadTable};
 
+use std::path::PathBuf;
+
 use lifeboat_harness::MAX_NODES;
 
 /// What a drill runs on: its clusters, streams and workload.
@@ -41,6 +43,8 @@ pub struct Setup {
     pub recovery_cluster: Option<ClusterSpec>,
     pub streams: Vec<StreamSpec>,
     pub workload: Workload,
+    /// The directory of the scenario file. Its paths and commands start there.
+    pub directory: PathBuf,
 }
 
 impl Setup {
