@@ -15,6 +15,8 @@ struct ConsumerRestore<'a> {
     end: EventNumber,
     /// The position in the backup.
     position: &'a ConsumerPosition,
+    /// Whether the consumer may have been restored at a later position.
+    is_lower_bound: bool,
 }
 
 impl StreamCheck<'_> {
@@ -32,11 +34,15 @@ impl StreamCheck<'_> {
     fn restores_of(&self, consumer: &str) -> Vec<ConsumerRestore<'_>> {
         let restores = self.stream.restores.iter();
         let restores = restores.filter_map(|restore| {
-            let mut positions = self.stream.backup_of(restore)?.consumers.iter();
+            let (start, positions) = match &restore.outside {
+                Some(outside) => (outside.deliveries_from, &*outside.consumers),
+                None => (restore.start, self.stream.backup_of(restore)?.consumers),
+            };
             Some(ConsumerRestore {
-                start: restore.start,
+                start,
                 end: restore.end.unwrap_or(restore.start),
-                position: positions.find(|position| position.name == consumer)?,
+                position: positions.iter().find(|one| one.name == consumer)?,
+                is_lower_bound: restore.outside.is_some(),
             })
         });
         let recreated = self.stream.recreated_consumers.iter();
@@ -45,6 +51,7 @@ impl StreamCheck<'_> {
             start: *event,
             end: *event,
             position,
+            is_lower_bound: false,
         });
         let mut restores: Vec<_> = restores.chain(recreated).collect();
         restores.sort_by_key(|restore| restore.start);
@@ -115,7 +122,12 @@ impl StreamCheck<'_> {
             let last_delivery = last_deliveries.get(message.id.as_str());
             last_delivery.is_none_or(|last| {
                 restores.last().is_some_and(|restore| {
-                    restore.position.must_deliver(message.sequence) && *last < restore.start
+                    let key = (consumer, message.id.as_str());
+                    let is_acked =
+                        stream.acks.contains_key(&key) || stream.unconfirmed_acks.contains(&key);
+                    restore.position.must_deliver(message.sequence)
+                        && *last < restore.start
+                        && !(restore.is_lower_bound && is_acked)
                 })
             })
         };

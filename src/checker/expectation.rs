@@ -123,6 +123,13 @@ impl StreamCheck<'_> {
         let is_in_backup = message.sequence <= backup.last_sequence;
         if is_in_backup && message.acked_event < original_end {
             ExpectedState::Stored
+        } else if last.outside.is_some() {
+            // The backup of another program may have more than it must.
+            let is_restored = last.end.is_some_and(|end| message.sent_event >= end);
+            match is_restored || message.acked_event < backup.event {
+                true => ExpectedState::Stored,
+                false => ExpectedState::Any,
+            }
         } else if message.acked_event < old_stream_end {
             ExpectedState::Lost
         } else if message.sent_event < new_stream_start {
@@ -173,7 +180,11 @@ impl<'a> StreamIndex<'a> {
 
     /// Returns the backup of a restore.
     pub(crate) fn backup_of(&self, restore: &Restore<'a>) -> Option<Backup<'a>> {
-        self.backups.get(restore.backup).copied()
+        let mut backup = self.backups.get(restore.backup).copied()?;
+        if let Some(outside) = &restore.outside {
+            backup.last_sequence = backup.last_sequence.max(outside.last_sequence);
+        }
+        Some(backup)
     }
 
     /// Returns the backup from which the stream was restored last.

@@ -52,6 +52,7 @@ impl<'a> HistoryIndex<'a> {
         for (number, timed) in events.iter().enumerate() {
             index.add(number, timed.at_us, &timed.event);
         }
+        (index.streams.values_mut()).for_each(StreamIndex::measure_outside_restore);
         index
     }
 
@@ -195,6 +196,7 @@ impl<'a> HistoryIndex<'a> {
                     start: number,
                     end: None,
                     backup,
+                    outside: None,
                 };
                 self.stream(stream).restores.push(restore);
             }
@@ -203,6 +205,7 @@ impl<'a> HistoryIndex<'a> {
                     restore.end = Some(number);
                 }
             }
+            Event::Outside { stream, operation } => self.add_outside(number, stream, operation),
             Event::StreamPurged { stream, below } => {
                 self.stream(stream).purges.push((number, *below));
             }
@@ -344,7 +347,7 @@ impl<'a> HistoryIndex<'a> {
         }
     }
 
-    fn stream(&mut self, name: &'a str) -> &mut StreamIndex<'a> {
+    pub(super) fn stream(&mut self, name: &'a str) -> &mut StreamIndex<'a> {
         let stream = self.streams.entry(name).or_default();
         stream.name = name;
         stream

@@ -15,6 +15,7 @@ mod losses;
 mod message_loss;
 mod mirrors;
 mod object_store;
+mod outside;
 mod record;
 mod recovery;
 mod recovery_point;

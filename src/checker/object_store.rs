@@ -68,11 +68,16 @@ fn expected_state(
         }
         LossScope::AfterBackup => {
             let stream = index.streams.get(stream);
-            let restore = stream.and_then(StreamIndex::restore_start);
+            let restore = stream.and_then(|stream| stream.restores.last());
             let backup = stream.and_then(StreamIndex::restored_backup);
-            lost_if(restore.zip(backup).is_some_and(|(restore, backup)| {
-                backup.event < put && put < restore && restore < read
-            }))
+            let Some((restore, backup)) = restore.zip(backup) else {
+                return ExpectedState::Stored;
+            };
+            let is_later = backup.event < put && put < restore.start && restore.start < read;
+            match is_later && restore.outside.is_some() {
+                true => ExpectedState::Any,
+                false => lost_if(is_later),
+            }
         }
     }
 }

@@ -137,7 +137,10 @@ impl<'a> StreamTimeline<'a> {
                 break;
             }
         }
-        recovered
+        // Another program can delete and restore a stream between two polls.
+        let restore = (self.stream.restores.last()).filter(|restore| restore.outside.is_some());
+        let restored = restore.and_then(|restore| restore.end);
+        recovered.map(|at_us| at_us.max(restored.map_or(0, |end| events[end].at_us)))
     }
 
     /// Whether the scenario expects fewer replicas than the stream is configured for, and no step takes that as its recovery.

@@ -60,13 +60,26 @@ pub(crate) struct Backup<'a> {
 }
 
 /// A restore from a backup. If the stream exists, it works until the restore replaces it.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub(crate) struct Restore<'a> {
     pub(crate) start: EventNumber,
     /// Not set if the restore did not finish.
     pub(crate) end: Option<EventNumber>,
     /// The name of the backup.
     pub(crate) backup: &'a str,
+    /// Set if another program made it.
+    pub(crate) outside: Option<OutsideRestore>,
+}
+
+/// What follows from a restore by another program.
+#[derive(Debug, Clone)]
+pub(crate) struct OutsideRestore {
+    /// Restored consumers may deliver messages from this event on.
+    pub(super) deliveries_from: EventNumber,
+    /// The earliest correct positions of the restored consumers.
+    pub(super) consumers: Vec<ConsumerPosition>,
+    /// The newest sequence that it is known to have brought back.
+    pub(super) last_sequence: u64,
 }
 
 /// The replica of a stream on one node.

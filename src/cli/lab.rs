@@ -9,9 +9,13 @@ use toml::{Table, Value};
 
 use super::{RuntimeArgs, ServerArgs};
 use crate::compat::command_line::{WRITTEN_STEP, upgrade_step};
+use crate::model::quote;
 use crate::scenario::{
     FieldDocumentation, StepDocumentation, TypedStep, ValueKind, describe_steps,
 };
+
+/// The kind of a field with a shell command.
+const COMMAND: &str = "command";
 
 const UP_EXAMPLES: &str = "\
 Examples:
@@ -27,7 +31,7 @@ pub(crate) enum Lab {
     /// Start a cluster that keeps running, with streams and a workload
     ///
     /// A background process runs it until `lab down`. Steps are recorded as a scenario, which `drill run` can
-    /// repeat. What other clients do is not recorded.
+    /// repeat. It lacks what other clients do, unless `lab exec` runs them.
     #[command(after_help = UP_EXAMPLES)]
     Up(Box<LabUp>),
     /// Run the background process of a lab; `lab up` starts it
@@ -109,6 +113,9 @@ pub(crate) struct LabUp {
     /// Messages per second and stream [default: 100]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(0..=100_000), conflicts_with = "scenario")]
     pub rate: Option<u32>,
+    /// Messages whose loss is expected [default: nothing]
+    #[arg(long, value_parser = ["nothing", "after-backup", "after-copy", "before-fault"], conflicts_with = "scenario")]
+    pub lost: Option<String>,
     /// Start with the cluster, streams and workload of a scenario; `lab next` runs its steps
     #[arg(long, value_name = "NAME|FILE")]
     pub scenario: Option<String>,
@@ -133,6 +140,9 @@ pub(crate) struct LabServe {
     /// Directory for the artifacts
     #[arg(long, value_name = "DIR", default_value = "lifeboat-runs")]
     pub artifacts: PathBuf,
+    /// Path of the scenario, where its paths and commands start
+    #[arg(long, hide = true, default_value = "lab.toml")]
+    pub scenario_path: PathBuf,
 }
 
 /// Every step is a command with the same fields. The first field is an argument, the others are options.
@@ -238,6 +248,10 @@ fn argument(field: &FieldDocumentation, is_positional: bool) -> Arg {
                 .value_name(name)
                 .value_parser(PossibleValuesParser::new(choices.clone()))
         }
+        ValueKind::Text(kind) if kind == COMMAND => argument
+            .value_name("COMMAND")
+            .num_args(1..)
+            .help("Shell command in one argument, or a program and its arguments after `--`"),
         ValueKind::Text(kind) => argument.value_name(kind.to_uppercase()),
         ValueKind::List(kind) | ValueKind::OneOrMore(kind) => {
             let argument = argument.value_name(kind.to_uppercase());
@@ -261,6 +275,10 @@ fn value_of(field: &FieldDocumentation, matches: &ArgMatches) -> Option<Value> {
     match &field.value {
         ValueKind::Flag => matches.get_flag(&id).then_some(Value::Boolean(true)),
         ValueKind::Number => matches.get_one::<i64>(&id).copied().map(Value::from),
+        ValueKind::Text(kind) if kind == COMMAND => Some(Value::from(match &*texts()? {
+            [command] => command.clone(),
+            words => (words.iter().map(|word| quote(word)).collect::<Vec<_>>()).join(" "),
+        })),
         ValueKind::Choice(_) | ValueKind::Text(_) => {
             matches.get_one::<String>(&id).cloned().map(Value::from)
         }
@@ -321,6 +339,11 @@ mod tests {
             (
                 &["step", "cut = { node = 'n1', way = 'in' }"],
                 "partition = { node = \"n1\", direction = \"in\" }",
+            ),
+            (&["exec", "ls $HOME"], "exec = { command = \"ls $HOME\" }"),
+            (
+                &["exec", "--backup", "b", "--", "ls", "-l", "a b"],
+                "exec = { command = \"ls -l 'a b'\", backup = \"b\" }",
             ),
             (&["run", "2s"], "run = \"2s\""),
             (&["start-all"], "start_all = {}"),

@@ -2,7 +2,6 @@
 //! progress from its standard output.
 
 use std::io::Read as _;
-use std::path::Path;
 
 use futures_util::FutureExt as _;
 use tokio::sync::mpsc;
@@ -49,7 +48,7 @@ async fn run_lab(
     let directory = RuntimeDir::of(&options.lab.name)?;
     let mut text = String::new();
     std::io::stdin().read_to_string(&mut text)?;
-    let (recorder, planned) = ScenarioRecorder::start(Path::new("lab.toml"), &text)?;
+    let (recorder, planned) = ScenarioRecorder::start(&options.scenario_path, &text)?;
     let stop = stop.shared();
     let (server, runtime) = tokio::select! {
         found = find_server(&options.server, &options.runtime) => found?,

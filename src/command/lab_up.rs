@@ -53,6 +53,12 @@ pub(super) async fn run(options: LabUp) -> Outcome {
     let mut process = Command::new(std::env::current_exe()?)
         .args(["lab", "serve"])
         .args(arguments(&options))
+        .args(
+            path.is_file()
+                .then_some([OsStr::new("--scenario-path"), path.as_os_str()])
+                .into_iter()
+                .flatten(),
+        )
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(log)
@@ -130,9 +136,10 @@ fn scenario(options: &LabUp) -> Result<(PathBuf, String), Failure> {
         text.push('\n');
     }
     let rate = options.rate.unwrap_or(RATE);
+    let lost = options.lost.as_deref().unwrap_or("nothing");
     write!(
         text,
-        "[workload]\nrate = {rate}\n\n[expect]\nlost = \"nothing\"\nmin_acknowledged = 1\n"
+        "[workload]\nrate = {rate}\n\n[expect]\nlost = \"{lost}\"\nmin_acknowledged = 1\n"
     )?;
     Ok((Path::new("lab up").to_owned(), text))
 }

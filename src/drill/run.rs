@@ -263,8 +263,15 @@ impl Stage<'_> {
         let context = DrillContext::new(setup, &clusters, artifacts, recorder, publishers);
         // Errors do not end the drill: the logs are still copied, and the disks are read.
         let abort = |reason| history.record(Event::DrillAborted { reason });
+        let has_other_clients =
+            self.on_hang == OnHang::Continue || self.scenario.effects.runs_commands;
         let mut streams = match prepare_streams(&context).await {
-            Ok(()) => run_script(&context, self.on_hang, script, recorded).await,
+            Ok(()) => tokio::select! {
+                // It subscribes before the first step runs.
+                biased;
+                never = context.observe_outside(), if has_other_clients => never,
+                streams = run_script(&context, self.on_hang, script, recorded) => streams,
+            },
             Err(reason) => {
                 abort(reason);
                 Vec::new()

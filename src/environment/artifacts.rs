@@ -69,6 +69,16 @@ impl Artifacts {
         self.root.join("backups").join(name)
     }
 
+    /// The output of a command.
+    pub(super) fn command_log(&self, label: &str) -> PathBuf {
+        self.root.join("commands").join(format!("{label}.log"))
+    }
+
+    /// A directory for the files of commands.
+    pub(super) fn work(&self) -> PathBuf {
+        self.root.join("work")
+    }
+
     /// A copy of part of a node's store, to read it.
     pub(crate) fn store(&self, name: &str, node: &str) -> PathBuf {
         self.root.join("stores").join(name).join(node)
@@ -101,7 +111,7 @@ impl Artifacts {
         if !record.is_as_expected() {
             return Ok(());
         }
-        for name in ["stores", "backups", "copies"] {
+        for name in ["stores", "backups", "copies", "work"] {
             let path = self.root.join(name);
             match fs::remove_dir_all(&path) {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => {

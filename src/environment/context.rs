@@ -11,6 +11,7 @@ use super::artifacts::Artifacts;
 use super::background_transfers::Transfer;
 use super::clusters::Clusters;
 use super::intent::Intent;
+use super::outside_state::Outside;
 use super::step_error::{Outcome, StepError, failed, not_run};
 use super::workload::Publisher;
 use super::workload::Recorder;
@@ -29,6 +30,7 @@ pub(crate) struct DrillContext<'a> {
     changes: AtomicU64,
     names: Mutex<Names>,
     intent: Mutex<Intent>,
+    outside: Mutex<Outside>,
     /// Transfers in the background, by the name of their backup.
     transfers: Mutex<BTreeMap<String, Transfer>>,
 }
@@ -48,6 +50,7 @@ struct Names {
     stuck: BTreeSet<(String, String)>,
     corruptions: u64,
     objects: u64,
+    commands: u64,
 }
 
 #[derive(Clone)]
@@ -86,6 +89,7 @@ impl<'a> DrillContext<'a> {
             changes: AtomicU64::new(0),
             names: Mutex::default(),
             intent: Mutex::default(),
+            outside: Mutex::default(),
             transfers: Mutex::default(),
         }
     }
@@ -143,6 +147,11 @@ impl<'a> DrillContext<'a> {
     /// The account as the scenario and the steps so far intend it.
     pub(crate) fn intent(&self) -> MutexGuard<'_, Intent> {
         self.intent.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// What other programs have done.
+    pub(crate) fn outside(&self) -> MutexGuard<'_, Outside> {
+        self.outside.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Remembers that a consumer did not catch up, so that the drill does not wait for it again.
@@ -261,6 +270,15 @@ impl<'a> DrillContext<'a> {
         node.map_or_else(|| name.to_owned(), Clone::clone)
     }
 
+    /// All names of nodes in steps, each with the name of its server.
+    pub(super) fn node_names(&self) -> Vec<(String, String)> {
+        let nodes = self.cluster().nodes();
+        let own = (nodes.iter()).map(|node| (self.name_of(node.name()), node.name().to_owned()));
+        let mut all: Vec<_> = own.collect();
+        all.extend(self.names().nodes.clone());
+        all
+    }
+
     /// The name of a node in steps. It differs from that of the server after [`Self::swap_names`].
     pub(crate) fn name_of(&self, node: &str) -> String {
         let names = self.names();
@@ -300,6 +318,10 @@ impl<'a> DrillContext<'a> {
         named.ok_or_else(|| not_run(format!("there is no backup `{backup}`")))
     }
 
+    pub(super) fn backup_names(&self) -> Vec<String> {
+        self.names().backups.keys().cloned().collect()
+    }
+
     pub(crate) fn add_transfer(&self, backup: &str, transfer: Transfer) {
         self.transfers().insert(backup.to_owned(), transfer);
     }
@@ -325,6 +347,12 @@ impl<'a> DrillContext<'a> {
         let mut names = self.names();
         names.objects += 1;
         names.objects
+    }
+
+    pub(crate) fn next_command(&self) -> u64 {
+        let mut names = self.names();
+        names.commands += 1;
+        names.commands
     }
 
     fn transfers(&self) -> MutexGuard<'_, BTreeMap<String, Transfer>> {

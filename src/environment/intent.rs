@@ -7,7 +7,9 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value};
 
-use crate::history::{Event, IntendedConsumer, IntendedStream, Presence, STANDBY, StepResult};
+use crate::history::{
+    Event, IntendedConsumer, IntendedStream, OutsideOperation, Presence, STANDBY, StepResult,
+};
 use crate::spec::StreamSpec;
 
 type Config = Map<String, Value>;
@@ -175,6 +177,13 @@ impl Intent {
             Event::BackupFinished { backup, .. } => self.save(backup),
             Event::RestoreFinished { stream, .. } => self.end_restore(stream, false),
             Event::DeleteStarted { stream } => self.set_presence(stream, Presence::Either),
+            Event::Outside {
+                stream,
+                operation: OutsideOperation::Restore { .. },
+            } => {
+                self.set_presence(stream, Presence::Present);
+                self.allow_former(stream);
+            }
             Event::MirrorPromoted { upstream, .. } => self.stream(upstream).is_replaced = true,
             Event::FailedBack { stream, .. } => {
                 self.stream(stream).is_replaced = false;
@@ -190,6 +199,17 @@ impl Intent {
             }
             _ => {}
         }
+    }
+
+    /// Whether a step is restoring a stream.
+    pub(super) fn is_restoring(&self, stream: &str) -> bool {
+        (self.streams.get(stream)).is_some_and(|stream| stream.restoring.is_some())
+    }
+
+    /// Whether a step has deleted a stream, or is doing so.
+    pub(super) fn may_be_deleted(&self, stream: &str) -> bool {
+        let presence = self.streams.get(stream).and_then(|stream| stream.presence);
+        presence.is_some_and(|presence| presence != Presence::Present)
     }
 
     /// Whether all steps succeeded.

@@ -4,12 +4,14 @@ mod artifacts;
 mod background_transfers;
 mod backups;
 mod clusters;
+mod commands;
 mod context;
 mod faults;
 mod intent;
 mod leadership;
 mod node_selection;
 mod observation;
+mod outside_state;
 mod progress_checker;
 mod settings;
 mod step_error;
@@ -22,6 +24,7 @@ pub(crate) use backups::restore_options;
 pub(crate) use clusters::{
     Clusters, Servers, encryption_key, find_server, placement_tag, upstream_in_first_cluster,
 };
+pub(crate) use commands::{CliContext, RunningCommand, write_contexts};
 pub(crate) use context::{DrillContext, NamedBackup};
 pub(crate) use faults::{freeze, names_of, thaw};
 pub(crate) use intent::changed_fields;

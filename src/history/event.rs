@@ -6,6 +6,7 @@ use super::account::AccountFact;
 use super::bucket::{BucketObject, BucketValue};
 use super::observation::Observation;
 use super::outcome::{AckOutcome, PublishOutcome, StepResult};
+use super::outside::OutsideOperation;
 use lifeboat_archive::model::{ConsumerPosition, Digest, Fingerprint};
 
 /// The name of the backup that stands for the standby of a stream. Scenarios can't use it.
@@ -155,6 +156,13 @@ pub enum Event {
         stream: String,
         /// Name of the backup in the scenario.
         backup: String,
+    },
+    /// Another program backed up, deleted or restored a stream.
+    Outside {
+        /// Name of the stream.
+        stream: String,
+        /// What it did.
+        operation: OutsideOperation,
     },
     /// A snapshot of the disks of some nodes is about to be created.
     DiskSnapshotStarted {

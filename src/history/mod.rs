@@ -7,6 +7,7 @@ mod file;
 mod loss_scope;
 mod observation;
 mod outcome;
+mod outside;
 
 pub use account::{
     AccountFact, ConsumerState, IntendedConsumer, IntendedStream, Lookup, Presence, ProbeOutcome,
@@ -19,3 +20,5 @@ pub use observation::{
     NodeObservation, NodeStatus, Observation, ReplicaObservation, StreamObservation, WorkloadStatus,
 };
 pub use outcome::{AckOutcome, PubAck, PublishOutcome, StepResult};
+pub(crate) use outside::OBSERVED;
+pub use outside::OutsideOperation;

@@ -15,7 +15,7 @@ use crate::explore::{Exploration, FILE as EXPLORATION_FILE};
 use crate::history::{TimedEvent, read_partial_history};
 use crate::matrix::{Results, Table};
 use crate::restore_test::RestoreTest;
-use crate::scenario::{Scenario, load};
+use crate::scenario::{Scenario, load_unfinished};
 use lifeboat_archive::files;
 
 const HISTORY: &str = "history.jsonl";
@@ -111,7 +111,8 @@ impl RunArtifacts {
             problems.push(format!("cannot read {}: {error}", file.display()));
             String::new()
         });
-        let scenario = load(&file, &scenario_text).map_err(|error| {
+        // The scenario of a lab lacks what other programs did.
+        let scenario = load_unfinished(&file, &scenario_text).map_err(|error| {
             problems.push(format!(
                 "lost messages are not listed, because the scenario is invalid: {error}"
             ));

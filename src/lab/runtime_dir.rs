@@ -6,9 +6,8 @@ use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use serde_json::json;
-
 use crate::drill::LabAccess;
+use crate::environment::{CliContext, write_contexts};
 
 /// The path of a socket may have 108 bytes.
 const MAX_NAME: usize = 32;
@@ -191,29 +190,19 @@ impl RuntimeDir {
     /// # Errors
     /// If they can't be written.
     pub(crate) fn write_contexts(&self, access: &LabAccess) -> Result<(), RuntimeDirError> {
-        let home = self.path.join("nats");
-        let contexts = home.join("context");
-        fs::create_dir_all(&contexts).map_err(io_error(&contexts))?;
-        for (name, account, user, password) in [
-            (self.context(), "streams", &access.user, &access.password),
-            (
-                self.system_context(),
-                "system account",
-                &access.system_user,
-                &access.system_password,
-            ),
-        ] {
-            let context = json!({
-                "description": format!("Lifeboat lab {}, {account}", self.name),
-                "url": access.urls.join(","),
-                "user": user,
-                "password": password,
-            });
-            let path = contexts.join(format!("{name}.json"));
-            fs::write(&path, format!("{context:#}\n")).map_err(io_error(&path))?;
-        }
-        let selected = home.join("context.txt");
-        fs::write(&selected, self.context()).map_err(io_error(&selected))
+        let context = |name, account, user, password| CliContext {
+            name,
+            description: format!("Lifeboat lab {}, {account}", self.name),
+            urls: &access.urls,
+            user,
+            password,
+        };
+        let (user, password) = (&access.system_user, &access.system_password);
+        let contexts = [
+            context(self.context(), "streams", &access.user, &access.password),
+            context(self.system_context(), "system account", user, password),
+        ];
+        write_contexts(&self.path, &contexts).map_err(io_error(&self.path))
     }
 }
 

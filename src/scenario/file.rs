@@ -1,5 +1,6 @@
 //! Loads scenario files. All names, numbers and times are checked before a drill starts.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use schemars::{JsonSchema, Schema, schema_for};
@@ -8,8 +9,8 @@ use serde::Deserialize;
 
 use super::upgrade::{self, Upgraded};
 use crate::spec::{
-    At, ClusterTable, Diagnostic, Effects, ExpectTable, Expectations, MAX_REPLICAS, Result, Scope,
-    Setup, SpecError, StreamTable, WorkloadTable,
+    At, ClusterTable, ContextTarget, Diagnostic, Effects, ExpectTable, Expectations, MAX_REPLICAS,
+    Result, Scope, Setup, SpecError, StreamTable, WorkloadTable, resolve_contexts,
 };
 use crate::steps::Step;
 
@@ -27,6 +28,9 @@ struct File {
     /// Server versions that it applies to, such as `>=2.15` [default: all]
     #[schemars(with = "Option<String>", title = "version requirement")]
     servers: Option<VersionReq>,
+    /// Contexts of the `nats` CLI that commands use, such as `{ prod = "streams", sys = "system" }`
+    #[serde(default)]
+    contexts: BTreeMap<At<String>, ContextTarget>,
     /// The cluster
     #[serde(default)]
     cluster: ClusterTable,
@@ -91,7 +95,7 @@ pub fn load(path: &Path, text: &str) -> std::result::Result<Scenario, Diagnostic
 }
 
 /// Loads a scenario to which steps are still added.
-pub(super) fn load_unfinished(
+pub(crate) fn load_unfinished(
     path: &Path,
     text: &str,
 ) -> std::result::Result<Scenario, Diagnostic> {
@@ -174,6 +178,7 @@ impl File {
         }
         Ok(Setup {
             cluster,
+            contexts: resolve_contexts(&self.contexts, recovery.is_some())?,
             recovery_cluster: recovery,
             streams,
             workload: self.workload.resolve()?,

@@ -13,6 +13,7 @@ pub use documentation::{
     FieldDocumentation, StepDocumentation, TableDocumentation, ValueKind, describe_steps,
     describe_tables,
 };
+pub(crate) use file::load_unfinished;
 pub use file::{Scenario, load, schema};
 pub(crate) use negative_control::Control;
 pub use recorder::{ScenarioRecorder, TypedStep};

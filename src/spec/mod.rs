@@ -5,6 +5,7 @@ mod at;
 mod cluster;
 mod cluster_plan;
 mod consumer;
+mod contexts;
 mod diagnostic;
 mod existing_stream;
 mod expect;
@@ -21,6 +22,7 @@ pub(crate) use cluster::{ClusterSpec, ClusterTable};
 #[cfg(test)]
 pub(crate) use cluster_plan::StateChange;
 pub(crate) use cluster_plan::{ClusterPlan, PlannedState, PlannedStep};
+pub(crate) use contexts::{ContextTarget, resolve_contexts};
 pub(crate) use diagnostic::Diagnostic;
 pub(crate) use existing_stream::ExistingStream;
 pub(crate) use expect::{ExpectTable, Expectations};
@@ -31,6 +33,7 @@ pub(crate) use stream_config::{Config, Place, config_fields, fields_of};
 pub(crate) use values::{ServerVersion, Size, Time, Within};
 pub(crate) use workload::{Workload, WorkloadTable};
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use lifeboat_harness::MAX_NODES;
@@ -45,6 +48,8 @@ pub struct Setup {
     pub workload: Workload,
     /// The directory of the scenario file. Its paths and commands start there.
     pub directory: PathBuf,
+    /// The contexts of commands, by name.
+    pub contexts: BTreeMap<String, ContextTarget>,
 }
 
 impl Setup {

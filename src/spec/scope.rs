@@ -1,5 +1,6 @@
 //! The names that the steps of a scenario can use, and what the steps do, collected from top to bottom.
 
+mod commands;
 mod failover;
 mod nodes;
 
@@ -23,6 +24,7 @@ use lifeboat_archive::model::did_you_mean;
 pub(crate) struct Effects {
     pub injects_faults: bool,
     pub restores: bool,
+    pub runs_commands: bool,
     pub rolls_back: bool,
     pub deletes_messages: bool,
     pub added_nodes: usize,
@@ -42,6 +44,8 @@ pub(crate) struct Scope {
     added_nodes: usize,
     /// Backups, each with its stream and the number of replicas that it had. Backups of whole accounts have neither.
     backups: BTreeMap<String, Option<(String, u64)>>,
+    /// The backups that commands make.
+    command_backups: BTreeSet<String>,
     /// Saved configurations, and whether each has the positions of consumers.
     saved_configs: BTreeMap<String, bool>,
     /// Mirrors that steps promote.
@@ -66,6 +70,7 @@ impl Scope {
             former_names: BTreeSet::new(),
             added_nodes: 0,
             backups: BTreeMap::new(),
+            command_backups: BTreeSet::new(),
             saved_configs: BTreeMap::new(),
             promoted: BTreeSet::new(),
             transfers: BTreeMap::new(),
@@ -257,7 +262,7 @@ impl Scope {
 
     /// Returns the stream of a backup that a step restores.
     pub(crate) fn restore(&mut self, name: &At<String>) -> Result<String> {
-        self.effects.restores = true;
+        self.restore_by_step(name)?;
         let known: Vec<_> = self.backups.keys().collect();
         let hint = did_you_mean(name, &known);
         match self.backups.get(&**name) {
@@ -280,7 +285,7 @@ impl Scope {
 
     /// Checks that a backup is one of an account.
     pub(crate) fn restore_account(&mut self, name: &At<String>) -> Result<()> {
-        self.effects.restores = true;
+        self.restore_by_step(name)?;
         if self.backups.get(&**name) == Some(&None) {
             return Ok(());
         }

@@ -134,6 +134,7 @@ macro_rules! registry {
 registry! {
     publish::Publish,
     run::Run,
+    exec::Exec,
     kill::Kill,
     kill_all::KillAll,
     stop::Stop,

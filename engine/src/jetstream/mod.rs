@@ -1,6 +1,7 @@
 //! Connections to servers and every request that is sent to them. No other module uses async-nats.
 
 mod account;
+mod advisories;
 mod buckets;
 mod command_line;
 mod config_check;
@@ -33,6 +34,7 @@ mod versions;
 mod violations;
 
 pub use account::{AccountLimits, AccountTotals, Usage};
+pub use advisories::{StreamAdvisory, StreamOperation};
 pub use buckets::BucketEntry;
 pub use connection::Connection;
 pub use consumer::{ConsumerInfo, ConsumerList};

@@ -2,6 +2,7 @@
 
 mod hangs;
 mod mirror_lag;
+mod outside;
 mod poller;
 mod replica_health;
 

@@ -76,7 +76,7 @@ impl Clients {
     }
 
     /// Notifies when other connections replace these.
-    pub(super) fn subscribe(&self) -> watch::Receiver<ClientSet> {
+    pub(crate) fn subscribe(&self) -> watch::Receiver<ClientSet> {
         self.current.subscribe()
     }
 

@@ -1,0 +1,37 @@
+//! Runs the shell commands of users, so that they reach the clusters of the drill and end with it.
+
+mod contexts;
+mod output;
+mod process;
+mod variables;
+
+pub(crate) use contexts::{CliContext, write_contexts};
+pub(crate) use process::RunningCommand;
+
+use super::context::DrillContext;
+use super::step_error::{Outcome, not_run};
+use output::OutputLog;
+
+impl DrillContext<'_> {
+    /// Starts a shell command in the directory of the scenario. It reaches the current cluster at `urls`. Its output is
+    /// appended to `commands/LABEL.log` in the artifacts.
+    pub(crate) fn start_command(
+        &self,
+        label: &str,
+        command: &str,
+        urls: &[String],
+    ) -> Outcome<RunningCommand> {
+        let start = || {
+            let surroundings = self.surroundings(urls)?;
+            let clusters = self.clusters.all();
+            let logins = clusters.flat_map(|one| [one.credentials(), one.system_credentials()]);
+            let secrets = logins.map(|login| login.password.clone()).collect();
+            let log = OutputLog::open(&self.artifacts.command_log(label), secrets)?;
+            RunningCommand::start(command, &self.setup.directory, surroundings, log)
+        };
+        start().map_err(|error| {
+            let directory = self.setup.directory.display();
+            not_run(format!("cannot start a command in {directory}: {error}"))
+        })
+    }
+}

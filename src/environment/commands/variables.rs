@@ -1,0 +1,161 @@
+//! The environment variables and contexts with which an unchanged script reaches the clusters of a drill.
+
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::fs::{self, DirBuilder, Permissions};
+use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
+use std::path::{Path, PathBuf};
+use std::{env, io};
+
+use lifeboat_harness::{Cluster, Credentials};
+use tempfile::TempDir;
+
+use super::contexts::{CliContext, write_contexts};
+use crate::environment::context::DrillContext;
+use crate::model::quote_path;
+
+/// Inherited variables with these prefixes could lead to other servers, or to another lab.
+const REMOVED: [&str; 4] = [
+    "NATS_",
+    "LIFEBOAT_NODE_",
+    "LIFEBOAT_BACKUP_",
+    "LIFEBOAT_RECOVERY_",
+];
+const PROGRAM: &str = "lifeboat";
+
+/// For both CLIs, variables override the address and login of a context, even of one that `--context` names. This wrapper
+/// removes the variables of the drill, so that a context selects its own cluster and account.
+const WRAPPER: &str = r#"#!/bin/sh
+case " $* " in
+*" --no-context "*) ;;
+*)
+    if [ "${XDG_CONFIG_HOME-}/bin" = "${0%/*}" ] && [ "${NATS_URL-}" = "${LIFEBOAT_URL-}" ]; then
+        unset NATS_URL NATS_USER NATS_PASSWORD
+    fi
+    ;;
+esac
+"#;
+
+/// The environment of a command, and the files that it refers to.
+pub(super) struct Surroundings {
+    pub(super) variables: BTreeMap<OsString, OsString>,
+    _home: TempDir,
+}
+
+impl DrillContext<'_> {
+    pub(super) fn surroundings(&self, urls: &[String]) -> io::Result<Surroundings> {
+        let home = tempfile::Builder::new()
+            .prefix("lifeboat-command-")
+            .permissions(Permissions::from_mode(0o700))
+            .tempdir_in(lifeboat_harness::temp_dir())?;
+        self.write_contexts(home.path(), urls)?;
+        let work = std::path::absolute(self.artifacts.work())?;
+        DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(&work)?;
+        let is_kept = |name: &OsString| {
+            let name = name.to_string_lossy();
+            !REMOVED.iter().any(|prefix| name.starts_with(prefix))
+        };
+        let mut variables: BTreeMap<_, _> =
+            env::vars_os().filter(|(name, _)| is_kept(name)).collect();
+        let mut set = |name: &str, value: OsString| variables.insert(name.into(), value);
+        set("PATH", write_wrappers(&home.path().join("bin"))?);
+        set("XDG_CONFIG_HOME", home.path().into());
+        set("LIFEBOAT_WORK", work.into());
+        let (cluster, login) = (self.cluster(), self.cluster().credentials());
+        // Not all client libraries accept a list.
+        let first = urls.get(..1).unwrap_or_default();
+        set("NATS_URL", with_login(first, login));
+        set("NATS_USER", login.user.as_str().into());
+        set("NATS_PASSWORD", login.password.as_str().into());
+        set("LIFEBOAT_URL", with_login(first, login));
+        set("LIFEBOAT_URLS", with_login(urls, login));
+        let system = cluster.system_credentials();
+        set("LIFEBOAT_SYSTEM_URL", with_login(first, system));
+        if let Some(recovery) = self.clusters.recovery() {
+            let url = with_login(&recovery.client_urls(), recovery.credentials());
+            set("LIFEBOAT_RECOVERY_URL", url);
+        }
+        for (name, node) in self.node_names() {
+            set(&variable("LIFEBOAT_NODE_", &name), node.into());
+        }
+        for name in self.backup_names() {
+            let path = std::path::absolute(self.artifacts.backup(&name))?;
+            set(&variable("LIFEBOAT_BACKUP_", &name), path.into());
+        }
+        Ok(Surroundings {
+            variables,
+            _home: home,
+        })
+    }
+
+    /// Writes the default contexts, and those with the names that the scenario gives.
+    fn write_contexts(&self, home: &Path, urls: &[String]) -> io::Result<()> {
+        let current = self.cluster();
+        let urls_of = |cluster: &Cluster| match std::ptr::eq(cluster, current) {
+            true => urls.to_vec(),
+            false => cluster.client_urls(),
+        };
+        let mut all = vec![
+            (PROGRAM, urls.to_vec(), current.credentials()),
+            (
+                "lifeboat-system",
+                urls.to_vec(),
+                current.system_credentials(),
+            ),
+        ];
+        for (name, target) in &self.setup.contexts {
+            let recovery = self.clusters.recovery().filter(|_| target.is_recovery());
+            let cluster = recovery.unwrap_or(self.clusters.first());
+            let login = match target.is_system() {
+                true => cluster.system_credentials(),
+                false => cluster.credentials(),
+            };
+            all.push((name, urls_of(cluster), login));
+        }
+        let contexts = all.iter().map(|(name, urls, login)| CliContext {
+            name: (*name).to_owned(),
+            description: format!("Lifeboat drill, account {}", login.account),
+            urls,
+            user: &login.user,
+            password: &login.password,
+        });
+        write_contexts(home, &contexts.collect::<Vec<_>>())
+    }
+}
+
+fn variable(prefix: &str, name: &str) -> String {
+    format!("{prefix}{}", name.to_uppercase().replace('-', "_"))
+}
+
+fn with_login(urls: &[String], login: &Credentials) -> OsString {
+    let start = format!("://{}:{}@", login.user, login.password);
+    let urls: Vec<_> = (urls.iter().map(|url| url.replacen("://", &start, 1))).collect();
+    urls.join(",").into()
+}
+
+/// Writes a [`WRAPPER`] for each CLI that exists, and returns the search path that finds them first.
+fn write_wrappers(directory: &Path) -> io::Result<OsString> {
+    fs::create_dir(directory)?;
+    let path = env::var_os("PATH").unwrap_or_else(|| "/usr/bin:/bin".into());
+    let find = |name: &str| -> Option<PathBuf> {
+        let mut files = env::split_paths(&path).map(|directory| directory.join(name));
+        files.find(|file| file.is_absolute() && file.is_file())
+    };
+    // In the tests of another project, this program is not the CLI.
+    let own = env::current_exe().ok().filter(|own| own.ends_with(PROGRAM));
+    let own = own.or_else(|| find(PROGRAM));
+    for (name, program) in [("nats", find("nats")), (PROGRAM, own)] {
+        let Some(program) = program else { continue };
+        let file = directory.join(name);
+        fs::write(
+            &file,
+            format!("{WRAPPER}exec {} \"$@\"\n", quote_path(&program)),
+        )?;
+        fs::set_permissions(&file, Permissions::from_mode(0o700))?;
+    }
+    let directories = std::iter::once(directory.to_owned()).chain(env::split_paths(&path));
+    env::join_paths(directories).map_err(io::Error::other)
+}

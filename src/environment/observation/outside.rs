@@ -1,0 +1,131 @@
+//! Records the backups, deletions and restores of other programs: those that a command declares, and those that the
+//! servers announce. The checkers then judge a runbook like the steps of a drill.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::stream::select_all;
+use lifeboat_engine::jetstream::{StreamAdvisory, StreamOperation};
+use lifeboat_wait::pause_for;
+use tokio::time::timeout;
+
+use crate::environment::context::DrillContext;
+use crate::history::{Event, OBSERVED, OutsideOperation};
+
+/// The advisories whose ids are remembered. Each connection receives each of them.
+const RECENT: usize = 4096;
+/// How long a command waits for a connection that receives advisories.
+const CONNECTED_WITHIN: Duration = Duration::from_secs(5);
+/// How long advisories may arrive after the response to a request.
+const ADVISORY_DELAY: Duration = Duration::from_millis(250);
+
+impl DrillContext<'_> {
+    /// Follows the advisories until it is dropped. It listens on a connection to each node, so that a fault hides none.
+    pub(crate) async fn observe_outside(&self) -> ! {
+        let mut clients = self.recorder.clients.subscribe();
+        let mut recent = VecDeque::new();
+        loop {
+            let connections = clients.borrow_and_update().publishing.clone();
+            let mut subscriptions = Vec::new();
+            for connection in &*connections {
+                subscriptions.extend(connection.stream_advisories().await);
+            }
+            let mut advisories = select_all(subscriptions);
+            let follow = async {
+                while let Some(advisory) = advisories.next().await {
+                    if !recent.contains(&advisory.id) {
+                        self.add_advisory(&advisory);
+                        recent.push_front(advisory.id);
+                        recent.truncate(RECENT);
+                    }
+                }
+                std::future::pending::<()>().await;
+            };
+            tokio::select! {
+                () = follow => {}
+                Ok(()) = clients.changed() => {}
+            }
+        }
+    }
+
+    fn add_advisory(&self, advisory: &StreamAdvisory) {
+        let stream = &advisory.stream;
+        // Another program can restore what a step has saved.
+        let is_snapshot = matches!(advisory.operation, StreamOperation::SnapshotStarted(_));
+        let is_deletion = advisory.operation == StreamOperation::Deleted;
+        let is_own = self.outside().is_step_failing
+            || self.intent().is_restoring(stream)
+            || (is_deletion && self.intent().may_be_deleted(stream));
+        if self.stream(stream).is_err() || (is_own && !is_snapshot) {
+            return;
+        }
+        let operation = self.outside().add(advisory, self.recorder.history.now_us());
+        if let Some(operation) = operation {
+            self.record_outside(stream, operation);
+        }
+    }
+
+    fn record_outside(&self, stream: &str, operation: OutsideOperation) {
+        let stream = stream.to_owned();
+        self.record(Event::Outside { stream, operation });
+    }
+
+    /// Prepares for a command, and returns the time at which it begins.
+    pub(crate) async fn begin_command(&self, restores: bool) -> u64 {
+        // After a restart, the connections need a moment to subscribe again.
+        if !self.cluster().reachable().is_empty() {
+            let connections = self.recorder.clients.publishing();
+            let flushes = connections.iter().map(|one| Box::pin(one.account_totals()));
+            let _flushed =
+                timeout(CONNECTED_WITHIN, futures_util::future::select_ok(flushes)).await;
+        }
+        self.outside().changed = restores.then(BTreeMap::new);
+        self.recorder.history.now_us()
+    }
+
+    /// Records that a command has backed up the account, as far as the scenario is concerned.
+    pub(crate) fn record_command_backup(&self, backup: &str, began_us: u64) {
+        for stream in &self.setup.streams {
+            let operation = OutsideOperation::Backup {
+                backup: backup.to_owned(),
+                began_us,
+                last_sequence: None,
+            };
+            self.record_outside(&stream.name, operation);
+        }
+    }
+
+    /// Records what a command has restored: the streams that it changed through the API. If there are none, it may have
+    /// replaced the files of any stream.
+    pub(crate) async fn end_command(&self, restores: Option<&str>, began_us: u64) {
+        pause_for(ADVISORY_DELAY).await;
+        let changed = self.outside().changed.take();
+        let (Some(backup), Some(changed)) = (restores, changed) else {
+            return;
+        };
+        let now = self.recorder.history.now_us();
+        let only = self.named_backup(backup).ok().and_then(|named| {
+            let is_of_stream = named.path == self.artifacts.backup(backup);
+            is_of_stream.then_some(named.stream)
+        });
+        for stream in self.setup.streams.iter().map(|stream| &stream.name) {
+            let is_saved = only.as_ref().is_none_or(|only| only == stream);
+            // A stream that a step deleted has to come back, also if the command forgot it.
+            let is_due = changed.is_empty() || self.intent().may_be_deleted(stream);
+            if !(changed.contains_key(stream) || (is_saved && is_due)) {
+                continue;
+            }
+            let mut outside = self.outside();
+            outside.restoring.remove(stream);
+            let deleted = outside.deleted.remove(stream);
+            drop(outside);
+            let operation = OutsideOperation::Restore {
+                backup: if is_saved { backup } else { OBSERVED }.to_owned(),
+                began_us: deleted.map_or(began_us, |deleted| deleted.min(began_us)),
+                ended_us: changed.get(stream).copied().flatten().unwrap_or(now),
+            };
+            self.record_outside(stream, operation);
+        }
+    }
+}

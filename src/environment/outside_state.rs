@@ -1,0 +1,67 @@
+//! Combines the advisories of the servers into the operations of other programs.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use lifeboat_engine::jetstream::{StreamAdvisory, StreamOperation};
+
+use crate::history::{OBSERVED, OutsideOperation};
+
+/// What is known of the operations of other programs. Times are those of the history.
+#[derive(Default)]
+pub(crate) struct Outside {
+    /// Whether a step makes a request that has to fail. Servers announce it too.
+    pub(crate) is_step_failing: bool,
+    /// While a command restores a backup: when it last changed each stream, or nothing if the change has not ended.
+    pub(super) changed: Option<BTreeMap<String, Option<u64>>>,
+    /// The streams that have a backup.
+    saved: BTreeSet<String>,
+    /// When the streams were deleted that were not restored since.
+    pub(super) deleted: BTreeMap<String, u64>,
+    /// When the restores in progress began.
+    pub(super) restoring: BTreeMap<String, u64>,
+}
+
+impl Outside {
+    /// Returns the operation that an advisory completes.
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "the engine may announce more operations"
+    )]
+    pub(super) fn add(&mut self, advisory: &StreamAdvisory, now: u64) -> Option<OutsideOperation> {
+        let (stream, backup) = (&advisory.stream, OBSERVED.to_owned());
+        let mut change = |end| {
+            let changed = self.changed.as_mut();
+            changed.map(|all| all.insert(stream.clone(), end)).is_some()
+        };
+        match advisory.operation {
+            StreamOperation::SnapshotStarted(last) if self.saved.insert(stream.clone()) => {
+                return Some(OutsideOperation::Backup {
+                    backup,
+                    began_us: now,
+                    last_sequence: Some(last),
+                });
+            }
+            StreamOperation::Deleted => {
+                change(None);
+                self.deleted.entry(stream.clone()).or_insert(now);
+                return Some(OutsideOperation::Deletion);
+            }
+            StreamOperation::Created => drop(change(Some(now))),
+            StreamOperation::RestoreStarted => {
+                change(None);
+                let began = self.deleted.remove(stream).unwrap_or(now);
+                self.restoring.insert(stream.clone(), began);
+            }
+            StreamOperation::RestoreEnded => {
+                let began_us = self.restoring.remove(stream)?;
+                return (!change(Some(now))).then_some(OutsideOperation::Restore {
+                    backup,
+                    began_us,
+                    ended_us: now,
+                });
+            }
+            _ => {}
+        }
+        None
+    }
+}

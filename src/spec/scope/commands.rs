@@ -1,0 +1,34 @@
+//! The backups that commands make and restore.
+
+use lifeboat_archive::model::did_you_mean;
+
+use super::Scope;
+use crate::spec::at::{At, Result};
+
+impl Scope {
+    pub(crate) fn add_command_backup(&mut self, name: &At<String>) -> Result<()> {
+        self.add_backup(name, None)?;
+        self.command_backups.insert((**name).clone());
+        Ok(())
+    }
+
+    pub(crate) fn restore_by_command(&mut self, name: &At<String>) -> Result<()> {
+        self.effects.restores = true;
+        if self.backups.contains_key(&**name) {
+            return Ok(());
+        }
+        let hint = did_you_mean(name, &self.backups.keys().collect::<Vec<_>>());
+        Err(name.error(format!("no earlier step makes a backup `{name}`{hint}")))
+    }
+
+    /// Checks that the drill has the files of a backup.
+    pub(super) fn restore_by_step(&mut self, name: &At<String>) -> Result<()> {
+        self.effects.restores = true;
+        if !self.command_backups.contains(&**name) {
+            return Ok(());
+        }
+        Err(name.error(format!(
+            "a command makes the backup `{name}`: restore it with `exec` and `restores`"
+        )))
+    }
+}

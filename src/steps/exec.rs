@@ -1,0 +1,111 @@
+//! Runs a shell command of the user.
+
+use std::time::Duration;
+
+use tokio::time::timeout;
+
+use super::prelude::*;
+use crate::environment::RunningCommand;
+
+/// How long a command may take to exit after SIGTERM.
+const GRACE: Duration = Duration::from_secs(5);
+/// The lines of the output that the finding of a failed command shows.
+const SHOWN_LINES: usize = 3;
+
+/// Run a shell command, such as a script of a runbook
+///
+/// It runs in the directory of the scenario, and is not sandboxed. `NATS_URL` and the contexts of the `nats` CLI lead to
+/// the cluster of the drill, but a fixed host name still reaches that host. An exit code other than 0 fails the drill.
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Exec {
+    /// Command for `sh -c`
+    #[schemars(title = "command")]
+    command: At<String>,
+    /// Name of the backup that it makes; what was acknowledged before it began has to be in it
+    backup: Option<At<String>>,
+    /// Backup that it restores
+    restores: Option<At<String>>,
+    /// Time limit [default: 60s]
+    #[serde(default)]
+    within: Within,
+    /// The command has to exit with an error
+    #[serde(default)]
+    fails: bool,
+}
+
+impl fmt::Display for Exec {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let lines: Vec<_> = self.command.trim().lines().map(str::trim).collect();
+        write!(f, "run `{}`", lines.join(" ⏎ "))
+    }
+}
+
+impl Action for Exec {
+    fn check(&self, scope: &mut Scope) -> Result<()> {
+        scope.effects.runs_commands = true;
+        if self.command.trim().is_empty() || self.command.contains('\0') {
+            return Err(self.command.error("expected a shell command"));
+        }
+        if let (Some(name), true) = (self.backup.as_ref().or(self.restores.as_ref()), self.fails) {
+            let message = "a command that has to fail makes and restores no backup: remove `fails`";
+            return Err(name.error(message));
+        }
+        if let Some(name) = &self.backup {
+            scope.add_command_backup(name)?;
+        }
+        let mut restored = self.restores.iter();
+        restored.try_for_each(|name| scope.restore_by_command(name))
+    }
+
+    async fn run(&self, context: &DrillContext<'_>) -> Outcome {
+        let mut urls = context.cluster().reachable_urls();
+        if urls.is_empty() {
+            urls = context.cluster().client_urls();
+        }
+        let label = format!("exec-{}", context.next_command());
+        let restores = self.restores.as_ref().map(|name| name.as_str());
+        let began_us = context.begin_command(restores.is_some()).await;
+        let ended = match context.start_command(&label, &self.command, &urls) {
+            Ok(command) => self.finish(context, &label, command).await,
+            Err(error) => Err(error),
+        };
+        if let (Some(name), Ok(())) = (&self.backup, &ended) {
+            context.record_command_backup(name, began_us);
+        }
+        context.end_command(restores, began_us).await;
+        ended
+    }
+}
+
+impl Exec {
+    /// Waits for the command, and records its output.
+    async fn finish(
+        &self,
+        context: &DrillContext<'_>,
+        label: &str,
+        mut command: RunningCommand,
+    ) -> Outcome {
+        let exit = timeout(*self.within, command.wait()).await;
+        let mut lines = command.end(GRACE).await;
+        lines.retain(|line| !line.is_empty());
+        for line in &lines {
+            context.note(format!("│ {line}"));
+        }
+        let problem = match exit {
+            Ok(Ok(status)) if status.success() != self.fails => return Ok(()),
+            Ok(Ok(_)) if self.fails => String::from("it exited with 0, but has to fail"),
+            Ok(Ok(status)) => match status.code() {
+                Some(code) => format!("it exited with {code}"),
+                None => format!("it ended with {status}"),
+            },
+            Ok(Err(error)) => return Err(not_run(error)),
+            Err(_) => format!("it did not end within {:?}", *self.within),
+        };
+        let last = lines[lines.len().saturating_sub(SHOWN_LINES)..].join(" ⏎ ");
+        Err(failed(match last.is_empty() {
+            true => format!("{problem}, without output"),
+            false => format!("{problem}: {last} (see commands/{label}.log)"),
+        }))
+    }
+}
