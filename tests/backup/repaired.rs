@@ -259,6 +259,42 @@ async fn job_that_moved_between_two_runs_is_restored_or_reported() {
     assert_eq!(orders, BTreeSet::from([2, 3]));
 }
 
+/// Earlier releases kept no positions of the first run, so only a report keeps the job from being lost silently.
+#[tokio::test(flavor = "multi_thread")]
+async fn job_that_moved_is_reported_after_a_second_interruption() {
+    let context = TestContext::start_version(1, "2.15.1").await;
+    for name in ["A", "B", "C"] {
+        context.create_stream(name, 1, &json!({})).await;
+        context.publish_bulk(name, 1, 10).await;
+    }
+    let (backup, connection) = (context.path("backup"), &context.connection);
+    let interrupt = async |resume| {
+        let options = AccountOptions {
+            resume,
+            ..one_at_a_time()
+        };
+        let first = FirstSaved::default();
+        tokio::select! {
+            biased;
+            () = first.0.notified() => {}
+            _ = back_up_account(connection, &backup, &options, &first) => panic!("not interrupted"),
+        }
+    };
+    interrupt(false).await;
+    let unfinished = lifeboat_archive::offline::resumable_path(&backup);
+    std::fs::remove_file(unfinished.join("lifeboat-start.json")).unwrap();
+    let config = json!({ "durable_name": "worker", "ack_policy": "explicit" });
+    connection.create_consumer("B", &config).await.unwrap();
+    let worker = connection.consumer("B", "worker");
+    let jobs = worker.pull(1, TIMEOUT).await.unwrap().deliveries;
+    context.publish_bulk("A", 1, 10).await;
+    worker.acknowledge(&jobs[0], TIMEOUT).await.unwrap();
+    interrupt(true).await;
+    let resumed = context.call(&["backup", "account", backup.to_str().unwrap(), "--resume"]);
+    let stderr = resumed.expect_code(12).stderr;
+    assert!(stderr.contains("moved from B"), "{stderr}");
+}
+
 /// Signals that a snapshot has begun.
 #[derive(Default)]
 struct FirstBytes(Notify);

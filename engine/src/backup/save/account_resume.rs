@@ -3,7 +3,7 @@
 //! A consumer can pass a job on to a stream that an earlier run has saved. The job is then in neither backup, unless the
 //! consumer resumes where it was when the first run began. An unfinished backup therefore keeps these positions.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::{self, Write as _};
 use std::path::Path;
@@ -18,6 +18,7 @@ use crate::jetstream::ConsumerInfo;
 use lifeboat_archive::offline::{AccountRecord, StreamRecord};
 
 const FILE: &str = "lifeboat-start.json";
+const NEXT_FILE: &str = "lifeboat-start.json.new";
 const VERSION: u32 = 1;
 
 /// The account when the first run of its backup began.
@@ -28,6 +29,9 @@ pub(super) struct FirstRun {
     streams: Option<Vec<String>>,
     /// The consumers of the streams whose positions were read.
     consumers: BTreeMap<String, Vec<ConsumerInfo>>,
+    /// The streams that the first run did not save. A later run may have saved them before it was interrupted too.
+    #[serde(default)]
+    unsaved: BTreeSet<String>,
 }
 
 impl FirstRun {
@@ -39,13 +43,25 @@ impl FirstRun {
         selection: &mut StreamSelection,
     ) -> Result<Self> {
         let path = directory.join(FILE);
+        let write =
+            |first: &Self| (first.write(directory)).map_err(BackupError::io("writing", &path));
         let first = match earlier {
             Some(earlier) => Self::of_finished(earlier),
             None if record.streams.is_empty() => {
-                write(&path, selection).map_err(BackupError::io("writing", &path))?;
+                write(&Self {
+                    streams: Some(selection.all.iter().cloned().collect()),
+                    consumers: selection.consumers.clone(),
+                    ..Self::default()
+                })?;
                 Self::default()
             }
-            None => Self::read(&path).unwrap_or_default(),
+            None => {
+                let mut first = Self::read(&path).unwrap_or_default();
+                let names = selection.all.iter().cloned();
+                (first.unsaved).extend(names.filter(|name| !record.streams.contains_key(name)));
+                write(&first)?;
+                first
+            }
         };
         selection.consumers.extend(first.consumers.clone());
         Ok(first)
@@ -66,6 +82,32 @@ impl FirstRun {
         }
     }
 
+    /// Replaces the file at once, so that an interruption keeps what it had.
+    fn write(&self, directory: &Path) -> io::Result<()> {
+        let position = |info: &ConsumerInfo| {
+            json!({
+                "name": info.name,
+                "created": info.created,
+                "delivered": info.delivered,
+                "ack_floor": info.ack_floor,
+                "num_ack_pending": info.num_ack_pending,
+            })
+        };
+        let consumers: BTreeMap<_, Vec<Value>> = (self.consumers.iter())
+            .map(|(stream, infos)| (stream, infos.iter().map(position).collect()))
+            .collect();
+        let first = json!({
+            "version": VERSION,
+            "streams": self.streams,
+            "consumers": consumers,
+            "unsaved": self.unsaved,
+        });
+        let mut file = fs::File::create(directory.join(NEXT_FILE))?;
+        file.write_all(first.to_string().as_bytes())?;
+        file.sync_all()?;
+        fs::rename(directory.join(NEXT_FILE), directory.join(FILE))
+    }
+
     /// Removes the file, because the `nats` CLI rejects files beside the directories of streams.
     pub(super) fn end(directory: &Path) -> Result<()> {
         let path = directory.join(FILE);
@@ -75,56 +117,51 @@ impl FirstRun {
         }
     }
 
-    fn may_have_had(&self, stream: &String) -> bool {
-        (self.streams.as_ref()).is_none_or(|streams| streams.contains(stream))
+    fn may_have_had(&self, stream: &str) -> bool {
+        (self.streams.as_ref()).is_none_or(|streams| streams.iter().any(|one| one == stream))
     }
 }
 
-fn write(path: &Path, selection: &StreamSelection) -> io::Result<()> {
-    let position = |info: &ConsumerInfo| {
-        json!({
-            "name": info.name,
-            "created": info.created,
-            "delivered": info.delivered,
-            "ack_floor": info.ack_floor,
-            "num_ack_pending": info.num_ack_pending,
-        })
-    };
-    let streams = selection.consumers.iter();
-    let consumers: BTreeMap<_, Vec<Value>> = streams
-        .map(|(stream, infos)| (stream, infos.iter().map(position).collect()))
-        .collect();
-    let first = json!({ "version": VERSION, "streams": selection.all, "consumers": consumers });
-    let mut file = fs::File::create(path)?;
-    file.write_all(first.to_string().as_bytes())?;
-    file.sync_all()
-}
-
 impl AccountRun<'_> {
-    /// Reports the streams of this run whose consumers may have passed jobs on to a stream of an earlier run.
+    /// Reports the streams of later runs whose consumers may have passed jobs on to a stream of an earlier run.
     pub(super) fn report_moved_jobs(&mut self, first: &FirstRun) {
-        let mut kept = self.summary.record.saved();
-        let Some(receiver) = kept.find(|name| self.has_received_since_earlier_run(name)) else {
-            return;
+        let saved = || self.summary.record.saved();
+        let receivers: Vec<_> =
+            (saved().filter(|name| self.has_received_since_earlier_run(name))).collect();
+        let is_late = |name: &&str| {
+            (self.summary.streams.contains_key(*name) || first.unsaved.contains(*name))
+                && first.may_have_had(name)
+                && !first.consumers.contains_key(*name)
         };
         let mut reports = Vec::new();
-        for (name, saved) in &self.summary.streams {
-            let manifest = &saved.manifest;
-            let has_worked = match self.selection.is_queue(name) {
-                true => manifest.last_sequence > manifest.messages,
-                false => {
-                    (saved.consumers.iter()).any(|consumer| consumer.state.delivered.consumer > 0)
-                }
-            };
-            if has_worked && first.may_have_had(name) && !first.consumers.contains_key(name) {
+        for name in saved().filter(is_late) {
+            if let Some(receiver) = receivers.iter().find(|receiver| **receiver != name)
+                && self.has_finished_jobs(name)
+            {
                 reports.push(format!(
                     "stream {name} was saved in a later run than {receiver}, which has received messages since: jobs that \
                      moved from {name} in between can be in neither. Back up the account to a new directory"
                 ));
             }
         }
-        drop(kept);
         reports.into_iter().for_each(|report| self.report(report));
+    }
+
+    /// Whether the backup of a stream shows that consumers have worked.
+    fn has_finished_jobs(&self, name: &str) -> bool {
+        let Some(manifest) = self.manifest(name) else {
+            return true;
+        };
+        if self.selection.is_queue(name) {
+            return manifest.last_sequence > manifest.messages;
+        }
+        match self.summary.streams.get(name) {
+            Some(saved) => (saved.consumers.iter()).any(|one| one.state.delivered.consumer > 0),
+            None => {
+                !manifest.missing_consumers.is_empty()
+                    || (manifest.consumers.iter()).any(|one| one.delivered.consumer > 0)
+            }
+        }
     }
 
     /// Whether clients may have published to a stream between its backup by an earlier run and the start of this run.
