@@ -21,6 +21,8 @@ const SOURCED: &str = "[[stream]]\nname = 'ALL'\nsources = ['ORDERS']\nconsumers
 const MIRRORED: &str = "[[stream]]\nname = 'COPY'\nmirror = 'ORDERS'\nidle_consumers = ['report']";
 const REPLICATED: &str = "replicas = 3\nconsumers = ['billing']\nidle_consumers = ['audit']";
 
+const AFTER_BACKUP: &str = "# What follows the backup may be lost.\nconsumers = ['billing']";
+
 const PUBLISH: Action = Step("publish = { stream = 'ORDERS', messages = 100 }");
 const BACK_UP: Action = Step("backup = { stream = 'ORDERS', as = 'b' }");
 const DELETE: Action = Step("delete_stream = { stream = 'ORDERS' }");
@@ -31,6 +33,9 @@ const CREATE: Action = Api(
     r#"{ "name": "ORDERS", "subjects": ["orders.>", "returns.>"] }"#,
 );
 const MISTYPE: Action = Update("ORDERS", r#"{ "subjects": ["order.>", "returns.>"] }"#);
+const SAVE: Action = Program("backup stream ORDERS saved");
+const DROP: Action = Api("STREAM.DELETE.ORDERS", "");
+const RETURN: Action = Program("restore stream saved");
 const DELETE_AUDIT: Action = Api("CONSUMER.DELETE.ORDERS.audit", "");
 
 /// What a runbook does. All except `Step` happen outside of the lab. Texts with braces are JSON.
@@ -86,6 +91,8 @@ enum Action {
 #[case::deleted_stream_returns(PLAIN, &[DELETE, CREATE], "unexpected")]
 #[case::queue_starts_again(QUEUE, &[Drained, Recreate, PUBLISH], "sequence-reused")]
 #[case::quiet_queue_starts_again(QUEUE, &[Drained, Recreate], "sequence-reused")]
+#[case::outside_restore_loses_messages(PLAIN, &[Drained, SAVE, PUBLISH, DROP, RETURN], "lost-suffix")]
+#[case::outside_backup_is_not_restored(AFTER_BACKUP, &[Drained, SAVE, Recreate], "lost-suffix")]
 #[case::expected_change_omitted("expect = { subjects = ['orders.>'] }", &[], "misconfigured")]
 #[case::expected_deletion_omitted("idle_consumers = ['audit']\nexpect = { deleted_consumers = ['audit'] }", &[], "unexpected")]
 #[tokio::test(flavor = "multi_thread")]
@@ -157,6 +164,21 @@ async fn a_right_recovery_passes(
     assert_eq!(passed.count(), probes);
 }
 
+#[rstest]
+#[case::after_a_deletion(&[SAVE, PUBLISH, DROP, RETURN, PUBLISH])]
+#[case::in_place(&[SAVE, PUBLISH, Program("restore stream saved --if-exists replace"), PUBLISH])]
+#[case::of_the_older_backup(&[SAVE, PUBLISH, Program("backup stream ORDERS newer"), DROP, RETURN, PUBLISH])]
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_by_another_program_may_lose_what_followed_its_backup(
+    #[case] actions: &[Action],
+) {
+    let (run, _) = recover(AFTER_BACKUP, actions, 0).await;
+    assert_eq!(run["result"], "pass", "{run}");
+    assert_eq!(run["lost"], 100, "{run}");
+    assert!(run["recovery_seconds"].is_f64(), "{run}");
+    assert!(run["recovery_point_seconds"].is_f64(), "{run}");
+}
+
 fn findings<'a>(run: &'a Value, result: &str) -> BTreeSet<&'a str> {
     let findings = run["findings"].as_array().unwrap().iter();
     let findings = findings.filter(|finding| finding["result"] == result);
@@ -181,7 +203,13 @@ async fn recover(stream: &str, actions: &[Action], code: i32) -> (Value, String)
             scenario.extend(["[[step]]\n", step, "\n\n"]);
         }
     }
-    scenario.push_str("[expect]\nlost = 'nothing'\n");
+    let is_after_backup = stream.starts_with(AFTER_BACKUP);
+    let lost = if is_after_backup {
+        "after-backup"
+    } else {
+        "nothing"
+    };
+    scenario.extend(["[expect]\nlost = '", lost, "'\n"]);
     let lab = Lab::up(&scenario).await;
     for action in actions {
         lab.carry_out(action).await;

@@ -55,14 +55,38 @@ impl<'a> StreamCheck<'a> {
             }
         }
         for (kind, messages) in group_by_loss_kind(self.stream, lost, &stored) {
-            let text = format!(
+            let mut text = format!(
                 "stream {}: no replica stores {}",
                 self.stream.name,
                 describe("acknowledged message", &messages)
             );
-            report.fail(kind, text);
+            let saved = self.stream.restored_backup();
+            if let Some(backup) = self.stream.outside_backup()
+                && saved
+                    .is_some_and(|saved| messages.iter().all(|one| one.acked_event < saved.event))
+            {
+                text = format!("{text}, from before {backup} began");
+            }
+            if kind == FindingKind::LostSuffix && self.may_be_on_unread_replicas(report) {
+                report.metrics.lost -= messages.len() as u64;
+                report.not_checked(format!(
+                    "{text}, but a majority of its replicas was not read"
+                ));
+            } else {
+                report.fail(kind, text);
+            }
         }
         self.check_present(&present, report);
+    }
+
+    /// Whether the drill ended early, while the replicas that it could not read were enough to acknowledge a message.
+    fn may_be_on_unread_replicas(&self, report: &CheckReport) -> bool {
+        let replicas = self.stream.replicas.values();
+        let read = replicas.filter(|replica| replica.is_complete || replica.reported.is_some());
+        let expected = self.stream_rules.replicas;
+        !self.stream.is_missing
+            && expected.saturating_sub(read.count()) > expected / 2
+            && (report.findings.iter()).any(|finding| finding.kind == FindingKind::NotRun)
     }
 
     /// Checks messages that at least one replica stores: the others store them too, unless they should be missing.

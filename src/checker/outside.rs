@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::index::{Backup, EventNumber, Fault, HistoryIndex, Restore, StreamIndex};
 use super::stream_events::OutsideRestore;
-use crate::history::OutsideOperation;
+use crate::history::{OBSERVED, OutsideOperation};
 use lifeboat_archive::model::ConsumerPosition;
 
 /// How late the state of a consumer may reach the replica that is backed up, and an advisory the history.
@@ -46,13 +46,17 @@ impl<'a> HistoryIndex<'a> {
                 };
                 stream.backups.insert(backup, saved);
             }
-            // Without a fault, the deletion is the disaster.
-            OutsideOperation::Deletion if self.faults.is_empty() => self.faults.push(Fault {
-                start_event: number,
-                start_us: self.events[number].at_us,
-                end_event: Some(number),
-            }),
-            OutsideOperation::Deletion => {}
+            OutsideOperation::Deletion => {
+                self.stream(name).outside_deletion = Some(number);
+                // Without a fault, the deletion is the disaster.
+                if self.faults.is_empty() {
+                    self.faults.push(Fault {
+                        start_event: number,
+                        start_us: self.events[number].at_us,
+                        end_event: Some(number),
+                    });
+                }
+            }
             OutsideOperation::Restore {
                 backup,
                 began_us,
@@ -108,6 +112,15 @@ impl StreamIndex<'_> {
         let floor = |(highest, open): (u64, u64)| highest.min(open.saturating_sub(1));
         let floors = bounds.into_iter();
         (floors.map(|(name, bounds)| ConsumerPosition::after(name, floor(bounds)))).collect()
+    }
+
+    /// Describes the backup from which another program restored the stream last.
+    pub(super) fn outside_backup(&self) -> Option<String> {
+        let last = self.restores.last().filter(|last| last.outside.is_some())?;
+        Some(match last.backup {
+            OBSERVED => String::from("its backup"),
+            name => format!("backup `{name}`"),
+        })
     }
 
     /// Finds the newest message that the last restore has brought back, if another program made it.

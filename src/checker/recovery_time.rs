@@ -140,6 +140,12 @@ impl<'a> StreamTimeline<'a> {
         // Another program can delete and restore a stream between two polls.
         let restore = (self.stream.restores.last()).filter(|restore| restore.outside.is_some());
         let restored = restore.and_then(|restore| restore.end);
+        let deletion = self.stream.outside_deletion;
+        if deletion.is_some_and(|event| {
+            self.stream.restores.last().and_then(|last| last.end) < Some(event)
+        }) {
+            return None;
+        }
         recovered.map(|at_us| at_us.max(restored.map_or(0, |end| events[end].at_us)))
     }
 

@@ -114,7 +114,11 @@ impl<'a> StreamCheck<'a> {
         if stream.is_missing {
             // A drill can delete a stream, so that a mirror replaces it.
             if stream.successor.is_none() {
-                let text = format!("stream {name}: it no longer exists, according to the servers");
+                let hint = (stream.outside_backup()).map_or_else(String::new, |backup| {
+                    format!("; the runbook had to restore it from {backup}")
+                });
+                let text =
+                    format!("stream {name}: it no longer exists, according to the servers{hint}");
                 report.fail(FindingKind::ReplicaCount, text);
             }
         } else if stream.replicas.is_empty() {

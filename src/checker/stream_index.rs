@@ -37,6 +37,8 @@ pub(crate) struct StreamIndex<'a> {
     /// Backups by name.
     pub(crate) backups: BTreeMap<&'a str, Backup<'a>>,
     pub(crate) delete_event: Option<EventNumber>,
+    /// The last deletion by another program. Unlike that of a step, it excuses nothing.
+    pub(super) outside_deletion: Option<EventNumber>,
     pub(crate) restores: Vec<Restore<'a>>,
     /// Consumers that were created again, each with the sequence after which it starts.
     pub(crate) recreated_consumers: Vec<(EventNumber, ConsumerPosition)>,

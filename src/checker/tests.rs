@@ -653,6 +653,64 @@ fn an_incomplete_drill_fails_only_on_safety_violations() {
 }
 
 #[test]
+fn a_lagging_minority_shows_no_loss_after_a_step_that_did_not_run() {
+    let lagging: Change = |messages| messages.truncate(3);
+    let loses = |is_aborted: bool, replicas: &[Change]| {
+        let mut history = HistoryBuilder::new();
+        let reason = String::from("no");
+        let aborted = is_aborted.then_some(Event::DrillAborted { reason });
+        history.publish(1..=5).events.extend(aborted);
+        let mut rules = rules(LossScope::Nothing, 3);
+        rules.streams.get_mut(S).unwrap().consumers.clear();
+        let report = check(&rules, &history.end(replicas));
+        (report.result, report.metrics.lost)
+    };
+    assert_eq!(loses(true, &[lagging]), (TestResult::Inconclusive, 0));
+    assert_eq!(loses(true, &[lagging, lagging]), (TestResult::Fail, 2));
+    assert_eq!(loses(false, &[lagging]), (TestResult::Fail, 2));
+}
+
+/// Another program backs up after message 5 and restores after message 10. Each event takes a second.
+#[rstest::rstest]
+#[case::as_at_its_start(&[1, 2, 3, 4, 5], &[], &[])]
+#[case::with_later_messages(&[1, 2, 3, 4, 5, 6, 7], &[6, 7], &[])]
+#[case::older_than_its_start(&[1, 2, 3, 4], &[], &[FindingKind::LostMiddle])]
+#[case::with_a_hole(&[1, 2, 3, 4, 5, 7], &[], &[FindingKind::LostMiddle])]
+#[case::consumer_starts_again(&[1, 2, 3, 4, 5], &[1, 2], &[FindingKind::Redelivered])]
+fn a_backup_of_another_program_has_what_preceded_it(
+    #[case] restored: &[u64],
+    #[case] redelivered: &[u64],
+    #[case] expected: &[FindingKind],
+) {
+    use crate::history::OutsideOperation::{Backup, Restore};
+    const SECOND: u64 = 1_000_000;
+    let add = |history: &mut HistoryBuilder, operation: &dyn Fn(u64) -> _| {
+        let operation = operation(history.events.len() as u64 * SECOND);
+        let stream = S.into();
+        history.events.push(Event::Outside { stream, operation });
+    };
+    let mut history = HistoryBuilder::new();
+    add(history.publish(1..=5), &|began_us| Backup {
+        backup: "b".into(),
+        began_us,
+        last_sequence: None,
+    });
+    add(history.publish(6..=10).fault(), &|now| Restore {
+        backup: "b".into(),
+        began_us: now,
+        ended_us: now,
+    });
+    (history.stream).retain(|one| restored.contains(&one.sequence));
+    for number in redelivered {
+        history.deliver(&message(*number, *number));
+    }
+    let mut events = history.publish(11..=12).end(&[unchanged]);
+    events.iter_mut().for_each(|event| event.at_us *= SECOND);
+    let report = check(&rules(LossScope::AfterBackup, 1), &events);
+    assert_eq!(kinds(&report), expected, "{:?}", report.findings);
+}
+
+#[test]
 fn a_restore_allows_one_redelivery_per_message() {
     let mut history = HistoryBuilder::new();
     history.publish(1..=5).backup(3).fault().restore(5);

@@ -343,7 +343,7 @@ mod tests {
             (&["exec", "ls $HOME"], "exec = { command = \"ls $HOME\" }"),
             (
                 &["exec", "--backup", "b", "--", "ls", "-l", "a b"],
-                "exec = { command = \"ls -l 'a b'\", backup = \"b\" }",
+                "exec = { backup = \"b\", command = \"ls -l 'a b'\" }",
             ),
             (&["run", "2s"], "run = \"2s\""),
             (&["start-all"], "start_all = {}"),
