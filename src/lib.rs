@@ -1,11 +1,15 @@
 //! Lifeboat tests the recovery of NATS JetStream on real servers.
 //!
+#![doc = include_str!("embedded/example.md")]
+//!
 //! The modules are listed from the command line down to plain values.
 
 pub mod cli;
 pub mod command;
 pub mod exit;
 pub mod ui;
+
+mod embedded;
 
 pub mod html_report;
 
@@ -37,3 +41,6 @@ mod compat;
 pub mod model;
 
 pub use compat::rust_api::*;
+pub use embedded::{
+    Access, Drill, DrillResult, Error, RestoreTest, RestoreTestResult, Result, RunningDrill,
+};

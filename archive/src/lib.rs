@@ -68,3 +68,8 @@ pub use visitor::{StreamMeta, VisitResult, VisitStop};
 pub use write::{
     Stream, copy_blocks, write_directory, write_gzipped, write_message_archive, write_tar,
 };
+
+/// Compiles the code in the README.
+#[cfg(doctest)]
+#[doc = include_str!("../README.md")]
+struct Readme;

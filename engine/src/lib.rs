@@ -11,3 +11,8 @@ mod compat;
 pub mod config_files;
 mod copies;
 pub mod jetstream;
+
+/// Compiles the code in the README.
+#[cfg(doctest)]
+#[doc = include_str!("../README.md")]
+struct Readme;

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use lifeboat_harness::{DEFAULT_VERSION, KNOWN_VERSIONS, Runtime, ServerBinary, ServerSource};
+use lifeboat_harness::{Runtime, ServerBinary, ServerSource};
 use semver::Version;
 
 use super::drill::find_server;
@@ -22,15 +22,13 @@ use crate::report::{
 };
 use crate::restore_test::{
     BackupInput, Policy, RestoreTest, RestoreTestError, RestoreTestSettings, Sample,
-    recovery_points, run_restore_test,
+    likely_version, recovery_points, run_restore_test,
 };
 use crate::ui::{self, AccountBars};
 use lifeboat_archive::model::NameFilter;
 use lifeboat_archive::offline::{AccountFiles, resumable_path};
 use lifeboat_engine::audit::newest_backup;
-use lifeboat_engine::backup::{
-    AccountOptions, BackupError, BackupOptions, MESSAGE_ARCHIVES_SINCE, back_up_account,
-};
+use lifeboat_engine::backup::{AccountOptions, BackupError, BackupOptions, back_up_account};
 
 /// The backup of a live system, in the directory of the run.
 const BACKUP: &str = "backup";
@@ -283,15 +281,6 @@ async fn choose_server(
         ui::status(&format!("{server}: image {}", server.path.display()));
     }
     Ok((server, runtime))
-}
-
-/// The newest version that writes the archive format. Up to 2.14, servers write block archives.
-fn likely_version(is_block: bool) -> Version {
-    let known = KNOWN_VERSIONS.iter();
-    let older =
-        known.filter(|version| **version < MESSAGE_ARCHIVES_SINCE && version.pre.is_empty());
-    let newest = older.max().filter(|_| is_block);
-    newest.cloned().unwrap_or(DEFAULT_VERSION)
 }
 
 /// Writes the reports. `name` is the backup as it was typed: the target of a link changes with every new backup, and

@@ -40,5 +40,6 @@ pub(crate) use stream_update::{
 };
 pub(crate) use workload::{
     ANSWER_WITHIN, BULK_IN_FLIGHT, ClientSet, Clients, LoadCounters, MAX_REPUBLISHED,
-    ProgressListener, Publisher, RETRY_DELAY, Recorder, RunningWorkload, Throughput, connect,
+    ProgressListener, Publisher, RETRY_DELAY, Recorder, RunningWorkload, Silent, Throughput,
+    connect,
 };

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 
 use lifeboat_harness::{Runtime, ServerBinary};
 
@@ -12,8 +11,7 @@ use super::schedule::Schedule;
 use crate::artifacts::RunDirectory;
 use crate::checker::{FindingKind, RunRecord};
 use crate::drill::{DrillError, Permit, ResourceCost, ResourcePool, SkipRule, run_skipping_steps};
-use crate::environment::{ArtifactsError, DrillSettings, LoadCounters, ProgressListener};
-use crate::history::{Event, StepResult};
+use crate::environment::{ArtifactsError, DrillSettings, Silent};
 use crate::model::{Safety, TestResult};
 use crate::scenario::Source;
 
@@ -169,16 +167,4 @@ fn defects(record: &RunRecord, mode: Mode) -> BTreeSet<FindingKind> {
         defects.retain(|kind| ALWAYS_DEFECTS.contains(kind));
     }
     defects
-}
-
-/// Hundreds of runs have no use for their steps on the terminal.
-struct Silent;
-
-impl ProgressListener for Silent {
-    fn stage(&self, _text: &str) {}
-    fn step_began(&self, _number: usize, _steps: usize, _text: &str) {}
-    fn step_ended(&self, _number: usize, _result: &StepResult, _took: Duration) {}
-    fn note(&self, _text: &str) {}
-    fn counters(&self, _counters: &Arc<LoadCounters>) {}
-    fn event(&self, _event: &Event) {}
 }

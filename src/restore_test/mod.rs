@@ -11,6 +11,7 @@ mod mirror_flow;
 mod record;
 mod run;
 mod sample;
+mod server_version;
 mod settings;
 mod stream;
 mod timing;
@@ -23,6 +24,7 @@ pub(crate) use live::{LiveBackup, recovery_points};
 pub(crate) use record::{RestoreTest, StreamTest};
 pub(crate) use run::{RestoreTestListener, run_restore_test};
 pub(crate) use sample::Sample;
+pub(crate) use server_version::likely_version;
 pub(crate) use settings::{Policy, RestoreTestSettings};
 
 pub(crate) use crate::model::TestResult;

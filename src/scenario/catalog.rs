@@ -75,6 +75,11 @@ impl Source {
         text != scenario.guarantee && text == old_guarantee(&scenario.name, &scenario.guarantee)
     }
 
+    /// Loads the text of a scenario file.
+    pub(crate) fn parse(path: &Path, text: String) -> Result<Self, Diagnostic> {
+        source(path, text)
+    }
+
     /// Loads a scenario file.
     pub(crate) fn read(path: &Path) -> Result<Self, Diagnostic> {
         source(path, read_text(path)?)

@@ -7,6 +7,6 @@ mod publisher;
 mod recorder;
 
 pub(crate) use clients::{ClientSet, Clients, connect};
-pub(crate) use progress::{LoadCounters, ProgressListener, Throughput};
+pub(crate) use progress::{LoadCounters, ProgressListener, Silent, Throughput};
 pub(crate) use publisher::{BULK_IN_FLIGHT, MAX_REPUBLISHED, Publisher, RunningWorkload};
 pub(crate) use recorder::{ANSWER_WITHIN, RETRY_DELAY, Recorder};

@@ -21,6 +21,18 @@ pub(crate) trait ProgressListener: Send + Sync {
     fn event(&self, event: &Event);
 }
 
+/// Ignores the progress.
+pub(crate) struct Silent;
+
+impl ProgressListener for Silent {
+    fn stage(&self, _text: &str) {}
+    fn step_began(&self, _number: usize, _steps: usize, _text: &str) {}
+    fn step_ended(&self, _number: usize, _result: &StepResult, _took: Duration) {}
+    fn note(&self, _text: &str) {}
+    fn counters(&self, _counters: &Arc<LoadCounters>) {}
+    fn event(&self, _event: &Event) {}
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct LoadCounters {
     pub acknowledged: Counter,
