@@ -64,6 +64,11 @@ pub(crate) fn changed_fields(old: &Config, new: &Config) -> Config {
         .collect()
 }
 
+/// Correct after any restore, because old servers cannot restore into memory.
+fn file_storage() -> (String, Value) {
+    (String::from("storage"), Value::from("file"))
+}
+
 impl StreamIntent {
     fn replace(&mut self, settings: Settings) {
         let former = changed_fields(&settings.config, &self.current.config);
@@ -147,9 +152,7 @@ impl Intent {
         let mut settings = stream.settings_of(backup);
         (settings.alternatives).retain(|(field, _)| !fields.contains_key(field));
         settings.config.extend(fields);
-        // Old servers cannot restore into memory. The restore reports that.
-        let storage = (String::from("storage"), Value::from("file"));
-        settings.alternatives.push(storage);
+        settings.alternatives.push(file_storage());
         stream.presence = Some(Presence::Present);
         stream.restoring = Some(settings);
     }
@@ -183,6 +186,7 @@ impl Intent {
             } => {
                 self.set_presence(stream, Presence::Present);
                 self.allow_former(stream);
+                self.allow(stream, Config::from_iter([file_storage()]));
             }
             Event::MirrorPromoted { upstream, .. } => self.stream(upstream).is_replaced = true,
             Event::FailedBack { stream, .. } => {

@@ -193,6 +193,7 @@ registry! {
     put_objects::PutObjects,
     read_objects::ReadObjects,
     read_bucket::ReadBucket,
+    wait_ready::WaitReady,
     wait_replicas::WaitReplicas,
     wait_leader_change::WaitLeaderChange,
     wait_unavailable::WaitUnavailable,
