@@ -216,7 +216,13 @@ impl<'a> StreamCheck<'a> {
         match self.stream_rules.retention.policy {
             RetentionPolicy::Limits => false,
             RetentionPolicy::Interest => consumers.iter().all(may_be_acked),
-            RetentionPolicy::WorkQueue => consumers.iter().any(may_be_acked),
+            RetentionPolicy::WorkQueue => {
+                let intended = self.stream.account.intended.iter();
+                let mut all = intended.flat_map(|stream| &stream.consumers);
+                // The acknowledgements of external consumers are unknown.
+                consumers.iter().any(may_be_acked)
+                    || all.any(|one| !one.is_idle && !consumers.contains(&one.name))
+            }
         }
     }
 

@@ -205,7 +205,10 @@ impl Prober<'_, '_> {
     /// Pulls from each consumer that has something to deliver. Idle ones deliver the start of their backlog. Only the probe
     /// message is acknowledged, so that streams remove no other.
     async fn pull_consumers(&self, stream: &CorrectStream<'_>, message: Option<&ProbeMessage>) {
+        // A pull would take a message away from the application.
+        let external = &stream.settled.spec.external_consumers;
         let consumers = stream.consumers.iter();
+        let consumers = consumers.filter(|(intended, _)| !external.contains(&intended.name));
         let consumers = consumers.filter(|(_, state)| message.is_some() || state.backlog > 0);
         let pulls = consumers.map(|(intended, _)| async move {
             let consumer = &self

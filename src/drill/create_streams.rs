@@ -65,6 +65,7 @@ async fn create_standby(cluster: &Cluster, stream: &StreamSpec) -> Result<(), St
     // Mirrors do not copy the consumers of their upstream.
     standby.consumers.clear();
     standby.idle_consumers.clear();
+    standby.external_consumers.clear();
     standby.config.remove("subjects");
     // The other cluster has other nodes.
     standby.config.remove("placement");

@@ -107,7 +107,8 @@ async fn wait_until_equal(context: &DrillContext<'_>, stream: &StreamSpec) -> bo
     };
     let is_consumed = stream.retention.policy != RetentionPolicy::Limits
         && !stream.consumers.is_empty()
-        && stream.idle_consumers.is_empty();
+        && stream.idle_consumers.is_empty()
+        && stream.external_consumers.is_empty();
     if is_consumed {
         wait_until_consumed(context, stream).await;
     }

@@ -138,7 +138,7 @@ impl Scope {
 
     fn find_consumer<T>(&self, stream: &str, name: &str, at: &At<T>) -> Result<()> {
         let spec = self.find_stream(stream, at)?;
-        let known: Vec<_> = spec.consumers.iter().chain(&spec.idle_consumers).collect();
+        let known: Vec<_> = spec.all_consumers().collect();
         if known.iter().any(|known| *known == name) {
             return Ok(());
         }

@@ -10,7 +10,7 @@ use super::cluster::ClusterSpec;
 use super::stream_config::{Config, Place, check_evicts_nothing, config_fields};
 use super::stream_expect::{StreamExpectTable, StreamExpectation};
 use crate::model::StreamSource;
-use lifeboat_archive::model::{Retention, RetentionPolicy, did_you_mean};
+use lifeboat_archive::model::{Retention, did_you_mean};
 
 /// The streams of buckets with objects start with it (ADR-20).
 pub(super) const OBJECT_BUCKET: &str = "OBJ_";
@@ -45,6 +45,9 @@ pub(crate) struct StreamTable {
     /// Durable consumers without a client
     #[serde(default)]
     pub(super) idle_consumers: Vec<At<String>>,
+    /// Durable consumers that your application reads; they are only created and compared
+    #[serde(default)]
+    pub(super) external_consumers: Vec<At<String>>,
     /// Mirror the stream in the recovery cluster, under the same name. Leaf nodes then connect both clusters
     standby: Option<At<bool>>,
     /// Number of replicas of the consumers [default: as the stream]
@@ -68,6 +71,8 @@ pub struct StreamSpec {
     pub keys: Option<u64>,
     pub consumers: Vec<String>,
     pub idle_consumers: Vec<String>,
+    /// The consumers that are left to other clients: the workload does not read them, and their backlog can be any.
+    pub(crate) external_consumers: Vec<String>,
     /// The consumers that steps create.
     pub later_consumers: Vec<String>,
     /// Number of replicas of the consumers, if not as the stream.
@@ -117,7 +122,8 @@ impl StreamTable {
         config.insert(String::from("name"), json!(*self.name));
         config.insert(String::from("num_replicas"), json!(replicas));
         let expect = self.expect.resolve(&source, &consumers)?;
-        let (consumers, idle_consumers) = consumers.split_at(self.consumers.len());
+        let (consumers, others) = consumers.split_at(self.consumers.len());
+        let (idle_consumers, external_consumers) = others.split_at(self.idle_consumers.len());
         Ok(StreamSpec {
             name: (*self.name).clone(),
             source,
@@ -125,6 +131,7 @@ impl StreamTable {
             keys: subjects.keys,
             consumers: consumers.to_vec(),
             idle_consumers: idle_consumers.to_vec(),
+            external_consumers: external_consumers.to_vec(),
             later_consumers: Vec::new(),
             consumer_replicas,
             has_standby: self.standby.as_deref() == Some(&true),
@@ -165,64 +172,6 @@ impl StreamTable {
             return Err(replicas.error(message));
         }
         Ok(count)
-    }
-
-    fn consumer_names(&self) -> Result<Vec<String>> {
-        let mut names: Vec<String> = Vec::new();
-        for consumer in self.consumers.iter().chain(&self.idle_consumers) {
-            consumer.check_name("consumer name")?;
-            if names.contains(consumer) {
-                return Err(consumer.error(format!("duplicate consumer `{consumer}`")));
-            }
-            names.push((**consumer).clone());
-        }
-        Ok(names)
-    }
-
-    fn consumer_replicas(
-        &self,
-        config: &Map<String, Value>,
-        replicas: u64,
-    ) -> Result<Option<usize>> {
-        let Some(wanted) = &self.consumer_replicas else {
-            return Ok(None);
-        };
-        let policy = config.get("retention").and_then(Value::as_str);
-        if self.consumers.is_empty() && self.idle_consumers.is_empty() {
-            return Err(wanted.error("the stream has no consumers"));
-        }
-        if policy.is_some_and(|policy| policy != "limits") {
-            let message =
-                "consumers of interest and work-queue streams have as many replicas as the stream";
-            return Err(wanted.error(message));
-        }
-        let count = wanted.in_range(1..=replicas, "replicas of a consumer")?;
-        Ok(Some(as_usize(count)))
-    }
-
-    /// The messages that the server may remove. Interest and work-queue streams need consumers whose acknowledgements
-    /// explain what is missing.
-    fn retention(&self, fields: &Map<String, Value>) -> Result<Retention> {
-        let mut retention = Retention::from_config(fields);
-        let consumers = self.consumers.len() + self.idle_consumers.len();
-        match (retention.policy, consumers) {
-            (RetentionPolicy::Limits, _)
-            | (RetentionPolicy::Interest, 1..)
-            | (RetentionPolicy::WorkQueue, 1) => {}
-            (RetentionPolicy::Interest | RetentionPolicy::WorkQueue, 0) => {
-                let message =
-                    "without a consumer, consumed and lost messages look the same: add `consumers`";
-                return Err(self.name.error(message));
-            }
-            (RetentionPolicy::WorkQueue, _) => {
-                return Err(self.name.error("a work queue has exactly one consumer"));
-            }
-        }
-        if !self.idle_consumers.is_empty() {
-            // An idle consumer never acknowledges, so all messages stay.
-            retention.policy = RetentionPolicy::Limits;
-        }
-        Ok(retention)
     }
 
     /// The nodes that hold the replicas at the start.
@@ -303,6 +252,10 @@ impl StreamTable {
             ("sources", self.sources.as_ref().map(At::span)),
             ("consumers", self.consumers.first().map(At::span)),
             ("idle_consumers", self.idle_consumers.first().map(At::span)),
+            (
+                "external_consumers",
+                self.external_consumers.first().map(At::span),
+            ),
         ];
         let unwanted = spans.into_iter().find_map(|(key, span)| Some((key, span?)));
         if let Some((key, span)) = unwanted {
@@ -386,6 +339,6 @@ fn without_wildcards(pattern: &str) -> String {
     tokens.collect::<Vec<_>>().join(".")
 }
 
-fn as_usize(count: u64) -> usize {
+pub(super) fn as_usize(count: u64) -> usize {
     usize::try_from(count).unwrap_or(usize::MAX)
 }
