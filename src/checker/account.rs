@@ -10,7 +10,7 @@ use super::index::HistoryIndex;
 use crate::history::{
     ConsumerState, IntendedConsumer, IntendedStream, Lookup, Presence, ProbeOutcome,
 };
-use crate::model::TestResult;
+use crate::model::{ConsumerRules, TestResult};
 use lifeboat_archive::model::count;
 
 /// The most names of undeclared streams in a finding.
@@ -106,27 +106,30 @@ pub(crate) fn consumer_violations(
 ) -> Vec<(FindingKind, String)> {
     let changes = consumer_changes(&intended.config, &state.config, stream);
     let changes = (!changes.is_empty()).then(|| (FindingKind::Misconfigured, changes.join("; ")));
-    let skipped = skipped_backlog(state).filter(|_| intended.is_idle);
+    let skipped =
+        skipped_backlog(state, ConsumerRules(&intended.config)).filter(|_| intended.is_idle);
     let skipped = skipped.map(|text| (FindingKind::Position, text));
     changes.into_iter().chain(skipped).collect()
 }
 
 /// Describes the messages that an idle consumer will not deliver. Servers count pending messages inexactly, so the count
 /// matters only if the consumer has passed a stored message.
-fn skipped_backlog(state: &ConsumerState) -> Option<String> {
+fn skipped_backlog(state: &ConsumerState, rules: ConsumerRules<'_>) -> Option<String> {
     let (delivered, last) = (state.delivered, state.last_sequence);
-    if delivered > last {
+    if delivered > last.max(rules.skipped_sequences()) {
         return Some(format!(
             "its position is {delivered}, but the last sequence of the stream is {last}"
         ));
     }
-    (delivered >= state.first_sequence && state.backlog < state.messages).then(|| {
-        format!(
-            "it has no client, but its backlog is {} of the {} in the stream",
-            state.backlog,
-            count(state.messages, "message")
-        )
-    })
+    // The replicas show the backlog of other consumers.
+    (rules.delivers_all() && delivered >= state.first_sequence && state.backlog < state.messages)
+        .then(|| {
+            format!(
+                "it has no client, but its backlog is {} of the {} in the stream",
+                state.backlog,
+                count(state.messages, "message")
+            )
+        })
 }
 
 fn mention_undeclared(streams: &[String], report: &mut CheckReport) {

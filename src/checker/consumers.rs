@@ -1,4 +1,4 @@
-//! Checks the consumers: each received every stored message, received none again that it had acknowledged, and
+//! Checks the consumers: each received every stored message that its settings select, received none again that it had acknowledged, and
 //! ended at the last sequence of the stream.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,12 +9,12 @@ use super::stream_check::StreamCheck;
 use lifeboat_archive::model::{ConsumerPosition, Fingerprint, count};
 
 /// The restore of a consumer.
-struct ConsumerRestore<'a> {
-    start: EventNumber,
+pub(super) struct ConsumerRestore<'a> {
+    pub(super) start: EventNumber,
     /// The old consumer can accept acknowledgements until then.
     end: EventNumber,
     /// The position in the backup.
-    position: &'a ConsumerPosition,
+    pub(super) position: &'a ConsumerPosition,
 }
 
 impl StreamCheck<'_> {
@@ -29,7 +29,7 @@ impl StreamCheck<'_> {
     }
 
     /// Returns the restores of the consumer: from backups that contain it, and at saved positions.
-    fn restores_of(&self, consumer: &str) -> Vec<ConsumerRestore<'_>> {
+    pub(super) fn restores_of(&self, consumer: &str) -> Vec<ConsumerRestore<'_>> {
         let restores = self.stream.restores.iter();
         let restores = restores.filter_map(|restore| {
             let mut positions = self.stream.backup_of(restore)?.consumers.iter();
@@ -120,7 +120,17 @@ impl StreamCheck<'_> {
             })
         };
         let stored = stored.range(..=end).map(|(_, message)| message);
-        let undelivered: Vec<_> = stored.filter(is_undelivered).collect();
+        let due = stored.filter(|message| stream.settings.is_due(consumer, message));
+        let undelivered: Vec<_> = due.filter(is_undelivered).copied().collect();
+        let created = stream.settings.consumers.get(consumer);
+        if last_deliveries.is_empty()
+            && undelivered.is_empty()
+            && created.is_some_and(|one| one.rules.deliver_policy() != "all")
+        {
+            let name = stream.name;
+            let text = format!("consumer {consumer} of {name}: no message came after its start");
+            report.mention(FindingKind::OutOfScope, text);
+        }
         if let Some(first) = undelivered.first() {
             let text = format!(
                 "consumer {consumer} of {}: it never received {} ({} at sequence {})",
@@ -129,7 +139,13 @@ impl StreamCheck<'_> {
                 first.id,
                 first.sequence
             );
-            report.fail(FindingKind::Undelivered, text);
+            match self.excuse_for(consumer, &undelivered) {
+                Some(excuse) => {
+                    let text = format!("{text}; the deliveries did not arrive, and {excuse}");
+                    report.mention(FindingKind::MissedDelivery, text);
+                }
+                None => report.fail(FindingKind::Undelivered, text),
+            }
         }
     }
 
@@ -164,9 +180,23 @@ impl StreamCheck<'_> {
             return;
         };
         let (delivered, ack_floor) = (end.position.delivered.stream, end.position.ack_floor.stream);
-        let is_incomplete = last_stored.is_some_and(|last| last.min(end.last_sequence) > ack_floor);
+        let rules = stream.settings.consumers.get(consumer).map(|one| one.rules);
+        let is_incomplete = match rules {
+            None => last_stored.is_some_and(|last| last.min(end.last_sequence) > ack_floor),
+            Some(rules) => {
+                // Its ack floor stays below a message that it does not deliver again in time.
+                let can_miss = rules.gives_up_after().is_some() || rules.redelivers_late();
+                let reached = if can_miss { delivered } else { ack_floor };
+                let mut stored = stream.replicas.values().flat_map(|one| &one.messages);
+                stored.any(|one| {
+                    reached < one.sequence
+                        && one.sequence <= end.last_sequence
+                        && stream.settings.is_due(consumer, one)
+                })
+            }
+        };
         let position = delivered.max(ack_floor);
-        if position > last {
+        if position > last.max(rules.map_or(0, |rules| rules.skipped_sequences())) {
             let text = format!(
                 "consumer {consumer} of {name}: its position is {position}, but the last sequence of the stream is \
                  {last}"

@@ -35,7 +35,7 @@ impl<'a> StreamCheck<'a> {
         }
     }
 
-    fn is_sourced(&self) -> bool {
+    pub(super) fn is_sourced(&self) -> bool {
         matches!(self.stream_rules.source, StreamSource::Sources(_))
     }
 
@@ -73,6 +73,7 @@ impl<'a> StreamCheck<'a> {
                     .values()
                     .filter_map(|one| one.sent.get(id));
                 stored.get(id).is_some_and(|one| *one != delivery.message)
+                    && self.stream.settings.has_payloads(delivery.consumer)
                     && rebuild < Some(delivery.event)
                     && sent.all(|sent| sent.event < delivery.event)
             })
@@ -114,7 +115,9 @@ impl<'a> StreamCheck<'a> {
             }
             for (consumer, end) in &self.stream.positions {
                 let position = (end.position.delivered.stream).max(end.position.ack_floor.stream);
-                if position >= *sequence {
+                let created = self.stream.settings.consumers.get(consumer);
+                let skipped = created.map_or(0, |one| one.rules.skipped_sequences());
+                if position >= *sequence && position > skipped {
                     let text = format!(
                         "consumer {consumer} of {name}: its position is {position}, but the next message got the \
                          sequence {sequence}"
@@ -155,7 +158,7 @@ impl<'a> StreamCheck<'a> {
         stored: &Stored<'_>,
         report: &mut CheckReport,
     ) {
-        if !self.is_sourced() {
+        if !self.is_sourced() || self.stream.settings.routing.is_repeated(upstream.name) {
             return;
         }
         // A restored upstream numbers its messages again, so only those that it still stores are comparable.

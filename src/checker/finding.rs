@@ -87,6 +87,12 @@ impl CheckReport {
         self.findings.push(Finding { kind, result, text });
     }
 
+    /// Adds a fact that does not change the result.
+    pub(super) fn mention(&mut self, kind: FindingKind, text: String) {
+        let result = TestResult::Pass;
+        self.findings.push(Finding { kind, result, text });
+    }
+
     /// Adds a step that did not run, or did not finish.
     pub(super) fn not_run(&mut self, text: String) {
         self.inconclusive(FindingKind::NotRun, text);
@@ -105,7 +111,13 @@ impl CheckReport {
     /// Sorts the findings. The result is that of the worst finding, or `pass` without findings.
     pub(super) fn finish(mut self) -> Self {
         let findings = &mut self.findings;
-        findings.sort_by_key(|finding| (finding.result != TestResult::Fail, finding.kind));
+        findings.sort_by_key(|finding| {
+            (
+                finding.result != TestResult::Fail,
+                finding.result == TestResult::Pass,
+                finding.kind,
+            )
+        });
         self.result = findings.first().map_or(self.result, |worst| worst.result);
         self
     }

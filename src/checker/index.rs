@@ -28,6 +28,8 @@ pub(crate) struct HistoryIndex<'a> {
     pub(crate) workload_us: Option<(u64, Option<u64>)>,
     /// The streams of the account that the scenario does not declare.
     pub(super) undeclared: &'a [String],
+    /// What the drill does not judge.
+    pub(super) out_of_scope: Vec<&'a str>,
 }
 
 /// A fault that was injected.
@@ -277,6 +279,11 @@ impl<'a> HistoryIndex<'a> {
             Event::NewestInFirstCluster { stream, id } => {
                 self.stream(stream).newest_in_first_cluster = Some(id);
             }
+            Event::ObjectPut { stream, .. } | Event::ObjectsRead { stream, .. } => {
+                if let Some(stream) = self.streams.get_mut(stream.as_str()) {
+                    stream.has_object_steps = true;
+                }
+            }
             Event::StreamMissing { stream } => self.stream(stream).is_missing = true,
             Event::ReplicaMessage {
                 stream,
@@ -341,6 +348,12 @@ impl<'a> HistoryIndex<'a> {
                 probes.push((number, consumer.as_deref(), outcome));
             }
             AccountFact::Undeclared { streams } => self.undeclared = streams,
+            AccountFact::OutOfScope { text } => self.out_of_scope.push(text),
+            AccountFact::StreamCreated { stream, .. }
+            | AccountFact::ConsumerCreated { stream, .. }
+            | AccountFact::DeliveryGap { stream, .. } => {
+                self.stream(stream).settings.add(number, fact);
+            }
         }
     }
 

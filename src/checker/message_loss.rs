@@ -114,10 +114,11 @@ impl<'a> StreamCheck<'a> {
     /// Whether the configuration of the stream explains why a message is not stored.
     fn may_be_evicted(&self, message: &AckedMessage<'_>) -> bool {
         let read = self.replicas.values().map(|replica| replica.read_at_us);
+        let sent = self.stream.sent.get(message.id);
         self.exceeds_stream_limits(message)
             || self.exceeds_subject_limit(message)
             || self.is_expired(message, read.max().unwrap_or_default())
-            || self.is_consumed(message)
+            || self.is_consumed(message, sent.map_or("", |sent| sent.subject))
     }
 
     /// Whether the limits of the stream evict the message. It must be below the first sequence of the stream. If
@@ -140,13 +141,17 @@ impl<'a> StreamCheck<'a> {
 
     /// Whether the stream can have reached this size. It stays nearly full then, unless it also deletes messages for other
     /// reasons.
-    fn may_have_reached(&self, limit: u64) -> bool {
+    pub(super) fn may_have_reached(&self, limit: u64) -> bool {
+        self.removes_for_other_reasons() || self.stream.bytes.is_none_or(|bytes| bytes >= limit / 2)
+    }
+
+    /// Whether the stream removes messages although it is not full.
+    pub(super) fn removes_for_other_reasons(&self) -> bool {
         let retention = &self.stream_rules.retention;
-        let has_other_reasons = retention.policy != RetentionPolicy::Limits
+        retention.policy != RetentionPolicy::Limits
             || retention.per_subject.is_some()
             || retention.age_ns.is_some()
-            || self.stream.has_deletions();
-        has_other_reasons || self.stream.bytes.is_none_or(|bytes| bytes >= limit / 2)
+            || self.stream.has_deletions()
     }
 
     /// Whether the limit per subject evicted the message, because the stream stored that many newer ones of its subject.
@@ -205,30 +210,9 @@ impl<'a> StreamCheck<'a> {
         age_ns.is_some_and(|age_ns| message.sent_at_us.saturating_add(age_ns / 1000) <= at_us)
     }
 
-    /// Whether the retention policy allows the stream to delete the message, because consumers acknowledged it or
-    /// may have done so.
-    fn is_consumed(&self, message: &AckedMessage<'_>) -> bool {
-        let may_be_acked = |consumer: &String| {
-            let key = (consumer.as_str(), message.id);
-            self.stream.acks.contains_key(&key) || self.stream.unconfirmed_acks.contains(&key)
-        };
-        let consumers = &self.stream_rules.consumers;
-        match self.stream_rules.retention.policy {
-            RetentionPolicy::Limits => false,
-            RetentionPolicy::Interest => consumers.iter().all(may_be_acked),
-            RetentionPolicy::WorkQueue => {
-                let intended = self.stream.account.intended.iter();
-                let mut all = intended.flat_map(|stream| &stream.consumers);
-                // The acknowledgements of external consumers are unknown.
-                consumers.iter().any(may_be_acked)
-                    || all.any(|one| !one.is_idle && !consumers.contains(&one.name))
-            }
-        }
-    }
-
     /// Returns the first and last sequence of the stream, as reported by its leader or else as stored by the
     /// replicas.
-    fn bounds(&self) -> Option<(u64, u64)> {
+    pub(super) fn bounds(&self) -> Option<(u64, u64)> {
         self.stream.bounds.or_else(|| {
             let replicas = self.replicas.values().map(|replica| &replica.messages);
             let first = replicas.clone().filter_map(|messages| messages.first());

@@ -1,10 +1,11 @@
-//! Checks mirrors and streams with sources: each must store the messages of its upstreams, and no others. Messages
-//! that a mirror still stores after its upstream lost them are no violation, and are counted.
+//! Checks mirrors and streams with sources: each must store the messages of its upstreams that its filters select and its
+//! limits keep, and no others. Messages that a mirror still stores after its upstream lost them are no violation, and are counted.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::copy_limits::CopyLimits;
 use super::finding::{CheckReport, FindingKind};
-use super::index::{AckedMessage, StreamIndex};
+use super::index::{AckedMessage, SentMessage, StreamIndex};
 use super::message_loss::{describe, group_by_loss_kind};
 use super::stream_check::{StreamCheck, Violation, change_of};
 use crate::model::StreamSource;
@@ -70,7 +71,19 @@ impl<'a> StreamCheck<'a> {
         let has_wrong_headers = sent.headers != message.headers
             && !matches!(self.stream_rules.source, StreamSource::Sources(_))
             && (!self.stream.may_be_copied(message.sequence) || is_acknowledged_here());
-        let change = change_of(sent, message, has_wrong_headers)?;
+        let subjects = self.subjects_here(upstream.name, sent.subject);
+        let subject = subjects.iter().find(|one| **one == message.subject);
+        let Some(subject) = subject.or(subjects.first()) else {
+            return Some((
+                FindingKind::Unexpected,
+                String::from("no filter selects it"),
+            ));
+        };
+        let change = change_of(
+            &SentMessage { subject, ..*sent },
+            message,
+            has_wrong_headers,
+        )?;
         Some((FindingKind::Altered, change.to_owned()))
     }
 
@@ -113,8 +126,14 @@ impl<'a> StreamCheck<'a> {
             if self.stream.promotion.is_none() {
                 report.metrics.ahead += lost.into_iter().filter(is_stored).count() as u64;
             }
+            let limits = CopyLimits::new(self, upstream);
+            let is_selected = |message: &&AckedMessage<'_>| {
+                let sent = upstream.sent.get(message.id);
+                sent.is_none_or(|sent| !self.subjects_here(upstream.name, sent.subject).is_empty())
+            };
             let missing = expected.into_iter().filter(|message| !is_stored(message));
-            let mut missing: Vec<_> = missing.collect();
+            let missing = missing.filter(is_selected);
+            let mut missing: Vec<_> = missing.filter(|one| !limits.explain(one)).collect();
             report.metrics.behind += missing.len() as u64;
             if let Some(promotion) = self.stream.promotion
                 && !self.stream.has_tail
@@ -141,7 +160,12 @@ impl<'a> StreamCheck<'a> {
         // Interest and work-queue streams delete what their consumers acknowledged.
         let keeps_messages = |name: &String| {
             let rules = self.rules.streams.get(name);
-            rules.is_none_or(|rules| rules.retention.policy == RetentionPolicy::Limits)
+            // The limits of a defined stream are not the choice of the scenario.
+            let is_defined = self.stream.settings.created.is_some() && compared > 0;
+            rules.is_none_or(|rules| {
+                rules.retention.policy == RetentionPolicy::Limits
+                    && !(is_defined && rules.retention.removes_messages())
+            })
         };
         let mut names = self.stream_rules.source.upstreams().iter();
         let has_upstreams =
@@ -170,7 +194,21 @@ impl<'a> StreamCheck<'a> {
             .map(|delivery| (delivery.message.id.as_str(), delivery.message.sequence))
             .collect();
         let lost = delivered.iter().filter(|(id, _)| !stored.contains(**id));
-        let lost: Vec<_> = lost.collect();
+        let mut lost: Vec<_> = lost.collect();
+        if self.stream_rules.retention.removes_messages() {
+            // Without an acknowledgement, the age of a message and its place in the upstream are unknown.
+            let mut kept = BTreeSet::new();
+            for upstream in self.upstreams() {
+                let limits = CopyLimits::new(self, upstream);
+                let messages = upstream.acknowledged.iter();
+                kept.extend(
+                    messages
+                        .filter(|one| !limits.explain(one))
+                        .map(|one| one.id),
+                );
+            }
+            lost.retain(|(id, _)| kept.contains(**id));
+        }
         if let Some((id, sequence)) = lost.first() {
             let text = format!(
                 "stream {}: no replica stores {} that its consumers received ({id} at sequence {sequence})",

@@ -4,8 +4,10 @@
 mod account;
 mod account_index;
 mod configuration;
+mod consumer_settings;
 mod consumers;
 mod copies;
+mod copy_limits;
 mod expectation;
 mod finding;
 mod foreign;
@@ -20,6 +22,7 @@ mod recovery;
 mod recovery_point;
 mod recovery_time;
 mod sequences;
+mod settings_index;
 mod stored_messages;
 mod stream_check;
 mod stream_events;
@@ -83,6 +86,7 @@ pub fn check(rules: &Rules, events: &[TimedEvent]) -> CheckReport {
         let text = "the scenario has no stream, so no loss can be detected";
         report.not_checked(text.to_owned());
     }
+    check_scope(rules, &index, &mut report);
     for name in rules.streams.keys() {
         match StreamCheck::new(rules, &index, name) {
             Some(stream) => check_stream(&stream, &mut report),
@@ -92,7 +96,9 @@ pub fn check(rules: &Rules, events: &[TimedEvent]) -> CheckReport {
         }
     }
     for (name, stream) in &rules.streams {
-        if stream.source == StreamSource::Objects {
+        let is_unused =
+            (index.streams.get(name.as_str())).is_some_and(StreamIndex::is_unused_bucket);
+        if stream.source == StreamSource::Objects && !is_unused {
             object_store::check_reads(rules.lost, events, &index, name, &mut report);
         }
     }
@@ -112,6 +118,23 @@ pub fn check(rules: &Rules, events: &[TimedEvent]) -> CheckReport {
     report.finish()
 }
 
+/// Mentions what the drill does not judge. If that is all streams, it shows nothing.
+fn check_scope(rules: &Rules, index: &HistoryIndex<'_>, report: &mut CheckReport) {
+    for text in &index.out_of_scope {
+        report.mention(FindingKind::OutOfScope, (*text).to_owned());
+    }
+    let is_unjudged = |(name, rules): (&String, &StreamRules)| {
+        index.streams.get(name.as_str()).is_some_and(|stream| {
+            let is_unused = rules.source == StreamSource::Objects && stream.is_unused_bucket();
+            stream.settings.is_unjudged || is_unused
+        })
+    };
+    if !rules.streams.is_empty() && rules.streams.iter().all(is_unjudged) {
+        let text = "the messages of no stream can be checked, so no loss can be detected";
+        report.not_checked(text.to_owned());
+    }
+}
+
 fn check_stream(stream: &StreamCheck<'_>, report: &mut CheckReport) {
     if stream.stream_rules.source.is_published() {
         stream.count_publishes(report);
@@ -124,6 +147,9 @@ fn check_stream(stream: &StreamCheck<'_>, report: &mut CheckReport) {
         return;
     }
     stream.check_readability(report);
+    if stream.stream.settings.is_unjudged {
+        return;
+    }
     match stream.stream_rules.source {
         StreamSource::Publishers => stream.check_published(report),
         StreamSource::Mirror(_) | StreamSource::Sources(_) => stream.check_mirror(report),
@@ -136,6 +162,7 @@ fn check_stream(stream: &StreamCheck<'_>, report: &mut CheckReport) {
     for consumer in &stream.stream_rules.consumers {
         stream.check_consumer(consumer, report);
     }
+    stream.check_partial_backlogs(report);
 }
 
 /// Makes findings that do not concern safety inconclusive. If a step did not run, the cluster may not have reached

@@ -87,6 +87,12 @@ pub(crate) fn write_outage(index: &HistoryIndex<'_>) -> Option<WriteOutage> {
     let published = index.streams.values();
     let published = published.filter(|stream| !stream.sent.is_empty() && !stream.is_deleted());
     let outages = published.map(|stream| {
+        // A step can create the stream later.
+        let created = stream
+            .settings
+            .created
+            .map(|event| index.events[event].at_us);
+        let started = started.max(created.unwrap_or(0));
         let acks = stream
             .acknowledged
             .iter()

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::finding::{CheckReport, FindingKind};
 use super::index::{EventNumber, HistoryIndex, Replica, ReplicaState, SentMessage, StreamIndex};
 use super::{Rules, StreamRules};
-use lifeboat_archive::model::{Fingerprint, count};
+use lifeboat_archive::model::{Fingerprint, RetentionPolicy, count};
 
 impl Replica<'_> {
     /// Returns the state of the messages in the history.
@@ -55,6 +55,9 @@ pub(super) struct StreamCheck<'a> {
     /// When the messages were sent, by subject, that a step may have deleted although no server had confirmed them. Empty
     /// without a limit per subject.
     pub(super) maybe_deleted: BTreeMap<&'a str, Vec<EventNumber>>,
+    /// The messages that consumers can have completed without an acknowledgement, by consumer and id. Empty with limits
+    /// retention.
+    pub(super) consumed_without_ack: BTreeSet<(&'a str, &'a str)>,
 }
 
 /// What is wrong with a message. The text follows its id and sequence.
@@ -72,7 +75,11 @@ impl<'a> StreamCheck<'a> {
             replicas: stream.complete_replicas(),
             subjects: BTreeMap::new(),
             maybe_deleted: BTreeMap::new(),
+            consumed_without_ack: BTreeSet::new(),
         };
+        if check.stream_rules.retention.policy != RetentionPolicy::Limits {
+            check.consumed_without_ack = check.consumed_without_ack();
+        }
         if check.stream_rules.retention.per_subject.is_some() {
             check.subjects = check.sequences_by_subject();
             check.maybe_deleted = check.maybe_deleted_by_subject();
@@ -145,6 +152,7 @@ impl<'a> StreamCheck<'a> {
         let deliveries = self.stream.deliveries.iter();
         let altered: Vec<_> = deliveries
             .filter(|delivery| !self.index.is_foreign(delivery.message))
+            .filter(|delivery| self.stream.settings.has_payloads(delivery.consumer))
             .filter_map(|delivery| Some((delivery, change_of(delivery.message)?)))
             .collect();
         report.metrics.altered += altered.len() as u64;

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 use super::account_index::AccountIndex;
+use super::settings_index::SettingsIndex;
 use super::stream_events::{
     AckedMessage, Backup, Delivery, EventNumber, FinalPosition, Promotion, RegionalPublish,
     Replica, Restore, SentMessage,
@@ -66,6 +67,9 @@ pub(crate) struct StreamIndex<'a> {
     /// The promoted mirror that replaced the stream.
     pub(crate) successor: Option<&'a str>,
     pub(super) account: AccountIndex<'a>,
+    pub(super) settings: SettingsIndex<'a>,
+    /// Whether a step put or read objects.
+    pub(super) has_object_steps: bool,
 }
 
 impl<'a> StreamIndex<'a> {
@@ -79,6 +83,11 @@ impl<'a> StreamIndex<'a> {
             Some(Presence::Present) | None => false,
         };
         is_deleted && self.successor.is_none()
+    }
+
+    /// Whether it is a defined object bucket that no step uses. It has to be an object bucket.
+    pub(super) fn is_unused_bucket(&self) -> bool {
+        self.settings.created.is_some() && !self.has_object_steps
     }
 
     /// Whether the message at a sequence can be a copy: see [`StreamIndex::copied_after`].

@@ -65,6 +65,7 @@ pub(super) fn check(names: &[String]) -> Outcome {
                     let mut lines = vec![format!("{}: {}", scenario.name, scenario.about)];
                     let steps = scenario.steps.iter().enumerate();
                     lines.extend(steps.map(|(index, step)| format!("  {}. {step}", index + 1)));
+                    lines.extend(describe_definitions(scenario));
                     ui::print(&lines.join("\n"))?;
                 }
             }
@@ -79,6 +80,18 @@ pub(super) fn check(names: &[String]) -> Outcome {
         None => Ok(Exit::Done),
         Some(failure) => Err(failure),
     }
+}
+
+/// Lists the defined streams, and what the drill does not judge.
+fn describe_definitions(scenario: &Scenario) -> Vec<String> {
+    let setup = &scenario.setup;
+    let defined = setup.streams.iter().filter(|one| one.details.is_defined);
+    let defined = defined.map(|stream| format!("  defined: {}", stream.summary()));
+    let notes = setup.definitions.iter().flat_map(|all| &all.notes);
+    let notes = notes.map(|note| format!("  note: {note}"));
+    let excluded = setup.out_of_scope().into_iter();
+    let excluded = excluded.map(|text| format!("  out of scope: {text}"));
+    defined.chain(notes).chain(excluded).collect()
 }
 
 /// Runs drills as soon as there are resources for them.

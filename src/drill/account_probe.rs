@@ -6,15 +6,15 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use lifeboat_wait::{Probe, until};
-use serde_json::Value;
 
 use super::account_read::{CorrectStream, record};
+use super::consumer_probe::probe_consumer;
 use super::drain::MAX_MIRROR_PATIENCE;
 use super::final_read::{PATIENCE, SettledStream, record_bounds};
 use super::replica_read_api;
 use crate::environment::{DrillContext, have_same_end, replicas_equal};
 use crate::history::{AccountFact, ProbeOutcome, PubAck};
-use crate::probe::{ProbeError, ProbeMessage, RESPONSE_TIMEOUT, receive};
+use crate::probe::{NAME, ProbeError, ProbeMessage, RESPONSE_TIMEOUT, receive};
 use crate::spec::StreamSpec;
 use lifeboat_archive::model::Digest;
 use lifeboat_engine::jetstream::{Connection, Delivery};
@@ -124,8 +124,15 @@ impl Prober<'_, '_> {
                     domain: ack.domain,
                 };
                 record_probe(context, stream, None, ProbeOutcome::Acknowledged(ack));
-                self.pull_consumers(stream, Some(&message)).await;
-                self.follow_copies(stream, &message).await;
+                let subject = stream
+                    .settled
+                    .spec
+                    .details
+                    .routing
+                    .stored(message.subject());
+                self.pull_consumers(stream, Some((&message, &subject)))
+                    .await;
+                self.follow_copies(stream, &message, &subject).await;
             }
             Err(error) => {
                 if matches!(error, ProbeError::NotApplicable(_)) {
@@ -142,9 +149,18 @@ impl Prober<'_, '_> {
     async fn prepare(&self, stream: &CorrectStream<'_>) -> Result<ProbeMessage, ProbeError> {
         let (spec, config) = (&stream.settled.spec, &stream.intended.config);
         let message = ProbeMessage::new(config)?;
-        let subjects = config.get("subjects").and_then(|subjects| subjects.get(0));
-        if spec.retention.per_subject.is_some()
-            && subjects.and_then(Value::as_str) == Some(message.subject())
+        let subject = spec.details.routing.stored(message.subject());
+        // A subject without the name of the probe is one that the workload uses, too.
+        let replaces = |spec: &StreamSpec, subject: &String| {
+            spec.retention.per_subject.is_some() && !subject.contains(NAME)
+        };
+        let mut copies =
+            (self.all.iter()).filter(|one| upstreams_of(self.context, one).contains(&spec.name));
+        if replaces(spec, &subject)
+            || copies.any(|copy| {
+                let subjects = copy.spec.details.routing.copied(&spec.name, &subject);
+                subjects.iter().any(|one| replaces(&copy.spec, one))
+            })
         {
             let reason = "a probe message would replace a message of the same subject";
             return Err(ProbeError::NotApplicable(reason.to_owned()));
@@ -163,27 +179,37 @@ impl Prober<'_, '_> {
     }
 
     /// Waits for the message in the mirrors of a stream and in the streams that source it.
-    async fn follow_copies(&self, upstream: &CorrectStream<'_>, message: &ProbeMessage) {
+    async fn follow_copies(
+        &self,
+        upstream: &CorrectStream<'_>,
+        message: &ProbeMessage,
+        subject: &str,
+    ) {
         // Other streams can remove the message before it is copied. The last messages of a continuous workload have
         // just shown that the copies work.
         let retention = upstream.intended.config.get("retention");
-        let is_awaited = retention.is_none_or(|policy| policy == "limits")
-            && self.context.setup.workload.rate == 0;
+        let is_kept = retention.is_none_or(|policy| policy == "limits");
         let name = &upstream.intended.name;
         let copies = self.streams.iter();
         let copies = copies.filter(|copy| upstreams_of(self.context, copy.settled).contains(name));
         let follow = copies.map(|copy| async move {
             // A stream with several sources receives several probe messages. One shows that its consumers deliver.
             let is_first = upstreams_of(self.context, copy.settled).first() == Some(name);
-            if !is_awaited {
+            let spec = &copy.settled.spec;
+            // In a copy with limits, the message evicts another one, which all replicas have to do before they stop.
+            let is_awaited = is_kept
+                && (self.context.setup.workload.rate == 0 || is_limited(spec))
+                && (spec.config.get("retention")).is_none_or(|policy| policy == "limits");
+            let copied = spec.details.routing.copied(name, subject);
+            let Some(subject) = copied.first().filter(|_| is_awaited) else {
                 if is_first {
                     self.pull_consumers(copy, None).await;
                 }
                 return;
-            }
+            };
             let received = until(MAX_MIRROR_PATIENCE, || async {
                 let name = &copy.intended.name;
-                match self.connection.last_message(name, message.subject()).await {
+                match self.connection.last_message(name, subject).await {
                     Ok(Some(stored)) if message.is(&stored) => Probe::Ready(()),
                     Ok(_) => Probe::Pending(format!("{name} does not have it")),
                     Err(error) => Probe::Pending(error.to_string()),
@@ -195,7 +221,7 @@ impl Prober<'_, '_> {
             }
             record_probe(self.context, copy, None, ProbeOutcome::Received);
             if is_first {
-                self.pull_consumers(copy, Some(message)).await;
+                self.pull_consumers(copy, Some((message, subject))).await;
             }
             self.settle(copy.settled).await;
         });
@@ -204,18 +230,29 @@ impl Prober<'_, '_> {
 
     /// Pulls from each consumer that has something to deliver. Idle ones deliver the start of their backlog. Only the probe
     /// message is acknowledged, so that streams remove no other.
-    async fn pull_consumers(&self, stream: &CorrectStream<'_>, message: Option<&ProbeMessage>) {
+    async fn pull_consumers(
+        &self,
+        stream: &CorrectStream<'_>,
+        message: Option<(&ProbeMessage, &str)>,
+    ) {
         // A pull would take a message away from the application.
         let external = &stream.settled.spec.external_consumers;
         let consumers = stream.consumers.iter();
         let consumers = consumers.filter(|(intended, _)| !external.contains(&intended.name));
         let consumers = consumers.filter(|(_, state)| message.is_some() || state.backlog > 0);
-        let pulls = consumers.map(|(intended, _)| async move {
+        let pulls = consumers.map(|(intended, state)| async move {
+            let (spec, name) = (&stream.settled.spec, Some(intended.name.clone()));
+            if spec.has_settings(&intended.name) {
+                let received =
+                    probe_consumer(&self.connection, &spec.name, (intended, state), message);
+                let outcome = (received.await).map_or_else(outcome_of, |()| ProbeOutcome::Received);
+                return record_probe(self.context, stream, name, outcome);
+            }
             let consumer = &self
                 .connection
                 .consumer(&stream.intended.name, &intended.name);
             let accept = |delivery: Delivery| async move {
-                if message.is_some_and(|message| message.is(&delivery.message)) {
+                if message.is_some_and(|(message, _)| message.is(&delivery.message)) {
                     // The delivery is the result.
                     let _confirmed = consumer.acknowledge(&delivery, RESPONSE_TIMEOUT).await;
                 }
@@ -223,7 +260,7 @@ impl Prober<'_, '_> {
             };
             let received = receive(consumer, accept).await;
             let outcome = received.map_or_else(outcome_of, |()| ProbeOutcome::Received);
-            record_probe(self.context, stream, Some(intended.name.clone()), outcome);
+            record_probe(self.context, stream, name, outcome);
         });
         join_all(pulls).await;
     }

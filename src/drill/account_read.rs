@@ -16,6 +16,7 @@ use crate::environment::{DrillContext, leader_state};
 use crate::history::{
     AccountFact, ConsumerState, Event, IntendedConsumer, IntendedStream, Lookup, Presence,
 };
+use crate::model::ConsumerRules;
 use lifeboat_engine::jetstream::{Connection, RequestError};
 
 /// The time for a stream without a leader, for which the drill has waited already.
@@ -188,7 +189,8 @@ impl Reader<'_, '_> {
         };
         let is_correct = intended.presence == Presence::Present
             && consumer_violations(intended, &state, stream_config).is_empty()
-            && state.delivered <= state.last_sequence
+            && state.delivered
+                <= (state.last_sequence).max(ConsumerRules(&state.config).skipped_sequences())
             && (state.backlog == 0 || !context.is_stuck(stream, name));
         is_correct.then(|| (intended.clone(), state))
     }

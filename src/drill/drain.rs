@@ -9,6 +9,8 @@ use super::absence::{is_consumer_absent, is_stream_absent};
 use super::final_read::PATIENCE;
 use crate::environment::{DrillContext, is_caught_up};
 use crate::history::Event;
+use crate::model::ConsumerRules;
+use lifeboat_engine::jetstream::{Connection, RequestError};
 
 /// The most time for mirrors to catch up. Servers ask an upstream less often the longer it is unavailable: after many minutes,
 /// every 150 seconds.
@@ -62,6 +64,10 @@ async fn drain_consumer(
     let connection = context.connection().await;
     let connection = connection.map_err(|error| error.reason().to_owned())?;
     let consumer = connection.consumer(stream, name);
+    let spec = context.stream(stream).ok();
+    let settings =
+        (spec.filter(|spec| spec.has_settings(name))).map(|spec| spec.consumer_fields(name));
+    let rules = settings.as_ref().map(ConsumerRules);
     let event = |position, undelivered, last_sequence| Event::ConsumerPosition {
         stream: stream.to_owned(),
         position,
@@ -71,13 +77,15 @@ async fn drain_consumer(
     let mut last_floor = None;
     for _ in 0..MAX_ROUNDS {
         let drained = until(PATIENCE, || async {
-            let info = connection.stream_info(stream).await;
-            match (info, consumer.position().await) {
-                (Ok(info), Ok((position, unacknowledged, undelivered))) => {
+            let ends = last_sequences(&connection, stream, rules).await;
+            match (ends, consumer.position().await) {
+                (Ok((last, last_due)), Ok((position, unacknowledged, undelivered))) => {
                     // A consumer that was just assigned reports for a moment that nothing is pending, so it also has
                     // to be at the end of the stream.
-                    let (floor, last) = (position.ack_floor.stream, info.state.last_seq);
-                    if unacknowledged + undelivered == 0 && floor >= last {
+                    let floor = position.ack_floor.stream;
+                    let reached = rules.map_or(floor, |_| position.delivered.stream);
+                    let is_awaited = !rules.is_some_and(ConsumerRules::redelivers_late);
+                    if undelivered == 0 && (unacknowledged == 0 || !is_awaited) && reached >= last_due {
                         return Probe::Ready(Some((position, last)));
                     }
                     Probe::Pending(format!(
@@ -121,4 +129,24 @@ async fn drain_consumer(
     Err(String::from(
         "it was still receiving messages when the drill ended",
     ))
+}
+
+/// Returns the last sequence of a stream, and the last one that a consumer with these settings has to deliver.
+async fn last_sequences(
+    connection: &Connection,
+    stream: &str,
+    rules: Option<ConsumerRules<'_>>,
+) -> Result<(u64, u64), RequestError> {
+    let last = connection.stream_info(stream).await?.state.last_seq;
+    let Some(rules) = rules else {
+        return Ok((last, last));
+    };
+    let all = (!rules.is_filtered()).then_some(">");
+    let mut last_due = 0;
+    for filter in rules.filters().chain(all).collect::<Vec<_>>() {
+        let message = connection.last_message(stream, filter).await?;
+        let message = message.filter(|message| !rules.skips_time(message.time_ns));
+        last_due = last_due.max(message.map_or(0, |message| message.sequence));
+    }
+    Ok((last, last_due))
 }

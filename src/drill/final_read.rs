@@ -60,7 +60,8 @@ pub(super) async fn settle(
     streams: &[StreamSpec],
 ) -> Vec<SettledStream> {
     let mut settled = Vec::new();
-    for stream in streams {
+    // A drill can end before the step that creates a stream.
+    for stream in (streams.iter()).filter(|stream| context.intent().has_stream(&stream.name)) {
         let name = &stream.name;
         let is_absent = is_stream_absent(context, name).await;
         let is_settled = !is_absent && wait_until_equal(context, stream).await;
@@ -109,7 +110,10 @@ async fn wait_until_equal(context: &DrillContext<'_>, stream: &StreamSpec) -> bo
         && !stream.consumers.is_empty()
         && stream.idle_consumers.is_empty()
         && stream.external_consumers.is_empty();
-    if is_consumed {
+    // A work queue keeps the messages that match no filter.
+    let can_keep = stream.retention.policy == RetentionPolicy::WorkQueue
+        && stream.consumers.iter().any(|name| stream.is_filtered(name));
+    if is_consumed && !can_keep {
         wait_until_consumed(context, stream).await;
     }
     let mut settled = until(PATIENCE, is_settled).await;

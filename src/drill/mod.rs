@@ -4,7 +4,7 @@
 mod absence;
 mod account_probe;
 mod account_read;
-mod create_streams;
+mod consumer_probe;
 mod drain;
 mod final_read;
 mod free_space;

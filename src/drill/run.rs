@@ -13,7 +13,6 @@ use time::format_description::well_known::Rfc3339;
 
 use super::account_probe::probe_account;
 use super::account_read::read_account;
-use super::create_streams::create_streams;
 use super::drain::drain_consumers;
 use super::final_read::SettledStream;
 use super::step_sequence::{SkipRule, run_steps};
@@ -22,6 +21,7 @@ use super::{final_read, free_space, replica_read_api};
 use crate::checker::{
     CheckReport, HistoryIndex, RecoveryMetrics, Rules, RunRecord, StreamRules, check,
 };
+use crate::environment::create_streams;
 use crate::environment::{
     Artifacts, ArtifactsError, ClientSet, Clients, Clusters, DrillContext, DrillSettings,
     LoadCounters, ProgressListener, Publisher, Recorder, RunningWorkload, Servers,
@@ -114,6 +114,7 @@ where
     let seed = settings.seed.unwrap_or_else(|| fastrand::u64(..));
     let label = format!("{}-{}", source.scenario.name, server.version);
     let artifacts = Artifacts::create(&settings.artifacts_root, &label, &source.text)?;
+    artifacts.write_definitions(&source.scenario.setup)?;
     let history = Arc::new(HistoryWriter::create(&artifacts.history())?);
     let began_at = OffsetDateTime::now_utc()
         .format(&Rfc3339)
@@ -296,7 +297,7 @@ impl Stage<'_> {
 async fn prepare_streams(context: &DrillContext<'_>) -> Result<(), String> {
     create_streams(context).await?;
     for stream in &context.setup.streams {
-        if let Some(leader) = stream.nodes.first() {
+        if let Some(leader) = stream.nodes.first().filter(|_| !stream.details.is_later) {
             let elected = context.make_leader(&stream.name, leader).await;
             elected.map_err(|error| error.reason().to_owned())?;
         }

@@ -9,6 +9,7 @@ use serde_json::json;
 use crate::artifacts::{create_run_directory, write_json};
 use crate::checker::{RecoveryMetrics, RunRecord};
 use crate::compat::drill_data::format::with_format;
+use crate::spec::{DEFINITIONS_COPY, Setup};
 
 #[derive(Debug, thiserror::Error)]
 #[error("can't write {}: {source}", path.display())]
@@ -45,6 +46,15 @@ impl Artifacts {
     pub(crate) fn write_scenario(&self, text: &str) -> Result<(), ArtifactsError> {
         let path = self.root.join("scenario.toml");
         fs::write(&path, text).map_err(ArtifactsError::at(&path))
+    }
+
+    /// Copies the definitions, so that the scenario here can be loaded without the user's files.
+    pub(crate) fn write_definitions(&self, setup: &Setup) -> Result<(), ArtifactsError> {
+        let Some(definitions) = setup.definitions.as_deref() else {
+            return Ok(());
+        };
+        let path = self.root.join(DEFINITIONS_COPY);
+        write_json(&path, definitions).map_err(ArtifactsError::at(&path))
     }
 
     pub(crate) fn root(&self) -> &Path {

@@ -18,6 +18,9 @@ use crate::spec::{ClusterSpec, Setup, StreamSpec, Workload};
 const FIRST_DOMAIN: &str = "first";
 const RECOVERY_DOMAIN: &str = "recovery";
 
+/// The store limits for defined streams, whose `max_bytes` reserves what their own servers have. No disk space is allocated.
+const RESERVABLE_BYTES: u64 = i64::MAX.unsigned_abs();
+
 pub(crate) struct Clusters {
     first: Cluster,
     recovery: Option<Cluster>,
@@ -90,6 +93,10 @@ impl Clusters {
             settings,
             &servers,
         )?;
+        let reserves_storage = setup.streams.iter().any(StreamSpec::reserves_storage);
+        if reserves_storage {
+            first = first.storage_limits(RESERVABLE_BYTES, RESERVABLE_BYTES);
+        }
         if is_connected {
             first = first.domain(FIRST_DOMAIN).accept_leaf_nodes();
         }
@@ -97,6 +104,9 @@ impl Clusters {
         let recovery = match &setup.recovery_cluster {
             Some(spec) => {
                 let mut builder = builder(spec, &[], setup.workload, settings, &servers)?;
+                if reserves_storage {
+                    builder = builder.storage_limits(RESERVABLE_BYTES, RESERVABLE_BYTES);
+                }
                 if is_connected {
                     builder = builder.domain(RECOVERY_DOMAIN).leaf_of(&first);
                 }

@@ -95,8 +95,24 @@ impl Intent {
     /// Adds a new stream with the configuration that the server returned, which has its defaults.
     pub(crate) fn create_stream(&mut self, name: &str, config: Config) {
         let stream = self.stream(name);
-        stream.initial.clone_from(&config);
-        stream.current.config = config;
+        if stream.initial.is_empty() {
+            stream.initial.clone_from(&config);
+            stream.current.config.clone_from(&config);
+        }
+        stream.replace(Settings {
+            config,
+            alternatives: Vec::new(),
+        });
+        stream.presence = stream.presence.and(Some(Presence::Present));
+    }
+
+    /// Whether a stream was created. Steps can create streams later.
+    pub(crate) fn has_stream(&self, name: &str) -> bool {
+        (self.streams.get(name)).is_some_and(|stream| !stream.initial.is_empty())
+    }
+
+    pub(crate) fn has_consumer(&self, stream: &str, name: &str) -> bool {
+        (self.streams.get(stream)).is_some_and(|stream| stream.consumers.contains_key(name))
     }
 
     /// Adds a new consumer with the configuration that the server returned.

@@ -13,6 +13,7 @@ mod observation;
 mod progress_checker;
 mod settings;
 mod step_error;
+mod stream_creation;
 mod stream_update;
 mod workload;
 
@@ -20,7 +21,7 @@ pub(crate) use artifacts::{Artifacts, ArtifactsError};
 pub(crate) use background_transfers::{Transfer, TransferResult};
 pub(crate) use backups::restore_options;
 pub(crate) use clusters::{
-    Clusters, Servers, encryption_key, find_server, placement_tag, upstream_in_first_cluster,
+    Clusters, Servers, encryption_key, find_server, upstream_in_first_cluster,
 };
 pub(crate) use context::{DrillContext, NamedBackup};
 pub(crate) use faults::{freeze, names_of, thaw};
@@ -32,9 +33,9 @@ pub(crate) use observation::{
 pub(crate) use progress_checker::ProgressChecker;
 pub(crate) use settings::DrillSettings;
 pub(crate) use step_error::{Outcome, StepError, failed, not_run};
-pub(crate) use stream_update::{
-    change_stream, change_unavailable_stream, create_consumer, set_field,
-};
+pub(crate) use stream_creation::{add_consumer, create_stream, create_streams};
+pub(crate) use stream_update::{change_stream, change_unavailable_stream, set_field};
+pub(crate) use workload::ConsumerReader;
 pub(crate) use workload::{
     ANSWER_WITHIN, BULK_IN_FLIGHT, ClientSet, Clients, LoadCounters, MAX_REPUBLISHED,
     ProgressListener, Publisher, RETRY_DELAY, Recorder, RunningWorkload, Throughput, connect,

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use lifeboat_wait::{Probe, until};
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 use super::step_error::{Outcome, failed};
 use crate::spec::StreamSpec;
@@ -26,17 +26,6 @@ pub(crate) async fn change_stream(
         Ok(()) => Probe::Ready(()),
         Err(error) => Probe::Pending(error.to_string()),
     }
-}
-
-/// Creates a durable consumer. Returns its configuration with the defaults of the server.
-pub(crate) async fn create_consumer(
-    connection: &Connection,
-    stream: &str,
-    config: &Value,
-) -> Result<Map<String, Value>, RequestError> {
-    connection.create_consumer(stream, config).await?;
-    let name = config["durable_name"].as_str().unwrap_or_default();
-    Ok(connection.consumer(stream, name).info().await?.config)
 }
 
 /// Changes one field of a configuration. Repeats the request, because there may be no leader at the moment.

@@ -1,11 +1,11 @@
-//! The account at the end of a drill: as the scenario intends it, and as clients find it.
+//! The account of a drill: the settings with which it starts, what the scenario intends, and what clients find at the end.
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::outcome::PubAck;
 
-/// A fact about the account after the last step.
+/// A fact about the streams and consumers of the account.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
@@ -43,6 +43,45 @@ pub enum AccountFact {
     Undeclared {
         /// Their names.
         streams: Vec<String>,
+    },
+    /// A stream was created whose settings the checkers need.
+    StreamCreated {
+        /// Name of the stream.
+        stream: String,
+        /// The requested configuration.
+        config: Map<String, Value>,
+        /// Whether its messages can be checked.
+        is_judged: bool,
+    },
+    /// A consumer of such a stream was created.
+    ConsumerCreated {
+        /// Name of the stream.
+        stream: String,
+        /// Name of the consumer.
+        consumer: String,
+        /// The requested configuration.
+        config: Map<String, Value>,
+        /// It does not have to deliver the messages up to this sequence.
+        starts_after: u64,
+        /// Whether it is left to other clients than the workload.
+        is_external: bool,
+    },
+    /// The workload received two consumer sequences that do not follow each other. Recorded only for consumers that do not
+    /// repeat every delivery soon.
+    DeliveryGap {
+        /// Name of the stream.
+        stream: String,
+        /// Name of the consumer.
+        consumer: String,
+        /// The consumer sequence before the gap.
+        last: u64,
+        /// The one after it. Not set when the workload stops.
+        next: Option<u64>,
+    },
+    /// The drill does not judge something, or has changed a definition.
+    OutOfScope {
+        /// What and why.
+        text: String,
     },
 }
 

@@ -83,7 +83,7 @@ pub enum Event {
         stream: String,
         /// Message id.
         id: String,
-        /// Subject of the message.
+        /// Subject of the message, after the subject transform of the stream.
         subject: String,
         /// Digest of the headers.
         headers: Digest,
@@ -338,7 +338,7 @@ pub enum Event {
         /// The objects.
         objects: Vec<BucketObject>,
     },
-    /// A fact about the account after the last step.
+    /// A fact about the streams and consumers of the account.
     Account {
         /// The fact.
         fact: AccountFact,

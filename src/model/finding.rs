@@ -101,6 +101,10 @@ findings! {
         "A stream acknowledged the same sequence for two messages, without a restore or an expected loss. Clients that remember a sequence skip messages.";
     Undeclared, "undeclared", No,
         "The account has streams that the scenario does not declare. They were not checked, and do not change the result.";
+    OutOfScope, "out-of-scope", No,
+        "The drill cannot judge a part of a stream or consumer, or has changed its definition. It does not change the result.";
+    MissedDelivery, "missed-delivery", No,
+        "Deliveries did not reach the client of a consumer, whose settings prevent or delay another attempt. It does not change the result.";
 }
 
 #[cfg(test)]

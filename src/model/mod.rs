@@ -1,7 +1,9 @@
 //! Plain values that scenarios, histories, checkers and reports share. No input or output, no clock.
 
+mod consumer_rules;
 mod finding;
 mod guarantee;
+mod routing;
 mod shell;
 mod stream_source;
 mod test_result;
@@ -12,3 +14,6 @@ pub use guarantee::{GUARANTEES, Guarantee};
 pub(crate) use shell::{quote, quote_path};
 pub use stream_source::StreamSource;
 pub use test_result::{ExpectedResult, TestResult};
+
+pub(crate) use consumer_rules::ConsumerRules;
+pub(crate) use routing::{Routing, Transform, intersection, matches};

@@ -56,8 +56,14 @@ impl Source {
     /// The digest of what the drill does. Comments, descriptions and known failures are left out, so that runs stay
     /// comparable when they change.
     pub fn drill_digest(&self) -> String {
-        match self.text.parse() {
-            Ok(table) => digest(table),
+        match self.text.parse::<toml::Table>() {
+            Ok(mut table) => {
+                if let Some(definitions) = &self.scenario.setup.definitions {
+                    let content = definitions.digest().to_string();
+                    table.insert(String::from("definitions"), content.into());
+                }
+                digest(table)
+            }
             Err(_) => Digest::of(self.text.as_bytes()).to_string(),
         }
     }

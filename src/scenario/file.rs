@@ -1,6 +1,7 @@
 //! Loads scenario files. All names, numbers and times are checked before a drill starts.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use schemars::{JsonSchema, Schema, schema_for};
 use semver::{Version, VersionReq};
@@ -11,6 +12,7 @@ use crate::spec::{
     At, ClusterTable, Diagnostic, Effects, ExpectTable, Expectations, MAX_REPLICAS, Result, Scope,
     Setup, SpecError, StreamTable, WorkloadTable,
 };
+use crate::spec::{Definitions, Paths, resolve_streams};
 use crate::steps::Step;
 
 /// A drill: what it runs on, what happens, and the expected outcome.
@@ -27,6 +29,11 @@ struct File {
     /// Server versions that it applies to, such as `>=2.15` [default: all]
     #[schemars(with = "Option<String>", title = "version requirement")]
     servers: Option<VersionReq>,
+    /// Files, directories or backups with the definitions of streams and consumers
+    definitions: Option<At<Paths>>,
+    /// What `definitions` has read.
+    #[serde(skip)]
+    defined: Option<Arc<Definitions>>,
     /// The cluster
     #[serde(default)]
     cluster: ClusterTable,
@@ -87,19 +94,32 @@ pub fn schema() -> Schema {
 /// # Errors
 /// The first error, with line and column.
 pub fn load(path: &Path, text: &str) -> std::result::Result<Scenario, Diagnostic> {
-    read(path, text, false)
+    read(path, text, false, None)
 }
 
-/// Loads a scenario to which steps are still added.
+/// Loads a scenario to which steps are still added. Its definitions are read only if they are not known yet.
 pub(super) fn load_unfinished(
     path: &Path,
     text: &str,
+    defined: Option<Arc<Definitions>>,
 ) -> std::result::Result<Scenario, Diagnostic> {
-    read(path, text, true)
+    read(path, text, true, defined)
 }
 
-fn read(path: &Path, text: &str, is_unfinished: bool) -> std::result::Result<Scenario, Diagnostic> {
-    let (file, upgraded) = upgrade::parse::<File>(path, text)?;
+fn read(
+    path: &Path,
+    text: &str,
+    is_unfinished: bool,
+    defined: Option<Arc<Definitions>>,
+) -> std::result::Result<Scenario, Diagnostic> {
+    let (mut file, upgraded) = upgrade::parse::<File>(path, text)?;
+    file.defined = defined;
+    if let (Some(paths), None) = (&file.definitions, &file.defined) {
+        let read = Definitions::read(paths, path, &directory_of(path));
+        file.defined = Some(Arc::new(
+            read.map_err(|error| Diagnostic::of(path, text, error))?,
+        ));
+    }
     let scenario = file.resolve(directory_of(path), is_unfinished, upgraded);
     scenario.map_err(|error| Diagnostic::of(path, text, error))
 }
@@ -126,7 +146,7 @@ impl File {
             span: 0..0,
             message: message.to_owned(),
         };
-        if self.stream.is_empty() && !is_unfinished {
+        if self.stream.is_empty() && self.definitions.is_none() && !is_unfinished {
             return Err(missing("a drill needs a stream: add a [[stream]] table"));
         }
         if self.step.is_empty() && !is_unfinished {
@@ -166,16 +186,18 @@ impl File {
             Some(replicas) => Some(replicas.in_range(1..=MAX_REPLICAS, "replicas")?),
             None => None,
         };
-        let mut streams = Vec::new();
-        for table in &self.stream {
-            table.check_standby(recovery.as_ref())?;
-            let stream = table.resolve(&cluster, &streams, replicas)?;
-            streams.push(stream);
-        }
+        let defined = self.definitions.as_ref().zip(self.defined.as_deref());
+        let streams = resolve_streams(
+            &self.stream,
+            defined,
+            (&cluster, recovery.as_ref()),
+            replicas,
+        )?;
         Ok(Setup {
             cluster,
             recovery_cluster: recovery,
             streams,
+            definitions: self.defined.clone(),
             workload: self.workload.resolve()?,
             directory,
         })

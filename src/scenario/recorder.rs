@@ -1,13 +1,14 @@
 //! Records the steps of a lab as a scenario that reproduces it.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use toml::{Table, Value};
 
 use super::catalog::Source;
 use super::file::{Scenario, load, load_unfinished};
-use crate::spec::{Diagnostic, NodeSelector};
+use crate::spec::{Definitions, Diagnostic, NodeSelector};
 use crate::steps::Step;
 
 /// Shorter pauses between steps are not recorded.
@@ -26,6 +27,8 @@ pub struct ScenarioRecorder {
     /// Steps and comments, each with its line ending.
     steps: Vec<String>,
     expect: String,
+    /// The definitions at the start. Their files can change while a lab runs.
+    definitions: Option<Arc<Definitions>>,
 }
 
 /// A step as a user typed it, such as `kill = { node = "leader of ORDERS" }`.
@@ -155,13 +158,19 @@ impl ScenarioRecorder {
     /// # Errors
     /// If the text is not a valid scenario.
     pub fn start(path: &Path, text: &str) -> Result<(Self, Vec<String>), Diagnostic> {
-        let scenario = load_unfinished(path, text)?;
+        let scenario = load_unfinished(path, text, None)?;
+        let definitions = scenario.setup.definitions.clone();
         let text = scenario.upgraded.as_ref().map_or(text, |file| &file.text);
         let mut parts = Parts::of_text(text);
         // Tables in other notations lose their layout.
         let head = parts.head.concat();
         let is_complete = parts.planned.len() == scenario.steps.len()
-            && load_unfinished(path, &format!("{head}\n{}", parts.expect)).is_ok();
+            && load_unfinished(
+                path,
+                &format!("{head}\n{}", parts.expect),
+                definitions.clone(),
+            )
+            .is_ok();
         if !is_complete {
             parts = Parts::of_table(text);
         }
@@ -170,6 +179,7 @@ impl ScenarioRecorder {
             head: parts.head,
             steps: Vec::new(),
             expect: parts.expect,
+            definitions,
         };
         recorder.scenario()?;
         Ok((recorder, parts.planned))
@@ -180,7 +190,7 @@ impl ScenarioRecorder {
     /// # Errors
     /// If the scenario is invalid.
     pub fn scenario(&self) -> Result<Scenario, Diagnostic> {
-        load_unfinished(&self.path, &self.text())
+        load_unfinished(&self.path, &self.text(), self.definitions.clone())
     }
 
     /// The scenario with its text, as a drill runs it.
@@ -245,6 +255,15 @@ impl ScenarioRecorder {
             if is_it {
                 let nodes = Value::from(nodes.to_vec());
                 *table = format!("{STREAM}{}\nnodes = {nodes}\n\n", fields.trim_end());
+                return;
+            }
+        }
+        // A defined stream may have no table yet. A second one is invalid.
+        if self.definitions.is_some() {
+            let (name, nodes) = (Value::from(stream), Value::from(nodes.to_vec()));
+            (self.head).push(format!("\n{STREAM}\nname = {name}\nnodes = {nodes}\n\n"));
+            if self.scenario().is_err() {
+                self.head.pop();
             }
         }
     }

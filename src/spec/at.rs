@@ -19,7 +19,7 @@ pub(crate) struct SpecError {
 }
 
 /// A value and the bytes of the file that it was read from.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct At<T> {
     value: T,
     start: usize,
@@ -29,6 +29,12 @@ pub(crate) struct At<T> {
 impl<T> At<T> {
     pub(crate) fn span(&self) -> Range<usize> {
         self.start..self.end
+    }
+
+    /// Another value at the same position.
+    pub(crate) fn with<U>(&self, value: U) -> At<U> {
+        let (start, end) = (self.start, self.end);
+        At { value, start, end }
     }
 
     pub(crate) fn error(&self, message: impl Into<String>) -> SpecError {

@@ -1,73 +1,143 @@
-//! The configuration of consumers.
+//! The consumers of a stream: their configurations, and who reads them.
 
+use std::borrow::Cow;
+use std::fmt;
+
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use serde::de::value::MapAccessDeserializer;
+use serde::de::{Error as _, MapAccess, Visitor};
+use serde::{Deserialize, Deserializer};
 use serde_json::{Map, Value, json};
 
 use super::at::{At, Result};
+use super::definitions::DefinedStream;
 use super::stream::{StreamSpec, StreamTable, as_usize};
-use lifeboat_archive::model::{Retention, RetentionPolicy};
+use super::stream_config::Config;
+use crate::model::{ConsumerRules, StreamSource};
+use lifeboat_archive::model::{Retention, RetentionPolicy, SubjectPattern};
+use lifeboat_engine::config_files::consumer_field;
+
+/// Fields that the workload and the checkers interpret, and their values.
+const CHOICES: [(&str, &[&str]); 3] = [
+    ("ack_policy", &["explicit", "all", "none"]),
+    (
+        "deliver_policy",
+        &[
+            "all",
+            "last",
+            "new",
+            "by_start_sequence",
+            "by_start_time",
+            "last_per_subject",
+        ],
+    ),
+    ("replay_policy", &["instant", "original"]),
+];
+
+/// A consumer in a scenario file: its name, or a table with its name and other fields.
+#[derive(Debug, Clone)]
+pub(super) struct ConsumerEntry {
+    name: String,
+    config: Config,
+}
+
+/// The fields of a consumer that is more than a name.
+#[derive(Debug, Clone, Default)]
+pub(super) struct ConsumerSettings {
+    pub(super) fields: Map<String, Value>,
+    /// Whether the definitions have it. It then gets the defaults of the server, not those of the workload.
+    is_defined: bool,
+}
 
 impl StreamTable {
-    fn all_consumers(&self) -> impl Iterator<Item = &At<String>> {
-        let own = self.consumers.iter().chain(&self.idle_consumers);
-        own.chain(&self.external_consumers)
-    }
-
-    pub(super) fn consumer_names(&self) -> Result<Vec<String>> {
-        let mut names: Vec<String> = Vec::new();
-        for consumer in self.all_consumers() {
-            consumer.check_name("consumer name")?;
-            if names.contains(consumer) {
-                return Err(consumer.error(format!("duplicate consumer `{consumer}`")));
-            }
-            names.push((**consumer).clone());
-        }
-        Ok(names)
-    }
-
-    pub(super) fn consumer_replicas(
+    /// Adds the consumers of the table, and the other defined ones.
+    pub(super) fn add_consumers(
         &self,
-        config: &Map<String, Value>,
-        replicas: u64,
-    ) -> Result<Option<usize>> {
+        spec: &mut StreamSpec,
+        defined: Option<&DefinedStream>,
+    ) -> Result<()> {
+        for (name, config) in defined.into_iter().flat_map(|stream| &stream.consumers) {
+            spec.define_consumer(name, config);
+        }
+        type List = fn(&mut StreamSpec) -> &mut Vec<String>;
+        let lists: [(_, List); 3] = [
+            (&self.consumers, |spec| &mut spec.consumers),
+            (&self.idle_consumers, |spec| &mut spec.idle_consumers),
+            (&self.external_consumers, |spec| {
+                &mut spec.external_consumers
+            }),
+        ];
+        for (entries, list) in lists {
+            for entry in entries {
+                let name = entry.with(entry.name.clone());
+                if !spec.details.consumers.contains_key(&*name) {
+                    name.check_name("consumer name")?;
+                }
+                if spec.all_consumers().any(|known| *known == *name) {
+                    return Err(name.error(format!("duplicate consumer `{name}`")));
+                }
+                list(spec).push(entry.name.clone());
+                spec.configure_consumer(&name, &entry.config)?;
+            }
+        }
+        for (name, config) in defined.into_iter().flat_map(|stream| &stream.consumers) {
+            if spec.all_consumers().any(|known| known == name) {
+                continue;
+            }
+            if spec.source == StreamSource::Objects {
+                spec.external_consumers.push(name.clone());
+            } else if let Some(obstacle) = ConsumerRules(config).obstacle() {
+                let note = format!("consumer {name} stays idle, because {obstacle}");
+                spec.details.notes.push(note);
+                spec.idle_consumers.push(name.clone());
+            } else {
+                spec.consumers.push(name.clone());
+            }
+        }
+        spec.consumer_replicas = self.consumer_replicas(spec)?;
+        spec.update_policy();
+        self.check_retention(spec)
+    }
+
+    fn consumer_replicas(&self, spec: &StreamSpec) -> Result<Option<usize>> {
         let Some(wanted) = &self.consumer_replicas else {
             return Ok(None);
         };
-        let policy = config.get("retention").and_then(Value::as_str);
-        if self.all_consumers().next().is_none() {
+        if spec.all_consumers().next().is_none() {
             return Err(wanted.error("the stream has no consumers"));
         }
-        if policy.is_some_and(|policy| policy != "limits") {
+        if spec.policy() != RetentionPolicy::Limits {
             let message =
                 "consumers of interest and work-queue streams have as many replicas as the stream";
             return Err(wanted.error(message));
         }
-        let count = wanted.in_range(1..=replicas, "replicas of a consumer")?;
+        let count = wanted.in_range(1..=spec.initial_replicas(), "replicas of a consumer")?;
         Ok(Some(as_usize(count)))
     }
 
-    /// The messages that the server may remove. Interest and work-queue streams need consumers whose acknowledgements
-    /// explain what is missing.
-    pub(super) fn retention(&self, fields: &Map<String, Value>) -> Result<Retention> {
-        let mut retention = Retention::from_config(fields);
-        let consumers = self.all_consumers().count();
-        match (retention.policy, consumers) {
-            (RetentionPolicy::Limits, _)
-            | (RetentionPolicy::Interest, 1..)
-            | (RetentionPolicy::WorkQueue, 1) => {}
-            (RetentionPolicy::Interest | RetentionPolicy::WorkQueue, 0) => {
-                let message =
-                    "without a consumer, consumed and lost messages look the same: add `consumers`";
-                return Err(self.name.error(message));
-            }
-            (RetentionPolicy::WorkQueue, _) => {
-                return Err(self.name.error("a work queue has exactly one consumer"));
-            }
+    /// Interest and work-queue streams need consumers whose acknowledgements explain what is missing.
+    fn check_retention(&self, spec: &mut StreamSpec) -> Result<()> {
+        let (policy, consumers) = (spec.policy(), spec.all_consumers().count());
+        if policy == RetentionPolicy::Limits {
+            return Ok(());
         }
-        if !self.idle_consumers.is_empty() {
-            // An idle consumer never acknowledges, so all messages stay.
-            retention.policy = RetentionPolicy::Limits;
+        if consumers == 0 && !spec.details.is_defined {
+            let message =
+                "without a consumer, consumed and lost messages look the same: add `consumers`";
+            return Err(self.name.error(message));
         }
-        Ok(retention)
+        let are_filtered = spec.all_consumers().all(|name| spec.is_filtered(name));
+        if policy == RetentionPolicy::WorkQueue && consumers > 1 && !are_filtered {
+            let message = "a work queue has exactly one consumer, unless each has its own filter";
+            return Err(self.name.error(message));
+        }
+        let notes = spec.external_consumers.iter().map(|name| {
+            format!(
+                "messages that consumer {name} has delivered to other clients count as consumed"
+            )
+        });
+        spec.details.notes.extend(notes);
+        Ok(())
     }
 }
 
@@ -84,20 +154,170 @@ impl StreamSpec {
         consumers.filter(|consumer| !self.later_consumers.contains(consumer))
     }
 
+    /// Whether a consumer is more than a name.
+    pub(crate) fn has_settings(&self, consumer: &str) -> bool {
+        self.details.consumers.contains_key(consumer)
+    }
+
+    pub(crate) fn is_filtered(&self, consumer: &str) -> bool {
+        let settings = self.details.consumers.get(consumer);
+        settings.is_some_and(|settings| ConsumerRules(&settings.fields).is_filtered())
+    }
+
     /// The configuration of a consumer, as the server takes it.
-    ///
-    /// `ack_wait` is twice the time after which an acknowledgement counts as unknown, so that a message is not delivered
-    /// again while its acknowledgement may still be confirmed.
     pub fn consumer_config(&self, name: &str) -> Value {
-        let mut config = json!({
-            "durable_name": name,
-            "ack_policy": "explicit",
-            "ack_wait": 10_000_000_000_u64,
-            "max_ack_pending": 10_000,
-        });
-        if let Some(replicas) = self.consumer_replicas {
-            config["num_replicas"] = json!(replicas);
+        Value::Object(self.consumer_fields(name))
+    }
+
+    /// Like [`Self::consumer_config`].
+    ///
+    /// By default, `ack_wait` is twice the time after which an acknowledgement counts as unknown, so that a message is not
+    /// delivered again while its acknowledgement may still be confirmed.
+    pub(crate) fn consumer_fields(&self, name: &str) -> Map<String, Value> {
+        let settings = self.details.consumers.get(name);
+        let ConsumerSettings {
+            mut fields,
+            is_defined,
+        } = settings.cloned().unwrap_or_default();
+        fields.insert(String::from("durable_name"), json!(name));
+        if !is_defined && fields.entry("ack_policy").or_insert(json!("explicit")) != "none" {
+            (fields.entry("ack_wait")).or_insert(json!(10_000_000_000_u64));
+            let limits = self.config.get("consumer_limits");
+            let most = limits.and_then(|limits| limits["max_ack_pending"].as_u64());
+            let most = most.filter(|most| *most > 0).unwrap_or(10_000);
+            fields.entry("max_ack_pending").or_insert(json!(most));
         }
-        config
+        if let Some(replicas) = self.consumer_replicas {
+            fields.insert(String::from("num_replicas"), json!(replicas));
+        }
+        fields
+    }
+
+    fn policy(&self) -> RetentionPolicy {
+        Retention::from_config(&self.config).policy
+    }
+
+    fn initial_replicas(&self) -> u64 {
+        let replicas = self.config.get("num_replicas");
+        replicas.and_then(Value::as_u64).unwrap_or(1)
+    }
+
+    /// An idle consumer never acknowledges, so all messages stay if it has to deliver all.
+    fn update_policy(&mut self) {
+        let mut idle = self.idle_consumers.iter();
+        let keeps_all = idle.any(|name| ConsumerRules(&self.consumer_fields(name)).delivers_all());
+        self.retention.policy = match keeps_all {
+            true => RetentionPolicy::Limits,
+            false => self.policy(),
+        };
+    }
+
+    fn define_consumer(&mut self, name: &str, config: &Map<String, Value>) {
+        let mut fields = config.clone();
+        fields.retain(|_, value| !value.is_null());
+        if ConsumerRules(config).skipped_sequences() > 0 {
+            fields.remove("opt_start_seq");
+            fields.insert(String::from("deliver_policy"), json!("all"));
+            self.details.notes.push(format!(
+                "consumer {name} starts at the first message, because its start sequence refers to other messages"
+            ));
+        }
+        // The scenario can give the stream another number of replicas.
+        let own = ConsumerRules(config).limit("num_replicas");
+        let (most, can_differ) = (
+            self.initial_replicas(),
+            self.policy() == RetentionPolicy::Limits,
+        );
+        if own.is_some_and(|own| own > most || own < most && !can_differ) {
+            fields.remove("num_replicas");
+        }
+        let settings = ConsumerSettings {
+            fields,
+            is_defined: true,
+        };
+        self.details.consumers.insert(name.to_owned(), settings);
+    }
+
+    /// Sets fields of a consumer, and checks that the workload can read it if it has to.
+    pub(super) fn configure_consumer(&mut self, name: &At<String>, config: &Config) -> Result<()> {
+        for (key, value) in config {
+            let value = check_field(key, value);
+            let value = value.map_err(|why| key.error(format!("`{key}` of {name}: {why}")))?;
+            let settings = self.details.consumers.entry((**name).clone()).or_default();
+            // Servers reject a consumer with both.
+            if key.starts_with("filter_subject") && settings.is_defined {
+                (settings.fields).retain(|field, _| !field.starts_with("filter_subject"));
+            }
+            settings.fields.insert((**key).clone(), value);
+        }
+        self.update_policy();
+        let obstacle = ConsumerRules(&self.consumer_fields(name)).obstacle();
+        match obstacle.filter(|_| self.consumers.contains(name)) {
+            Some(obstacle) => Err(name.error(format!(
+                "the workload can't read `{name}`, because {obstacle}: move it to `idle_consumers` or `external_consumers`"
+            ))),
+            None => Ok(()),
+        }
+    }
+}
+
+/// Returns the value as the server takes it.
+fn check_field(field: &str, value: &Value) -> Result<Value, String> {
+    if ["name", "durable_name"].contains(&field) {
+        return Err(String::from("the consumer has its name already"));
+    }
+    let value = consumer_field(field, value)?;
+    if let Some((_, choices)) = CHOICES.iter().find(|(name, _)| *name == field)
+        && !choices.iter().any(|choice| value == *choice)
+    {
+        return Err(format!("expected one of {}", choices.join(", ")));
+    }
+    let config = Map::from_iter([(field.to_owned(), value.clone())]);
+    for filter in ConsumerRules(&config).filters() {
+        filter.parse::<SubjectPattern>()?;
+    }
+    Ok(value)
+}
+
+impl<'de> Deserialize<'de> for ConsumerEntry {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        struct NameOrTable;
+
+        impl<'de> Visitor<'de> for NameOrTable {
+            type Value = ConsumerEntry;
+
+            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                f.write_str("the name of a consumer, or a table with its name and other fields")
+            }
+
+            fn visit_str<E>(self, name: &str) -> Result<ConsumerEntry, E> {
+                let (name, config) = (name.to_owned(), Config::new());
+                Ok(ConsumerEntry { name, config })
+            }
+
+            fn visit_map<A: MapAccess<'de>>(self, fields: A) -> Result<ConsumerEntry, A::Error> {
+                let mut config = Config::deserialize(MapAccessDeserializer::new(fields))?;
+                let name = config.iter().find(|(key, _)| ***key == "name");
+                let name = name.and_then(|(_, name)| name.as_str()).map(str::to_owned);
+                let name = name.ok_or_else(|| A::Error::custom("a consumer needs a `name`"))?;
+                config.retain(|key, _| **key != "name");
+                Ok(ConsumerEntry { name, config })
+            }
+        }
+
+        deserializer.deserialize_any(NameOrTable)
+    }
+}
+
+impl JsonSchema for ConsumerEntry {
+    fn schema_name() -> Cow<'static, str> {
+        Cow::Borrowed("Consumer")
+    }
+
+    fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        let name = json!({ "type": "string" });
+        let table =
+            json!({ "type": "object", "required": ["name"], "properties": { "name": name } });
+        json_schema!({ "anyOf": [name, table] })
     }
 }

@@ -5,14 +5,18 @@ mod at;
 mod cluster;
 mod cluster_plan;
 mod consumer;
+mod defined_stream;
+mod definitions;
 mod diagnostic;
 mod existing_stream;
 mod expect;
 mod node_selector;
+mod object_bucket;
 mod scope;
 mod stream;
 mod stream_config;
 mod stream_expect;
+mod subjects;
 mod values;
 mod workload;
 
@@ -21,6 +25,8 @@ pub(crate) use cluster::{ClusterSpec, ClusterTable};
 #[cfg(test)]
 pub(crate) use cluster_plan::StateChange;
 pub(crate) use cluster_plan::{ClusterPlan, PlannedState, PlannedStep};
+pub(crate) use defined_stream::resolve_streams;
+pub(crate) use definitions::{DEFINITIONS_COPY, Definitions, Paths};
 pub(crate) use diagnostic::Diagnostic;
 pub(crate) use existing_stream::ExistingStream;
 pub(crate) use expect::{ExpectTable, Expectations};
@@ -32,6 +38,7 @@ pub(crate) use values::{ServerVersion, Size, Time, Within};
 pub(crate) use workload::{Workload, WorkloadTable};
 
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use lifeboat_harness::MAX_NODES;
 
@@ -42,6 +49,8 @@ pub struct Setup {
     /// An empty cluster that a step can fail over to.
     pub recovery_cluster: Option<ClusterSpec>,
     pub streams: Vec<StreamSpec>,
+    /// What `definitions` has read.
+    pub(crate) definitions: Option<Arc<Definitions>>,
     pub workload: Workload,
     /// The directory of the scenario file. Its paths and commands start there.
     pub directory: PathBuf,
@@ -50,6 +59,13 @@ pub struct Setup {
 impl Setup {
     pub fn clusters(&self) -> impl Iterator<Item = &ClusterSpec> {
         std::iter::once(&self.cluster).chain(&self.recovery_cluster)
+    }
+
+    /// Describes what the drill does not judge, or has changed in the definitions.
+    pub(crate) fn out_of_scope(&self) -> Vec<String> {
+        let missing = self.definitions.iter().flat_map(|all| &all.missing);
+        let missing = missing.map(|text| format!("missing in the definitions: {text}"));
+        (missing.chain(self.streams.iter().flat_map(StreamSpec::out_of_scope))).collect()
     }
 
     /// Whether leaf nodes connect the clusters, because a stream has its standby in the recovery cluster.

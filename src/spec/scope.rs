@@ -1,8 +1,10 @@
 //! The names that the steps of a scenario can use, and what the steps do, collected from top to bottom.
 
+mod creation;
 mod failover;
 mod nodes;
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
@@ -15,6 +17,7 @@ use super::at::{At, Result, SpecError};
 use super::node_selector::{NodeSelector, Nodes};
 use super::stream::StreamSpec;
 use super::stream_config::{Config, Place, add_retention, check_evicts_nothing, config_fields};
+use super::subjects::choose_subjects;
 use crate::model::StreamSource;
 use lifeboat_archive::model::did_you_mean;
 
@@ -50,6 +53,8 @@ pub(crate) struct Scope {
     transfers: BTreeMap<String, Range<usize>>,
     disk_copies: BTreeMap<String, Vec<NodeSelector>>,
     configs: BTreeMap<String, Map<String, Value>>,
+    /// The streams that steps have named.
+    used_streams: RefCell<BTreeSet<String>>,
     step: Range<usize>,
 }
 
@@ -70,6 +75,7 @@ impl Scope {
             promoted: BTreeSet::new(),
             transfers: BTreeMap::new(),
             disk_copies: BTreeMap::new(),
+            used_streams: RefCell::default(),
             step: 0..0,
         }
     }
@@ -105,6 +111,7 @@ impl Scope {
                 add_retention(&mut spec.retention, config);
             }
         }
+        choose_subjects(&mut self.setup.streams);
         Ok((self.setup, self.effects))
     }
 
@@ -125,6 +132,7 @@ impl Scope {
     // Streams
 
     fn find_stream<T>(&self, name: &str, at: &At<T>) -> Result<&StreamSpec> {
+        self.used_streams.borrow_mut().insert(name.to_owned());
         let mut streams = self.setup.streams.iter();
         streams.find(|stream| stream.name == name).ok_or_else(|| {
             let names: Vec<_> = self.setup.streams.iter().map(|one| &*one.name).collect();
@@ -146,19 +154,6 @@ impl Scope {
         Err(at.error(format!("{stream} has no consumer `{name}`{hint}")))
     }
 
-    /// Adds a consumer of a stream that does not exist before this step.
-    pub(crate) fn create_consumer(&mut self, stream: &str, name: &At<String>) -> Result<()> {
-        self.find_consumer(stream, name, name)?;
-        let mut streams = self.setup.streams.iter_mut();
-        let spec = streams.find(|spec| spec.name == stream);
-        let later = spec.map(|spec| &mut spec.later_consumers);
-        let Some(later) = later.filter(|later| !later.contains(name)) else {
-            return Err(name.error(format!("an earlier step creates `{name}`")));
-        };
-        later.push((**name).clone());
-        Ok(())
-    }
-
     pub(crate) fn stream(&self, name: &At<String>) -> Result<&StreamSpec> {
         self.find_stream(name, name)
     }
@@ -173,6 +168,9 @@ impl Scope {
         let stream = self.stream(name)?;
         let reason = match &stream.source {
             StreamSource::Publishers => return Ok(()),
+            _ if stream.details.unjudged.is_some() => {
+                stream.details.unjudged.clone().unwrap_or_default()
+            }
             StreamSource::Objects => String::from("`put_objects` fills it"),
             StreamSource::Mirror(_) | StreamSource::Sources(_) => {
                 let upstreams = stream.source.upstreams().join(", ");

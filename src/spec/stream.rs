@@ -7,47 +7,47 @@ use serde_json::{Map, Value, json};
 use super::MAX_REPLICAS;
 use super::at::{At, Result, SpecError};
 use super::cluster::ClusterSpec;
-use super::stream_config::{Config, Place, check_evicts_nothing, config_fields};
+use super::consumer::ConsumerEntry;
+use super::defined_stream::{StreamDetails, adapt};
+use super::definitions::Definitions;
+use super::stream_config::{Config, Place, config_fields};
 use super::stream_expect::{StreamExpectTable, StreamExpectation};
-use crate::model::StreamSource;
+use super::subjects::{MAX_KEYS, Subjects};
+use crate::model::{Routing, StreamSource};
 use lifeboat_archive::model::{Retention, did_you_mean};
 
-/// The streams of buckets with objects start with it (ADR-20).
-pub(super) const OBJECT_BUCKET: &str = "OBJ_";
-const MAX_KEYS: u64 = 100_000;
-
 /// A stream. Its messages come from the workload, from steps, or from other streams.
-#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct StreamTable {
-    /// Name of the stream
+    /// Name of the stream. If `definitions` has it, the other fields adjust it
     pub(super) name: At<String>,
-    /// Subjects; publishers use the first one
-    subjects: Option<At<Vec<String>>>,
+    /// Subjects; publishers use the first one, or all if the stream is defined or has filters
+    pub(super) subjects: Option<At<Vec<String>>>,
     /// Number of subjects to publish to; the first subject has to end in `*` or `>`
     #[schemars(range(min = 1, max = MAX_KEYS))]
-    keys: Option<At<u64>>,
+    pub(super) keys: Option<At<u64>>,
     /// Whether the stream is an object bucket, filled by `put_objects`
     #[serde(default)]
-    objects: bool,
+    pub(super) objects: bool,
     /// Stream to mirror
-    mirror: Option<At<String>>,
+    pub(super) mirror: Option<At<String>>,
     /// Streams to source
-    sources: Option<At<Vec<At<String>>>>,
+    pub(super) sources: Option<At<Vec<At<String>>>>,
     /// Number of replicas [default: 1]
     #[schemars(range(min = 1, max = MAX_REPLICAS))]
     replicas: Option<At<u64>>,
     /// Nodes that hold the replicas at the start; the first is the leader [default: chosen by the servers]
     nodes: Option<At<Vec<At<String>>>>,
-    /// Durable consumers, which receive and acknowledge all messages
+    /// Durable consumers, which the workload reads. Each is a name, or a table with `name` and other fields as the server names them
     #[serde(default)]
-    pub(super) consumers: Vec<At<String>>,
+    pub(super) consumers: Vec<At<ConsumerEntry>>,
     /// Durable consumers without a client
     #[serde(default)]
-    pub(super) idle_consumers: Vec<At<String>>,
+    pub(super) idle_consumers: Vec<At<ConsumerEntry>>,
     /// Durable consumers that your application reads; they are only created and compared
     #[serde(default)]
-    pub(super) external_consumers: Vec<At<String>>,
+    pub(super) external_consumers: Vec<At<ConsumerEntry>>,
     /// Mirror the stream in the recovery cluster, under the same name. Leaf nodes then connect both clusters
     standby: Option<At<bool>>,
     /// Number of replicas of the consumers [default: as the stream]
@@ -55,7 +55,7 @@ pub(crate) struct StreamTable {
     pub(super) consumer_replicas: Option<At<u64>>,
     /// Other fields of the stream configuration, as the server names them
     #[serde(default)]
-    config: Config,
+    pub(super) config: Config,
     /// The state at the end, if other clients change the stream
     #[serde(default)]
     expect: StreamExpectTable,
@@ -91,62 +91,82 @@ pub struct StreamSpec {
     /// The configuration, as the server takes it.
     pub config: Map<String, Value>,
     pub(crate) expect: StreamExpectation,
-}
-
-#[derive(Default)]
-struct Subjects {
-    /// The subject, or the prefix of the subject of each key.
-    subject: String,
-    keys: Option<u64>,
+    pub(crate) details: StreamDetails,
 }
 
 impl StreamTable {
+    /// The table of a defined stream that the scenario does not adjust.
+    pub(super) fn named(name: At<String>) -> Self {
+        Self {
+            name,
+            ..Self::default()
+        }
+    }
+
     /// Resolves the table. `expected_replicas` is the number of replicas at the end of the drill, if the scenario sets it.
-    pub(crate) fn resolve(
+    pub(super) fn resolve(
         &self,
         cluster: &ClusterSpec,
         earlier: &[StreamSpec],
         expected_replicas: Option<u64>,
+        definitions: &Definitions,
     ) -> Result<StreamSpec> {
-        self.name.check_name("stream name")?;
+        let defined = definitions.streams.get(&*self.name);
+        let mut details = StreamDetails::default();
+        let mut config = Map::new();
+        match defined {
+            Some(defined) => config = adapt(&defined.config, cluster, &mut details.notes),
+            None => self.name.check_name("stream name")?,
+        }
+        details.is_defined = defined.is_some();
         if earlier.iter().any(|stream| stream.name == *self.name) {
             return Err(self.name.error(format!("duplicate stream `{}`", self.name)));
         }
-        let replicas = self.replicas(cluster)?;
-        let consumers = self.consumer_names()?;
-        let mut config = config_fields(&self.config, Place::Stream)?;
-        let retention = self.retention(&config)?;
-        let consumer_replicas = self.consumer_replicas(&config, replicas)?;
-        let in_memory = config.get("storage") == Some(&json!("memory"));
-        let (source, subjects) = self.source(earlier, &mut config)?;
+        let replicas = self.replicas(cluster, &config)?;
+        config.extend(config_fields(&self.config, Place::Stream)?);
+        let (source, subjects) = match defined {
+            Some(_) => self.defined_source(earlier, &mut config, &mut details)?,
+            None => self.source(earlier, &mut config)?,
+        };
         config.insert(String::from("name"), json!(*self.name));
         config.insert(String::from("num_replicas"), json!(replicas));
-        let expect = self.expect.resolve(&source, &consumers)?;
-        let (consumers, others) = consumers.split_at(self.consumers.len());
-        let (idle_consumers, external_consumers) = others.split_at(self.idle_consumers.len());
-        Ok(StreamSpec {
+        details.routing = Routing::of(&config);
+        let mut spec = StreamSpec {
             name: (*self.name).clone(),
             source,
             subject: subjects.subject,
             keys: subjects.keys,
-            consumers: consumers.to_vec(),
-            idle_consumers: idle_consumers.to_vec(),
-            external_consumers: external_consumers.to_vec(),
+            consumers: Vec::new(),
+            idle_consumers: Vec::new(),
+            external_consumers: Vec::new(),
             later_consumers: Vec::new(),
-            consumer_replicas,
+            consumer_replicas: None,
             has_standby: self.standby.as_deref() == Some(&true),
             nodes: self.initial_nodes(cluster, replicas)?,
             replicas: as_usize(expected_replicas.unwrap_or(replicas)),
             expected_replicas: expected_replicas.map(as_usize),
-            retention,
-            in_memory,
+            retention: Retention::from_config(&config),
+            in_memory: config.get("storage") == Some(&json!("memory")),
             config,
-            expect,
-        })
+            expect: StreamExpectation::default(),
+            details,
+        };
+        self.add_consumers(&mut spec, defined)?;
+        let consumers: Vec<_> = spec.all_consumers().cloned().collect();
+        spec.expect = self.expect.resolve(&spec.source, &consumers)?;
+        if let Some(reason) = (spec.details.unjudged.take()).or_else(|| spec.obstacle(definitions))
+        {
+            spec.leave_unjudged(reason);
+        }
+        Ok(spec)
     }
 
     /// Checks that the stream can have a mirror in the recovery cluster.
-    pub(crate) fn check_standby(&self, recovery: Option<&ClusterSpec>) -> Result<()> {
+    pub(super) fn check_standby(
+        &self,
+        spec: &StreamSpec,
+        recovery: Option<&ClusterSpec>,
+    ) -> Result<()> {
         let Some(standby) = self.standby.as_ref().filter(|standby| ***standby) else {
             return Ok(());
         };
@@ -154,21 +174,31 @@ impl StreamTable {
             let message = "the standby needs a cluster: add a [recovery_cluster] table";
             return Err(standby.error(message));
         };
-        self.replicas(recovery)?;
-        if self.subjects.is_none() {
+        self.replicas(recovery, &spec.config)?;
+        if !spec.source.is_published() {
             return Err(standby.error("only streams with `subjects` can have a standby"));
+        }
+        if !spec.details.routing.is_identity() {
+            return Err(standby.error("a stream with a subject transform can't have a standby"));
         }
         Ok(())
     }
 
-    fn replicas(&self, cluster: &ClusterSpec) -> Result<u64> {
-        let Some(replicas) = &self.replicas else {
-            return Ok(1);
-        };
+    fn replicas(&self, cluster: &ClusterSpec, defined: &Map<String, Value>) -> Result<u64> {
+        let defined = defined.get("num_replicas").and_then(Value::as_u64);
+        let default = self.name.with(defined.unwrap_or(1).max(1));
+        let replicas = self.replicas.as_ref().unwrap_or(&default);
         let count = replicas.in_range(1..=MAX_REPLICAS, "replicas")?;
         let nodes = cluster.largest_region();
         if as_usize(count) > nodes {
-            let message = format!("{count} replicas need more than the {nodes} nodes");
+            let hint = match &self.replicas {
+                Some(_) => String::new(),
+                None => format!(
+                    "; add nodes, or set `replicas` in a [[stream]] named `{}`",
+                    self.name
+                ),
+            };
+            let message = format!("{count} replicas need more than the {nodes} nodes{hint}");
             return Err(replicas.error(message));
         }
         Ok(count)
@@ -226,7 +256,6 @@ impl StreamTable {
             );
             return Err(SpecError { message, ..error });
         }
-        check_evicts_nothing(&source, &self.config)?;
         let named = |upstream: &String| json!({ "name": upstream });
         let (field, value) = match &source {
             StreamSource::Mirror(upstream) => ("mirror", named(upstream)),
@@ -238,66 +267,13 @@ impl StreamTable {
         Ok((source, Subjects::default()))
     }
 
-    /// Adds the configuration of an object bucket, as clients create it (ADR-20).
-    fn add_object_bucket(&self, config: &mut Map<String, Value>) -> Result<()> {
-        let Some(bucket) = self.name.strip_prefix(OBJECT_BUCKET) else {
-            let message =
-                format!("the stream of an object bucket is named `{OBJECT_BUCKET}BUCKET`");
-            return Err(self.name.error(message));
-        };
-        let spans = [
-            ("subjects", self.subjects.as_ref().map(At::span)),
-            ("keys", self.keys.as_ref().map(At::span)),
-            ("mirror", self.mirror.as_ref().map(At::span)),
-            ("sources", self.sources.as_ref().map(At::span)),
-            ("consumers", self.consumers.first().map(At::span)),
-            ("idle_consumers", self.idle_consumers.first().map(At::span)),
-            (
-                "external_consumers",
-                self.external_consumers.first().map(At::span),
-            ),
-        ];
-        let unwanted = spans.into_iter().find_map(|(key, span)| Some((key, span?)));
-        if let Some((key, span)) = unwanted {
-            let message = format!("`put_objects` fills an object bucket: remove `{key}`");
-            return Err(SpecError { span, message });
-        }
-        check_evicts_nothing(&StreamSource::Objects, &self.config)?;
-        let subjects = json!([format!("$O.{bucket}.C.>"), format!("$O.{bucket}.M.>")]);
-        for (field, value) in [
-            ("subjects", subjects),
-            ("discard", json!("new")),
-            ("allow_rollup_hdrs", json!(true)),
-            ("allow_direct", json!(true)),
-        ] {
-            config.entry(field).or_insert(value);
-        }
-        Ok(())
-    }
-
     fn subjects(&self, config: &mut Map<String, Value>) -> Result<Subjects> {
         let Some(subjects) = &self.subjects else {
             let message = "missing `subjects`, `mirror` or `sources`";
             return Err(self.name.error(message));
         };
-        let Some(first) = subjects.first().filter(|first| !first.is_empty()) else {
-            return Err(subjects.error("a stream needs a subject"));
-        };
         config.insert(String::from("subjects"), json!(**subjects));
-        let Some(keys) = &self.keys else {
-            return Ok(Subjects {
-                subject: without_wildcards(first),
-                keys: None,
-            });
-        };
-        let Some(parent) = first.strip_suffix(['*', '>']) else {
-            let message = format!("`keys` needs a subject that ends in `*` or `>`, not `{first}`");
-            return Err(subjects.error(message));
-        };
-        Ok(Subjects {
-            subject: format!("{}key-", without_wildcards(parent)),
-            keys: Some(keys.in_range(1..=MAX_KEYS, "keys")?),
-        })
+        Subjects::of(subjects, self.keys.as_ref())
     }
 }
 
@@ -328,15 +304,6 @@ fn check_upstream(name: &At<String>, earlier: &[StreamSpec]) -> Result<String> {
         return Err(name.error(message));
     }
     Ok((**name).clone())
-}
-
-/// A subject that matches the pattern.
-fn without_wildcards(pattern: &str) -> String {
-    let tokens = pattern.split('.').map(|token| match token {
-        "*" | ">" => "load",
-        other => other,
-    });
-    tokens.collect::<Vec<_>>().join(".")
 }
 
 pub(super) fn as_usize(count: u64) -> usize {

@@ -124,7 +124,7 @@ fn check_field(key: &At<String>, place: Place) -> Result<()> {
     };
     let reason = if has_own_key {
         "use the key outside of `config`"
-    } else if IDENTITY.contains(&name) {
+    } else if IDENTITY.contains(&name) && (place, name) != (Place::Stream, "subject_transform") {
         "the checkers identify messages by stream and subject"
     } else if place != Place::Stream && FIXED.contains(&name) {
         "it has to stay the same during a drill; set it in [[stream]]"

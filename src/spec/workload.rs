@@ -3,7 +3,6 @@
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::StreamSpec;
 use super::at::{At, Result};
 use super::values::Size;
 
@@ -47,16 +46,6 @@ impl Workload {
     /// Reduces a number of messages that are in flight together, if they are large.
     pub(crate) fn at_once(self, messages: usize) -> usize {
         (BYTES_AT_ONCE / self.payload_bytes.max(1)).clamp(1, messages)
-    }
-}
-
-impl StreamSpec {
-    /// The subject of the n-th message.
-    pub fn subject_of(&self, number: u64) -> String {
-        match self.keys {
-            None => self.subject.clone(),
-            Some(keys) => format!("{}{}", self.subject, number % keys),
-        }
     }
 }
 

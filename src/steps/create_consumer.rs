@@ -1,9 +1,8 @@
 //! Creates a consumer.
 
-use lifeboat_wait::{Probe, until};
-
 use super::prelude::*;
-use crate::environment::create_consumer;
+use crate::environment::add_consumer;
+use crate::spec::Config;
 
 /// Create a consumer of a stream, which has to be one of its `consumers`. It does not exist before this step
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
@@ -13,6 +12,9 @@ pub(crate) struct CreateConsumer {
     stream: At<String>,
     /// Consumer to create
     consumer: At<String>,
+    /// Fields of the consumer configuration, as the server names them
+    #[serde(default)]
+    config: Config,
     /// Time limit [default: 60s]
     #[serde(default)]
     within: Within,
@@ -27,28 +29,17 @@ impl fmt::Display for CreateConsumer {
 impl Action for CreateConsumer {
     fn check(&self, scope: &mut Scope) -> Result<()> {
         scope.stream(&self.stream)?;
-        scope.create_consumer(&self.stream, &self.consumer)
+        scope.create_consumer(&self.stream, &self.consumer, &self.config)
     }
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
-        let config = context
-            .stream(&self.stream)?
-            .consumer_config(&self.consumer);
+        let stream = context.stream(&self.stream)?;
         let connection = context.connection().await?;
         let existing = connection.consumer_config(&self.stream, &self.consumer);
         if existing.await.map_err(not_run)?.is_some() {
             return Err(not_run(format!("{} exists already", self.consumer)));
         }
-        let created = until(*self.within, || async {
-            match create_consumer(&connection, &self.stream, &config).await {
-                Ok(created) => Probe::Ready(created),
-                Err(error) => Probe::Pending(error.to_string()),
-            }
-        });
-        let created = created.await.map_err(|timed_out| {
-            failed(format!("{} was not created: {timed_out}", self.consumer))
-        })?;
-        (context.intent()).create_consumer(&self.stream, &self.consumer, created);
-        Ok(())
+        let created = add_consumer(context, &connection, (stream, &self.consumer), *self.within);
+        created.await.map_err(failed)
     }
 }

@@ -173,6 +173,7 @@ registry! {
     copy_tail::CopyTail,
     fail_back::FailBack,
     update::Update,
+    create_stream::CreateStream,
     create_consumer::CreateConsumer,
     purge::Purge,
     delete_messages::DeleteMessages,

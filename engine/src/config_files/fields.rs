@@ -51,3 +51,20 @@ pub(super) fn convert_fields(
     }
     Ok(notes)
 }
+
+/// Checks a field of a consumer configuration, and returns its value as servers take it.
+///
+/// # Errors
+/// Why the value is invalid, or which field was probably meant. Other unknown fields are kept: a newer server may know them.
+pub fn consumer_field(field: &str, value: &Value) -> Result<Value, String> {
+    if let Some((_, field_type)) = CONSUMER_FIELDS.iter().find(|(name, _)| *name == field) {
+        return field_type.convert(value);
+    }
+    if let Some(intended) = intended_field(field, &CONSUMER_FIELDS) {
+        return Err(format!("unknown field; rename it to {intended}"));
+    }
+    match did_you_mean(field, &CONSUMER_FIELDS.map(|(name, _)| name)) {
+        hint if hint.is_empty() => Ok(value.clone()),
+        hint => Err(format!("unknown field{hint}")),
+    }
+}

@@ -87,7 +87,7 @@ pub(super) fn read_positions(path: &Path) -> Result<Positions> {
     })
 }
 
-fn read_text(path: &Path) -> Result<String> {
+pub(super) fn read_text(path: &Path) -> Result<String> {
     let content = files::read(path).map_err(BackupError::io("reading", path))?;
     decode_text(&content).map_err(|reason| invalid(path, "content", reason))
 }

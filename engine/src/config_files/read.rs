@@ -1,4 +1,5 @@
-//! Reads and verifies a directory of configurations, before any of them is applied.
+//! Reads and verifies configurations, before any of them is applied: files of the server's JSON, resources of NACK, and
+//! backups.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -6,14 +7,16 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Map, Value};
 
-use super::compare::ConfigKind;
+use super::compare::{ConfigKind, config_to_create};
 use super::error::{ConfigFilesError, Result};
 use super::fields::convert_fields;
 use super::file::{
     self, ConfigFile, POSITIONS_FILE, Positions, consumer_file, invalid, read_positions,
 };
+use super::{from_backup, nack};
 use crate::backup::BackupError;
 use lifeboat_archive::model::{SubjectPattern, filter_subjects, group_upstreams_first};
+use lifeboat_archive::offline::AccountFiles;
 
 /// The saved configuration of a stream or consumer.
 pub(super) type Config = Map<String, Value>;
@@ -41,38 +44,34 @@ pub struct SavedConfigs {
     pub notes: Vec<String>,
 }
 
-/// Reads all files of a directory.
+/// Reads all files of a directory, a single file, or a backup.
 ///
 /// # Errors
 /// At the first file that is invalid or was changed.
 pub fn read(directory: &Path) -> Result<SavedConfigs> {
-    let failed = || BackupError::io("reading", directory);
-    let mut paths = BTreeSet::new();
-    for entry in fs::read_dir(directory).map_err(failed())? {
-        paths.insert(entry.map_err(failed())?.path());
-    }
-    let mut saved = SavedConfigs::default();
-    let positions = directory.join(POSITIONS_FILE);
-    let positions = match paths.remove(&positions) {
-        true => read_positions(&positions)?,
-        false => Positions::new(),
-    };
-    let mut files = Vec::new();
-    for path in paths {
-        let name = path.file_name().unwrap_or_default().to_string_lossy();
-        let (is_ours, extension) = (name.starts_with("stream_"), path.extension());
-        if name.starts_with('.') {
-            continue;
-        }
-        if extension.is_some_and(|extension| extension.eq_ignore_ascii_case("json")) {
-            files.push((file::read(&path)?, path));
-        } else if is_ours && extension.is_some_and(|extension| extension == "tgz") {
-            saved.data_files.push(path);
-        } else {
-            let note = format!("skipped {name}, because its name does not end in .json");
-            saved.notes.push(note);
+    read_all(&[directory])
+}
+
+/// Like [`read`], for several paths. A consumer can belong to a stream of another path.
+///
+/// # Errors
+/// At the first file that is invalid or was changed, and if a path has no configuration.
+pub fn read_all(paths: &[impl AsRef<Path>]) -> Result<SavedConfigs> {
+    let mut reader = Reader::default();
+    for path in paths.iter().map(AsRef::as_ref) {
+        let before = reader.files.len();
+        reader.read_path(path)?;
+        let mut found = reader.files[before..].iter();
+        if found.all(|(file, _)| matches!(file, ConfigFile::Template)) {
+            let message = format!("no configurations in {}", path.display());
+            return Err(ConfigFilesError::NothingFound(message));
         }
     }
+    let Reader {
+        mut saved,
+        mut files,
+        positions,
+    } = reader;
     // The stream of a consumer can follow from the files of the streams.
     files.sort_by_key(|(file, _)| matches!(file, ConfigFile::Consumer { .. }));
     for (file, path) in files {
@@ -82,16 +81,111 @@ pub fn read(directory: &Path) -> Result<SavedConfigs> {
         let position = positions.get(stream).and_then(|names| names.get(name));
         consumer.position = position.copied();
     }
-    if saved.streams.is_empty() && saved.consumers.is_empty() {
-        return Err(ConfigFilesError::NothingFound(format!(
-            "no configurations in {}",
-            directory.display()
-        )));
-    }
     Ok(saved)
 }
 
+#[derive(Default)]
+struct Reader {
+    saved: SavedConfigs,
+    files: Vec<(ConfigFile, PathBuf)>,
+    positions: Positions,
+}
+
+fn has_extension(path: &Path, extensions: &[&str]) -> bool {
+    let own = path.extension().unwrap_or_default();
+    extensions.iter().any(|one| own.eq_ignore_ascii_case(one))
+}
+
+fn is_config_file(path: &Path) -> bool {
+    has_extension(path, &["json", "yaml", "yml"])
+}
+
+impl Reader {
+    fn read_path(&mut self, path: &Path) -> Result<()> {
+        let failed = || BackupError::io("reading", path);
+        if !fs::metadata(path).map_err(failed())?.is_dir() {
+            return match is_config_file(path) {
+                true => self.read_file(path),
+                false => self.read_backup(path),
+            };
+        }
+        let mut paths = BTreeSet::new();
+        for entry in fs::read_dir(path).map_err(failed())? {
+            paths.insert(entry.map_err(failed())?.path());
+        }
+        // A directory of configurations can also contain backups, which are then skipped.
+        let is_account = AccountFiles::is_account(path)
+            && (!paths.iter().any(|path| is_config_file(path))
+                || AccountFiles::open(path).is_ok_and(|account| account.record.is_some()));
+        if is_account || from_backup::is_stream_backup(path) {
+            return self.read_backup(path);
+        }
+        let positions = path.join(POSITIONS_FILE);
+        if paths.remove(&positions) {
+            self.positions.extend(read_positions(&positions)?);
+        }
+        for path in paths {
+            let name = path.file_name().unwrap_or_default().to_string_lossy();
+            if name.starts_with('.') {
+                continue;
+            }
+            if is_config_file(&path) {
+                self.read_file(&path)?;
+            } else if name.starts_with("stream_") && has_extension(&path, &["tgz"]) {
+                self.saved.data_files.push(path);
+            } else {
+                let note =
+                    format!("skipped {name}, because its name does not end in .json or .yaml");
+                self.saved.notes.push(note);
+            }
+        }
+        Ok(())
+    }
+
+    fn read_file(&mut self, path: &Path) -> Result<()> {
+        let text = file::read_text(path)?;
+        let is_json = has_extension(path, &["json"]);
+        let notes = &mut self.saved.notes;
+        let files = if is_json {
+            match serde_json::from_str::<Value>(&text) {
+                Ok(one) if one.get("apiVersion").is_some() => nack::convert(path, &[one], notes)?,
+                Ok(_) | Err(_) => vec![file::read(path)?],
+            }
+        } else if text.contains(nack::GROUP) {
+            nack::convert(path, &nack::parse_yaml(path, &text)?, notes)?
+        } else {
+            let (path, group) = (path.display(), nack::GROUP);
+            notes.push(format!(
+                "skipped {path}, because it has no resource of {group}"
+            ));
+            Vec::new()
+        };
+        (self.files).extend(files.into_iter().map(|file| (file, path.to_owned())));
+        Ok(())
+    }
+
+    fn read_backup(&mut self, path: &Path) -> Result<()> {
+        let backup = from_backup::read(path)?;
+        self.files.extend(backup.files);
+        self.saved.missing.extend(backup.missing);
+        self.saved.data_files.extend(backup.streams);
+        Ok(())
+    }
+}
+
 impl SavedConfigs {
+    /// Returns the names of the streams, and the configurations that create them.
+    pub fn streams(&self) -> impl Iterator<Item = (&str, Map<String, Value>)> {
+        let streams = self.streams.iter();
+        streams.map(|(name, config)| (name.as_str(), config_to_create(config)))
+    }
+
+    /// Returns the consumers: the names of the stream and the consumer, and the configuration that creates it.
+    pub fn consumers(&self) -> impl Iterator<Item = (&str, &str, Map<String, Value>)> {
+        let consumers = self.consumers.iter();
+        consumers.map(|((stream, name), one)| (&**stream, &**name, config_to_create(&one.config)))
+    }
+
     fn add(&mut self, path: &Path, file: ConfigFile) -> Result<()> {
         let is_duplicate = match file {
             ConfigFile::Stream { name, mut config } => {

@@ -45,7 +45,19 @@ pub struct Delivery {
     pub message: StoredMessage,
     /// The number of deliveries of this message, starting with 1.
     pub attempt: u64,
+    consumer_sequence: u64,
     reply: String,
+}
+
+impl Delivery {
+    /// Returns the consumer sequence, which counts all deliveries of the consumer.
+    pub fn consumer_sequence(&self) -> u64 {
+        self.consumer_sequence
+    }
+
+    pub(super) fn is_from(&self, stream: &str, consumer: &str) -> bool {
+        self.reply.contains(&format!(".{stream}.{consumer}."))
+    }
 }
 
 impl Connection {
@@ -155,7 +167,7 @@ impl PullConsumer {
 /// Reads the metadata of a delivered message from its reply subject,
 /// `$JS.ACK.<stream>.<consumer>.<attempt>.<stream seq>.<consumer seq>.<time>.<pending>`. If it contains the
 /// domain and the account, they follow `$JS.ACK`.
-fn delivery(message: Message) -> Option<Delivery> {
+pub(super) fn delivery(message: Message) -> Option<Delivery> {
     let reply = message.reply?.to_string();
     let tokens: Vec<&str> = reply.split('.').collect();
     let counts = match tokens.len() {
@@ -164,7 +176,7 @@ fn delivery(message: Message) -> Option<Delivery> {
         _ => return None,
     };
     let (attempt, sequence) = (counts[0].parse().ok()?, counts[1].parse().ok()?);
-    let time_ns = counts[3].parse().ok()?;
+    let (consumer_sequence, time_ns) = (counts[2].parse().ok()?, counts[3].parse().ok()?);
     let headers = message.headers.map_or_else(Bytes::new, |headers| {
         let lines = headers.iter().flat_map(|(name, values)| {
             let values = values.iter().map(|value| value.as_str());
@@ -181,6 +193,7 @@ fn delivery(message: Message) -> Option<Delivery> {
             time_ns,
         },
         attempt,
+        consumer_sequence,
         reply,
     })
 }

@@ -51,7 +51,8 @@ pub(crate) async fn newest_in_first_cluster(
 ) -> Result<Option<StoredMessage>, String> {
     let cluster = context.clusters.first();
     let has_returned = context.clusters.has_failed_over() && !cluster.running().is_empty();
-    let Some(subject) = subject_pattern(stream).filter(|_| has_returned) else {
+    let several = (!stream.details.subjects.is_empty()).then_some(">");
+    let Some(subject) = several.or(subject_pattern(stream)).filter(|_| has_returned) else {
         return Ok(None);
     };
     let connection = connect(cluster, cluster.client_urls()).await?;
@@ -69,32 +70,45 @@ pub(crate) async fn is_caught_up(context: &DrillContext<'_>, stream: &StreamSpec
         Err(error) => return Probe::Pending(error.reason().to_owned()),
     };
     for upstream in stream.source.upstreams() {
-        match find_lag(context, &connection, stream, upstream).await {
-            Ok(None) => {}
-            Ok(Some(lag)) => return Probe::Pending(lag),
-            Err(error) => return Probe::Pending(error.to_string()),
+        let patterns = context.stream(upstream).map(StreamSpec::stored_patterns);
+        for pattern in patterns.unwrap_or_default() {
+            for copied in stream.details.routing.copied(upstream, &pattern) {
+                match find_lag(&connection, (stream, &copied), (upstream, &pattern)).await {
+                    Ok(None) => {}
+                    Ok(Some(lag)) => return Probe::Pending(lag),
+                    Err(error) => return Probe::Pending(error.to_string()),
+                }
+            }
         }
     }
     Probe::Ready(())
 }
 
+/// Compares the last messages of a subject in the upstream and of the subject that it has in the stream.
 async fn find_lag(
-    context: &DrillContext<'_>,
     connection: &Connection,
-    stream: &StreamSpec,
-    upstream: &str,
+    (stream, own_subject): (&StreamSpec, &str),
+    (upstream, subject): (&str, &str),
 ) -> Result<Option<String>, RequestError> {
     let name = &stream.name;
-    let spec = context.stream(upstream).ok();
-    let Some(subject) = spec.and_then(subject_pattern) else {
-        return Ok(None);
-    };
     let last = match connection.last_message(upstream, subject).await {
         Err(error) if error.is_stream_not_found() => return Ok(None),
         response => response?,
     };
     let Some(last) = last else { return Ok(None) };
-    let Some(own) = connection.last_message(name, subject).await? else {
+    let own = connection.last_message(name, own_subject).await?;
+    // The stream may have removed the message, or store those of another upstream under the same subject.
+    let is_unknown = match &own {
+        Some(own) => {
+            let has_several = stream.source.upstreams().len() > 1;
+            has_several && source_of(own).is_some_and(|source| source != upstream)
+        }
+        None => stream.retention.removes_messages(),
+    };
+    if is_unknown {
+        return reported_lag(connection, name, upstream).await;
+    }
+    let Some(own) = own else {
         return Ok(Some(format!("{name} has no message of {upstream}")));
     };
     let sequence = upstream_sequence(&own);
@@ -111,6 +125,27 @@ async fn find_lag(
         let id = own.id();
         format!("{name} has message {id}, and sequence {sequence} of {upstream} is another one")
     }))
+}
+
+async fn reported_lag(
+    connection: &Connection,
+    stream: &str,
+    upstream: &str,
+) -> Result<Option<String>, RequestError> {
+    let info = connection.stream_info_json(stream).await?;
+    let sources = info["sources"].as_array().into_iter().flatten();
+    let mut entries = sources.chain([&info["mirror"]]);
+    let is_behind = entries.any(|one| {
+        let is_silent = one["active"].as_i64().is_none_or(|since| since < 0);
+        one["name"] == upstream && (is_silent || one["lag"] != 0)
+    });
+    Ok(is_behind.then(|| format!("{stream} reports that it is behind {upstream}")))
+}
+
+/// The stream from which a message was sourced, if it is in the same account and domain.
+fn source_of(message: &StoredMessage) -> Option<&str> {
+    let source = message.header("Nats-Stream-Source")?.split(' ').next();
+    source.filter(|source| !source.contains(':'))
 }
 
 fn subject_pattern(stream: &StreamSpec) -> Option<&str> {

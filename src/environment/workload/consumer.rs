@@ -1,69 +1,144 @@
 //! A consumer of the workload, which records every delivery and acknowledgement.
 
-use std::time::Duration;
-
+use futures_util::future::join_all;
 use lifeboat_wait::pause_for;
+use serde_json::{Map, Value};
 use tokio::sync::watch;
 
+use super::reader::ConsumerReader;
 use super::recorder::{ANSWER_WITHIN, RETRY_DELAY, Recorder};
-use crate::history::{AckOutcome, Event};
-use crate::spec::Workload;
-use lifeboat_engine::jetstream::{Delivery, PullConsumer};
+use crate::history::{AccountFact, AckOutcome, Event};
+use crate::model::ConsumerRules;
+use crate::spec::{StreamSpec, Workload};
+use lifeboat_engine::jetstream::Delivery;
 
 const PULL_BATCH: usize = 100;
-const PULL_EXPIRES: Duration = Duration::from_millis(500);
 
-/// Pulls and acknowledges until it is stopped. Errors are expected during failures and retried.
-pub(super) async fn consume(
+pub(super) struct Consumer {
     recorder: Recorder,
     stream: String,
     name: String,
-    workload: Workload,
-    stop: watch::Receiver<bool>,
-) {
-    while !*stop.borrow() {
-        // A message has to be acknowledged to the cluster that delivered it.
-        let _no_failover = recorder.clients.keep().await;
-        let consumer = recorder.clients.admin().consumer(&stream, &name);
-        let Ok(batch) = consumer
-            .pull(workload.at_once(PULL_BATCH), PULL_EXPIRES)
-            .await
-        else {
-            pause_for(RETRY_DELAY).await;
-            continue;
-        };
-        recorder.counters.delivered.add(batch.deliveries.len());
-        for delivery in &batch.deliveries {
-            recorder.history.record(Event::MessageDelivered {
-                stream: stream.clone(),
-                consumer: consumer.name().to_owned(),
+    config: Map<String, Value>,
+    /// The consumer sequence of the last delivery. Set only if deliveries that do not arrive can explain missing messages.
+    last_delivery: Option<u64>,
+}
+
+impl Consumer {
+    pub(super) fn new(recorder: Recorder, stream: &StreamSpec, name: &str) -> Self {
+        let config = stream.consumer_fields(name);
+        let rules = ConsumerRules(&config);
+        let can_miss = rules.gives_up_after().is_some() || rules.redelivers_late();
+        Self {
+            recorder,
+            stream: stream.name.clone(),
+            name: name.to_owned(),
+            config,
+            last_delivery: can_miss.then_some(0),
+        }
+    }
+
+    /// Receives and acknowledges until it is stopped. Errors are expected during failures and retried.
+    pub(super) async fn consume(mut self, workload: Workload, stop: watch::Receiver<bool>) {
+        let clients = self.recorder.clients.clone();
+        let mut failovers = clients.subscribe();
+        let (mut open, mut unacknowledged) = (None::<ConsumerReader>, Vec::new());
+        while !*stop.borrow() {
+            // A message has to be acknowledged to the cluster that delivered it.
+            let _no_failover = clients.keep().await;
+            if failovers.has_changed().unwrap_or(false) || open.is_none() {
+                unacknowledged.clear();
+                let connection = failovers.borrow_and_update().admin.clone();
+                let (names, batch) = ((&*self.stream, &*self.name), workload.at_once(PULL_BATCH));
+                let reader = ConsumerReader::open(&connection, names, &self.config, batch);
+                open = reader.await.ok();
+            }
+            let Some(reader) = &mut open else {
+                pause_for(RETRY_DELAY).await;
+                continue;
+            };
+            let mut error = None;
+            if unacknowledged.is_empty() {
+                (unacknowledged, error) = reader.receive().await;
+                self.record(&unacknowledged);
+            }
+            unacknowledged = self.acknowledge(reader, &unacknowledged).await;
+            if error.is_some() {
+                pause_for(RETRY_DELAY).await;
+            }
+        }
+        if let Some(reader) = &mut open {
+            let last = reader.arrived().await;
+            self.record(&last);
+        }
+        self.record_gap(None);
+    }
+
+    fn record(&mut self, deliveries: &[Delivery]) {
+        self.recorder.counters.delivered.add(deliveries.len());
+        for delivery in deliveries {
+            self.record_gap(Some(delivery.consumer_sequence()));
+            self.recorder.history.record(Event::MessageDelivered {
+                stream: self.stream.clone(),
+                consumer: self.name.clone(),
                 attempt: delivery.attempt,
                 message: delivery.message.fingerprint(),
             });
         }
-        let deliveries = batch.deliveries.iter();
-        let acks = deliveries.map(|delivery| acknowledge(&recorder, &stream, &consumer, delivery));
-        futures_util::future::join_all(acks).await;
-        if batch.error.is_some() {
-            pause_for(RETRY_DELAY).await;
+    }
+
+    /// Records that the next consumer sequence does not follow the last one.
+    fn record_gap(&mut self, next: Option<u64>) {
+        let Some(last) = self.last_delivery else {
+            return;
+        };
+        self.last_delivery = next;
+        if next != last.checked_add(1) {
+            let fact = AccountFact::DeliveryGap {
+                stream: self.stream.clone(),
+                consumer: self.name.clone(),
+                last,
+                next,
+            };
+            self.recorder.history.record(Event::Account { fact });
         }
     }
-}
 
-async fn acknowledge(
-    recorder: &Recorder,
-    stream: &str,
-    consumer: &PullConsumer,
-    delivery: &Delivery,
-) {
-    let outcome = match consumer.acknowledge(delivery, ANSWER_WITHIN).await {
-        Ok(()) => AckOutcome::Confirmed,
-        Err(_) => AckOutcome::Unknown,
-    };
-    recorder.history.record(Event::MessageAcked {
-        stream: stream.to_owned(),
-        consumer: consumer.name().to_owned(),
-        id: delivery.message.id().to_owned(),
-        outcome,
-    });
+    /// Returns the messages that were pushed meanwhile. They are recorded before the confirmations, because the server may have
+    /// sent them again before it received the acknowledgements.
+    async fn acknowledge(
+        &mut self,
+        reader: &mut ConsumerReader,
+        deliveries: &[Delivery],
+    ) -> Vec<Delivery> {
+        if ConsumerRules(&self.config).ack_policy() == "none" {
+            return Vec::new();
+        }
+        let is_push = ConsumerRules(&self.config)
+            .text("deliver_subject")
+            .is_some();
+        let (this, consumer) = (&*self, &reader.consumer);
+        let acks = deliveries.iter().map(|delivery| async move {
+            let event = Event::MessageAcked {
+                stream: this.stream.clone(),
+                consumer: this.name.clone(),
+                id: delivery.message.id().to_owned(),
+                outcome: match consumer.acknowledge(delivery, ANSWER_WITHIN).await {
+                    Ok(()) => AckOutcome::Confirmed,
+                    Err(_) => AckOutcome::Unknown,
+                },
+            };
+            if is_push {
+                return Some(event);
+            }
+            this.recorder.history.record(event);
+            None
+        });
+        let delayed = join_all(acks).await;
+        let arrived = reader.arrived().await;
+        self.record(&arrived);
+        for event in delayed.into_iter().flatten() {
+            self.recorder.history.record(event);
+        }
+        arrived
+    }
 }

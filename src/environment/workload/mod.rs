@@ -4,9 +4,11 @@ mod clients;
 mod consumer;
 mod progress;
 mod publisher;
+mod reader;
 mod recorder;
 
 pub(crate) use clients::{ClientSet, Clients, connect};
 pub(crate) use progress::{LoadCounters, ProgressListener, Throughput};
 pub(crate) use publisher::{BULK_IN_FLIGHT, MAX_REPUBLISHED, Publisher, RunningWorkload};
+pub(crate) use reader::ConsumerReader;
 pub(crate) use recorder::{ANSWER_WITHIN, RETRY_DELAY, Recorder};

@@ -1,6 +1,6 @@
 //! The publishers of the workload, and the tasks that run them and the consumers.
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -13,7 +13,7 @@ use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval};
 
 use super::clients::Clients;
-use super::consumer::consume;
+use super::consumer::Consumer;
 use super::progress::LoadCounters;
 use super::recorder::{ANSWER_WITHIN, RETRY_DELAY, Recorder};
 use crate::history::{Event, HistoryWriter, PubAck, PublishOutcome};
@@ -35,6 +35,8 @@ pub(crate) struct Publisher {
     stream: StreamSpec,
     workload: Workload,
     last_number: Arc<AtomicU64>,
+    /// Whether the stream was created.
+    is_enabled: Arc<AtomicBool>,
     /// Counters of this stream only.
     counters: Arc<LoadCounters>,
     first: Arc<Mutex<FirstMessages>>,
@@ -64,9 +66,15 @@ impl Publisher {
             stream: stream.clone(),
             workload,
             last_number: Arc::default(),
+            is_enabled: Arc::default(),
             counters: Arc::default(),
             first: Arc::default(),
         }
+    }
+
+    /// Lets the workload publish.
+    pub(crate) fn enable(&self) {
+        self.is_enabled.store(true, Ordering::Relaxed);
     }
 
     pub(crate) fn stream(&self) -> &str {
@@ -93,7 +101,7 @@ impl Publisher {
         self.recorder.history.record(Event::PublishStarted {
             stream: stream.clone(),
             id: id.clone(),
-            subject: message.subject.clone(),
+            subject: self.stream.details.routing.stored(&message.subject),
             headers: Digest::of_headers(&message.header_block()),
             payload,
         });
@@ -136,7 +144,8 @@ impl Publisher {
     /// Returns a message with its id and the digest of its payload.
     fn message(&self, number: u64) -> (String, Digest, OutgoingMessage) {
         let mut random = fastrand::Rng::with_seed(self.recorder.seed ^ number.rotate_left(32));
-        let mut payload = vec![0; self.workload.payload_bytes];
+        let most = self.stream.details.max_payload.unwrap_or(usize::MAX);
+        let mut payload = vec![0; self.workload.payload_bytes.min(most)];
         random.fill(&mut payload);
         let id = format!("{}-{number}", self.stream.name);
         let digest = Digest::of(&payload);
@@ -200,6 +209,9 @@ impl Publisher {
                     turns = Turns::of(&failovers.borrow_and_update().publishing, limit);
                 }
                 _ = ticks.tick() => {}
+            }
+            if !self.is_enabled.load(Ordering::Relaxed) {
+                continue;
             }
             while in_flight.try_join_next().is_some() {}
             let Some((client, permit)) = turns.next() else {
@@ -294,14 +306,8 @@ impl RunningWorkload {
         }
         for stream in &setup.streams {
             for name in &stream.consumers {
-                let (recorder, stream) = (recorder.clone(), stream.name.clone());
-                let task = consume(
-                    recorder,
-                    stream,
-                    name.clone(),
-                    setup.workload,
-                    consuming.clone(),
-                );
+                let consumer = Consumer::new(recorder.clone(), stream, name);
+                let task = consumer.consume(setup.workload, consuming.clone());
                 running.consumers.spawn(task);
             }
         }

@@ -52,6 +52,14 @@ impl Scope {
             self.effects.restores = true;
         } else if !matches!(stream.source, StreamSource::Mirror(_)) {
             return Err(mirror.error(format!("`{mirror}` is not a mirror and has no standby")));
+        } else {
+            let mut streams = self.setup.streams.iter();
+            let is_involved =
+                |name: &String| *name == stream.name || stream.source.upstreams().contains(name);
+            if streams.any(|one| is_involved(&one.name) && !one.details.routing.is_identity()) {
+                let message = "filters or subject transforms keep it from replacing its upstream";
+                return Err(mirror.error(message));
+            }
         }
         // Labs repeat a promotion that failed.
         self.promoted.insert((**mirror).clone());

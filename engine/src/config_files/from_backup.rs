@@ -1,0 +1,79 @@
+//! Reads the configurations of streams and consumers from a backup.
+
+use std::path::{Path, PathBuf};
+
+use super::compare::config_to_create;
+use super::error::Result;
+use super::file::{ConfigFile, invalid};
+use lifeboat_archive::offline::{AccountFiles, BackupFiles, OfflineError, assess, open_streams};
+use lifeboat_archive::{BackupLayout, Level};
+
+/// The configurations in a backup, and what it lacks.
+#[derive(Default)]
+pub(super) struct BackupConfigs {
+    pub(super) files: Vec<(ConfigFile, PathBuf)>,
+    pub(super) missing: Vec<String>,
+    /// The backup of each stream.
+    pub(super) streams: Vec<PathBuf>,
+}
+
+/// Whether a directory is the backup of one stream.
+pub(super) fn is_stream_backup(directory: &Path) -> bool {
+    BackupLayout::at(directory).metadata().is_file() || directory.join("meta.inf").is_file()
+}
+
+/// Reads the backup of a stream or an account. Archives are read to their end, because they contain the consumers.
+pub(super) fn read(path: &Path) -> Result<BackupConfigs> {
+    let mut configs = BackupConfigs::default();
+    if !AccountFiles::is_account(path) {
+        configs.add(&BackupFiles::open(path)?)?;
+        return Ok(configs);
+    }
+    let account = AccountFiles::open(path)?;
+    let (backups, defects) = open_streams(&account)?;
+    defects.check().map_err(OfflineError::from)?;
+    (configs.missing).extend(
+        account
+            .record
+            .iter()
+            .flat_map(|record| record.missing_streams()),
+    );
+    for backup in backups.values() {
+        configs.add(backup)?;
+    }
+    Ok(configs)
+}
+
+impl BackupConfigs {
+    fn add(&mut self, backup: &BackupFiles) -> Result<()> {
+        let path = &backup.path;
+        let assessment = assess(backup, Level::Checksums, None)?;
+        // A damaged archive can lack consumers.
+        assessment.defects.check().map_err(OfflineError::from)?;
+        let scan = assessment.into_scan(backup)?;
+        let config = backup
+            .config()
+            .or(scan.meta.as_ref().map(|meta| &meta.config));
+        let mut config = config.map(config_to_create).unwrap_or_default();
+        // The file of a store has more than the configuration.
+        config.retain(|field, _| !field.eq_ignore_ascii_case("created"));
+        let name = config.get("name").and_then(|name| name.as_str());
+        let name = name.filter(|name| lifeboat_archive::is_valid_name(name));
+        let name = name.ok_or_else(|| invalid(path, "name", "the backup names no stream"))?;
+        let name = name.to_owned();
+        for consumer in scan.consumers {
+            if consumer.is_durable() && !consumer.is_sourcing() {
+                let file = ConfigFile::Consumer {
+                    stream: Some(name.clone()),
+                    name: consumer.name,
+                    config: consumer.config,
+                };
+                self.files.push((file, path.clone()));
+            }
+        }
+        (self.files).push((ConfigFile::Stream { name, config }, path.clone()));
+        self.missing.extend(backup.missing_consumers());
+        self.streams.push(path.clone());
+        Ok(())
+    }
+}

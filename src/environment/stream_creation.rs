@@ -1,0 +1,199 @@
+//! Creates the streams of a drill, with their consumers and standbys.
+
+use std::time::Duration;
+
+use lifeboat_harness::Cluster;
+use lifeboat_wait::{Probe, until};
+use serde_json::{Map, Value, json};
+
+use super::clusters::{placement_tag, upstream_in_first_cluster};
+use super::context::DrillContext;
+use super::workload::connect;
+use crate::history::{AccountFact, Event};
+use crate::model::ConsumerRules;
+use crate::spec::StreamSpec;
+use lifeboat_engine::jetstream::{Connection, RequestError};
+
+/// How long a new cluster may take to create a stream.
+const CREATED_WITHIN: Duration = Duration::from_secs(30);
+
+/// The error codes of a stream configuration that no further attempt can create: a bad request, invalid JSON, an invalid
+/// configuration, and overlapping subjects.
+const INVALID_STREAM: [u32; 4] = [10003, 10025, 10052, 10065];
+/// The status of a request that is wrong in itself.
+const BAD_REQUEST: u16 = 400;
+
+type Config = Map<String, Value>;
+
+/// Creates the streams that no step creates, and records what the drill does not judge.
+pub(crate) async fn create_streams(context: &DrillContext<'_>) -> Result<(), String> {
+    for text in context.setup.out_of_scope() {
+        record(context, AccountFact::OutOfScope { text });
+    }
+    let connection = context.recorder.clients.admin();
+    for stream in (context.setup.streams.iter()).filter(|stream| !stream.details.is_later) {
+        create_stream(context, &connection, stream, CREATED_WITHIN).await?;
+    }
+    Ok(())
+}
+
+fn record(context: &DrillContext<'_>, fact: AccountFact) {
+    context.record(Event::Account { fact });
+}
+
+/// Creates a stream with its consumers and its standby.
+pub(crate) async fn create_stream(
+    context: &DrillContext<'_>,
+    connection: &Connection,
+    stream: &StreamSpec,
+    within: Duration,
+) -> Result<(), String> {
+    let nodes = context.setup.cluster.nodes;
+    let config = put_stream(connection, stream, nodes, within).await?;
+    if !stream.is_plain() || stream.details.unjudged.is_some() {
+        let fact = AccountFact::StreamCreated {
+            stream: stream.name.clone(),
+            config: stream.config.clone(),
+            is_judged: stream.details.unjudged.is_none(),
+        };
+        record(context, fact);
+    }
+    context.intent().create_stream(&stream.name, config);
+    for name in stream.initial_consumers() {
+        add_consumer(context, connection, (stream, name), within).await?;
+    }
+    if let Some(cluster) = context.clusters.standby_of(stream) {
+        create_standby(cluster, stream).await?;
+    }
+    if let Ok(publisher) = context.publisher(&stream.name) {
+        publisher.enable();
+    }
+    Ok(())
+}
+
+/// Creates a consumer of a stream.
+pub(crate) async fn add_consumer(
+    context: &DrillContext<'_>,
+    connection: &Connection,
+    (stream, name): (&StreamSpec, &str),
+    within: Duration,
+) -> Result<(), String> {
+    let fields = stream.consumer_fields(name);
+    let rules = ConsumerRules(&fields);
+    let create = || async {
+        let config = Value::Object(fields.clone());
+        connection.create_consumer(&stream.name, &config).await?;
+        let created = connection.consumer(&stream.name, name).info().await?;
+        // Later messages were stored after the consumer had chosen its start.
+        let starts_after = match rules.deliver_policy() {
+            "new" | "last" | "last_per_subject" => {
+                connection.stream_info(&stream.name).await?.state.last_seq
+            }
+            _ => rules.skipped_sequences(),
+        };
+        Ok((created.config, starts_after))
+    };
+    // Servers also respond with this status while they cannot place a consumer.
+    let is_invalid = |error: &RequestError| {
+        stream.has_settings(name)
+            && matches!(error, RequestError::Rejected { code: BAD_REQUEST, description, .. }
+                if !description.contains("peers") && !description.contains("insufficient"))
+    };
+    let created = repeat(within, create, is_invalid).await;
+    let (config, starts_after) = created.map_err(|error| {
+        format!(
+            "consumer {name} of {} was not created: {error}",
+            stream.name
+        )
+    })?;
+    (context.intent()).create_consumer(&stream.name, name, config);
+    if !stream.is_plain() {
+        let fact = AccountFact::ConsumerCreated {
+            stream: stream.name.clone(),
+            consumer: name.to_owned(),
+            config: fields,
+            starts_after,
+            is_external: stream.external_consumers.iter().any(|one| one == name),
+        };
+        record(context, fact);
+    }
+    Ok(())
+}
+
+/// Repeats a request, because a new cluster may need several attempts.
+async fn repeat<T, F: Future<Output = Result<T, RequestError>>>(
+    within: Duration,
+    request: impl Fn() -> F,
+    is_final: impl Fn(&RequestError) -> bool,
+) -> Result<T, String> {
+    let response = until(within, || async {
+        match request().await {
+            Err(error) if !is_final(&error) => Probe::Pending(error.to_string()),
+            response => Probe::Ready(response.map_err(|error| error.to_string())),
+        }
+    });
+    response.await.map_err(|timed_out| timed_out.to_string())?
+}
+
+/// Creates a stream in a cluster with that many nodes. Returns its configuration with the defaults of the server.
+async fn put_stream(
+    connection: &Connection,
+    stream: &StreamSpec,
+    nodes: usize,
+    within: Duration,
+) -> Result<Config, String> {
+    let is_invalid = |error: &RequestError| {
+        (error.err_code()).is_some_and(|code| INVALID_STREAM.contains(&code))
+    };
+    let created = repeat(
+        within,
+        || try_put_stream(connection, stream, nodes),
+        is_invalid,
+    )
+    .await;
+    created.map_err(|error| format!("stream {} was not created: {error}", stream.name))
+}
+
+/// Creates the mirror of a stream in the recovery cluster.
+async fn create_standby(cluster: &Cluster, stream: &StreamSpec) -> Result<(), String> {
+    let mut standby = stream.clone();
+    standby.nodes.clear();
+    standby.config.remove("subjects");
+    // The other cluster has other nodes.
+    standby.config.remove("placement");
+    let mirror = upstream_in_first_cluster(&stream.name);
+    standby.config.insert(String::from("mirror"), mirror);
+    let connection = connect(cluster, cluster.client_urls()).await?;
+    let created = put_stream(&connection, &standby, cluster.nodes().len(), CREATED_WITHIN).await;
+    created
+        .map(drop)
+        .map_err(|error| format!("in the recovery cluster, {error}"))
+}
+
+async fn try_put_stream(
+    connection: &Connection,
+    stream: &StreamSpec,
+    nodes: usize,
+) -> Result<Config, RequestError> {
+    // Servers of 2.12.1 and 2.12.2 that are killed soon after an update delete the stream (fixed in 2.12.3). Without a
+    // choice of nodes, none is needed.
+    let config = if stream.nodes.is_empty() || stream.nodes.len() == nodes {
+        connection
+            .put_stream(&stream.name, &stream.config, true)
+            .await?
+    } else {
+        // The placement only chooses the first nodes. It must not restrict which nodes replace them.
+        let mut placed = stream.config.clone();
+        let placement = placed.entry("placement").or_insert_with(|| json!({}));
+        let mut tags = placement["tags"].as_array().cloned().unwrap_or_default();
+        tags.push(json!(placement_tag(&stream.name)));
+        if let Value::Object(placement) = placement {
+            placement.insert(String::from("tags"), Value::Array(tags));
+        }
+        let placed = Value::Object(placed);
+        connection.create_stream(&stream.name, &placed).await?;
+        let updated = connection.put_stream(&stream.name, &stream.config, false);
+        updated.await?
+    };
+    Ok(config)
+}

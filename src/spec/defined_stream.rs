@@ -1,0 +1,334 @@
+//! Adapts the streams of `definitions` to a drill, and names what the drill cannot judge.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Map, Value, json};
+
+use super::at::{At, Result};
+use super::cluster::ClusterSpec;
+use super::consumer::ConsumerSettings;
+use super::definitions::{Definitions, Paths};
+use super::object_bucket::OBJECT_BUCKET;
+use super::stream::{StreamSpec, StreamTable};
+use super::subjects::{Subjects, is_reserved};
+use crate::model::{Routing, StreamSource, Transform, intersection};
+use lifeboat_archive::model::{group_upstreams_first, upstreams};
+
+type Config = Map<String, Value>;
+
+/// The number of keys that the workload puts into a defined key-value bucket.
+const BUCKET_KEYS: u64 = 100;
+/// The part of `max_msg_size` that the workload's headers need, without the name of the stream.
+const HEADER_BYTES: u64 = 256;
+
+/// What a stream has beyond a name, subjects and plain consumers.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct StreamDetails {
+    pub(crate) is_defined: bool,
+    /// Whether a step creates it.
+    pub(crate) is_later: bool,
+    /// The subjects that the workload publishes to in turn. Empty if the first subject of the stream is enough.
+    pub(crate) subjects: Vec<String>,
+    /// The largest payload that the stream and its copies accept.
+    pub(crate) max_payload: Option<usize>,
+    pub(crate) routing: Routing,
+    pub(super) consumers: BTreeMap<String, ConsumerSettings>,
+    /// Why its messages are not checked.
+    pub(crate) unjudged: Option<String>,
+    /// What else the drill leaves out or changes.
+    pub(super) notes: Vec<String>,
+}
+
+impl StreamSpec {
+    /// Whether the checkers need nothing but its [`crate::checker::StreamRules`].
+    pub(crate) fn is_plain(&self) -> bool {
+        let details = &self.details;
+        !details.is_defined
+            && !details.is_later
+            && details.consumers.is_empty()
+            && details.routing.is_identity()
+            && self.external_consumers.is_empty()
+    }
+
+    /// Describes what the drill does not judge.
+    pub(crate) fn out_of_scope(&self) -> Vec<String> {
+        let unjudged = self.details.unjudged.iter();
+        let unjudged = unjudged.map(|reason| format!("its messages are not checked: {reason}"));
+        let notes = unjudged.chain(self.details.notes.iter().cloned());
+        (notes.map(|note| format!("stream {}: {note}", self.name))).collect()
+    }
+
+    /// Describes where its messages come from, and who reads its consumers.
+    pub(crate) fn summary(&self) -> String {
+        let keys = self
+            .keys
+            .map(|keys| format!("{}0 to {}", self.subject, keys - 1));
+        let subjects: Vec<_> = keys
+            .into_iter()
+            .chain(self.details.subjects.clone())
+            .collect();
+        let parts = [
+            ("the workload publishes to", &subjects[..]),
+            ("it copies", self.source.upstreams()),
+            ("the workload reads", &self.consumers),
+            ("idle:", &self.idle_consumers),
+            ("left to other clients:", &self.external_consumers),
+        ];
+        let parts = parts.iter().filter(|(_, names)| !names.is_empty());
+        let parts = parts.map(|(text, names)| format!("{text} {}", names.join(", ")));
+        let all: Vec<_> = [self.name.clone()].into_iter().chain(parts).collect();
+        all.join("; ")
+    }
+
+    /// Whether it reserves more than the servers of a drill may have.
+    pub(crate) fn reserves_storage(&self) -> bool {
+        self.details.is_defined && limit(&self.config, "max_bytes").is_some()
+    }
+
+    /// Leaves the stream to other clients: it is only created and compared.
+    pub(super) fn leave_unjudged(&mut self, reason: String) {
+        // The probe message of a stream without acknowledgements is looked up instead.
+        let first = subjects_of(&self.config).next();
+        let can_probe = is_set(&self.config, "no_ack")
+            && self.source.is_published()
+            && first.is_some_and(|first| !is_reserved(first) && !first.starts_with(['*', '>']));
+        self.expect.no_probe |= !can_probe;
+        self.source = StreamSource::Sources(Vec::new());
+        self.external_consumers.append(&mut self.consumers);
+        self.external_consumers.append(&mut self.idle_consumers);
+        self.details.unjudged = Some(reason);
+    }
+
+    /// Why the checkers cannot judge its messages, as far as its own configuration shows.
+    pub(super) fn obstacle(&self, definitions: &Definitions) -> Option<String> {
+        let (config, is_published) = (&self.config, self.source.is_published());
+        let is_consumed = config.get("retention").is_some_and(|one| one != "limits");
+        let mut defined = definitions.streams.values();
+        let is_copied = defined.any(|one| upstreams(&one.config).any(|name| name == self.name));
+        let reason = if is_published && is_set(config, "no_ack") {
+            "it acknowledges no message (no_ack)"
+        } else if !self.details.routing.is_supported() {
+            "a subject transform has another function than wildcard and partition"
+        } else if !self.details.is_defined {
+            return None;
+        } else if is_published && subjects_of(config).all(is_reserved) {
+            "only servers publish to its subjects"
+        } else if is_set(config, "allow_msg_counter") {
+            "it stores counters"
+        } else if is_set(config, "discard_new_per_subject") {
+            "it rejects further messages of a subject (discard_new_per_subject)"
+        } else if self.source == StreamSource::Objects && limit(config, "max_age").is_some() {
+            "its objects expire"
+        } else if self.details.max_payload == Some(0) {
+            "max_msg_size leaves no room for the headers of the workload"
+        } else if is_consumed
+            && self.all_consumers().next().is_none()
+            && (is_copied || config["retention"] == "interest")
+        {
+            "without a consumer, consumed and lost messages look the same"
+        } else {
+            let mut streams = definitions.streams.iter();
+            let (name, _) = streams.find(|(_, other)| republishes_to(&other.config, config))?;
+            return Some(format!("{name} republishes messages to it"));
+        };
+        Some(reason.to_owned())
+    }
+}
+
+fn is_set(config: &Config, field: &str) -> bool {
+    config.get(field) == Some(&Value::Bool(true))
+}
+
+fn limit(config: &Config, field: &str) -> Option<u64> {
+    config.get(field)?.as_u64().filter(|number| *number > 0)
+}
+
+pub(super) fn subjects_of(config: &Config) -> impl Iterator<Item = &str> {
+    let subjects = config.get("subjects").and_then(Value::as_array);
+    subjects.into_iter().flatten().filter_map(Value::as_str)
+}
+
+fn republishes_to(from: &Config, to: &Config) -> bool {
+    let republish = from.get("republish").filter(|one| one.is_object());
+    let results = republish.map(|republish| Transform::of(republish).results());
+    results.is_some_and(|all| subjects_of(to).any(|one| intersection(&all, one).is_some()))
+}
+
+/// The mirror and the sources of a configuration.
+fn upstream_entries(config: &mut Config) -> impl Iterator<Item = &mut Config> {
+    let fields = config.iter_mut();
+    let entries = fields.flat_map(|(field, value)| match (field.as_str(), value) {
+        ("sources", Value::Array(sources)) => sources.iter_mut().collect(),
+        ("mirror", mirror) => vec![mirror],
+        _ => Vec::new(),
+    });
+    entries.filter_map(Value::as_object_mut)
+}
+
+/// Resolves the tables and the defined streams, upstreams first.
+pub(crate) fn resolve_streams(
+    tables: &[StreamTable],
+    defined: Option<(&At<Paths>, &Definitions)>,
+    (cluster, recovery): (&ClusterSpec, Option<&ClusterSpec>),
+    expected_replicas: Option<u64>,
+) -> Result<Vec<StreamSpec>> {
+    let none = Definitions::default();
+    let definitions = defined.map_or(&none, |(_, definitions)| definitions);
+    let implied = defined.iter().flat_map(|(paths, definitions)| {
+        let names = definitions.streams.keys();
+        let names = names.filter(|name| tables.iter().all(|table| *table.name != **name));
+        names.map(|name| StreamTable::named(paths.with(name.clone())))
+    });
+    let implied: Vec<_> = implied.collect();
+    let empty = Config::new();
+    let all = implied.iter().chain(tables).map(|table| {
+        let defined = definitions.streams.get(&*table.name);
+        (table, defined.map_or(&empty, |defined| &defined.config))
+    });
+    let (own, copies): (Vec<_>, Vec<_>) =
+        all.partition(|(_, config)| upstreams(config).next().is_none());
+    let copies = group_upstreams_first(copies, |(table, config)| (table.name.as_str(), config));
+    let mut streams = Vec::new();
+    for (table, _) in own.into_iter().chain(copies.into_iter().flatten()) {
+        let stream = table.resolve(cluster, &streams, expected_replicas, definitions)?;
+        table.check_standby(&stream, recovery)?;
+        streams.push(stream);
+    }
+    Ok(streams)
+}
+
+/// Removes what has no meaning in the cluster of a drill.
+pub(super) fn adapt(config: &Config, cluster: &ClusterSpec, notes: &mut Vec<String>) -> Config {
+    let mut config = config.clone();
+    config.retain(|_, value| !value.is_null());
+    if config.remove("sealed") == Some(Value::Bool(true)) {
+        notes.push(String::from("it is not sealed, because it starts empty"));
+    }
+    for upstream in upstream_entries(&mut config) {
+        let starts = ["opt_start_seq", "opt_start_time"].map(|field| upstream.remove(field));
+        if (starts.iter().flatten()).any(|start| !start.is_null() && start != 0) {
+            let name = upstream.get("name").and_then(Value::as_str).unwrap_or("?");
+            notes.push(format!("it copies {name} from its first message"));
+        }
+    }
+    if let Some(Value::Object(mut placement)) = config.remove("placement") {
+        placement.remove("preferred");
+        if let Some(Value::String(name)) = placement.remove("cluster") {
+            if cluster.regions.iter().any(|(region, _)| *region == name) {
+                placement.insert(String::from("cluster"), json!(name));
+            } else if !name.is_empty() {
+                notes.push(format!(
+                    "its placement in cluster {name} is left out; to test it, add a region of that name"
+                ));
+            }
+        }
+        if let Some(Value::Array(tags)) = placement.get_mut("tags") {
+            tags.retain(|tag| {
+                let tag = tag.as_str().unwrap_or_default();
+                let mut known = cluster.tags.iter().flatten();
+                let is_known = known.any(|known| known.eq_ignore_ascii_case(tag));
+                if !is_known {
+                    notes.push(format!(
+                        "its placement tag {tag} is left out; to test it, add it to `tags` of [cluster]"
+                    ));
+                }
+                is_known
+            });
+        }
+        placement.retain(|_, value| !value.is_null() && *value != json!([]));
+        if !placement.is_empty() {
+            config.insert(String::from("placement"), Value::Object(placement));
+        }
+    }
+    config
+}
+
+impl StreamTable {
+    /// Resolves where the messages of a defined stream come from.
+    pub(super) fn defined_source(
+        &self,
+        earlier: &[StreamSpec],
+        config: &mut Config,
+        details: &mut StreamDetails,
+    ) -> Result<(StreamSource, Subjects)> {
+        if self.mirror.is_some() || self.sources.is_some() {
+            let message =
+                "the definitions state what this stream copies: remove `mirror` and `sources`";
+            return Err(self.name.error(message));
+        }
+        let overhead = HEADER_BYTES + 2 * self.name.len() as u64;
+        let room = limit(config, "max_msg_size").map(|size| size.saturating_sub(overhead));
+        details.max_payload = room.and_then(|bytes| usize::try_from(bytes).ok());
+        if let Some(subjects) = &self.subjects {
+            config.insert(String::from("subjects"), json!(**subjects));
+        }
+        let is_copy = upstream_entries(config).next().is_some();
+        let is_bucket = |name: &str, subject: &str| {
+            self.name.starts_with(name) && subjects_of(config).any(|one| one.starts_with(subject))
+        };
+        let (is_objects, is_keys) = (is_bucket(OBJECT_BUCKET, "$O."), is_bucket("KV_", "$KV."));
+        if self.objects && !is_objects {
+            return Err(self
+                .name
+                .error("the definition is no object bucket: remove `objects`"));
+        }
+        if let Some(keys) = self.keys.as_ref().filter(|_| is_copy || is_objects) {
+            return Err(keys.error("the workload does not publish to this stream: remove `keys`"));
+        }
+        if is_copy {
+            return Ok((copied_source(earlier, config, details), Subjects::default()));
+        }
+        if is_objects {
+            let note = "its content is checked only by the steps `put_objects` and `read_objects`";
+            details.notes.push(note.to_owned());
+            return Ok((StreamSource::Objects, Subjects::default()));
+        }
+        if subjects_of(config).next().is_none() {
+            config.insert(String::from("subjects"), json!([*self.name]));
+        }
+        let all = (self.name).with(subjects_of(config).map(str::to_owned).collect());
+        let has_keys = is_keys && subjects_of(config).all(|one| one.ends_with('>'));
+        let keys = has_keys.then(|| self.name.with(BUCKET_KEYS));
+        let subjects = Subjects::of(&all, self.keys.as_ref().or(keys.as_ref()))?;
+        Ok((StreamSource::Publishers, subjects))
+    }
+}
+
+/// Resolves the upstreams of a mirror or a stream with sources.
+fn copied_source(
+    earlier: &[StreamSpec],
+    config: &mut Config,
+    details: &mut StreamDetails,
+) -> StreamSource {
+    let (mut names, mut absent): (Vec<String>, Vec<String>) = Default::default();
+    for upstream in upstream_entries(config) {
+        let name = upstream.get("name").and_then(Value::as_str).unwrap_or("?");
+        let spec = earlier.iter().find(|stream| stream.name == name);
+        if upstream.get("external").is_some_and(|one| !one.is_null()) {
+            absent.push(format!("{name} is in another account or domain"));
+        } else if spec.is_none() {
+            absent.push(format!("{name} is not defined before it"));
+        } else if spec.is_some_and(|spec| !spec.source.is_published()) {
+            details.unjudged = Some(format!(
+                "the workload does not publish to its upstream {name}"
+            ));
+        } else if !names.iter().any(|known| known == name) {
+            names.push(name.to_owned());
+        }
+    }
+    if names.is_empty() && !absent.is_empty() {
+        let reason = format!("its upstream {}", absent.join(", and "));
+        details.unjudged.get_or_insert(reason);
+    } else if details.unjudged.is_none() {
+        let absent = absent.iter();
+        (details.notes).extend(absent.map(|why| format!("one source is not checked: {why}")));
+        if subjects_of(config).next().is_some() {
+            let note = "the workload reaches it only through its sources, not its own subjects";
+            details.notes.push(note.to_owned());
+        }
+    }
+    match names.first() {
+        Some(name) if config.contains_key("mirror") => StreamSource::Mirror(name.clone()),
+        Some(_) | None => StreamSource::Sources(names),
+    }
+}

@@ -1,0 +1,146 @@
+//! `definitions`: streams and consumers from the user's files.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::fmt;
+use std::path::Path;
+
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use serde::de::value::SeqAccessDeserializer;
+use serde::de::{SeqAccess, Visitor};
+use serde::{Deserialize, Deserializer, Serialize};
+use serde_json::{Map, Value, json};
+
+use super::at::{At, Result};
+use lifeboat_archive::model::Digest;
+use lifeboat_archive::{files, is_valid_name};
+use lifeboat_engine::config_files::read_all;
+
+/// The copy of the definitions in the artifacts of a run. The scenario there uses it instead of its paths.
+pub(crate) const DEFINITIONS_COPY: &str = "scenario-definitions.json";
+
+/// A path, or a list of paths.
+#[derive(Debug, Clone)]
+pub(crate) struct Paths(Vec<String>);
+
+/// The streams and consumers of the user's files.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Definitions {
+    pub(super) streams: BTreeMap<String, DefinedStream>,
+    /// What the files lack, such as consumers that a backup could not save.
+    pub(crate) missing: Vec<String>,
+    /// Skipped files, and fields that needed an interpretation.
+    #[serde(skip)]
+    pub(crate) notes: Vec<String>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct DefinedStream {
+    pub(super) config: Map<String, Value>,
+    pub(super) consumers: BTreeMap<String, Map<String, Value>>,
+}
+
+impl Definitions {
+    /// Reads the definitions of a scenario file.
+    pub(crate) fn read(paths: &At<Paths>, scenario: &Path, directory: &Path) -> Result<Self> {
+        // Artifacts can come from another person, whose paths mean nothing here.
+        let is_in_artifacts = scenario.ends_with("scenario.toml")
+            && [DEFINITIONS_COPY, "history.jsonl"]
+                .iter()
+                .any(|name| directory.join(name).exists());
+        let read = match is_in_artifacts {
+            true => Self::read_copy(directory),
+            false => Self::read_files(paths, directory),
+        };
+        read.map_err(|reason| paths.error(format!("definitions: {reason}")))
+    }
+
+    fn read_copy(directory: &Path) -> Result<Self, String> {
+        let failed = |error: &dyn fmt::Display| format!("{DEFINITIONS_COPY} of this run: {error}");
+        let path = files::resolve_inside(directory, DEFINITIONS_COPY);
+        let content = path.and_then(|path| files::read(&path));
+        let content = content.map_err(|error| failed(&error))?;
+        let copy: Self = serde_json::from_slice(&content).map_err(|error| failed(&error))?;
+        let consumers = copy.streams.values().flat_map(|one| one.consumers.keys());
+        if !(copy.streams.keys().chain(consumers)).all(|name| is_valid_name(name)) {
+            return Err(failed(&"a stream or consumer has an invalid name"));
+        }
+        Ok(copy)
+    }
+
+    fn read_files(paths: &Paths, directory: &Path) -> Result<Self, String> {
+        if paths.0.is_empty() || paths.0.iter().any(String::is_empty) {
+            return Err(String::from("expected a path, such as \"streams/\""));
+        }
+        let paths: Vec<_> = paths.0.iter().map(|path| directory.join(path)).collect();
+        let saved = read_all(&paths).map_err(|error| error.to_string())?;
+        let streams = saved.streams().map(|(name, config)| {
+            let consumers = BTreeMap::new();
+            (name.to_owned(), DefinedStream { config, consumers })
+        });
+        let mut streams: BTreeMap<_, _> = streams.collect();
+        for (stream, name, config) in saved.consumers() {
+            let Some(defined) = streams.get_mut(stream) else {
+                return Err(format!(
+                    "consumer {name} belongs to stream {stream}, which no file defines; add its file"
+                ));
+            };
+            // Servers create these for mirrors and sources.
+            let is_set = |field: &&str| config.get(*field) == Some(&Value::Bool(true));
+            if !["direct", "sourcing"].iter().any(is_set) {
+                defined.consumers.insert(name.to_owned(), config);
+            }
+        }
+        Ok(Self {
+            streams,
+            missing: saved.missing,
+            notes: saved.notes,
+        })
+    }
+
+    /// The digest of the streams and consumers. The names and the layout of the files do not change it.
+    pub(crate) fn digest(&self) -> Digest {
+        let mut streams = json!(self.streams);
+        streams.sort_all_objects();
+        Digest::of(streams.to_string().as_bytes())
+    }
+}
+
+impl<'de> Deserialize<'de> for Paths {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        struct OneOrMore;
+
+        impl<'de> Visitor<'de> for OneOrMore {
+            type Value = Paths;
+
+            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                f.write_str("a path, or a list of paths")
+            }
+
+            fn visit_str<E>(self, path: &str) -> Result<Paths, E> {
+                Ok(Paths(vec![path.to_owned()]))
+            }
+
+            fn visit_seq<A: SeqAccess<'de>>(self, paths: A) -> Result<Paths, A::Error> {
+                Vec::deserialize(SeqAccessDeserializer::new(paths)).map(Paths)
+            }
+        }
+
+        deserializer.deserialize_any(OneOrMore)
+    }
+}
+
+impl JsonSchema for Paths {
+    fn inline_schema() -> bool {
+        true
+    }
+
+    fn schema_name() -> Cow<'static, str> {
+        Cow::Borrowed("Paths")
+    }
+
+    fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        let path = json!({ "type": "string", "title": "path" });
+        json_schema!({ "anyOf": [path, { "type": "array", "items": path }] })
+    }
+}
