@@ -17,6 +17,7 @@ mod compat;
 mod config_files;
 mod connect;
 mod containers;
+mod definitions;
 mod docs;
 mod drills;
 mod explore;

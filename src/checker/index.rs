@@ -54,6 +54,7 @@ impl<'a> HistoryIndex<'a> {
         for (number, timed) in events.iter().enumerate() {
             index.add(number, timed.at_us, &timed.event);
         }
+        (index.streams.values_mut()).for_each(StreamIndex::measure_outside_restore);
         index
     }
 
@@ -197,6 +198,7 @@ impl<'a> HistoryIndex<'a> {
                     start: number,
                     end: None,
                     backup,
+                    outside: None,
                 };
                 self.stream(stream).restores.push(restore);
             }
@@ -205,6 +207,7 @@ impl<'a> HistoryIndex<'a> {
                     restore.end = Some(number);
                 }
             }
+            Event::Outside { stream, operation } => self.add_outside(number, stream, operation),
             Event::StreamPurged { stream, below } => {
                 self.stream(stream).purges.push((number, *below));
             }
@@ -357,7 +360,7 @@ impl<'a> HistoryIndex<'a> {
         }
     }
 
-    fn stream(&mut self, name: &'a str) -> &mut StreamIndex<'a> {
+    pub(super) fn stream(&mut self, name: &'a str) -> &mut StreamIndex<'a> {
         let stream = self.streams.entry(name).or_default();
         stream.name = name;
         stream

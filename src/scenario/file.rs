@@ -1,5 +1,6 @@
 //! Loads scenario files. All names, numbers and times are checked before a drill starts.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -9,8 +10,8 @@ use serde::Deserialize;
 
 use super::upgrade::{self, Upgraded};
 use crate::spec::{
-    At, ClusterTable, Diagnostic, Effects, ExpectTable, Expectations, MAX_REPLICAS, Result, Scope,
-    Setup, SpecError, StreamTable, WorkloadTable,
+    At, ClusterTable, ContextTarget, Diagnostic, Effects, ExpectTable, Expectations, MAX_REPLICAS,
+    Result, Scope, Setup, SpecError, StreamTable, WorkloadTable, resolve_contexts,
 };
 use crate::spec::{Definitions, Paths, resolve_streams};
 use crate::steps::Step;
@@ -34,6 +35,9 @@ struct File {
     /// What `definitions` has read.
     #[serde(skip)]
     defined: Option<Arc<Definitions>>,
+    /// Contexts of the `nats` CLI that commands use, such as `{ prod = "streams", sys = "system" }`
+    #[serde(default)]
+    contexts: BTreeMap<At<String>, ContextTarget>,
     /// The cluster
     #[serde(default)]
     cluster: ClusterTable,
@@ -97,8 +101,16 @@ pub fn load(path: &Path, text: &str) -> std::result::Result<Scenario, Diagnostic
     read(path, text, false, None)
 }
 
-/// Loads a scenario to which steps are still added. Its definitions are read only if they are not known yet.
-pub(super) fn load_unfinished(
+/// Loads a scenario to which steps are still added.
+pub(crate) fn load_unfinished(
+    path: &Path,
+    text: &str,
+) -> std::result::Result<Scenario, Diagnostic> {
+    reload_unfinished(path, text, None)
+}
+
+/// Like [`load_unfinished`]. The definitions are read only if they are not known yet.
+pub(super) fn reload_unfinished(
     path: &Path,
     text: &str,
     defined: Option<Arc<Definitions>>,
@@ -195,6 +207,7 @@ impl File {
         )?;
         Ok(Setup {
             cluster,
+            contexts: resolve_contexts(&self.contexts, recovery.is_some())?,
             recovery_cluster: recovery,
             streams,
             definitions: self.defined.clone(),

@@ -7,7 +7,7 @@ use std::time::Duration;
 use toml::{Table, Value};
 
 use super::catalog::Source;
-use super::file::{Scenario, load, load_unfinished};
+use super::file::{Scenario, load, reload_unfinished};
 use crate::spec::{Definitions, Diagnostic, NodeSelector};
 use crate::steps::Step;
 
@@ -158,14 +158,14 @@ impl ScenarioRecorder {
     /// # Errors
     /// If the text is not a valid scenario.
     pub fn start(path: &Path, text: &str) -> Result<(Self, Vec<String>), Diagnostic> {
-        let scenario = load_unfinished(path, text, None)?;
+        let scenario = reload_unfinished(path, text, None)?;
         let definitions = scenario.setup.definitions.clone();
         let text = scenario.upgraded.as_ref().map_or(text, |file| &file.text);
         let mut parts = Parts::of_text(text);
         // Tables in other notations lose their layout.
         let head = parts.head.concat();
         let is_complete = parts.planned.len() == scenario.steps.len()
-            && load_unfinished(
+            && reload_unfinished(
                 path,
                 &format!("{head}\n{}", parts.expect),
                 definitions.clone(),
@@ -190,7 +190,7 @@ impl ScenarioRecorder {
     /// # Errors
     /// If the scenario is invalid.
     pub fn scenario(&self) -> Result<Scenario, Diagnostic> {
-        load_unfinished(&self.path, &self.text(), self.definitions.clone())
+        reload_unfinished(&self.path, &self.text(), self.definitions.clone())
     }
 
     /// The scenario with its text, as a drill runs it.

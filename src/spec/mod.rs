@@ -5,6 +5,7 @@ mod at;
 mod cluster;
 mod cluster_plan;
 mod consumer;
+mod contexts;
 mod defined_stream;
 mod definitions;
 mod diagnostic;
@@ -25,6 +26,7 @@ pub(crate) use cluster::{ClusterSpec, ClusterTable};
 #[cfg(test)]
 pub(crate) use cluster_plan::StateChange;
 pub(crate) use cluster_plan::{ClusterPlan, PlannedState, PlannedStep};
+pub(crate) use contexts::{ContextTarget, resolve_contexts};
 pub(crate) use defined_stream::resolve_streams;
 pub(crate) use definitions::{DEFINITIONS_COPY, Definitions, Paths};
 pub(crate) use diagnostic::Diagnostic;
@@ -37,6 +39,7 @@ pub(crate) use stream_config::{Config, Place, config_fields, fields_of};
 pub(crate) use values::{ServerVersion, Size, Time, Within};
 pub(crate) use workload::{Workload, WorkloadTable};
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -54,6 +57,8 @@ pub struct Setup {
     pub workload: Workload,
     /// The directory of the scenario file. Its paths and commands start there.
     pub directory: PathBuf,
+    /// The contexts of commands, by name.
+    pub contexts: BTreeMap<String, ContextTarget>,
 }
 
 impl Setup {
