@@ -41,9 +41,10 @@ fn findings(run: &Value) -> String {
     lines.collect::<Vec<_>>().join("\n")
 }
 
-fn digest(lifeboat: &Lifeboat, scenario: &str) -> Value {
+fn digest(lifeboat: &Lifeboat, scenario: &str) -> String {
     let called = lifeboat.call(&["drill", "list", scenario, "--json"]);
-    called.expect_code(0).json()[0]["digest"].clone()
+    let digest = &called.expect_code(0).json()[0]["digest"];
+    digest.as_str().unwrap().to_owned()
 }
 
 /// A recorded run, which can be checked again without some of its events.
@@ -128,6 +129,7 @@ fn healthy_drill_passes_and_each_removed_message_is_found() {
     let lifeboat = Lifeboat::new();
     let scenario = example(&lifeboat);
     let checked = lifeboat.call(&["drill", "check", &scenario]).expect_code(0);
+    let original = digest(&lifeboat, &scenario);
     let run = run(&lifeboat, &scenario, 0);
     for text in [
         "stream METRICS: its messages are not checked: it acknowledges no message",
@@ -146,10 +148,7 @@ fn healthy_drill_passes_and_each_removed_message_is_found() {
         .path()
         .join(run["artifacts"].as_str().unwrap());
     let copy = artifacts.join("scenario.toml");
-    assert_eq!(
-        digest(&lifeboat, copy.to_str().unwrap()),
-        run["drill_digest"]
-    );
+    assert_eq!(digest(&lifeboat, copy.to_str().unwrap()), original);
 
     let recording = Recording::of(&artifacts);
     assert_eq!(recording.failures(&recording.events), []);
@@ -181,13 +180,14 @@ fn consumer_that_is_created_again_for_new_messages_skips_the_others() {
     let lifeboat = Lifeboat::new();
     let text = r#"
         cluster = { nodes = 1 }
+        recovery_cluster = { nodes = 1 }
         workload = { rate = 0 }
-        expect = { lost = "nothing" }
+        expect = { lost = "after-backup" }
         step = [
           { save_config = { as = "saved" } },
-          { stop = { node = "n1" } },
-          { corrupt = { node = "n1", stream = "S", what = "consumers", how = "remove" } },
-          { start = { node = "n1" } },
+          { kill_all = {} },
+          { fail_over = {} },
+          { promote = { mirror = "S" } },
           { publish = { stream = "S", messages = 100 } },
           { apply_config = { from = "saved" } },
           { publish = { stream = "S", messages = 100 } },
@@ -195,6 +195,7 @@ fn consumer_that_is_created_again_for_new_messages_skips_the_others() {
         [[stream]]
         name = "S"
         subjects = ["s.*"]
+        standby = true
         consumers = [
           { name = "all", filter_subject = "s.a" },
           { name = "new", filter_subject = "s.a", deliver_policy = "new", ack_policy = "none" },

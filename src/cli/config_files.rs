@@ -42,7 +42,7 @@ pub(crate) struct ConfigSave {
 
 #[derive(Debug, Args)]
 pub(crate) struct ConfigApply {
-    /// Directory of `config save`, or of `nats backup` before 2022
+    /// Directory or file with configurations: of `config save`, the nats CLI or NACK, or a backup
     pub directory: PathBuf,
     /// Update existing streams and consumers that differ
     #[arg(long)]

@@ -106,13 +106,12 @@ async fn wait_until_equal(context: &DrillContext<'_>, stream: &StreamSpec) -> bo
         Probe::Ready(()) => replicas_equal(context.cluster(), name).await,
         pending @ Probe::Pending(_) => pending,
     };
-    let is_consumed = stream.retention.policy != RetentionPolicy::Limits
-        && !stream.consumers.is_empty()
-        && stream.idle_consumers.is_empty()
-        && stream.external_consumers.is_empty();
+    let is_consumed =
+        stream.retention.policy != RetentionPolicy::Limits && !stream.consumers.is_empty();
     // A work queue keeps the messages that match no filter.
-    let can_keep = stream.retention.policy == RetentionPolicy::WorkQueue
-        && stream.consumers.iter().any(|name| stream.is_filtered(name));
+    let can_keep = stream.all_consumers().count() > stream.consumers.len()
+        || stream.retention.policy == RetentionPolicy::WorkQueue
+            && stream.consumers.iter().any(|name| stream.is_filtered(name));
     if is_consumed && !can_keep {
         wait_until_consumed(context, stream).await;
     }

@@ -91,10 +91,12 @@ impl Definitions {
                 defined.consumers.insert(name.to_owned(), config);
             }
         }
+        let data = saved.data_files.iter();
+        let data = data.map(|path| format!("the messages in {} are not used", path.display()));
         Ok(Self {
             streams,
+            notes: saved.notes.into_iter().chain(data).collect(),
             missing: saved.missing,
-            notes: saved.notes,
         })
     }
 

@@ -36,7 +36,7 @@ pub struct SavedConfigs {
     pub(super) streams: BTreeMap<String, Config>,
     /// The consumers, by the names of the stream and the consumer.
     pub(super) consumers: BTreeMap<(String, String), SavedConsumer>,
-    /// The files that contain the data of streams.
+    /// The files and backups that contain the data of streams.
     pub data_files: Vec<PathBuf>,
     /// Descriptions of the files that cannot be applied.
     pub missing: Vec<String>,
@@ -222,7 +222,7 @@ impl SavedConfigs {
             return Err(ConfigFilesError::InvalidFile {
                 path: path.to_owned(),
                 field: String::from("name"),
-                reason: String::from("another file in the directory has the same name"),
+                reason: String::from("another file or resource has the same name"),
             });
         }
         Ok(())
