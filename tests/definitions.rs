@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use lifeboat::checker::{FindingKind, Rules, StreamRules, check};
-use lifeboat::history::{Event, TimedEvent, read_history};
+use lifeboat::history::{AccountFact, Event, TimedEvent, read_history};
 use lifeboat::model::TestResult;
 use rstest::rstest;
 use serde_json::{Value, json};
@@ -84,8 +84,9 @@ impl Recording {
         failures.map(|finding| finding.kind).collect()
     }
 
-    /// Checks the history as if the server had skipped the third message of a consumer.
-    fn without_delivery(&self, name: &str) -> Vec<FindingKind> {
+    /// Checks the history as if the server had skipped the third message of a consumer, or had
+    /// sent it that many times in vain.
+    fn without_delivery(&self, name: &str, missed: u64) -> Vec<FindingKind> {
         let id_of = |timed: &TimedEvent| {
             if let Event::MessageDelivered {
                 consumer, message, ..
@@ -101,6 +102,48 @@ impl Recording {
         let skipped = self.events.iter().filter_map(id_of).nth(2).unwrap();
         let mut events = self.events.clone();
         events.retain(|timed| id_of(timed).as_ref() != Some(&skipped));
+        let fact = AccountFact::DeliveryGap {
+            stream: skipped.split_once('-').unwrap().0.to_owned(),
+            consumer: name.to_owned(),
+            last: 2,
+            next: Some(3 + missed),
+        };
+        let (at_us, event) = (events.last().unwrap().at_us, Event::Account { fact });
+        events.push(TimedEvent { at_us, event });
+        self.failures(&events)
+    }
+
+    /// Checks the history as if a stream had lost its first five messages.
+    fn without_prefix(&self, name: &str) -> Vec<FindingKind> {
+        let (mut events, mut sequences) = (self.events.clone(), Vec::new());
+        events.retain_mut(|timed| {
+            if let Event::ReplicaMessage {
+                stream, message, ..
+            } = &timed.event
+                && stream == name
+            {
+                sequences.push(message.sequence);
+                return sequences.len() > 5;
+            } else if let Event::ReplicaRead {
+                stream, messages, ..
+            } = &mut timed.event
+                && stream == name
+            {
+                *messages -= 5;
+            }
+            true
+        });
+        for timed in &mut events {
+            if let Event::StreamBounds {
+                stream,
+                first_sequence,
+                ..
+            } = &mut timed.event
+                && stream == name
+            {
+                *first_sequence = sequences[5];
+            }
+        }
         self.failures(&events)
     }
 
@@ -150,20 +193,43 @@ fn healthy_drill_passes_and_each_removed_message_is_found() {
     let copy = artifacts.join("scenario.toml");
     assert_eq!(digest(&lifeboat, copy.to_str().unwrap()), original);
 
-    let recording = Recording::of(&artifacts);
+    expect_defects_are_found(&Recording::of(&artifacts));
+}
+
+fn expect_defects_are_found(recording: &Recording) {
     assert_eq!(recording.failures(&recording.events), []);
     for consumer in ["billing", "dashboard", "mail", "late"] {
-        let found = recording.without_delivery(consumer);
+        let found = recording.without_delivery(consumer, 0);
         assert_eq!(found, [FindingKind::Undelivered], "{consumer}");
     }
     // These streams remove what is consumed, so a skipped message is gone.
     for consumer in ["zero", "one", "print", "scan"] {
-        let found = recording.without_delivery(consumer);
+        let found = recording.without_delivery(consumer, 0);
         assert!(
             matches!(found[..], [one] if one.id().starts_with("lost-")),
             "{consumer}: {found:?}"
         );
     }
+    for (consumer, missed, is_explained) in [
+        ("dashboard", 1, true),
+        ("one", 1, true),
+        ("billing", 4, false),
+        ("billing", 5, true),
+        ("mail", 100, false),
+    ] {
+        let found = recording.without_delivery(consumer, missed);
+        assert_eq!(found.is_empty(), is_explained, "{consumer}: {found:?}");
+    }
+    // Their limits are far away, or would leave more messages.
+    assert!(
+        recording
+            .without_prefix("ORDERS")
+            .contains(&FindingKind::LostPrefix)
+    );
+    assert_eq!(
+        recording.without_prefix("RECENT"),
+        [FindingKind::MirrorBehind]
+    );
     for (stream, subject, expected) in [
         ("ORDERS", "returns.", FindingKind::LostMiddle),
         ("EVENTS", "shard.2.", FindingKind::LostMiddle),

@@ -71,10 +71,12 @@ impl<'c, 'a> CopyLimits<'c, 'a> {
             true => (self.subjects.get(subject)).map_or(u64::MAX, |(_, oldest)| *oldest),
             false => self.oldest,
         };
+        let stored = check.replicas.values().map(|one| one.messages.len()).max();
+        let probes = check.stream_rules.source.upstreams().len();
         // The stream stays full, unless it also removes messages for other reasons.
         let is_full = |limit: u64| match check.removes_for_other_reasons() {
             true => last > limit,
-            false => last.saturating_sub(first) >= limit - 1,
+            false => (stored.unwrap_or(0) + probes) as u64 >= limit,
         };
         let by_count = retention.messages.is_some_and(is_full);
         let by_size = (retention.bytes).is_some_and(|limit| check.may_have_reached(limit));

@@ -166,7 +166,28 @@ impl<'a> StreamCheck<'a> {
     /// Whether the stream can have reached this size. It stays nearly full then, unless it also deletes messages for other
     /// reasons.
     pub(super) fn may_have_reached(&self, limit: u64) -> bool {
-        self.removes_for_other_reasons() || self.stream.bytes.is_none_or(|bytes| bytes >= limit / 2)
+        self.stream.bytes.is_none_or(|bytes| bytes >= limit / 2)
+            || self.removes_for_other_reasons()
+                && self.received_bytes.is_none_or(|bytes| bytes >= limit)
+    }
+
+    /// See [`StreamCheck::received_bytes`]. Real streams have limits that a drill never reaches, which must not explain a loss.
+    pub(super) fn most_received_bytes(&self) -> Option<u64> {
+        /// The subject, the headers and the record of a message of the workload.
+        const OVERHEAD: u64 = 1 << 10;
+        /// The default `max_payload` of servers.
+        const FOREIGN_BYTES: u64 = 1 << 20;
+        let payload = self.stream.settings.payload_bytes?;
+        let upstreams = self.stream_rules.source.upstreams().iter();
+        let upstreams = upstreams.filter_map(|name| self.index.streams.get(name.as_str()));
+        let own: u64 = (upstreams
+            .chain([self.stream])
+            .map(|one| one.sent.len() as u64))
+        .sum();
+        let (_, last) = self.bounds()?;
+        let foreign = (last.saturating_sub(own)).max(self.index.count_foreign(self.stream));
+        let own = own.saturating_mul(payload.saturating_add(OVERHEAD));
+        Some(own.saturating_add(foreign.saturating_mul(FOREIGN_BYTES.max(payload))))
     }
 
     /// Whether the stream removes messages although it is not full.

@@ -12,6 +12,7 @@ pub(crate) struct SettingsIndex<'a> {
     /// When the stream was first created.
     pub(super) created: Option<EventNumber>,
     pub(super) routing: Routing,
+    pub(super) payload_bytes: Option<u64>,
     pub(super) consumers: BTreeMap<&'a str, CreatedConsumer<'a>>,
     /// The gaps in the consumer sequences that each consumer received.
     pub(super) gaps: BTreeMap<&'a str, Vec<Gap>>,
@@ -40,10 +41,14 @@ pub(super) struct Gap {
 impl<'a> SettingsIndex<'a> {
     pub(super) fn add(&mut self, event: EventNumber, fact: &'a AccountFact) {
         if let AccountFact::StreamCreated {
-            config, is_judged, ..
+            config,
+            is_judged,
+            payload_bytes,
+            ..
         } = fact
         {
             self.created.get_or_insert(event);
+            self.payload_bytes = Some(*payload_bytes);
             (self.routing, self.is_unjudged) = (Routing::of(config), !is_judged);
         } else if let AccountFact::ConsumerCreated {
             consumer,

@@ -58,6 +58,8 @@ pub(super) struct StreamCheck<'a> {
     /// The messages that consumers can have completed without an acknowledgement, by consumer and id. Empty with limits
     /// retention.
     pub(super) consumed_without_ack: BTreeSet<(&'a str, &'a str)>,
+    /// An upper bound of the bytes that the stream has received, if it is known and the stream has a limit.
+    pub(super) received_bytes: Option<u64>,
 }
 
 /// What is wrong with a message. The text follows its id and sequence.
@@ -76,7 +78,11 @@ impl<'a> StreamCheck<'a> {
             subjects: BTreeMap::new(),
             maybe_deleted: BTreeMap::new(),
             consumed_without_ack: BTreeSet::new(),
+            received_bytes: None,
         };
+        if check.stream_rules.retention.bytes.is_some() {
+            check.received_bytes = check.most_received_bytes();
+        }
         if check.stream_rules.retention.policy != RetentionPolicy::Limits {
             check.consumed_without_ack = check.consumed_without_ack();
         }

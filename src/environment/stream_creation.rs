@@ -55,6 +55,7 @@ pub(crate) async fn create_stream(
             stream: stream.name.clone(),
             config: stream.config.clone(),
             is_judged: stream.details.unjudged.is_none(),
+            payload_bytes: context.setup.workload.payload_bytes as u64,
         };
         record(context, fact);
     }

@@ -52,6 +52,8 @@ pub enum AccountFact {
         config: Map<String, Value>,
         /// Whether its messages can be checked.
         is_judged: bool,
+        /// The most bytes in the payload of a message of the workload.
+        payload_bytes: u64,
     },
     /// A consumer of such a stream was created.
     ConsumerCreated {

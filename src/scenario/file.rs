@@ -10,10 +10,10 @@ use serde::Deserialize;
 
 use super::upgrade::{self, Upgraded};
 use crate::spec::{
-    At, ClusterTable, ContextTarget, Diagnostic, Effects, ExpectTable, Expectations, MAX_REPLICAS,
-    Result, Scope, Setup, SpecError, StreamTable, WorkloadTable, resolve_contexts,
+    At, ClusterTable, ContextTarget, Definitions, Diagnostic, Effects, ExpectTable, Expectations,
+    MAX_REPLICAS, Paths, Result, Scope, Setup, SpecError, StreamTable, WorkloadTable,
+    resolve_contexts, resolve_streams,
 };
-use crate::spec::{Definitions, Paths, resolve_streams};
 use crate::steps::Step;
 
 /// A drill: what it runs on, what happens, and the expected outcome.

@@ -16,9 +16,8 @@ use serde_json::{Map, Value};
 use super::Setup;
 use super::at::{At, Result, SpecError};
 use super::node_selector::{NodeSelector, Nodes};
-use super::stream::StreamSpec;
+use super::stream::{StreamSpec, choose_subjects};
 use super::stream_config::{Config, Place, add_retention, check_evicts_nothing, config_fields};
-use super::subjects::choose_subjects;
 use crate::model::StreamSource;
 use lifeboat_archive::model::did_you_mean;
 

@@ -1,5 +1,13 @@
 //! `[[stream]]`: the streams of a drill, and where their messages come from.
 
+mod consumer;
+mod defined;
+mod object_bucket;
+mod subjects;
+
+pub(crate) use defined::resolve_streams;
+pub(super) use subjects::choose_subjects;
+
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -7,14 +15,14 @@ use serde_json::{Map, Value, json};
 use super::MAX_REPLICAS;
 use super::at::{At, Result, SpecError};
 use super::cluster::ClusterSpec;
-use super::consumer::ConsumerEntry;
-use super::defined_stream::{StreamDetails, adapt};
 use super::definitions::Definitions;
 use super::stream_config::{Config, Place, config_fields};
 use super::stream_expect::{StreamExpectTable, StreamExpectation};
-use super::subjects::{MAX_KEYS, Subjects};
 use crate::model::{Routing, StreamSource};
+use consumer::ConsumerEntry;
+use defined::{StreamDetails, adapt};
 use lifeboat_archive::model::{Retention, did_you_mean};
+use subjects::{MAX_KEYS, Subjects};
 
 /// A stream. Its messages come from the workload, from steps, or from other streams.
 #[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
@@ -23,17 +31,17 @@ pub(crate) struct StreamTable {
     /// Name of the stream. If `definitions` has it, the other fields adjust it
     pub(super) name: At<String>,
     /// Subjects; publishers use the first one, or all if the stream is defined or has filters
-    pub(super) subjects: Option<At<Vec<String>>>,
+    subjects: Option<At<Vec<String>>>,
     /// Number of subjects to publish to; the first subject has to end in `*` or `>`
     #[schemars(range(min = 1, max = MAX_KEYS))]
-    pub(super) keys: Option<At<u64>>,
+    keys: Option<At<u64>>,
     /// Whether the stream is an object bucket, filled by `put_objects`
     #[serde(default)]
-    pub(super) objects: bool,
+    objects: bool,
     /// Stream to mirror
-    pub(super) mirror: Option<At<String>>,
+    mirror: Option<At<String>>,
     /// Streams to source
-    pub(super) sources: Option<At<Vec<At<String>>>>,
+    sources: Option<At<Vec<At<String>>>>,
     /// Number of replicas [default: 1]
     #[schemars(range(min = 1, max = MAX_REPLICAS))]
     replicas: Option<At<u64>>,
@@ -41,21 +49,21 @@ pub(crate) struct StreamTable {
     nodes: Option<At<Vec<At<String>>>>,
     /// Durable consumers, which the workload reads. Each is a name, or a table with `name` and other fields as the server names them
     #[serde(default)]
-    pub(super) consumers: Vec<At<ConsumerEntry>>,
+    consumers: Vec<At<ConsumerEntry>>,
     /// Durable consumers without a client
     #[serde(default)]
-    pub(super) idle_consumers: Vec<At<ConsumerEntry>>,
+    idle_consumers: Vec<At<ConsumerEntry>>,
     /// Durable consumers that your application reads; they are only created and compared
     #[serde(default)]
-    pub(super) external_consumers: Vec<At<ConsumerEntry>>,
+    external_consumers: Vec<At<ConsumerEntry>>,
     /// Mirror the stream in the recovery cluster, under the same name. Leaf nodes then connect both clusters
     standby: Option<At<bool>>,
     /// Number of replicas of the consumers [default: as the stream]
     #[schemars(range(min = 1, max = MAX_REPLICAS))]
-    pub(super) consumer_replicas: Option<At<u64>>,
+    consumer_replicas: Option<At<u64>>,
     /// Other fields of the stream configuration, as the server names them
     #[serde(default)]
-    pub(super) config: Config,
+    config: Config,
     /// The state at the end, if other clients change the stream
     #[serde(default)]
     expect: StreamExpectTable,
@@ -96,7 +104,7 @@ pub struct StreamSpec {
 
 impl StreamTable {
     /// The table of a defined stream that the scenario does not adjust.
-    pub(super) fn named(name: At<String>) -> Self {
+    fn named(name: At<String>) -> Self {
         Self {
             name,
             ..Self::default()
@@ -104,7 +112,7 @@ impl StreamTable {
     }
 
     /// Resolves the table. `expected_replicas` is the number of replicas at the end of the drill, if the scenario sets it.
-    pub(super) fn resolve(
+    fn resolve(
         &self,
         cluster: &ClusterSpec,
         earlier: &[StreamSpec],
@@ -162,11 +170,7 @@ impl StreamTable {
     }
 
     /// Checks that the stream can have a mirror in the recovery cluster.
-    pub(super) fn check_standby(
-        &self,
-        spec: &StreamSpec,
-        recovery: Option<&ClusterSpec>,
-    ) -> Result<()> {
+    fn check_standby(&self, spec: &StreamSpec, recovery: Option<&ClusterSpec>) -> Result<()> {
         let Some(standby) = self.standby.as_ref().filter(|standby| ***standby) else {
             return Ok(());
         };
@@ -306,6 +310,6 @@ fn check_upstream(name: &At<String>, earlier: &[StreamSpec]) -> Result<String> {
     Ok((**name).clone())
 }
 
-pub(super) fn as_usize(count: u64) -> usize {
+fn as_usize(count: u64) -> usize {
     usize::try_from(count).unwrap_or(usize::MAX)
 }

@@ -9,11 +9,11 @@ use serde::de::{Error as _, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use serde_json::{Map, Value, json};
 
-use super::at::{At, Result};
-use super::definitions::DefinedStream;
-use super::stream::{StreamSpec, StreamTable, as_usize};
-use super::stream_config::Config;
+use super::{StreamSpec, StreamTable, as_usize};
 use crate::model::{ConsumerRules, StreamSource};
+use crate::spec::at::{At, Result};
+use crate::spec::definitions::DefinedStream;
+use crate::spec::stream_config::Config;
 use lifeboat_archive::model::{Retention, RetentionPolicy, SubjectPattern};
 use lifeboat_engine::config_files::consumer_field;
 
@@ -239,7 +239,7 @@ impl StreamSpec {
     }
 
     /// Sets fields of a consumer, and checks that the workload can read it if it has to.
-    pub(super) fn configure_consumer(&mut self, name: &At<String>, config: &Config) -> Result<()> {
+    pub(crate) fn configure_consumer(&mut self, name: &At<String>, config: &Config) -> Result<()> {
         for (key, value) in config {
             let value = check_field(key, value);
             let value = value.map_err(|why| key.error(format!("`{key}` of {name}: {why}")))?;

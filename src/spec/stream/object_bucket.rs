@@ -2,10 +2,10 @@
 
 use serde_json::{Map, Value, json};
 
-use super::at::{At, Result, SpecError};
-use super::stream::StreamTable;
-use super::stream_config::check_evicts_nothing;
+use super::StreamTable;
 use crate::model::StreamSource;
+use crate::spec::at::{At, Result, SpecError};
+use crate::spec::stream_config::check_evicts_nothing;
 
 /// The streams of buckets with objects start with it (ADR-20).
 pub(super) const OBJECT_BUCKET: &str = "OBJ_";

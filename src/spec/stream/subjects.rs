@@ -3,14 +3,20 @@
 
 use std::collections::BTreeSet;
 
-use super::at::{At, Result};
-use super::defined_stream::subjects_of;
-use super::stream::StreamSpec;
+use serde_json::{Map, Value};
+
+use super::StreamSpec;
 use crate::model::{ConsumerRules, intersection, matches};
+use crate::spec::at::{At, Result};
 
 pub(super) const MAX_KEYS: u64 = 100_000;
 /// How many values of the wildcards are tried. A partition depends on their hash.
 const ATTEMPTS: usize = 512;
+
+pub(super) fn subjects_of(config: &Map<String, Value>) -> impl Iterator<Item = &str> {
+    let subjects = config.get("subjects").and_then(Value::as_array);
+    subjects.into_iter().flatten().filter_map(Value::as_str)
+}
 
 /// Whether a pattern belongs to the servers.
 pub(super) fn is_reserved(pattern: &str) -> bool {
@@ -109,7 +115,7 @@ impl StreamSpec {
 }
 
 /// Chooses the subjects of all streams, and notes the filters that none of them matches.
-pub(super) fn choose_subjects(streams: &mut [StreamSpec]) {
+pub(crate) fn choose_subjects(streams: &mut [StreamSpec]) {
     let mut reached = BTreeSet::new();
     for index in 0..streams.len() {
         let stream = &streams[index];

@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value, json};
 
-use super::at::{At, Result};
-use super::cluster::ClusterSpec;
 use super::consumer::ConsumerSettings;
-use super::definitions::{Definitions, Paths};
 use super::object_bucket::OBJECT_BUCKET;
-use super::stream::{StreamSpec, StreamTable};
-use super::subjects::{Subjects, is_reserved};
+use super::subjects::{Subjects, is_reserved, subjects_of};
+use super::{StreamSpec, StreamTable};
 use crate::model::{Routing, StreamSource, Transform, intersection};
+use crate::spec::at::{At, Result};
+use crate::spec::cluster::ClusterSpec;
+use crate::spec::definitions::{Definitions, Paths};
 use lifeboat_archive::model::{group_upstreams_first, upstreams};
 
 type Config = Map<String, Value>;
@@ -141,11 +141,6 @@ fn is_set(config: &Config, field: &str) -> bool {
 
 fn limit(config: &Config, field: &str) -> Option<u64> {
     config.get(field)?.as_u64().filter(|number| *number > 0)
-}
-
-pub(super) fn subjects_of(config: &Config) -> impl Iterator<Item = &str> {
-    let subjects = config.get("subjects").and_then(Value::as_array);
-    subjects.into_iter().flatten().filter_map(Value::as_str)
 }
 
 fn republishes_to(from: &Config, to: &Config) -> bool {
