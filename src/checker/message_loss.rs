@@ -138,10 +138,11 @@ impl<'a> StreamCheck<'a> {
     /// Whether the configuration of the stream explains why a message is not stored.
     fn may_be_evicted(&self, message: &AckedMessage<'_>) -> bool {
         let read = self.replicas.values().map(|replica| replica.read_at_us);
+        let sent = self.stream.sent.get(message.id);
         self.exceeds_stream_limits(message)
             || self.exceeds_subject_limit(message)
             || self.is_expired(message, read.max().unwrap_or_default())
-            || self.is_consumed(message)
+            || self.is_consumed(message, sent.map_or("", |sent| sent.subject))
     }
 
     /// Whether the limits of the stream evict the message. It must be below the first sequence of the stream. If
@@ -164,13 +165,38 @@ impl<'a> StreamCheck<'a> {
 
     /// Whether the stream can have reached this size. It stays nearly full then, unless it also deletes messages for other
     /// reasons.
-    fn may_have_reached(&self, limit: u64) -> bool {
+    pub(super) fn may_have_reached(&self, limit: u64) -> bool {
+        self.stream.bytes.is_none_or(|bytes| bytes >= limit / 2)
+            || self.removes_for_other_reasons()
+                && self.received_bytes.is_none_or(|bytes| bytes >= limit)
+    }
+
+    /// See [`StreamCheck::received_bytes`]. Real streams have limits that a drill never reaches, which must not explain a loss.
+    pub(super) fn most_received_bytes(&self) -> Option<u64> {
+        /// The subject, the headers and the record of a message of the workload.
+        const OVERHEAD: u64 = 1 << 10;
+        /// The default `max_payload` of servers.
+        const FOREIGN_BYTES: u64 = 1 << 20;
+        let payload = self.stream.settings.payload_bytes?;
+        let upstreams = self.stream_rules.source.upstreams().iter();
+        let upstreams = upstreams.filter_map(|name| self.index.streams.get(name.as_str()));
+        let own: u64 = (upstreams
+            .chain([self.stream])
+            .map(|one| one.sent.len() as u64))
+        .sum();
+        let (_, last) = self.bounds()?;
+        let foreign = (last.saturating_sub(own)).max(self.index.count_foreign(self.stream));
+        let own = own.saturating_mul(payload.saturating_add(OVERHEAD));
+        Some(own.saturating_add(foreign.saturating_mul(FOREIGN_BYTES.max(payload))))
+    }
+
+    /// Whether the stream removes messages although it is not full.
+    pub(super) fn removes_for_other_reasons(&self) -> bool {
         let retention = &self.stream_rules.retention;
-        let has_other_reasons = retention.policy != RetentionPolicy::Limits
+        retention.policy != RetentionPolicy::Limits
             || retention.per_subject.is_some()
             || retention.age_ns.is_some()
-            || self.stream.has_deletions();
-        has_other_reasons || self.stream.bytes.is_none_or(|bytes| bytes >= limit / 2)
+            || self.stream.has_deletions()
     }
 
     /// Whether the limit per subject evicted the message, because the stream stored that many newer ones of its subject.
@@ -229,24 +255,9 @@ impl<'a> StreamCheck<'a> {
         age_ns.is_some_and(|age_ns| message.sent_at_us.saturating_add(age_ns / 1000) <= at_us)
     }
 
-    /// Whether the retention policy allows the stream to delete the message, because consumers acknowledged it or
-    /// may have done so.
-    fn is_consumed(&self, message: &AckedMessage<'_>) -> bool {
-        let may_be_acked = |consumer: &String| {
-            let key = (consumer.as_str(), message.id);
-            self.stream.acks.contains_key(&key) || self.stream.unconfirmed_acks.contains(&key)
-        };
-        let consumers = &self.stream_rules.consumers;
-        match self.stream_rules.retention.policy {
-            RetentionPolicy::Limits => false,
-            RetentionPolicy::Interest => consumers.iter().all(may_be_acked),
-            RetentionPolicy::WorkQueue => consumers.iter().any(may_be_acked),
-        }
-    }
-
     /// Returns the first and last sequence of the stream, as reported by its leader or else as stored by the
     /// replicas.
-    fn bounds(&self) -> Option<(u64, u64)> {
+    pub(super) fn bounds(&self) -> Option<(u64, u64)> {
         self.stream.bounds.or_else(|| {
             let replicas = self.replicas.values().map(|replica| &replica.messages);
             let first = replicas.clone().filter_map(|messages| messages.first());

@@ -60,7 +60,8 @@ pub(super) async fn settle(
     streams: &[StreamSpec],
 ) -> Vec<SettledStream> {
     let mut settled = Vec::new();
-    for stream in streams {
+    // A drill can end before the step that creates a stream.
+    for stream in (streams.iter()).filter(|stream| context.intent().has_stream(&stream.name)) {
         let name = &stream.name;
         let is_absent = is_stream_absent(context, name).await;
         let is_settled = !is_absent && wait_until_equal(context, stream).await;
@@ -105,10 +106,13 @@ async fn wait_until_equal(context: &DrillContext<'_>, stream: &StreamSpec) -> bo
         Probe::Ready(()) => replicas_equal(context.cluster(), name).await,
         pending @ Probe::Pending(_) => pending,
     };
-    let is_consumed = stream.retention.policy != RetentionPolicy::Limits
-        && !stream.consumers.is_empty()
-        && stream.idle_consumers.is_empty();
-    if is_consumed {
+    let is_consumed =
+        stream.retention.policy != RetentionPolicy::Limits && !stream.consumers.is_empty();
+    // A work queue keeps the messages that match no filter.
+    let can_keep = stream.all_consumers().count() > stream.consumers.len()
+        || stream.retention.policy == RetentionPolicy::WorkQueue
+            && stream.consumers.iter().any(|name| stream.is_filtered(name));
+    if is_consumed && !can_keep {
         wait_until_consumed(context, stream).await;
     }
     let mut settled = until(PATIENCE, is_settled).await;

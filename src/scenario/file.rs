@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use schemars::{JsonSchema, Schema, schema_for};
 use semver::{Version, VersionReq};
@@ -9,8 +10,9 @@ use serde::Deserialize;
 
 use super::upgrade::{self, Upgraded};
 use crate::spec::{
-    At, ClusterTable, ContextTarget, Diagnostic, Effects, ExpectTable, Expectations, MAX_REPLICAS,
-    Result, Scope, Setup, SpecError, StreamTable, WorkloadTable, resolve_contexts,
+    At, ClusterTable, ContextTarget, Definitions, Diagnostic, Effects, ExpectTable, Expectations,
+    MAX_REPLICAS, Paths, Result, Scope, Setup, SpecError, StreamTable, WorkloadTable,
+    resolve_contexts, resolve_streams,
 };
 use crate::steps::Step;
 
@@ -28,6 +30,11 @@ struct File {
     /// Server versions that it applies to, such as `>=2.15` [default: all]
     #[schemars(with = "Option<String>", title = "version requirement")]
     servers: Option<VersionReq>,
+    /// Files, directories or backups with the definitions of streams and consumers
+    definitions: Option<At<Paths>>,
+    /// What `definitions` has read.
+    #[serde(skip)]
+    defined: Option<Arc<Definitions>>,
     /// Contexts of the `nats` CLI that commands use, such as `{ prod = "streams", sys = "system" }`
     #[serde(default)]
     contexts: BTreeMap<At<String>, ContextTarget>,
@@ -91,7 +98,7 @@ pub fn schema() -> Schema {
 /// # Errors
 /// The first error, with line and column.
 pub fn load(path: &Path, text: &str) -> std::result::Result<Scenario, Diagnostic> {
-    read(path, text, false)
+    read(path, text, false, None)
 }
 
 /// Loads a scenario to which steps are still added.
@@ -99,11 +106,32 @@ pub(crate) fn load_unfinished(
     path: &Path,
     text: &str,
 ) -> std::result::Result<Scenario, Diagnostic> {
-    read(path, text, true)
+    reload_unfinished(path, text, None)
 }
 
-fn read(path: &Path, text: &str, is_unfinished: bool) -> std::result::Result<Scenario, Diagnostic> {
-    let (file, upgraded) = upgrade::parse::<File>(path, text)?;
+/// Like [`load_unfinished`]. The definitions are read only if they are not known yet.
+pub(super) fn reload_unfinished(
+    path: &Path,
+    text: &str,
+    defined: Option<Arc<Definitions>>,
+) -> std::result::Result<Scenario, Diagnostic> {
+    read(path, text, true, defined)
+}
+
+fn read(
+    path: &Path,
+    text: &str,
+    is_unfinished: bool,
+    defined: Option<Arc<Definitions>>,
+) -> std::result::Result<Scenario, Diagnostic> {
+    let (mut file, upgraded) = upgrade::parse::<File>(path, text)?;
+    file.defined = defined;
+    if let (Some(paths), None) = (&file.definitions, &file.defined) {
+        let read = Definitions::read(paths, path, &directory_of(path));
+        file.defined = Some(Arc::new(
+            read.map_err(|error| Diagnostic::of(path, text, error))?,
+        ));
+    }
     let scenario = file.resolve(directory_of(path), is_unfinished, upgraded);
     scenario.map_err(|error| Diagnostic::of(path, text, error))
 }
@@ -130,7 +158,7 @@ impl File {
             span: 0..0,
             message: message.to_owned(),
         };
-        if self.stream.is_empty() && !is_unfinished {
+        if self.stream.is_empty() && self.definitions.is_none() && !is_unfinished {
             return Err(missing("a drill needs a stream: add a [[stream]] table"));
         }
         if self.step.is_empty() && !is_unfinished {
@@ -170,17 +198,19 @@ impl File {
             Some(replicas) => Some(replicas.in_range(1..=MAX_REPLICAS, "replicas")?),
             None => None,
         };
-        let mut streams = Vec::new();
-        for table in &self.stream {
-            table.check_standby(recovery.as_ref())?;
-            let stream = table.resolve(&cluster, &streams, replicas)?;
-            streams.push(stream);
-        }
+        let defined = self.definitions.as_ref().zip(self.defined.as_deref());
+        let streams = resolve_streams(
+            &self.stream,
+            defined,
+            (&cluster, recovery.as_ref()),
+            replicas,
+        )?;
         Ok(Setup {
             cluster,
             contexts: resolve_contexts(&self.contexts, recovery.is_some())?,
             recovery_cluster: recovery,
             streams,
+            definitions: self.defined.clone(),
             workload: self.workload.resolve()?,
             directory,
         })

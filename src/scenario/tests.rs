@@ -292,10 +292,6 @@ fn wrong_upstreams_are_rejected() {
             "x.toml:12:12: the messages come from other streams",
         ),
         ("mirror = \"ORDERS\"\nkeys = 3", "remove `keys`"),
-        (
-            "mirror = \"ORDERS\"\nconfig = { max_msgs = 5 }",
-            "`max_msgs` can't be set here",
-        ),
     ] {
         expect_error(mirror, to, expected);
     }

@@ -4,8 +4,8 @@
 mod at;
 mod cluster;
 mod cluster_plan;
-mod consumer;
 mod contexts;
+mod definitions;
 mod diagnostic;
 mod existing_stream;
 mod expect;
@@ -23,18 +23,20 @@ pub(crate) use cluster::{ClusterSpec, ClusterTable};
 pub(crate) use cluster_plan::StateChange;
 pub(crate) use cluster_plan::{ClusterPlan, PlannedState, PlannedStep};
 pub(crate) use contexts::{ContextTarget, resolve_contexts};
+pub(crate) use definitions::{DEFINITIONS_COPY, Definitions, Paths};
 pub(crate) use diagnostic::Diagnostic;
 pub(crate) use existing_stream::ExistingStream;
 pub(crate) use expect::{ExpectTable, Expectations};
 pub(crate) use node_selector::{NodeSelector, Nodes};
 pub(crate) use scope::{Effects, Scope};
-pub(crate) use stream::{StreamSpec, StreamTable};
+pub(crate) use stream::{StreamSpec, StreamTable, resolve_streams};
 pub(crate) use stream_config::{Config, Place, config_fields, fields_of};
 pub(crate) use values::{ServerVersion, Size, Time, Within};
 pub(crate) use workload::{Workload, WorkloadTable};
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use lifeboat_harness::MAX_NODES;
 
@@ -45,6 +47,8 @@ pub struct Setup {
     /// An empty cluster that a step can fail over to.
     pub recovery_cluster: Option<ClusterSpec>,
     pub streams: Vec<StreamSpec>,
+    /// What `definitions` has read.
+    pub(crate) definitions: Option<Arc<Definitions>>,
     pub workload: Workload,
     /// The directory of the scenario file. Its paths and commands start there.
     pub directory: PathBuf,
@@ -55,6 +59,13 @@ pub struct Setup {
 impl Setup {
     pub fn clusters(&self) -> impl Iterator<Item = &ClusterSpec> {
         std::iter::once(&self.cluster).chain(&self.recovery_cluster)
+    }
+
+    /// Describes what the drill does not judge, or has changed in the definitions.
+    pub(crate) fn out_of_scope(&self) -> Vec<String> {
+        let missing = self.definitions.iter().flat_map(|all| &all.missing);
+        let missing = missing.map(|text| format!("missing in the definitions: {text}"));
+        (missing.chain(self.streams.iter().flat_map(StreamSpec::out_of_scope))).collect()
     }
 
     /// Whether leaf nodes connect the clusters, because a stream has its standby in the recovery cluster.
