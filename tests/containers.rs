@@ -14,6 +14,7 @@ use testcontainers::core::client::docker_client_instance;
 
 use crate::guides::follow_with_containers;
 use crate::leaks::start_drill;
+use crate::server_config::drill_with_production_file;
 use crate::support::{Lifeboat, entries};
 
 /// How soon everything is removed. The engine removes containers one by one.
@@ -83,15 +84,33 @@ async fn interrupted_drill_leaves_no_containers() {
     assert_eq!(end_with(Signal::INT).await, Some(130));
 }
 
-#[tokio::test]
-async fn container_commands_in_the_documentation_work() {
+/// Returns the name of an image with the default server.
+async fn image() -> String {
     let builder = Cluster::builder().nodes(1).runtime(Runtime::Container);
     let server = builder.start().await.unwrap().binary().clone();
     // The cluster has built an image for its server binary.
-    let image = format!(
+    format!(
         "lifeboat/nats-server:{}-{}",
         server.version,
         &server.sha256[..12]
+    )
+}
+
+#[tokio::test]
+async fn container_commands_in_the_documentation_work() {
+    follow_with_containers(&image().await);
+}
+
+#[tokio::test]
+async fn image_checks_and_uses_a_server_configuration() {
+    let options = ["--runtime", "container", "--image", &image().await];
+    drill_with_production_file(&options);
+    let lifeboat = Lifeboat::new();
+    let file = lifeboat.scenario("nats.conf", "\nmax_paylod: 1");
+    let up = [&["lab", "up", "--server-config", &file], &options[..]].concat();
+    let error = lifeboat.call(&up).expect_code(2).stderr;
+    assert!(
+        error.contains("nats.conf:2: `max_paylod`: unknown field"),
+        "{error}"
     );
-    follow_with_containers(&image);
 }

@@ -31,6 +31,7 @@ mod matrix;
 mod properties;
 mod recoveries;
 mod restore_test;
+mod server_config;
 mod structure;
 mod support;
 mod terminal;

@@ -21,6 +21,7 @@ use crate::runtime::container::{ContainerHost, identify_image};
 use crate::runtime::host::Host;
 use crate::runtime::process::ProcessHost;
 use crate::runtime_thread::RuntimeThread;
+use crate::server_config::ServerConfig;
 use crate::temp_dir::{TempDir, temp_dir};
 use crate::topology::Topology;
 use crate::wait::{Probe, pause_for, until};
@@ -73,6 +74,8 @@ impl ClusterBuilder {
 async fn prepare(builder: ClusterBuilder) -> Result<Cluster> {
     let runtime = builder.runtime.map_or_else(Runtime::from_env, Ok)?;
     let binary = find_server(&builder, runtime).await?;
+    let file = builder.check_config(&binary).await?;
+    let has_key = (builder.server_config.as_ref()).is_some_and(ServerConfig::is_encrypted);
     let temp_dir = TempDir::create(&builder.temp_dir.unwrap_or_else(temp_dir))?;
     let thread = RuntimeThread::start().map_err(io_error("starting a thread"))?;
     let host: Box<dyn Host> = match runtime {
@@ -109,7 +112,8 @@ async fn prepare(builder: ClusterBuilder) -> Result<Cluster> {
         accepts_leaf_nodes: builder.accepts_leaf_nodes,
         hub: hub_urls,
         unique_tag: builder.unique_tag,
-        encryption_key: builder.encryption_key,
+        encryption_key: builder.encryption_key.or(has_key.then(new_password)),
+        file,
         storage_limits: builder.storage_limits,
     };
     let topology = Topology::new(

@@ -11,6 +11,7 @@ use crate::capability::Capability;
 use crate::config::{Hub, SYSTEM_ACCOUNT};
 use crate::error::{Error, Result};
 use crate::runtime::Runtime;
+use crate::server_config::ServerConfig;
 
 /// The maximum number of nodes in a new cluster. With more nodes on one machine, the machine becomes the
 /// bottleneck.
@@ -38,6 +39,7 @@ pub struct ClusterBuilder {
     pub(crate) sync_interval: Option<String>,
     pub(crate) encryption_key: Option<String>,
     pub(crate) extra_config: String,
+    pub(crate) server_config: Option<ServerConfig>,
     pub(crate) runtime: Option<Runtime>,
     #[cfg(feature = "containers")]
     pub(crate) image: Option<String>,
@@ -67,6 +69,7 @@ impl Default for ClusterBuilder {
             sync_interval: None,
             encryption_key: None,
             extra_config: String::new(),
+            server_config: None,
             runtime: None,
             #[cfg(feature = "containers")]
             image: None,
@@ -207,7 +210,8 @@ impl ClusterBuilder {
     /// Sets how many bytes streams may reserve on each node, on disk and in memory.
     ///
     /// A stream with a size limit reserves that size when it is created. With the default limits, servers reject
-    /// large ones. The limits are only numbers: no disk space is allocated.
+    /// large ones. The limits are only numbers: no disk space is allocated. Those of a
+    /// [configuration file](ClusterBuilder::server_config) take precedence.
     #[must_use]
     pub fn storage_limits(mut self, disk_bytes: u64, memory_bytes: u64) -> Self {
         self.storage_limits = Some((disk_bytes, memory_bytes));
@@ -252,7 +256,7 @@ impl ClusterBuilder {
         self
     }
 
-    /// Enables encryption at rest (ChaCha20-Poly1305) with this key.
+    /// Enables encryption at rest (ChaCha20-Poly1305) with this key. An empty key disables it.
     #[must_use]
     pub fn encrypted_at_rest(mut self, key: impl Into<String>) -> Self {
         self.encryption_key = Some(key.into());

@@ -5,6 +5,8 @@ use std::fmt::Display;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
+use crate::server_config::{FileSettings, quote};
+
 /// The system account. Servers store the Raft state of the meta group under its name.
 pub(crate) const SYSTEM_ACCOUNT: &str = "SYS";
 
@@ -61,6 +63,8 @@ pub(crate) struct ClusterSettings {
     pub(crate) encryption_key: Option<String>,
     /// Maximum number of bytes that streams may reserve on each node, on disk and in memory.
     pub(crate) storage_limits: Option<(u64, u64)>,
+    /// The settings from the configuration file of the user.
+    pub(crate) file: FileSettings,
 }
 
 /// The settings of one node, independent of the runtime.
@@ -139,16 +143,45 @@ pub(crate) fn render(
         format!("server_name: {}", quote(&node.name)),
         format!("listen: {client}"),
         format!("http: {monitor}"),
-        // These are the minimums that servers accept. Tests wait for lame duck mode; the default is two minutes.
-        String::from("lame_duck_duration: \"30s\""),
-        String::from("lame_duck_grace_period: \"1s\""),
-        format!(
-            "server_tags: [{}]",
-            list(node.tags.iter().map(|tag| quote(tag)))
-        ),
-        String::from("jetstream {"),
-        format!("  store_dir: {}", quote(&store.to_string_lossy())),
+        format!("server_tags: [{}]", list(tags(cluster, node))),
     ];
+    if cluster.file.lame_duck().is_none() {
+        // These are the minimums that servers accept. Tests wait for lame duck mode; the default is two minutes.
+        lines.push(String::from("lame_duck_duration: \"30s\""));
+        lines.push(String::from("lame_duck_grace_period: \"1s\""));
+    }
+    lines.extend(cluster.file.lines(&[]));
+    lines.extend(jetstream_block(cluster, node, store));
+    if let Ports::Random(directory) = ports {
+        let directory = quote(&directory.to_string_lossy());
+        lines.push(format!("ports_file_dir: {directory}"));
+    }
+    if !cluster.standalone {
+        lines.extend(cluster_block(cluster, node, &routes));
+    }
+    if !node.gateways.is_empty() {
+        lines.extend(gateway_block(cluster, node, &gateway));
+    }
+    lines.extend(leaf_block(cluster, &leaf));
+    lines.extend(accounts(cluster));
+    lines.push(node.extra_config.clone());
+    lines.join("\n")
+}
+
+/// Returns the quoted tags of a node. Servers place no stream on a node that lacks the unique tag of a file, so it gets
+/// one of its own.
+fn tags(cluster: &ClusterSettings, node: &NodeSettings) -> impl Iterator<Item = String> {
+    let prefix = cluster.file.text(&["jetstream", "unique_tag"]);
+    let prefix = prefix.unwrap_or_default().trim().to_lowercase();
+    let has_it = |tag: &String| tag.to_lowercase().starts_with(&prefix);
+    let is_missing = !prefix.is_empty() && !node.tags.iter().any(has_it);
+    let own = is_missing.then(|| format!("{prefix}{}", node.name));
+    node.tags.iter().cloned().chain(own).map(|tag| quote(&tag))
+}
+
+/// Returns the `jetstream` block of one node.
+fn jetstream_block(cluster: &ClusterSettings, node: &NodeSettings, store: &Path) -> Vec<String> {
+    let mut lines = vec![format!("  store_dir: {}", quote(&store.to_string_lossy()))];
     if let Some(interval) = &cluster.sync_interval {
         lines.push(format!("  sync_interval: {}", quote(interval)));
     }
@@ -170,52 +203,49 @@ pub(crate) fn render(
     if let Some(key) = key.filter(|key| !key.is_empty()) {
         lines.push(format!("  cipher: chachapoly\n  key: {}", quote(key)));
     }
+    block(cluster, "jetstream", lines)
+}
+
+/// Returns a block with these lines and those of the file. Of two lines with the same key, servers use the later one.
+fn block(
+    cluster: &ClusterSettings,
+    name: &str,
+    own: impl IntoIterator<Item = String>,
+) -> Vec<String> {
+    let mut lines = vec![format!("{name} {{")];
+    lines.extend(own);
+    lines.extend(cluster.file.lines(&[name]));
     lines.push(String::from("}"));
-    if let Ports::Random(directory) = ports {
-        let directory = quote(&directory.to_string_lossy());
-        lines.push(format!("ports_file_dir: {directory}"));
-    }
-    if !cluster.standalone {
-        lines.extend(cluster_block(cluster, node, &routes));
-    }
-    if !node.gateways.is_empty() {
-        lines.extend(gateway_block(cluster, node, &gateway));
-    }
-    lines.extend(leaf_block(cluster, &leaf));
-    lines.extend(accounts(cluster));
-    lines.push(node.extra_config.clone());
-    lines.join("\n")
+    lines
 }
 
 /// Returns the `cluster` block of one node.
-fn cluster_block(cluster: &ClusterSettings, node: &NodeSettings, listen: &str) -> [String; 8] {
-    [
-        String::from("cluster {"),
+fn cluster_block(cluster: &ClusterSettings, node: &NodeSettings, listen: &str) -> Vec<String> {
+    let own = [
         format!("  name: {}", quote(&node.region)),
         format!("  listen: {listen}"),
         server_login(cluster),
         format!("  advertise: {}", quote(&node.advertise)),
         String::from("  no_advertise: true"),
         format!("  routes: [{}]", server_urls(cluster, &node.routes)),
-        String::from("}"),
-    ]
+    ];
+    block(cluster, "cluster", own)
 }
 
 /// Returns the `gateway` block of one node, which connects its region to the others.
-fn gateway_block(cluster: &ClusterSettings, node: &NodeSettings, listen: &str) -> [String; 7] {
+fn gateway_block(cluster: &ClusterSettings, node: &NodeSettings, listen: &str) -> Vec<String> {
     let regions = node.gateways.iter().map(|(region, addresses)| {
         let urls = server_urls(cluster, addresses);
         format!("{{ name: {}, urls: [{urls}] }}", quote(region))
     });
-    [
-        String::from("gateway {"),
+    let own = [
         format!("  name: {}", quote(&node.region)),
         format!("  listen: {listen}"),
         server_login(cluster),
         format!("  advertise: {}", quote(NO_GATEWAY)),
         format!("  gateways: [{}]", list(regions)),
-        String::from("}"),
-    ]
+    ];
+    block(cluster, "gateway", own)
 }
 
 /// Returns the `leafnodes` block, which connects the user accounts of two clusters.
@@ -225,7 +255,7 @@ fn leaf_block(cluster: &ClusterSettings, listen: &str) -> Vec<String> {
         return Vec::new();
     };
     let account = quote(&user.account);
-    let mut lines = vec![String::from("leafnodes {")];
+    let mut lines = Vec::new();
     if cluster.accepts_leaf_nodes {
         let (name, password) = (quote(&user.user), quote(&user.password));
         lines.extend([
@@ -242,8 +272,7 @@ fn leaf_block(cluster: &ClusterSettings, listen: &str) -> Vec<String> {
             "  remotes: [{{ account: {account}, urls: [{urls}] }}]"
         ));
     }
-    lines.push(String::from("}"));
-    lines
+    block(cluster, "leafnodes", lines)
 }
 
 /// Returns the login that other servers need.
@@ -266,22 +295,22 @@ fn accounts(cluster: &ClusterSettings) -> Vec<String> {
         format!("authorization {{ timeout: {LOGIN_TIMEOUT} }}"),
         format!("system_account: {}", quote(&cluster.system.account)),
         String::from("accounts {"),
-        account(&cluster.system, false),
+        account(&cluster.system, ""),
     ];
-    lines.extend(cluster.accounts.iter().map(|user| account(user, true)));
+    for user in &cluster.accounts {
+        // A `jetstream` block with limits replaces the first line.
+        let limits = cluster.file.lines(&["accounts", &user.account]).into_iter();
+        let limits: String = limits.flat_map(|line| [line, "\n".into()]).collect();
+        lines.push(account(user, &format!("jetstream: enabled, {limits}")));
+    }
     lines.push(String::from("}"));
     lines
 }
 
-fn account(user: &Credentials, jetstream: bool) -> String {
+fn account(user: &Credentials, settings: &str) -> String {
     format!(
-        "  {}: {{ {}users: [{{ user: {}, password: {} }}] }}",
+        "  {}: {{ {settings}users: [{{ user: {}, password: {} }}] }}",
         quote(&user.account),
-        if jetstream {
-            "jetstream: enabled, "
-        } else {
-            ""
-        },
         quote(&user.user),
         quote(&user.password),
     )
@@ -289,11 +318,6 @@ fn account(user: &Credentials, jetstream: bool) -> String {
 
 fn list(items: impl Iterator<Item = String>) -> String {
     items.collect::<Vec<_>>().join(", ")
-}
-
-/// Returns a quoted string for the configuration.
-fn quote(text: &str) -> String {
-    format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
 }
 
 #[cfg(test)]
@@ -321,6 +345,7 @@ mod tests {
             unique_tag: None,
             encryption_key: Some(String::from("k")),
             storage_limits: Some((1 << 40, 7)),
+            file: FileSettings::default(),
         };
         let node = NodeSettings {
             name: String::from("n1"),

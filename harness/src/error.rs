@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use crate::capability::Capability;
 use crate::node_state::NodeState;
+use crate::server_config::ConfigError;
 use crate::server_log::panic_message;
 use crate::wait::TimedOut;
 
@@ -48,6 +49,10 @@ pub enum Error {
     /// The settings of the cluster are invalid, or do not allow the operation.
     #[error("invalid cluster: {0}")]
     BadCluster(String),
+
+    /// A configuration file is unreadable or invalid.
+    #[error(transparent)]
+    Config(#[from] ConfigError),
 
     /// There is no network between the given sets of nodes.
     #[error("invalid network path: {0}")]

@@ -29,6 +29,7 @@
 //! - **Many faults.** Kill, pause, upgrade or wipe a [`Node`]; fill up its disk, corrupt its store or limit its
 //!   memory. Partition the network or add latency with [`Cluster::between`].
 //! - **Regions.** [`ClusterBuilder::region`] starts a supercluster, and a [`Region`] is lost in one step.
+//! - **Your configuration.** [`ClusterBuilder::server_config`] takes limits and timing from a production file.
 //! - **Processes or containers.** Both [runtimes](Runtime) have the same API. Containers need the Cargo feature
 //!   `containers`. Some faults need permissions or a certain runtime; declare them with [`ClusterBuilder::require`].
 //! - **Reliable cleanup.** Servers, files and containers are removed even if the test process is killed. On
@@ -57,6 +58,8 @@ mod capability;
 mod cluster;
 mod compat;
 mod config;
+mod config_check;
+mod config_usage;
 mod error;
 mod leaf_nodes;
 mod meta_group;
@@ -70,6 +73,7 @@ mod region;
 mod reload;
 mod runtime;
 mod runtime_thread;
+mod server_config;
 mod server_log;
 mod step_down;
 mod stream_group;
@@ -92,6 +96,7 @@ pub use capability::Capability;
 pub use cluster::Cluster;
 pub use compat::*;
 pub use config::Credentials;
+pub use config_usage::ConfigUsage;
 pub use error::{BinaryError, Error, Result};
 pub use monitor::{
     AccountView, GroupView, Health, JetStreamView, MetaView, Monitor, PeerView, StreamState,
@@ -105,5 +110,6 @@ pub use runtime::Runtime;
 #[cfg(feature = "containers")]
 pub use runtime::container::{ContainerEngine, identify_image};
 pub use runtime::store_area::StoreArea;
+pub use server_config::{ConfigError, ServerConfig};
 pub use stream_group::StreamMembers;
 pub use temp_dir::temp_dir;

@@ -114,8 +114,8 @@ impl<'a> Node<'a> {
     pub async fn stop(&self) -> Result<()> {
         let _guard = self.topology.lock_operations().await;
         let key = self.expect("stop", &[NodeState::Running])?;
-        self.signal_and_wait(key, Signal::LameDuck, SHUTDOWN_TIMEOUT)
-            .await
+        let limit = SHUTDOWN_TIMEOUT + self.topology.settings.file.lame_duck().unwrap_or_default();
+        self.signal_and_wait(key, Signal::LameDuck, limit).await
     }
 
     /// Shuts the server down without lame duck mode (SIGTERM).

@@ -18,5 +18,6 @@ mod lifecycle;
 mod network;
 mod operator;
 mod regions;
+mod server_config;
 mod start_failures;
 mod support;

@@ -33,10 +33,14 @@ pub(crate) enum Drill {
         name: String,
     },
     /// Check scenario files without running them
+    ///
+    /// A nats-server is needed only to check the `config` of a cluster.
     Check {
         /// Scenario files, or built-in drills by name, group, guarantee or pattern
         #[arg(required = true)]
         scenarios: Vec<String>,
+        #[command(flatten)]
+        server: ServerArgs,
     },
     /// Run drills on several server versions
     ///

@@ -116,6 +116,14 @@ pub(crate) struct LabUp {
     /// Messages whose loss is expected [default: nothing]
     #[arg(long, value_parser = ["nothing", "after-backup", "after-copy", "before-fault"], conflicts_with = "scenario")]
     pub lost: Option<String>,
+    /// Use the limits and timing of this nats-server configuration
+    ///
+    /// Its addresses, paths and logins are replaced.
+    #[arg(long, value_name = "FILE", conflicts_with = "scenario")]
+    pub server_config: Option<PathBuf>,
+    /// Account in --server-config whose limits apply [default: the only one with JetStream, or APP]
+    #[arg(long, value_name = "NAME", requires = "server_config")]
+    pub server_account: Option<String>,
     /// Start with the cluster, streams and workload of a scenario; `lab next` runs its steps
     #[arg(long, value_name = "NAME|FILE")]
     pub scenario: Option<String>,

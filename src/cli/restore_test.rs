@@ -82,6 +82,14 @@ pub(crate) struct RestoreTestArgs {
     /// Run this nats-server version [default: the one that made the backup]
     #[arg(long, value_name = "VERSION", env = "LIFEBOAT_SERVER_VERSION")]
     pub server_version: Option<String>,
+    /// Use the limits and timing of this nats-server configuration
+    ///
+    /// Its addresses, paths and logins are replaced.
+    #[arg(long, value_name = "FILE")]
+    pub server_config: Option<PathBuf>,
+    /// Account in --server-config whose limits apply [default: the only one with JetStream, or APP]
+    #[arg(long, value_name = "NAME", requires = "server_config")]
+    pub server_account: Option<String>,
     /// Never download a server
     #[arg(long)]
     pub offline: bool,

@@ -12,7 +12,7 @@ use semver::Version;
 use serde_json::{Value, json};
 
 use super::output::print_result;
-use super::{Failure, Outcome};
+use super::{Failure, Outcome, server_config};
 use crate::checker::RunRecord;
 use crate::cli::{RuntimeArgs, ServerArgs};
 use crate::compat::drill_data::documents::{DRILLS, RUNS};
@@ -55,30 +55,35 @@ pub(super) fn show(name: &str) -> Outcome {
 }
 
 /// Checks scenario files, and describes the valid ones.
-pub(super) fn check(names: &[String]) -> Outcome {
+pub(super) async fn check(names: &[String], server: &ServerArgs) -> Outcome {
     let catalog = Catalog::built_in()?;
     let mut last_error = None;
     for name in names {
-        match select_one(&catalog, name) {
-            Ok(sources) => {
-                for Source { scenario, .. } in &sources {
-                    let mut lines = vec![format!("{}: {}", scenario.name, scenario.about)];
-                    let steps = scenario.steps.iter().enumerate();
-                    lines.extend(steps.map(|(index, step)| format!("  {}. {step}", index + 1)));
-                    ui::print(&lines.join("\n"))?;
-                }
-            }
-            Err(error) => {
-                if let Some(earlier) = last_error.replace(error) {
-                    ui::report_error(&*earlier.error, earlier.exit);
-                }
-            }
+        if let Err(error) = check_one(&catalog, name, server).await
+            && let Some(earlier) = last_error.replace(error)
+        {
+            ui::report_error(&*earlier.error, earlier.exit);
         }
     }
     match last_error {
         None => Ok(Exit::Done),
         Some(failure) => Err(failure),
     }
+}
+
+async fn check_one(catalog: &Catalog, name: &str, server: &ServerArgs) -> Result<(), Failure> {
+    for Source { scenario, .. } in &select_one(catalog, name)? {
+        let mut lines = vec![format!("{}: {}", scenario.name, scenario.about)];
+        if server_config::has_config(&scenario.setup) {
+            let binary = find_binary(server).await?;
+            let notes = server_config::check(&scenario.setup, &binary, server.offline).await?;
+            lines.extend(notes.iter().map(|note| format!("  {note}")));
+        }
+        let steps = scenario.steps.iter().enumerate();
+        lines.extend(steps.map(|(index, step)| format!("  {}. {step}", index + 1)));
+        ui::print(&lines.join("\n"))?;
+    }
+    Ok(())
 }
 
 /// Runs drills as soon as there are resources for them.
@@ -145,6 +150,7 @@ fn select_one(catalog: &Catalog, name: &str) -> Result<Vec<Source>, Failure> {
     let mut guarantees = BTreeSet::new();
     for source in &sources {
         report_old_words(&source.path, &source.scenario);
+        server_config::read(&source.scenario.setup);
         if source.had_guarantee(name) {
             guarantees.insert(format!("`{}`", source.scenario.guarantee));
         }

@@ -14,7 +14,7 @@ use super::matrix_files::{TABLE, TrackRecord, read_table};
 use super::output::print_result;
 use super::partition_file::write_partition;
 use super::report_files::MetricsFile;
-use super::{Failure, Outcome};
+use super::{Failure, Outcome, server_config};
 use crate::checker::RunRecord;
 use crate::cli::{DrillMatrix, RuntimeArgs, ServerArgs, TableArgs};
 use crate::compat::drill_data::documents::MATRIX;
@@ -55,6 +55,7 @@ pub(super) async fn run(options: DrillMatrix) -> Outcome {
         },
         options: &options,
     };
+    server_config::check_newest(&sources, &matrix.servers, options.offline).await?;
     let runnable = runnable(&sources, runtime);
     // Partitions have to be the same on every machine, whatever it can run.
     let mut planned = plan(&sources, &versions, rounds, partition);

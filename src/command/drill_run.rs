@@ -10,7 +10,7 @@ use super::drill::{
 };
 use super::interrupt::interruption;
 use super::report_files::{ReportFiles, ReportTexts};
-use super::{Failure, Outcome};
+use super::{Failure, Outcome, server_config};
 use crate::checker::RunRecord;
 use crate::cli::DrillRun;
 use crate::drill::ResourcePool;
@@ -36,6 +36,9 @@ pub(super) async fn run(options: DrillRun) -> Outcome {
         let is_named = options.scenarios.iter().any(is_it);
         applies(scenario, &server.version) && (is_named || is_runnable(scenario, runtime))
     });
+    for source in &sources {
+        server_config::check(&source.scenario.setup, &server, options.server.offline).await?;
+    }
     let reports = ReportFiles::create(&options.reports)?;
     let runner = Runner {
         runtime,

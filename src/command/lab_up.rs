@@ -16,7 +16,7 @@ use super::drill::find_server;
 use super::drill::report_old_words;
 use super::lab::progress_text;
 use super::output::print_result;
-use super::{Failure, Outcome, interruption};
+use super::{Failure, Outcome, interruption, server_config};
 use crate::cli::LabUp;
 use crate::compat::drill_data::documents::lab_status_with_old_keys;
 use crate::exit::Exit;
@@ -38,7 +38,7 @@ pub(super) async fn run(options: LabUp) -> Outcome {
     let directory = RuntimeDir::of(&options.serve.lab.name)?;
     let (path, text) = scenario(&options)?;
     let checked = ScenarioRecorder::start(&path, &text);
-    checked.map_err(|error| Diagnostic {
+    let (recorder, _planned) = checked.map_err(|error| Diagnostic {
         // The lines of a generated scenario mean nothing to the user.
         position: error.position.filter(|_| options.scenario.is_some()),
         ..error
@@ -49,6 +49,8 @@ pub(super) async fn run(options: LabUp) -> Outcome {
         () = stop.clone() => return Err(Failure::from(BackupError::Interrupted)),
     };
     ui::status(&format!("{server} ({runtime}): {}", server.path.display()));
+    let offline = options.serve.server.offline;
+    server_config::check(&recorder.scenario()?.setup, &server, offline).await?;
     let log = directory.create_log()?;
     let mut process = Command::new(std::env::current_exe()?)
         .args(["lab", "serve"])
@@ -93,11 +95,15 @@ fn scenario(options: &LabUp) -> Result<(PathBuf, String), Failure> {
         }
         return Ok(catalog.find_text(name)?);
     }
-    let regions = regions(options)?;
+    let (regions, config) = (regions(options)?, config_fields(options)?);
+    let table = match &*config {
+        "" => String::new(),
+        fields => format!("[cluster]\n{fields}\n"),
+    };
     let (nodes, cluster) = match &*regions {
         [] => {
             let nodes = options.nodes.unwrap_or(NODES);
-            (nodes, format!("[cluster]\nnodes = {nodes}"))
+            (nodes, format!("[cluster]\n{config}nodes = {nodes}"))
         }
         [(_, nodes), ..] => {
             let lines = regions.iter();
@@ -105,7 +111,7 @@ fn scenario(options: &LabUp) -> Result<(PathBuf, String), Failure> {
                 lines.map(|(name, nodes)| format!("\n{} = {nodes}", toml::Value::from(*name)));
             (
                 *nodes,
-                format!("[cluster.regions]{}", lines.collect::<String>()),
+                format!("{table}[cluster.regions]{}", lines.collect::<String>()),
             )
         }
     };
@@ -142,6 +148,20 @@ fn scenario(options: &LabUp) -> Result<(PathBuf, String), Failure> {
         "[workload]\nrate = {rate}\n\n[expect]\nlost = \"{lost}\"\nmin_acknowledged = 1\n"
     )?;
     Ok((Path::new("lab up").to_owned(), text))
+}
+
+/// The fields of `[cluster]` for a server configuration. The path is absolute, because the recorded scenario can be
+/// saved anywhere.
+fn config_fields(options: &LabUp) -> Result<String, Failure> {
+    let mut fields = String::new();
+    if let Some(path) = &options.server_config {
+        let path = std::path::absolute(path)?.display().to_string();
+        writeln!(fields, "config = {}", toml::Value::from(path))?;
+    }
+    if let Some(account) = &options.server_account {
+        writeln!(fields, "account = {}", toml::Value::from(&**account))?;
+    }
+    Ok(fields)
 }
 
 /// The names of the regions, and their numbers of nodes.

@@ -33,6 +33,7 @@ mod report_files;
 mod restore;
 mod restore_account;
 mod restore_test;
+mod server_config;
 mod servers;
 mod verify;
 
@@ -152,7 +153,7 @@ async fn run_drills(drill: Drill) -> Outcome {
         Drill::Run(options) => drill_run::run(options).await,
         Drill::List { scenarios, json } => drill::list(&scenarios, json),
         Drill::Show { name } => drill::show(&name),
-        Drill::Check { scenarios } => drill::check(&scenarios),
+        Drill::Check { scenarios, server } => drill::check(&scenarios, &server).await,
         Drill::Matrix(options) => drill_matrix::run(options).await,
         Drill::Explore(options) => drill_explore::run(options).await,
     }
@@ -233,7 +234,6 @@ exit_codes! {
     quick_junit::SerializeError => Unexpected,
     JoinError => Unexpected,
     DrillError => Unexpected,
-    HarnessError => NotReady,
     ContextError => Usage,
     HtmlReportError => Usage,
 }
@@ -247,6 +247,20 @@ impl From<Diagnostic> for Failure {
             Exit::Usage
         };
         Self::new(exit, error)
+    }
+}
+
+impl From<HarnessError> for Failure {
+    fn from(error: HarnessError) -> Self {
+        let is_invalid = matches!(error, HarnessError::Config(_));
+        Self::new(
+            if is_invalid {
+                Exit::Usage
+            } else {
+                Exit::NotReady
+            },
+            error,
+        )
     }
 }
 
@@ -286,6 +300,7 @@ impl From<RestoreTestError> for Failure {
     fn from(error: RestoreTestError) -> Self {
         let exit = match error {
             RestoreTestError::Offline(error) => return Self::from(error),
+            RestoreTestError::Cluster(error @ HarnessError::Config(_)) => return Self::from(error),
             RestoreTestError::NoMatchingStream { .. } => Exit::Usage,
             RestoreTestError::InsufficientSpace { .. } => Exit::Refused,
             RestoreTestError::Cluster(_) | RestoreTestError::Connection(_) => Exit::NotReady,

@@ -3,7 +3,9 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use lifeboat_harness::{DEFAULT_VERSION, KNOWN_VERSIONS, Runtime, ServerBinary, ServerSource};
+use lifeboat_harness::{
+    DEFAULT_VERSION, KNOWN_VERSIONS, Runtime, ServerBinary, ServerConfig, ServerSource,
+};
 use semver::Version;
 
 use super::drill::find_server;
@@ -15,6 +17,7 @@ use super::{Failure, Outcome, connect};
 use crate::artifacts::RunDirectory;
 use crate::cli::{RestoreTest as Options, RestoreTestArgs, ServerArgs};
 use crate::compat::drill_data::documents::RESTORE_TEST;
+use crate::environment::checked_config;
 use crate::exit::Exit;
 use crate::model::TestResult;
 use crate::report::{
@@ -225,9 +228,15 @@ async fn settings(
     let sample = sample
         .map_err(|reason: String| Failure::new(Exit::Usage, format!("--sample: {reason}")))?;
     let (server, runtime) = choose_server(options, made_by, is_block).await?;
+    let server_config = match &options.server_config {
+        Some(path) => Some(checked_config(ServerConfig::read(path), &server).await?),
+        None => None,
+    };
     Ok(RestoreTestSettings {
         server,
         runtime,
+        server_config,
+        account: options.server_account.clone(),
         jobs: usize::from(options.jobs),
         sample,
         seed: options.sample_seed.unwrap_or_else(|| fastrand::u64(..)),

@@ -23,8 +23,8 @@ use crate::checker::{
     CheckReport, HistoryIndex, RecoveryMetrics, Rules, RunRecord, StreamRules, check,
 };
 use crate::environment::{
-    Artifacts, ArtifactsError, ClientSet, Clients, Clusters, DrillContext, DrillSettings,
-    LoadCounters, ProgressListener, Publisher, Recorder, RunningWorkload, Servers,
+    Artifacts, ArtifactsError, ClientSet, Clients, Clusters, ConfiguredSetup, DrillContext,
+    DrillSettings, LoadCounters, ProgressListener, Publisher, Recorder, RunningWorkload, Servers,
 };
 use crate::history::{Event, HistoryError, HistoryWriter, read_history};
 use crate::scenario::{Scenario, Source};
@@ -237,7 +237,11 @@ impl Stage<'_> {
             listener,
             ..
         } = self;
-        let setup = &self.scenario.setup;
+        let ConfiguredSetup { setup, notes } = &ConfiguredSetup::of(&self.scenario.setup)?;
+        for text in notes.iter().cloned() {
+            listener.note(&text);
+            history.record(Event::Remark { text });
+        }
         let upgrades = &self.scenario.effects.servers;
         let servers = Servers::find(setup, upgrades, settings.offline).await?;
         let nodes: usize = setup.clusters().map(|cluster| cluster.nodes).sum();

@@ -11,12 +11,9 @@ use semver::Version;
 use serde_json::{Value, json};
 
 use super::artifacts::Artifacts;
+use super::server_config::{FIRST_DOMAIN, configured};
 use super::settings::DrillSettings;
-use crate::spec::{ClusterSpec, Setup, StreamSpec, Workload};
-
-/// The JetStream domains of the first cluster and the recovery cluster, if leaf nodes connect them.
-const FIRST_DOMAIN: &str = "first";
-const RECOVERY_DOMAIN: &str = "recovery";
+use crate::spec::{ClusterSpec, Setup, StreamSpec};
 
 pub(crate) struct Clusters {
     first: Cluster,
@@ -82,23 +79,13 @@ impl Clusters {
         servers: Servers,
         artifacts: &Artifacts,
     ) -> Result<Self, String> {
-        let is_connected = setup.has_leaf_nodes();
-        let mut first = builder(
-            &setup.cluster,
-            &setup.streams,
-            setup.workload,
-            settings,
-            &servers,
-        )?;
-        if is_connected {
-            first = first.domain(FIRST_DOMAIN).accept_leaf_nodes();
-        }
+        let first = builder(setup, &setup.cluster, &setup.streams, settings, &servers)?;
         let first = start(first, artifacts).await?;
         let recovery = match &setup.recovery_cluster {
             Some(spec) => {
-                let mut builder = builder(spec, &[], setup.workload, settings, &servers)?;
-                if is_connected {
-                    builder = builder.domain(RECOVERY_DOMAIN).leaf_of(&first);
+                let mut builder = builder(setup, spec, &[], settings, &servers)?;
+                if setup.has_leaf_nodes() {
+                    builder = builder.leaf_of(&first);
                 }
                 Some(start(builder, artifacts).await?)
             }
@@ -176,20 +163,15 @@ pub(crate) fn upstream_in_first_cluster(stream: &str) -> Value {
     json!({ "name": stream, "external": { "api": format!("$JS.{FIRST_DOMAIN}.API") } })
 }
 
-/// The encryption key of a cluster. It is no secret: the artifacts hold the unencrypted messages.
-pub(crate) fn encryption_key(spec: &ClusterSpec) -> String {
-    format!("lifeboat-{}", spec.node_prefix)
-}
-
 /// The server tag of the nodes that hold a stream at the start.
 pub(crate) fn placement_tag(stream: &str) -> String {
     format!("stream-{stream}")
 }
 
 fn builder(
+    setup: &Setup,
     spec: &ClusterSpec,
     streams: &[StreamSpec],
-    workload: Workload,
     settings: &DrillSettings,
     servers: &Servers,
 ) -> Result<ClusterBuilder, String> {
@@ -197,16 +179,9 @@ fn builder(
         Some(version) => servers.get(version)?,
         None => &settings.server,
     };
-    let mut builder = Cluster::builder();
-    builder = match &*spec.regions {
-        [] => builder.nodes(spec.nodes),
-        regions => regions.iter().fold(builder, |builder, (region, nodes)| {
-            builder.region(region, *nodes)
-        }),
-    };
-    builder = builder
+    let mut builder = configured(setup, spec)
+        .map_err(|error| error.to_string())?
         .node_prefix(spec.node_prefix)
-        .accounts([&spec.account])
         .runtime(settings.runtime)
         .require(spec.requires.iter().copied());
     builder = if server.source == ServerSource::Image {
@@ -222,20 +197,8 @@ fn builder(
     for (number, version) in &spec.node_servers {
         builder = builder.node_server(*number, servers.get(version)?.clone());
     }
-    if spec.encrypted {
-        builder = builder.encrypted_at_rest(encryption_key(spec));
-    }
     for tags in node_tags(spec, streams) {
         builder = builder.tags(&tags);
-    }
-    if let Some(prefix) = &spec.unique_tag {
-        builder = builder.unique_tag(prefix);
-    }
-    if let Some(interval) = &spec.sync_interval {
-        builder = builder.sync_interval(interval);
-    }
-    if let Some(bytes) = workload.max_payload() {
-        builder = builder.extra_config(format!("max_payload: {bytes}"));
     }
     if let Some(bytes) = spec.disk_bytes {
         builder = builder.disk_size(bytes);

@@ -107,6 +107,11 @@ impl Intent {
         consumers.insert(name.to_owned(), config);
     }
 
+    /// The intended value of a field of a stream.
+    pub(crate) fn field(&self, stream: &str, field: &str) -> Option<Value> {
+        self.streams.get(stream)?.current.config.get(field).cloned()
+    }
+
     /// Announces a change of fields.
     pub(crate) fn allow(&mut self, stream: &str, fields: Config) {
         self.stream(stream).current.alternatives.extend(fields);

@@ -13,6 +13,7 @@ mod node_selection;
 mod observation;
 mod outside_state;
 mod progress_checker;
+mod server_config;
 mod settings;
 mod step_error;
 mod stream_update;
@@ -22,7 +23,7 @@ pub(crate) use artifacts::{Artifacts, ArtifactsError};
 pub(crate) use background_transfers::{Transfer, TransferResult};
 pub(crate) use backups::restore_options;
 pub(crate) use clusters::{
-    Clusters, Servers, encryption_key, find_server, placement_tag, upstream_in_first_cluster,
+    Clusters, Servers, find_server, placement_tag, upstream_in_first_cluster,
 };
 pub(crate) use commands::{CliContext, RunningCommand, write_contexts};
 pub(crate) use context::{DrillContext, NamedBackup};
@@ -33,6 +34,7 @@ pub(crate) use observation::{
     replicas_complete, replicas_equal, running_members,
 };
 pub(crate) use progress_checker::ProgressChecker;
+pub(crate) use server_config::{ConfiguredSetup, checked_config, encryption_key};
 pub(crate) use settings::DrillSettings;
 pub(crate) use step_error::{Outcome, StepError, failed, not_run};
 pub(crate) use stream_update::{

@@ -40,6 +40,12 @@ pub(super) fn render(restore_test: &RestoreTest, path: &Path) -> Markup {
         @if let Some(live) = &restore_test.live { (recovery_points(live)) }
         (streams(&restore_test.streams))
         (sample(restore_test))
+        @if let Some(config) = &restore_test.server_config {
+            section id="server-config" {
+                h2 { "Server configuration" }
+                @for line in config.lines() { p { (line) } }
+            }
+        }
         (run_again(restore_test))
     };
     Document {
@@ -316,6 +322,15 @@ fn run_again(restore_test: &RestoreTest) -> Markup {
     if restore_test.runtime == "container" {
         arguments.extend(["--runtime", "container"]);
     }
+    let config = restore_test.server_config.as_ref();
+    let file = config.map(|config| config.file.display().to_string());
+    arguments.extend(file.iter().flat_map(|file| ["--server-config", file]));
+    let account = config.and_then(|config| config.account.as_deref());
+    arguments.extend(
+        account
+            .into_iter()
+            .flat_map(|name| ["--server-account", name]),
+    );
     let sample = restore_test.sample.as_ref();
     let sample = sample.map(|sample| (sample.streams.to_string(), sample.seed.to_string()));
     if let Some((streams, seed)) = &sample {

@@ -1,5 +1,6 @@
 //! Plain values that scenarios, histories, checkers and reports share. No input or output, no clock.
 
+mod config_usage;
 mod finding;
 mod guarantee;
 mod shell;
@@ -7,6 +8,7 @@ mod stream_source;
 mod test_result;
 
 pub use crate::compat::rust_api::kept_modules::model::*;
+pub use config_usage::ConfigUsage;
 pub use finding::{FindingKind, Safety};
 pub use guarantee::{GUARANTEES, Guarantee};
 pub(crate) use shell::{quote, quote_path};

@@ -86,6 +86,9 @@ fn failure(stream: Option<&str>, check: &Check) -> String {
 /// the remarks of each stream.
 pub(super) fn remarks(restore_test: &RestoreTest) -> Vec<String> {
     let mut remarks = Vec::new();
+    if let Some(config) = &restore_test.server_config {
+        remarks.extend(config.lines());
+    }
     if let Some(sample) = &restore_test.sample {
         remarks.push(format!(
             "note: this is a sample of {} of {} streams, {} of {} (seed {}); not tested: {}",

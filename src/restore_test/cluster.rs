@@ -4,12 +4,13 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use lifeboat_harness::{Cluster, Runtime};
+use lifeboat_harness::{Cluster, Error as HarnessError, Runtime};
 
 use super::backup_input::StreamInput;
 use super::error::RestoreTestError;
 use super::settings::RestoreTestSettings;
 use crate::environment::connect;
+use crate::model::ConfigUsage;
 use lifeboat_engine::backup::StreamBackup;
 use lifeboat_engine::jetstream::Connection;
 
@@ -28,6 +29,7 @@ pub(super) struct TestCluster {
     pub(super) connection: Connection,
     /// The tags that all servers have.
     pub(super) tags: Vec<String>,
+    pub(super) config_usage: Option<ConfigUsage>,
 }
 
 /// Returns the number of replicas that a restored stream will have. The result is limited to what servers support;
@@ -101,7 +103,17 @@ impl TestCluster {
             .runtime(settings.runtime)
             .storage_limits(RESERVE_BYTES, RESERVE_BYTES)
             .server_binary(settings.server.clone());
-        if let Some(payload) = needed_payload(streams, settings).await {
+        let mut config_usage = None;
+        if let Some(config) = &settings.server_config {
+            builder = builder.server_config(config.clone());
+            if let Some(account) = &settings.account {
+                builder = builder.accounts([account]);
+            }
+            let file = std::path::absolute(config.path()).unwrap_or_default();
+            let usage = builder.config_usage().map_err(HarnessError::from)?;
+            let usage = config_usage.insert(ConfigUsage::new(&file, &usage));
+            usage.account.clone_from(&settings.account);
+        } else if let Some(payload) = needed_payload(streams, settings).await {
             // A response with a message is encoded in Base64, and has to fit into the buffer of its client.
             let pending = MAX_PENDING.max(payload.saturating_mul(2));
             builder =
@@ -126,6 +138,7 @@ impl TestCluster {
             cluster,
             connection,
             tags,
+            config_usage,
         })
     }
 }

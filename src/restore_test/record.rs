@@ -11,7 +11,7 @@ use super::check::{Check, CheckName, CheckResult, combine};
 use super::error::RestoreTestError;
 use super::live::LiveBackup;
 use crate::artifacts::write_json;
-use crate::model::TestResult;
+use crate::model::{ConfigUsage, TestResult};
 
 /// Version of the record format.
 pub(super) const FORMAT: u32 = 1;
@@ -39,6 +39,9 @@ pub struct RestoreTest {
     pub runtime: String,
     /// Number of nodes of the temporary cluster.
     pub nodes: usize,
+    /// The server configuration of the user, if the test had one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub server_config: Option<ConfigUsage>,
     /// Start time, RFC 3339.
     pub began_at: String,
     /// The random sample, if only a part of the backup was restored.
@@ -144,6 +147,7 @@ impl RestoreTest {
             server_sha256: String::new(),
             runtime: String::new(),
             nodes: 0,
+            server_config: None,
             began_at: now.format(&Rfc3339).unwrap_or_default(),
             sample: None,
             live: None,

@@ -111,6 +111,7 @@ async fn execute(
         server_sha256: settings.server.sha256.clone(),
         runtime: settings.runtime.to_string(),
         nodes: cluster.cluster.nodes().len(),
+        server_config: cluster.config_usage.clone(),
         began_at: began_at.format(&Rfc3339).unwrap_or_default(),
         sample,
         live: None,

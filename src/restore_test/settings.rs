@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use lifeboat_harness::{Runtime, ServerBinary};
+use lifeboat_harness::{Runtime, ServerBinary, ServerConfig};
 
 use super::sample::Sample;
 use lifeboat_engine::backup::Overrides;
@@ -12,6 +12,10 @@ use lifeboat_engine::backup::Overrides;
 pub(crate) struct RestoreTestSettings {
     pub server: ServerBinary,
     pub runtime: Runtime,
+    /// The configuration of the servers to which the backup would be restored.
+    pub server_config: Option<ServerConfig>,
+    /// The account in it whose limits apply.
+    pub account: Option<String>,
     pub jobs: usize,
     pub sample: Sample,
     pub seed: u64,

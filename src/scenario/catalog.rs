@@ -54,10 +54,18 @@ impl Source {
     }
 
     /// The digest of what the drill does. Comments, descriptions and known failures are left out, so that runs stay
-    /// comparable when they change.
+    /// comparable when they change. It includes the settings of server configurations, once a command has read them.
     pub fn drill_digest(&self) -> String {
-        match self.text.parse() {
-            Ok(table) => digest(table),
+        let clusters = self.scenario.setup.clusters();
+        let configs = clusters.filter_map(|cluster| cluster.config.as_ref()?.digest());
+        match self.text.parse::<toml::Table>() {
+            Ok(mut table) => {
+                let configs = configs.enumerate();
+                table.extend(
+                    configs.map(|(index, config)| (format!("config {index}"), config.into())),
+                );
+                digest(table)
+            }
             Err(_) => Digest::of(self.text.as_bytes()).to_string(),
         }
     }

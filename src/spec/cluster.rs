@@ -9,6 +9,7 @@ use serde::Deserialize;
 
 use super::MAX_CLUSTER_NODES;
 use super::at::{At, Result};
+use super::config_file::ConfigFile;
 use super::values::{ServerVersion, Size};
 use lifeboat_archive::model::did_you_mean;
 
@@ -33,6 +34,9 @@ pub(crate) struct ClusterTable {
     /// Server versions of single nodes, by node name
     #[serde(default)]
     node_servers: BTreeMap<At<String>, ServerVersion>,
+    /// Your nats-server configuration file, from which the servers get limits and timing. Other fields take precedence
+    #[schemars(title = "path")]
+    config: Option<String>,
     /// Account of the streams [default: APP]
     account: Option<At<String>>,
     /// How often servers sync to disk, such as `always` or `10s` [default: 2m, the server's own]
@@ -40,9 +44,8 @@ pub(crate) struct ClusterTable {
     sync_interval: Option<String>,
     /// Disk size of each node, for steps that fill it
     disk: Option<Size>,
-    /// Encrypt the stores
-    #[serde(default)]
-    encrypted: bool,
+    /// Encrypt the stores [default: if `config` has a key]
+    encrypted: Option<bool>,
     /// Lists of server tags, one for each node, such as `[["zone:a"], ["zone:b"]]`
     #[serde(default)]
     tags: Vec<At<Vec<String>>>,
@@ -66,6 +69,9 @@ pub struct ClusterSpec {
     pub sync_interval: Option<String>,
     pub disk_bytes: Option<u64>,
     pub encrypted: bool,
+    /// Whether the stores stay unencrypted even if the configuration has a key.
+    pub(crate) is_never_encrypted: bool,
+    pub(crate) config: Option<ConfigFile>,
     /// The server tags of each node, in order. There can be fewer than nodes.
     pub tags: Vec<Vec<String>>,
     /// The prefix of the tags that must differ between the replicas of a stream.
@@ -113,7 +119,9 @@ impl ClusterTable {
                 .to_owned(),
             sync_interval: self.sync_interval.clone(),
             disk_bytes: self.disk.map(Size::bytes),
-            encrypted: self.encrypted,
+            encrypted: self.encrypted == Some(true),
+            is_never_encrypted: self.encrypted == Some(false),
+            config: self.config.as_deref().map(ConfigFile::new),
             tags: self.tags.iter().map(|tags| (**tags).clone()).collect(),
             unique_tag: self.unique_tag.as_ref().map(|prefix| (**prefix).clone()),
             requires: BTreeSet::new(),

@@ -20,7 +20,7 @@ impl StreamSpec {
             "durable_name": name,
             "ack_policy": "explicit",
             "ack_wait": 10_000_000_000_u64,
-            "max_ack_pending": 10_000,
+            "max_ack_pending": self.ack_limit.unwrap_or(usize::MAX).min(10_000),
         });
         if let Some(replicas) = self.consumer_replicas {
             config["num_replicas"] = json!(replicas);

@@ -4,6 +4,7 @@
 mod at;
 mod cluster;
 mod cluster_plan;
+mod config_file;
 mod consumer;
 mod contexts;
 mod diagnostic;

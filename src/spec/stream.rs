@@ -74,6 +74,8 @@ pub struct StreamSpec {
     pub consumer_replicas: Option<usize>,
     /// Whether the recovery cluster has a mirror of the same name.
     pub has_standby: bool,
+    /// The highest `max_ack_pending` that the servers accept.
+    pub(crate) ack_limit: Option<usize>,
     /// The nodes that hold the replicas at the start. The first is the leader.
     pub nodes: Vec<String>,
     /// Number of replicas at the end of the drill.
@@ -127,6 +129,7 @@ impl StreamTable {
             idle_consumers: idle_consumers.to_vec(),
             later_consumers: Vec::new(),
             consumer_replicas,
+            ack_limit: None,
             has_standby: self.standby.as_deref() == Some(&true),
             nodes: self.initial_nodes(cluster, replicas)?,
             replicas: as_usize(expected_replicas.unwrap_or(replicas)),

@@ -17,6 +17,8 @@ const MAX_PAYLOAD_BYTES: u64 = 8 << 20;
 /// The default `max_payload` of servers, and the part of it that headers need.
 const SERVER_MAX_PAYLOAD: usize = 1 << 20;
 const HEADER_BYTES: usize = 4 << 10;
+/// The most that the headers of the workload need.
+const OWN_HEADER_BYTES: usize = 256;
 /// The bytes that a client publishes or pulls at once. Servers disconnect clients that have 64 MiB pending.
 const BYTES_AT_ONCE: usize = 16 << 20;
 
@@ -36,6 +38,8 @@ pub struct Workload {
     /// Messages per second. With 0 only steps publish.
     pub rate: u32,
     pub payload_bytes: usize,
+    /// The most messages that servers let a client have in flight.
+    pub(crate) most_at_once: usize,
 }
 
 impl Workload {
@@ -44,9 +48,29 @@ impl Workload {
         Some(self.payload_bytes + HEADER_BYTES).filter(|bytes| *bytes > SERVER_MAX_PAYLOAD)
     }
 
+    /// Checks that the messages fit the `max_payload` of the servers and that of the account.
+    pub(crate) fn check_payload(
+        self,
+        server: Option<usize>,
+        account: Option<usize>,
+    ) -> Result<(), String> {
+        let limit = server.unwrap_or(SERVER_MAX_PAYLOAD);
+        let (limit, size) = (
+            account.map_or(limit, |own| own.min(limit)),
+            self.payload_bytes,
+        );
+        if size + OWN_HEADER_BYTES <= limit {
+            return Ok(());
+        }
+        Err(format!(
+            "`max_payload` is {limit} bytes, but the workload needs {size}, and {OWN_HEADER_BYTES} for headers; lower \
+             `size` in [workload]"
+        ))
+    }
+
     /// Reduces a number of messages that are in flight together, if they are large.
     pub(crate) fn at_once(self, messages: usize) -> usize {
-        (BYTES_AT_ONCE / self.payload_bytes.max(1)).clamp(1, messages)
+        (BYTES_AT_ONCE / self.payload_bytes.max(1)).clamp(1, messages.min(self.most_at_once))
     }
 }
 
@@ -77,6 +101,7 @@ impl WorkloadTable {
         Ok(Workload {
             rate: u32::try_from(rate).unwrap_or(u32::MAX),
             payload_bytes: usize::try_from(bytes).unwrap_or(usize::MAX),
+            most_at_once: usize::MAX,
         })
     }
 }

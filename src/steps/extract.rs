@@ -37,6 +37,10 @@ impl Action for Extract {
     }
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
+        if context.cluster_spec().encrypted {
+            let reason = "`config` has a key, and an encrypted server can't read extracted files: add `encrypted = false`";
+            return Err(not_run(reason));
+        }
         let NamedBackup { stream, path } = context.named_backup(&self.backup)?;
         let node = context.node(&self.node).await?;
         let store = context.artifacts.store("extracted", node.name());

@@ -94,7 +94,7 @@ async fn publish_again(
             "only {count} messages were acknowledged so far"
         )));
     }
-    let window = duplicate_window(publisher);
+    let window = duplicate_window(context, publisher);
     let is_over = || acknowledged_at.is_some_and(|at| at.elapsed() > window);
     let too_late = || not_run(format!("the duplicate window of {window:?} has passed"));
     // Otherwise the stream would store the messages twice, as it should.
@@ -131,9 +131,10 @@ async fn publish_again(
     Ok(())
 }
 
-fn duplicate_window(publisher: &Publisher) -> Duration {
-    let window = publisher.config().get("duplicate_window");
-    let window = window.and_then(serde_json::Value::as_u64);
+/// Returns the window that the server gave the stream. Its configuration can limit the default.
+fn duplicate_window(context: &DrillContext<'_>, publisher: &Publisher) -> Duration {
+    let window = (context.intent()).field(publisher.stream(), "duplicate_window");
+    let window = window.as_ref().and_then(serde_json::Value::as_u64);
     let window = window.filter(|window| *window > 0);
     window.map_or(DUPLICATE_WINDOW, Duration::from_nanos)
 }

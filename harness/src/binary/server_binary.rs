@@ -118,7 +118,7 @@ pub(super) fn sha256_of(path: &Path) -> io::Result<String> {
 }
 
 /// Returns the SHA-256 digest of data, in hexadecimal.
-pub(super) fn sha256(data: &[u8]) -> String {
+pub(crate) fn sha256(data: &[u8]) -> String {
     let digest = digest::digest(&digest::SHA256, data);
     let bytes = digest.as_ref().iter();
     bytes.map(|byte| format!("{byte:02x}")).collect()

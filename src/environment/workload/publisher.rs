@@ -7,7 +7,6 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use futures_util::StreamExt as _;
 use lifeboat_wait::pause_for;
-use serde_json::{Map, Value};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval};
@@ -71,10 +70,6 @@ impl Publisher {
 
     pub(crate) fn stream(&self) -> &str {
         &self.stream.name
-    }
-
-    pub(crate) fn config(&self) -> &Map<String, Value> {
-        &self.stream.config
     }
 
     pub(crate) fn counters(&self) -> &Arc<LoadCounters> {

@@ -18,6 +18,7 @@ use testcontainers::bollard::{Docker, body_full};
 use super::archive::ArchiveBuilder;
 use super::engine::{Engine, failed, is_not_found};
 use super::ownership::Owner;
+use super::volume::upload;
 use super::watchdog::register;
 use crate::binary::{ServerBinary, ServerSource, parse_version};
 use crate::error::{BinaryError, Result};
@@ -26,7 +27,7 @@ use crate::error::{BinaryError, Result};
 const REPOSITORY: &str = "lifeboat/nats-server";
 /// The label with the digest of the binary in an image.
 const DIGEST_LABEL: &str = "lifeboat.sha256";
-/// How long an image may take to print its version.
+/// How long an image may take to print its version, or to check a configuration.
 const VERSION_TIMEOUT: Duration = Duration::from_secs(20);
 /// The path of the binary in the images that are built here.
 const BINARY: &str = "nats-server";
@@ -128,7 +129,7 @@ pub async fn identify_image(reference: &str) -> Result<ServerBinary> {
     let identifying = async move {
         let id = find_or_pull(&docker, &reference).await?;
         let registration = register(&owner)?;
-        let output = run_version(&docker, &id, &owner).await?;
+        let output = run_once(&docker, &id, &owner, &["--version"], None).await?;
         registration.remove();
         let version = output.trim().trim_start_matches("nats-server:");
         let version = parse_version(version).map_err(|_| BinaryError::Unusable {
@@ -191,12 +192,36 @@ fn pull_failure(reference: &str, error: &BollardError) -> String {
     )
 }
 
-/// Runs an image with `--version` and returns its output.
-async fn run_version(docker: &Docker, image: &str, owner: &Owner) -> Result<String> {
-    let what = || format!("reading the server version of the image {image}");
+/// Runs the server of an image with `-t` on a configuration, and returns its output.
+pub(crate) async fn check_config(image: &ServerBinary, name: &str, text: String) -> Result<String> {
+    let engine = Engine::connect().await?;
+    let (docker, id) = (engine.docker().clone(), image_of(&engine, image).await?);
+    let (owner, path) = (Owner::current(), format!("/{name}"));
+    let mut files = ArchiveBuilder::new();
+    // The server of an image may run as any user.
+    files.file(name, 0o644, text.as_bytes());
+    let files = Some(files.finish());
+    let checking = async move {
+        let registration = register(&owner)?;
+        let output = run_once(&docker, &id, &owner, &["-t", "--config", &path], files).await?;
+        registration.remove();
+        Ok(output)
+    };
+    engine.run(checking).await
+}
+
+/// Runs an image without a network, after it has received an archive of files. Returns its output.
+async fn run_once(
+    docker: &Docker,
+    image: &str,
+    owner: &Owner,
+    arguments: &[&str],
+    files: Option<Vec<u8>>,
+) -> Result<String> {
+    let what = || format!("running the image {image} with `{}`", arguments.join(" "));
     let config = ContainerCreateBody {
         image: Some(image.to_owned()),
-        cmd: Some(vec![String::from("--version")]),
+        cmd: Some(arguments.iter().map(ToString::to_string).collect()),
         labels: Some(HashMap::from([owner.label()])),
         network_disabled: Some(true),
         ..ContainerCreateBody::default()
@@ -204,6 +229,9 @@ async fn run_version(docker: &Docker, image: &str, owner: &Owner) -> Result<Stri
     let creating = docker.create_container(None::<CreateContainerOptions>, config);
     let id = creating.await.map_err(failed(what()))?.id;
     let running = async {
+        if let Some(files) = files {
+            upload(docker, &id, "/", files).await?;
+        }
         docker
             .start_container(&id, None::<StartContainerOptions>)
             .await?;

@@ -20,4 +20,5 @@ mod watchdog;
 pub use engine::ContainerEngine;
 pub(crate) use host::ContainerHost;
 pub(super) use host::check_capability;
+pub(crate) use image::check_config;
 pub use image::identify_image;

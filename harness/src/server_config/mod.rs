@@ -1,0 +1,70 @@
+//! The configuration file of a production server, reduced to the settings that are safe in a test.
+
+mod error;
+mod file_settings;
+mod keys;
+mod parser;
+mod scanner;
+mod settings;
+#[cfg(test)]
+mod tests;
+mod value;
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use crate::binary::sha256;
+
+pub use error::ConfigError;
+pub(crate) use error::Origin;
+pub(crate) use file_settings::FileSettings;
+pub(crate) use settings::{Key, Kind, Settings, is_plain, write_lines};
+pub(crate) use value::quote;
+
+/// The settings of a `nats-server` configuration file that affect behaviour, such as limits and timing. Pass it to
+/// [`ClusterBuilder::server_config`](crate::ClusterBuilder::server_config).
+///
+/// It has no address, path, login or key of the file, only their names.
+#[derive(Debug, Clone)]
+pub struct ServerConfig {
+    path: PathBuf,
+    pub(crate) settings: Arc<Settings>,
+}
+
+impl ServerConfig {
+    /// Reads a file, with its includes, its variables, and the environment variables of this process. Variables in
+    /// settings that are not used need no value.
+    ///
+    /// # Errors
+    /// If a file can't be read, or has a syntax error. [`ServerConfig::check`] finds invalid keys and values.
+    pub fn read(path: impl AsRef<Path>) -> Result<Self, ConfigError> {
+        let path = path.as_ref();
+        let file = parser::parse_file(path, &|name| std::env::var(name).ok())?;
+        Ok(Self {
+            path: path.to_owned(),
+            settings: Arc::new(Settings::of(&file)?),
+        })
+    }
+
+    /// Returns the path of the file.
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Returns whether the file enables encryption at rest.
+    pub fn is_encrypted(&self) -> bool {
+        self.settings.is_encrypted
+    }
+
+    /// Returns a SHA-256 digest of the settings that servers can get. Comments, addresses and secrets do not change it.
+    pub fn digest(&self) -> String {
+        let used = self.settings.all.iter().filter_map(|(key, setting)| {
+            let Kind::Used(value) = &setting.kind else {
+                return None;
+            };
+            Some((key, value))
+        });
+        let text = serde_json::json!([Vec::from_iter(used), self.is_encrypted()]);
+        sha256(text.to_string().as_bytes())
+    }
+}
