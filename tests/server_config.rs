@@ -166,7 +166,7 @@ pub(crate) fn drill_with_production_file(options: &[&str]) {
     // Reports need only the artifacts.
     fs::remove_dir_all(lifeboat.home.path().join("deploy")).unwrap();
     let page = format!("{artifacts}/page.html");
-    let _called = call(&lifeboat, &["report", &artifacts, "--out", &page]).expect_code(0);
+    let _called = call(&lifeboat, &["report", &artifacts, "--output", &page]).expect_code(0);
     for text in [checked.stdout, output, fs::read_to_string(page).unwrap()] {
         for expected in [
             "nats.conf: used: accounts.SHOP.jetstream.max_ack_pending, cluster.compression, jetstream.cipher, \

@@ -261,8 +261,8 @@ impl Parser<'_, '_> {
             if self.scanner.accept("]") {
                 return Ok(Value::List(values));
             }
-            if matches!(self.scanner.peek(), Some(',') | None) {
-                return self.syntax(Err("expected a value or `]`"));
+            if matches!(self.scanner.peek(), Some(',' | '/') | None) {
+                return self.syntax(Err("expected a value or `]`; a path needs quotes"));
             }
             values.push(self.value()?);
             self.end_item("\r\n,", ']')?;
