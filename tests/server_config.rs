@@ -5,6 +5,8 @@ use std::io::ErrorKind;
 use std::net::TcpListener;
 use std::path::Path;
 
+use lifeboat::RestoreTest;
+use lifeboat_harness::Cluster;
 use serde_json::{Value, json};
 
 use crate::backup::context::TestContext;
@@ -361,4 +363,22 @@ async fn restore_test_fails_until_the_store_limit_is_large_enough() {
         json!(["jetstream.max_file_store"])
     );
     assert_eq!(passed["server_config"]["replaced"], json!(["port"]));
+}
+
+#[tokio::test]
+async fn unique_tag_of_a_file_does_not_hinder_an_embedded_restore_test() {
+    let context = TestContext::launch(Cluster::builder().tags(["az:1"])).await;
+    let placed = json!({ "placement": { "tags": ["az:1"] } });
+    context.create_stream("PLACED", 1, &placed).await;
+    context.create_stream("SPREAD", 3, &json!({})).await;
+    let (backup, file) = (context.path("account"), context.path("nats.conf"));
+    let arguments = ["backup", "account", backup.to_str().unwrap()];
+    let _called = context.call(&arguments).expect_code(0);
+    let test = RestoreTest::of(backup).server_config(&file);
+    let test = test.artifacts(context.path("runs"));
+    fs::write(&file, "jetstream { unique_tags: \"az:\" }").unwrap();
+    let error = test.clone().run().await.unwrap_err().to_string();
+    assert!(error.contains("unknown field"), "{error}");
+    fs::write(&file, "jetstream { unique_tag: \"az:\" }").unwrap();
+    test.run().await.unwrap().ensure_passed().unwrap();
 }

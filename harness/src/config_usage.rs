@@ -28,6 +28,11 @@ impl ConfigUsage {
     pub fn number(&self, key: &[&str]) -> Option<i64> {
         self.settings.get(key)?.parse().ok()
     }
+
+    /// Like [`ConfigUsage::number`], for a text such as `["jetstream", "domain"]`.
+    pub fn text(&self, key: &[&str]) -> Option<&str> {
+        self.settings.text(key)
+    }
 }
 
 impl ClusterBuilder {

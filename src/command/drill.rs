@@ -17,7 +17,7 @@ use crate::checker::RunRecord;
 use crate::cli::{RuntimeArgs, ServerArgs};
 use crate::compat::drill_data::documents::{DRILLS, RUNS};
 use crate::drill::{ResourceCost, ResourcePool, check_requirements, run_drill};
-use crate::environment::DrillSettings;
+use crate::environment::{DrillSettings, check_configs};
 use crate::exit::Exit;
 use crate::model::TestResult;
 use crate::report::{RunsOutput, drills_text, summary};
@@ -74,9 +74,9 @@ pub(super) async fn check(names: &[String], server: &ServerArgs) -> Outcome {
 async fn check_one(catalog: &Catalog, name: &str, server: &ServerArgs) -> Result<(), Failure> {
     for Source { scenario, .. } in &select_one(catalog, name)? {
         let mut lines = vec![format!("{}: {}", scenario.name, scenario.about)];
-        if server_config::has_config(&scenario.setup) {
+        if scenario.setup.has_config() {
             let binary = find_binary(server).await?;
-            let notes = server_config::check(&scenario.setup, &binary, server.offline).await?;
+            let notes = check_configs(&scenario.setup, &binary, server.offline).await?;
             lines.extend(notes.iter().map(|note| format!("  {note}")));
         }
         let steps = scenario.steps.iter().enumerate();

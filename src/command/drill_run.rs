@@ -10,10 +10,11 @@ use super::drill::{
 };
 use super::interrupt::interruption;
 use super::report_files::{ReportFiles, ReportTexts};
-use super::{Failure, Outcome, server_config};
+use super::{Failure, Outcome};
 use crate::checker::RunRecord;
 use crate::cli::DrillRun;
 use crate::drill::ResourcePool;
+use crate::environment::check_configs;
 use crate::report::{runs_as_junit, runs_as_metrics, runs_markdown};
 use crate::scenario::Source;
 use crate::ui::{self, DrillProgress};
@@ -37,7 +38,7 @@ pub(super) async fn run(options: DrillRun) -> Outcome {
         applies(scenario, &server.version) && (is_named || is_runnable(scenario, runtime))
     });
     for source in &sources {
-        server_config::check(&source.scenario.setup, &server, options.server.offline).await?;
+        check_configs(&source.scenario.setup, &server, options.server.offline).await?;
     }
     let reports = ReportFiles::create(&options.reports)?;
     let runner = Runner {

@@ -16,9 +16,10 @@ use super::drill::find_server;
 use super::drill::report_old_words;
 use super::lab::progress_text;
 use super::output::print_result;
-use super::{Failure, Outcome, interruption, server_config};
+use super::{Failure, Outcome, interruption};
 use crate::cli::LabUp;
 use crate::compat::drill_data::documents::lab_status_with_old_keys;
+use crate::environment::check_configs;
 use crate::exit::Exit;
 use crate::lab::{LabStatus, Response, RuntimeDir};
 use crate::report::{lab_welcome, summary};
@@ -50,7 +51,7 @@ pub(super) async fn run(options: LabUp) -> Outcome {
     };
     ui::status(&format!("{server} ({runtime}): {}", server.path.display()));
     let offline = options.serve.server.offline;
-    server_config::check(&recorder.scenario()?.setup, &server, offline).await?;
+    check_configs(&recorder.scenario()?.setup, &server, offline).await?;
     let log = directory.create_log()?;
     let mut process = Command::new(std::env::current_exe()?)
         .args(["lab", "serve"])

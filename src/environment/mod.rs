@@ -5,6 +5,7 @@ mod background_transfers;
 mod backups;
 mod clusters;
 mod commands;
+mod config_check;
 mod context;
 mod faults;
 mod intent;
@@ -26,6 +27,7 @@ pub(crate) use clusters::{
     Clusters, Servers, find_server, placement_tag, upstream_in_first_cluster,
 };
 pub(crate) use commands::{CliContext, RunningCommand, write_contexts};
+pub(crate) use config_check::{ConfigCheckError, check_configs, checked_config};
 pub(crate) use context::{DrillContext, NamedBackup};
 pub(crate) use faults::{freeze, names_of, thaw};
 pub(crate) use intent::changed_fields;
@@ -34,7 +36,7 @@ pub(crate) use observation::{
     replicas_complete, replicas_equal, running_members,
 };
 pub(crate) use progress_checker::ProgressChecker;
-pub(crate) use server_config::{ConfiguredSetup, checked_config, encryption_key};
+pub(crate) use server_config::{ConfiguredSetup, encryption_key};
 pub(crate) use settings::DrillSettings;
 pub(crate) use step_error::{Outcome, StepError, failed, not_run};
 pub(crate) use stream_update::{
@@ -42,5 +44,6 @@ pub(crate) use stream_update::{
 };
 pub(crate) use workload::{
     ANSWER_WITHIN, BULK_IN_FLIGHT, ClientSet, Clients, LoadCounters, MAX_REPUBLISHED,
-    ProgressListener, Publisher, RETRY_DELAY, Recorder, RunningWorkload, Throughput, connect,
+    ProgressListener, Publisher, RETRY_DELAY, Recorder, RunningWorkload, Silent, Throughput,
+    connect,
 };

@@ -1,8 +1,6 @@
 //! Combines the user's server configuration with a scenario, and keeps the workload within its limits.
 
-use lifeboat_harness::{
-    Cluster, ClusterBuilder, ConfigError, Error as HarnessError, ServerBinary, ServerConfig,
-};
+use lifeboat_harness::{Cluster, ClusterBuilder, ConfigError};
 
 use crate::model::ConfigUsage;
 use crate::spec::{ClusterSpec, Setup};
@@ -54,17 +52,6 @@ pub(super) fn configured(setup: &Setup, spec: &ClusterSpec) -> Result<ClusterBui
         };
     }
     Ok(builder)
-}
-
-/// Lets a server check a file, or explain why it could not be read.
-pub(crate) async fn checked_config(
-    read: Result<ServerConfig, ConfigError>,
-    server: &ServerBinary,
-) -> Result<ServerConfig, HarnessError> {
-    match read {
-        Ok(config) => config.check(server).await.map(|()| config),
-        Err(error) => Err(error.with_message_of(server).await.into()),
-    }
 }
 
 /// A setup that fits the server configurations of its clusters.

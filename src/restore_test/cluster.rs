@@ -103,7 +103,7 @@ impl TestCluster {
             .runtime(settings.runtime)
             .storage_limits(RESERVE_BYTES, RESERVE_BYTES)
             .server_binary(settings.server.clone());
-        let mut config_usage = None;
+        let (mut config_usage, mut unique_tag) = (None, None);
         if let Some(config) = &settings.server_config {
             builder = builder.server_config(config.clone());
             if let Some(account) = &settings.account {
@@ -111,6 +111,7 @@ impl TestCluster {
             }
             let file = std::path::absolute(config.path()).unwrap_or_default();
             let usage = builder.config_usage().map_err(HarnessError::from)?;
+            unique_tag = usage.text(&["jetstream", "unique_tag"]).map(str::to_owned);
             let usage = config_usage.insert(ConfigUsage::new(&file, &usage));
             usage.account.clone_from(&settings.account);
         } else if let Some(payload) = needed_payload(streams, settings).await {
@@ -128,8 +129,12 @@ impl TestCluster {
             .collect();
         let tags = tags.into_iter().chain(settings.overrides.tags.clone());
         let tags: Vec<String> = tags.collect();
-        for _ in 0..nodes {
-            builder = builder.tags(&tags);
+        for node in 1..=nodes {
+            // Servers take the first tag with the unique prefix. The placement of a stream can have another one.
+            let own = unique_tag
+                .iter()
+                .map(|prefix| format!("{}n{node}", prefix.trim()));
+            builder = builder.tags(own.chain(tags.iter().cloned()));
         }
         let cluster = builder.start().await?;
         let connection = connect(&cluster, cluster.client_urls()).await;

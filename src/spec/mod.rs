@@ -58,6 +58,11 @@ impl Setup {
         std::iter::once(&self.cluster).chain(&self.recovery_cluster)
     }
 
+    /// Whether a cluster has a server configuration of the user.
+    pub(crate) fn has_config(&self) -> bool {
+        self.clusters().any(|cluster| cluster.config.is_some())
+    }
+
     /// Whether leaf nodes connect the clusters, because a stream has its standby in the recovery cluster.
     pub fn has_leaf_nodes(&self) -> bool {
         self.streams.iter().any(|stream| stream.has_standby)

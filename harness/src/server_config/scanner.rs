@@ -245,9 +245,8 @@ impl<'a> Scanner<'a> {
             (_, Some(power)) => {
                 self.take(1);
                 let suffix = self.take_while(|letter| "bBiI".contains(letter));
-                let is_end = |next: char| ends_number(next) || next.is_ascii_digit();
                 let base: i64 = match &*suffix.to_ascii_lowercase() {
-                    _ if !self.peek().is_none_or(is_end) => {
+                    _ if !self.peek().is_none_or(ends_number) => {
                         return self.bare_text(start).map(Value::Text);
                     }
                     "" => 1000,
