@@ -34,6 +34,7 @@ mod properties;
 mod recoveries;
 mod restore_test;
 mod runbooks;
+mod server_config;
 mod structure;
 mod support;
 mod terminal;

@@ -12,12 +12,12 @@ use semver::Version;
 use serde_json::{Value, json};
 
 use super::output::print_result;
-use super::{Failure, Outcome};
+use super::{Failure, Outcome, server_config};
 use crate::checker::RunRecord;
 use crate::cli::{RuntimeArgs, ServerArgs};
 use crate::compat::drill_data::documents::{DRILLS, RUNS};
 use crate::drill::{ResourceCost, ResourcePool, check_requirements, run_drill};
-use crate::environment::DrillSettings;
+use crate::environment::{DrillSettings, check_configs};
 use crate::exit::Exit;
 use crate::model::TestResult;
 use crate::report::{RunsOutput, drills_text, summary};
@@ -55,31 +55,36 @@ pub(super) fn show(name: &str) -> Outcome {
 }
 
 /// Checks scenario files, and describes the valid ones.
-pub(super) fn check(names: &[String]) -> Outcome {
+pub(super) async fn check(names: &[String], server: &ServerArgs) -> Outcome {
     let catalog = Catalog::built_in()?;
     let mut last_error = None;
     for name in names {
-        match select_one(&catalog, name) {
-            Ok(sources) => {
-                for Source { scenario, .. } in &sources {
-                    let mut lines = vec![format!("{}: {}", scenario.name, scenario.about)];
-                    let steps = scenario.steps.iter().enumerate();
-                    lines.extend(steps.map(|(index, step)| format!("  {}. {step}", index + 1)));
-                    lines.extend(describe_definitions(scenario));
-                    ui::print(&lines.join("\n"))?;
-                }
-            }
-            Err(error) => {
-                if let Some(earlier) = last_error.replace(error) {
-                    ui::report_error(&*earlier.error, earlier.exit);
-                }
-            }
+        if let Err(error) = check_one(&catalog, name, server).await
+            && let Some(earlier) = last_error.replace(error)
+        {
+            ui::report_error(&*earlier.error, earlier.exit);
         }
     }
     match last_error {
         None => Ok(Exit::Done),
         Some(failure) => Err(failure),
     }
+}
+
+async fn check_one(catalog: &Catalog, name: &str, server: &ServerArgs) -> Result<(), Failure> {
+    for Source { scenario, .. } in &select_one(catalog, name)? {
+        let mut lines = vec![format!("{}: {}", scenario.name, scenario.about)];
+        if scenario.setup.has_config() {
+            let binary = find_binary(server).await?;
+            let notes = check_configs(&scenario.setup, &binary, server.offline).await?;
+            lines.extend(notes.iter().map(|note| format!("  {note}")));
+        }
+        let steps = scenario.steps.iter().enumerate();
+        lines.extend(steps.map(|(index, step)| format!("  {}. {step}", index + 1)));
+        lines.extend(describe_definitions(scenario));
+        ui::print(&lines.join("\n"))?;
+    }
+    Ok(())
 }
 
 /// Lists the defined streams, and what the drill does not judge.
@@ -158,6 +163,7 @@ fn select_one(catalog: &Catalog, name: &str) -> Result<Vec<Source>, Failure> {
     let mut guarantees = BTreeSet::new();
     for source in &sources {
         report_old_words(&source.path, &source.scenario);
+        server_config::read(&source.scenario.setup);
         if source.had_guarantee(name) {
             guarantees.insert(format!("`{}`", source.scenario.guarantee));
         }

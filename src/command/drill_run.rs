@@ -14,6 +14,7 @@ use super::{Failure, Outcome};
 use crate::checker::RunRecord;
 use crate::cli::DrillRun;
 use crate::drill::ResourcePool;
+use crate::environment::check_configs;
 use crate::report::{runs_as_junit, runs_as_metrics, runs_markdown};
 use crate::scenario::Source;
 use crate::ui::{self, DrillProgress};
@@ -36,6 +37,9 @@ pub(super) async fn run(options: DrillRun) -> Outcome {
         let is_named = options.scenarios.iter().any(is_it);
         applies(scenario, &server.version) && (is_named || is_runnable(scenario, runtime))
     });
+    for source in &sources {
+        check_configs(&source.scenario.setup, &server, options.server.offline).await?;
+    }
     let reports = ReportFiles::create(&options.reports)?;
     let runner = Runner {
         runtime,

@@ -8,7 +8,7 @@ use super::results::DrillResult;
 use super::running::RunningDrill;
 use super::servers::{self, ARTIFACTS};
 use crate::drill::{check_requirements, run_drill};
-use crate::environment::{DrillSettings, Silent};
+use crate::environment::{DrillSettings, Silent, check_configs};
 use crate::scenario::{Catalog, Scenario, ScenarioRecorder, Source, load_unfinished};
 
 /// A scenario, and the options to run it.
@@ -110,6 +110,8 @@ impl Drill {
             return Err(Error::new(text));
         }
         check_requirements(scenario, servers.runtime).map_err(Error::new)?;
+        let checked = check_configs(&scenario.setup, &servers.binary, servers.offline).await;
+        checked.map_err(Error::new)?;
         Ok(DrillSettings {
             server: servers.binary,
             runtime: servers.runtime,

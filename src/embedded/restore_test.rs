@@ -6,11 +6,12 @@ use std::time::Duration;
 
 use lifeboat_archive::model::NameFilter;
 use lifeboat_engine::backup::{Overrides, Progress};
+use lifeboat_harness::ServerConfig;
 
 use super::error::{Error, Result};
 use super::results::RestoreTestResult;
 use super::servers::{self, ARTIFACTS};
-use crate::environment::Silent;
+use crate::environment::{Silent, checked_config};
 use crate::restore_test::{
     BackupInput, Policy, RestoreTestListener, RestoreTestSettings, Sample, StreamTest,
     likely_version, run_restore_test,
@@ -27,6 +28,8 @@ const JOBS: usize = 2;
 pub struct RestoreTest {
     backup: PathBuf,
     server_version: Option<String>,
+    server_config: Option<PathBuf>,
+    server_account: Option<String>,
     artifacts: PathBuf,
     policy: Policy,
 }
@@ -37,6 +40,8 @@ impl RestoreTest {
         Self {
             backup: backup.into(),
             server_version: None,
+            server_config: None,
+            server_account: None,
             artifacts: PathBuf::from(ARTIFACTS),
             policy: Policy::default(),
         }
@@ -45,6 +50,18 @@ impl RestoreTest {
     /// Runs this version of nats-server, such as `2.14.6` or `2.14`.
     pub fn server_version(mut self, version: &str) -> Self {
         self.server_version = Some(version.to_owned());
+        self
+    }
+
+    /// Uses the limits and timing of this nats-server configuration. Its addresses, paths and logins are replaced.
+    pub fn server_config(mut self, file: impl Into<PathBuf>) -> Self {
+        self.server_config = Some(file.into());
+        self
+    }
+
+    /// Uses the limits of this account in the [configuration](Self::server_config), if that has several.
+    pub fn server_account(mut self, name: &str) -> Self {
+        self.server_account = Some(name.to_owned());
         self
     }
 
@@ -76,9 +93,15 @@ impl RestoreTest {
         let made_by = backup.server().cloned();
         let made_by = made_by.unwrap_or_else(|| likely_version(backup.has_block_archives()));
         let servers = servers::find(self.server_version.as_deref(), Some(made_by)).await?;
+        let server_config = match self.server_config.map(ServerConfig::read) {
+            Some(read) => Some(checked_config(read, &servers.binary).await),
+            None => None,
+        };
         let settings = RestoreTestSettings {
             server: servers.binary,
             runtime: servers.runtime,
+            server_config: server_config.transpose().map_err(Error::new)?,
+            account: self.server_account,
             jobs: JOBS,
             sample: Sample::default(),
             seed: 0,

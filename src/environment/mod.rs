@@ -5,6 +5,7 @@ mod background_transfers;
 mod backups;
 mod clusters;
 mod commands;
+mod config_check;
 mod context;
 mod faults;
 mod intent;
@@ -13,6 +14,7 @@ mod node_selection;
 mod observation;
 mod outside_state;
 mod progress_checker;
+mod server_config;
 mod settings;
 mod step_error;
 mod stream_creation;
@@ -23,9 +25,10 @@ pub(crate) use artifacts::{Artifacts, ArtifactsError};
 pub(crate) use background_transfers::{Transfer, TransferResult};
 pub(crate) use backups::restore_options;
 pub(crate) use clusters::{
-    Clusters, Servers, encryption_key, find_server, upstream_in_first_cluster,
+    Clusters, Servers, find_server, upstream_in_first_cluster,
 };
 pub(crate) use commands::{CliContext, RunningCommand, write_contexts};
+pub(crate) use config_check::{ConfigCheckError, check_configs, checked_config};
 pub(crate) use context::{DrillContext, NamedBackup};
 pub(crate) use faults::{freeze, names_of, thaw};
 pub(crate) use intent::changed_fields;
@@ -34,6 +37,7 @@ pub(crate) use observation::{
     replicas_complete, replicas_equal, running_members,
 };
 pub(crate) use progress_checker::ProgressChecker;
+pub(crate) use server_config::{ConfiguredSetup, encryption_key};
 pub(crate) use settings::DrillSettings;
 pub(crate) use step_error::{Outcome, StepError, failed, not_run};
 pub(crate) use stream_creation::{add_consumer, create_stream, create_streams};

@@ -287,6 +287,9 @@ fn run_again(run: &RunArtifacts, info: &RunInfo) -> Markup {
                 @if has_server {
                     "The seed repeats the random choices of the drill, but not the timing of servers and networks. "
                     @if !is_built_in { "The scenario file is stored with the history. " }
+                    @if run.scenario.as_ref().is_some_and(|scenario| scenario.setup.has_config()) {
+                        "Its server configuration is not: name the original scenario file instead. "
+                    }
                 } @else { "The server version and the seed are unknown. " }
                 "All artifacts, including " (pluralize(run.events.len(), "event")) ", are in "
                 code { (directory.display()) } "."

@@ -1,5 +1,6 @@
 //! Plain values that scenarios, histories, checkers and reports share. No input or output, no clock.
 
+mod config_usage;
 mod consumer_rules;
 mod finding;
 mod guarantee;
@@ -9,6 +10,7 @@ mod stream_source;
 mod test_result;
 
 pub use crate::compat::rust_api::kept_modules::model::*;
+pub use config_usage::ConfigUsage;
 pub use finding::{FindingKind, Safety};
 pub use guarantee::{GUARANTEES, Guarantee};
 pub(crate) use shell::{quote, quote_path};

@@ -4,6 +4,7 @@
 mod at;
 mod cluster;
 mod cluster_plan;
+mod config_file;
 mod contexts;
 mod definitions;
 mod diagnostic;
@@ -66,6 +67,11 @@ impl Setup {
         let missing = self.definitions.iter().flat_map(|all| &all.missing);
         let missing = missing.map(|text| format!("missing in the definitions: {text}"));
         (missing.chain(self.streams.iter().flat_map(StreamSpec::out_of_scope))).collect()
+    }
+
+    /// Whether a cluster has a server configuration of the user.
+    pub(crate) fn has_config(&self) -> bool {
+        self.clusters().any(|cluster| cluster.config.is_some())
     }
 
     /// Whether leaf nodes connect the clusters, because a stream has its standby in the recovery cluster.

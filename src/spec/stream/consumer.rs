@@ -185,6 +185,7 @@ impl StreamSpec {
             let limits = self.config.get("consumer_limits");
             let most = limits.and_then(|limits| limits["max_ack_pending"].as_u64());
             let most = most.filter(|most| *most > 0).unwrap_or(10_000);
+            let most = self.ack_limit.map_or(most, |limit| most.min(limit as u64));
             fields.entry("max_ack_pending").or_insert(json!(most));
         }
         if let Some(replicas) = self.consumer_replicas {
