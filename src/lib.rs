@@ -29,6 +29,7 @@ mod environment;
 
 mod probe;
 mod spec;
+mod traffic;
 
 pub mod history;
 

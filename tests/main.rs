@@ -7,6 +7,7 @@
 )]
 
 mod action;
+mod apps;
 mod archives;
 mod audit;
 mod audit_consumers;

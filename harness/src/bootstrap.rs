@@ -87,8 +87,7 @@ async fn prepare(builder: ClusterBuilder) -> Result<Cluster> {
         }
     };
     let client_thread = thread.handle().clone();
-    let system = new_user(SYSTEM_ACCOUNT);
-    let accounts: Vec<_> = builder.accounts.iter().map(|name| new_user(name)).collect();
+    let (system, accounts) = users(&builder.accounts, builder.logins);
     let user = accounts[0].clone();
     let name = builder.name;
     let name = name.unwrap_or_else(|| format!("lifeboat-{}", random_hex()));
@@ -188,6 +187,16 @@ async fn identify_requested_image(builder: &ClusterBuilder) -> Option<Result<Ser
     let image = image.or_else(|| std::env::var("LIFEBOAT_IMAGE").ok());
     let image = image.filter(|image| !image.is_empty())?;
     Some(identify_image(&image).await)
+}
+
+/// Returns the users of the system account and of the other accounts.
+fn users(accounts: &[String], logins: Option<[Credentials; 2]>) -> (Credentials, Vec<Credentials>) {
+    let mut users: Vec<_> = accounts.iter().map(|name| new_user(name)).collect();
+    let Some([first, system]) = logins else {
+        return (new_user(SYSTEM_ACCOUNT), users);
+    };
+    (users[0].user, users[0].password) = (first.user, first.password);
+    (system, users)
 }
 
 fn new_user(account: &str) -> Credentials {

@@ -8,7 +8,7 @@ use semver::Version;
 
 use crate::binary::{ServerBinary, ServerRequest};
 use crate::capability::Capability;
-use crate::config::{Hub, SYSTEM_ACCOUNT};
+use crate::config::{Credentials, Hub, SYSTEM_ACCOUNT};
 use crate::error::{Error, Result};
 use crate::runtime::Runtime;
 
@@ -35,6 +35,8 @@ pub struct ClusterBuilder {
     pub(crate) accepts_leaf_nodes: bool,
     /// The cluster to which the nodes connect as leaf nodes.
     pub(crate) hub: Option<Hub>,
+    /// The logins of the first account and of the system account, unless they are new.
+    pub(crate) logins: Option<[Credentials; 2]>,
     pub(crate) sync_interval: Option<String>,
     pub(crate) encryption_key: Option<String>,
     pub(crate) extra_config: String,
@@ -64,6 +66,7 @@ impl Default for ClusterBuilder {
             domain: None,
             accepts_leaf_nodes: false,
             hub: None,
+            logins: None,
             sync_interval: None,
             encryption_key: None,
             extra_config: String::new(),

@@ -73,6 +73,8 @@ mod runtime_thread;
 mod server_log;
 mod step_down;
 mod stream_group;
+mod tap;
+mod tapped_proxies;
 mod temp_dir;
 mod topology;
 
@@ -106,4 +108,6 @@ pub use runtime::Runtime;
 pub use runtime::container::{ContainerEngine, identify_image};
 pub use runtime::store_area::StoreArea;
 pub use stream_group::StreamMembers;
+pub use tap::Tap;
+pub use tapped_proxies::TappedProxies;
 pub use temp_dir::temp_dir;

@@ -24,7 +24,7 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(60);
 /// [`Error::UnknownNode`].
 #[derive(Debug, Clone)]
 pub struct Node<'a> {
-    topology: &'a Topology,
+    pub(crate) topology: &'a Topology,
     name: String,
 }
 

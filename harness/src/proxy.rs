@@ -10,6 +10,7 @@
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
+use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use bytes::{Bytes, BytesMut};
@@ -19,10 +20,11 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Semaphore, mpsc, watch};
 
 use crate::runtime_thread::RuntimeThread;
+use crate::tap::Tap;
 use crate::wait::pause_for;
 
 /// The delay after a failed `accept`.
-const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(50);
+pub(crate) const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(50);
 /// The size of a new read buffer.
 const BUFFER_SIZE: usize = 64 << 10;
 /// A read buffer with less free space than this is extended.
@@ -112,6 +114,8 @@ impl Settings {
     }
 }
 
+type SharedTap = Mutex<Box<dyn Tap>>;
+
 /// A direction of a connection through a proxy.
 #[derive(Debug, Clone, Copy)]
 enum Direction {
@@ -127,6 +131,22 @@ impl Direction {
             Self::Forward => settings.forward,
             Self::Backward => settings.backward,
         }
+    }
+}
+
+/// The target and the rules of a proxy, for connections that another listener has accepted.
+#[derive(Debug, Clone)]
+pub(crate) struct Route(watch::Receiver<Settings>);
+
+impl PartialEq for Route {
+    fn eq(&self, other: &Self) -> bool {
+        self.0.same_channel(&other.0)
+    }
+}
+
+impl Route {
+    pub(crate) async fn relay(self, client: TcpStream, tap: Box<dyn Tap>) {
+        relay(client, self.0, Some(Mutex::new(tap))).await;
     }
 }
 
@@ -162,6 +182,10 @@ impl Proxy {
         self.address
     }
 
+    pub(crate) fn route(&self) -> Route {
+        Route(self.settings.subscribe())
+    }
+
     /// Changes the target. This closes open connections, unless the target stays the same.
     pub(crate) fn set_target(&self, target: ProxyTarget) {
         self.update(|settings| settings.target = target);
@@ -192,7 +216,7 @@ async fn serve(listener: TcpListener, mut settings: watch::Receiver<Settings>) {
         tokio::select! {
             accepted = listener.accept() => {
                 match accepted {
-                    Ok((stream, _)) => drop(tokio::spawn(relay(stream, settings.clone()))),
+                    Ok((stream, _)) => drop(tokio::spawn(relay(stream, settings.clone(), None))),
                     // Most likely, there are no free file descriptors. An immediate retry would be a busy loop.
                     Err(_) => pause_for(ACCEPT_RETRY_DELAY).await,
                 }
@@ -207,7 +231,7 @@ async fn serve(listener: TcpListener, mut settings: watch::Receiver<Settings>) {
 }
 
 /// Relays one connection until either side closes it or the target changes.
-async fn relay(mut client: TcpStream, mut settings: watch::Receiver<Settings>) {
+async fn relay(mut client: TcpStream, mut settings: watch::Receiver<Settings>, tap: Option<SharedTap>) {
     let mut early = BytesMut::new();
     let losses = settings.borrow().losses;
     let Some(target) = wait_for_target(&mut client, &mut early, &mut settings).await else {
@@ -226,7 +250,7 @@ async fn relay(mut client: TcpStream, mut settings: watch::Receiver<Settings>) {
             server_write,
             early,
             settings.clone(),
-            Direction::Forward,
+            (Direction::Forward, tap.as_ref()),
             losses,
         );
         let backward = copy(
@@ -234,7 +258,7 @@ async fn relay(mut client: TcpStream, mut settings: watch::Receiver<Settings>) {
             client_write,
             BytesMut::new(),
             settings.clone(),
-            Direction::Backward,
+            (Direction::Backward, tap.as_ref()),
             losses,
         );
         tokio::select! {
@@ -290,9 +314,10 @@ async fn copy(
     mut to: WriteHalf<'_>,
     early: BytesMut,
     mut settings: watch::Receiver<Settings>,
-    direction: Direction,
+    (direction, tap): (Direction, Option<&SharedTap>),
     losses: u64,
 ) -> io::Result<()> {
+    let tap = || tap.map(|tap| tap.lock().unwrap_or_else(PoisonError::into_inner));
     let (queue, mut queued) = mpsc::unbounded_channel::<(Instant, Bytes)>();
     let free_space = Semaphore::new(MAX_QUEUED);
     let rules = settings.clone();
@@ -303,6 +328,9 @@ async fn copy(
         loop {
             let arrives = arrival();
             let bytes = buffer.split().freeze();
+            if let (Direction::Forward, Some(mut tap)) = (direction, tap()) {
+                tap.client_sent(&bytes);
+            }
             // The writer returns these permits.
             let permits = free_space.acquire_many(u32::try_from(bytes.len()).unwrap_or(u32::MAX));
             if let Ok(permits) = permits.await {
@@ -329,6 +357,9 @@ async fn copy(
                 pause_for(remaining).await;
             }
             wait_until_open(&mut settings, direction, losses).await?;
+            if let (Direction::Backward, Some(mut tap)) = (direction, tap()) {
+                tap.client_receives(&bytes);
+            }
             to.write_all(&bytes).await?;
             free_space.add_permits(bytes.len());
         }

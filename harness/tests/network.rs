@@ -1,14 +1,16 @@
 //! Tests of partitions and latency between nodes.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use async_nats::Client;
 use futures_util::StreamExt as _;
 use lifeboat_harness::wait::{Probe, pause_for, until};
-use lifeboat_harness::{Cluster, Error};
+use lifeboat_harness::{Cluster, Error, Tap, TappedProxies};
 use serde_json::json;
 
-use crate::support::{TIMEOUT, connect, create_stream, publish, request, start, wait_replica};
+use crate::support::{TIMEOUT, connect, create_stream, options, publish, request, start, wait_replica};
 
 /// How long the tests publish to an isolated leader, which must not acknowledge anything.
 const ISOLATED_PUBLISH_TIME: Duration = Duration::from_secs(8);
@@ -139,4 +141,45 @@ async fn invalid_sets_of_nodes_are_rejected() {
     assert!(matches!(error(&[], &["n1"]), Error::BadPartition(_)));
     let all_nodes = cluster.around(&["n1", "n2", "n3"]).unwrap_err();
     assert!(matches!(all_nodes, Error::BadPartition(_)), "{all_nodes}");
+}
+
+/// Counts the bytes that clients receive.
+struct Counter(Arc<AtomicUsize>);
+
+impl Tap for Counter {
+    fn client_sent(&mut self, _bytes: &[u8]) {}
+
+    fn client_receives(&mut self, bytes: &[u8]) {
+        self.0.fetch_add(bytes.len(), Ordering::SeqCst);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn tapped_address_has_the_faults_of_its_node_and_can_be_moved() {
+    let cluster = start(Cluster::builder().nodes(3)).await;
+    let received = Arc::new(AtomicUsize::new(0));
+    let counter = Arc::clone(&received);
+    let proxies = TappedProxies::bind(1, move || Box::new(Counter(Arc::clone(&counter))));
+    let proxies = proxies.await.unwrap();
+    proxies.lead_to(&[cluster.node("n1")]).unwrap();
+    let connected = options(cluster.credentials()).connect(proxies.urls());
+    let client = connected.await.unwrap();
+    assert_eq!(client.server_info().connect_urls, [""; 0]);
+    let mut echoes = client.subscribe("echo").await.unwrap();
+    let network = cluster.around(&["n1"]).unwrap().with_clients();
+    network.partition().await.unwrap();
+    client.publish("echo", "x".repeat(100_000).into()).await.unwrap();
+    let blocked = tokio::time::timeout(Duration::from_millis(500), echoes.next()).await;
+    assert!(blocked.is_err() && received.load(Ordering::SeqCst) < 100_000);
+    network.heal().await.unwrap();
+    tokio::time::timeout(TIMEOUT, echoes.next()).await.unwrap();
+    assert!(received.load(Ordering::SeqCst) > 100_000);
+    proxies.lead_to(&[cluster.node("n2")]).unwrap();
+    let moved = until(TIMEOUT, || async {
+        match client.server_info().server_name {
+            name if name == "n2" => Probe::Ready(()),
+            name => Probe::Pending(name),
+        }
+    });
+    moved.await.unwrap();
 }

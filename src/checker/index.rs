@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::app_index::AppIndex;
 pub(crate) use super::stream_events::{
     AckedMessage, Backup, Delivery, EventNumber, FinalPosition, Promotion, Replica, ReplicaState,
     Restore, SentMessage,
@@ -28,6 +29,7 @@ pub(crate) struct HistoryIndex<'a> {
     pub(crate) workload_us: Option<(u64, Option<u64>)>,
     /// The streams of the account that the scenario does not declare.
     pub(super) undeclared: &'a [String],
+    pub(super) apps: AppIndex<'a>,
 }
 
 /// A fault that was injected.
@@ -93,6 +95,7 @@ impl<'a> HistoryIndex<'a> {
                 }
             }
             Event::DiskRollbackStarted { copy, .. } => self.rollback = Some((number, copy)),
+            Event::App { app, what } => self.apps.add(number, at_us, app, what),
             Event::Account { fact } => self.add_account_fact(number, fact),
             other => self.add_message_event(number, at_us, other),
         }

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::app_index::Identity;
 use super::expectation::ExpectedState;
 use super::finding::{CheckReport, FindingKind};
 use super::index::{AckedMessage, EventNumber, StreamIndex};
@@ -26,9 +27,18 @@ pub(super) enum Absence {
 impl<'a> StreamCheck<'a> {
     /// Explains why no replica stores a message.
     pub(super) fn absence_of(&self, message: &AckedMessage<'_>) -> Absence {
+        self.absence_if(message, || self.may_be_evicted(message))
+    }
+
+    /// The same for a message of any client.
+    pub(super) fn absence_if(
+        &self,
+        message: &AckedMessage<'_>,
+        may_be_evicted: impl Fn() -> bool,
+    ) -> Absence {
         match self.expected_state(message) {
             ExpectedState::Deleted => Absence::Deleted,
-            ExpectedState::Stored | ExpectedState::Any if self.may_be_evicted(message) => {
+            ExpectedState::Stored | ExpectedState::Any if may_be_evicted() => {
                 Absence::Evicted
             }
             ExpectedState::Stored => Absence::Lost { is_allowed: false },
@@ -113,11 +123,34 @@ impl<'a> StreamCheck<'a> {
 
     /// Whether the configuration of the stream explains why a message is not stored.
     fn may_be_evicted(&self, message: &AckedMessage<'_>) -> bool {
+        self.exceeds_limits(message)
+            || self.exceeds_subject_limit(message)
+            || self.is_taken_by_app(message)
+            || self.is_consumed(message)
+    }
+
+    /// Whether the limits for the number, size and age of messages evict it.
+    pub(super) fn exceeds_limits(&self, message: &AckedMessage<'_>) -> bool {
         let read = self.replicas.values().map(|replica| replica.read_at_us);
         self.exceeds_stream_limits(message)
-            || self.exceeds_subject_limit(message)
             || self.is_expired(message, read.max().unwrap_or_default())
-            || self.is_consumed(message)
+    }
+
+    /// Whether an application removed the message, or took it from a work queue.
+    fn is_taken_by_app(&self, message: &AckedMessage<'_>) -> bool {
+        let apps = self.index.apps.streams.get(self.stream.name);
+        let Some((apps, sent)) = apps.zip(self.stream.sent.get(message.id)) else {
+            return false;
+        };
+        let message = Identity {
+            sequence: message.sequence,
+            subject: sent.subject,
+            payload: sent.payload,
+            sent_event: sent.event,
+        };
+        let is_queue = self.stream_rules.retention.policy == RetentionPolicy::WorkQueue;
+        apps.may_have_removed(message)
+            || (is_queue && apps.consumers_done_with(message).next().is_some())
     }
 
     /// Whether the limits of the stream evict the message. It must be below the first sequence of the stream. If

@@ -3,6 +3,8 @@
 
 mod account;
 mod account_index;
+mod app_index;
+mod apps;
 mod configuration;
 mod consumers;
 mod copies;
@@ -34,6 +36,7 @@ pub use record::RunRecord;
 pub use recovery::WriteOutage;
 
 pub(crate) use account::consumer_violations;
+pub(crate) use apps::{Activity, AppMetrics, measure as measure_apps};
 pub(crate) use configuration::stream_changes;
 pub(crate) use index::{HistoryIndex, Replica, StreamIndex};
 pub(crate) use losses::losses;
@@ -104,6 +107,7 @@ pub fn check(rules: &Rules, events: &[TimedEvent]) -> CheckReport {
             stream.check_copies(&mut report);
         }
     }
+    apps::check(rules, &index, &mut report);
     recovery::check(rules, &index, &mut report);
     let mut findings = report.findings.iter();
     if findings.any(|finding| finding.kind == FindingKind::NotRun) {

@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Rules;
+use super::apps::lost_messages;
 use super::index::{Fault, HistoryIndex, StreamIndex};
 use super::losses::losses;
 
@@ -35,18 +36,19 @@ impl RecoveryMetrics {
 
     pub(crate) fn measure(rules: &Rules, index: &HistoryIndex<'_>) -> Self {
         let (mut metrics, mut oldest_us) = (Self::default(), 0);
-        for losses in losses(rules, index) {
+        let own = losses(rules, index).into_iter().flat_map(|losses| {
             let stream = &index.streams[losses.stream.as_str()];
-            let Some(fault) = disaster(index, stream) else {
+            let messages = (losses.lost.into_iter()).map(|lost| &stream.acknowledged[lost.order]);
+            messages.map(|message| (stream.name, message.sent_event, message.acked_at_us))
+        });
+        for (stream, sent_event, acked_at_us) in own.chain(lost_messages(rules, index)) {
+            let Some(fault) = disaster(index, &index.streams[stream]) else {
                 continue;
             };
-            for lost in &losses.lost {
-                let message = &stream.acknowledged[lost.order];
-                if fault.end_event.is_some_and(|end| message.sent_event > end) {
-                    metrics.destroyed_in_recovery += 1;
-                } else {
-                    oldest_us = oldest_us.max(fault.start_us.saturating_sub(message.acked_at_us));
-                }
+            if fault.end_event.is_some_and(|end| sent_event > end) {
+                metrics.destroyed_in_recovery += 1;
+            } else {
+                oldest_us = oldest_us.max(fault.start_us.saturating_sub(acked_at_us));
             }
         }
         let published = (rules.streams.iter()).filter(|(_, rules)| rules.source.is_published());

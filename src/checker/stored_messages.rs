@@ -16,6 +16,7 @@ impl StreamCheck<'_> {
         report.metrics.acknowledged += acknowledged;
         report.metrics.rejected += stream.rejected.len() as u64;
         report.metrics.unknown += stream.unknown.len() as u64;
+        let acknowledged = acknowledged + self.index.apps.acknowledged(stream.name);
         if acknowledged < needed {
             report.not_checked(format!(
                 "stream {}: only {} acknowledged; the drill needs at least {needed}",

@@ -63,6 +63,8 @@ pub(super) fn check(names: &[String]) -> Outcome {
             Ok(sources) => {
                 for Source { scenario, .. } in &sources {
                     let mut lines = vec![format!("{}: {}", scenario.name, scenario.about)];
+                    let apps = scenario.setup.apps.iter();
+                    lines.extend(apps.map(|app| format!("  app {}: {}", app.name, app.command)));
                     let steps = scenario.steps.iter().enumerate();
                     lines.extend(steps.map(|(index, step)| format!("  {}. {step}", index + 1)));
                     ui::print(&lines.join("\n"))?;

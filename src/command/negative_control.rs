@@ -78,10 +78,10 @@ fn describe((control, run): &(Control, RunRecord)) -> String {
 /// The finding that refutes the wrong expectation. Other findings do not, nor does a loss after a step that went wrong.
 fn refutation(control: Control, findings: &[Finding]) -> Option<&str> {
     use FindingKind::{
-        LostMiddle, LostPrefix, LostSuffix, NotRun, ReplicaCount, StepFailed, Unexpected, WrongRead,
+        AppLost, LostMiddle, LostPrefix, LostSuffix, NotRun, ReplicaCount, StepFailed, Unexpected, WrongRead,
     };
     let kinds: &[_] = match control {
-        Control::NoLoss => &[LostPrefix, LostMiddle, LostSuffix, WrongRead],
+        Control::NoLoss => &[LostPrefix, LostMiddle, LostSuffix, AppLost, WrongRead],
         Control::Loss => &[Unexpected, WrongRead],
         Control::ExtraReplica => &[ReplicaCount],
         Control::NoUpstream => &[Unexpected],

@@ -4,6 +4,7 @@
 mod absence;
 mod account_probe;
 mod account_read;
+mod app_end;
 mod create_streams;
 mod drain;
 mod final_read;

@@ -42,7 +42,7 @@ pub(super) async fn read(context: &DrillContext<'_>, stream: &StreamSpec, nodes:
     }
 }
 
-async fn read_leader(context: &DrillContext<'_>, stream: &str, node: &str) -> Result<(), String> {
+pub(super) async fn read_leader(context: &DrillContext<'_>, stream: &str, node: &str) -> Result<(), String> {
     let connection = context.connection().await;
     let connection = connection.map_err(|error| error.reason().to_owned())?;
     let stored = connection.stored_sequences(stream).await;

@@ -13,6 +13,7 @@ use time::format_description::well_known::Rfc3339;
 
 use super::account_probe::probe_account;
 use super::account_read::read_account;
+use super::app_end::{finish_apps, read_app_streams};
 use super::create_streams::create_streams;
 use super::drain::drain_consumers;
 use super::final_read::SettledStream;
@@ -20,10 +21,10 @@ use super::step_sequence::{SkipRule, run_steps};
 use super::task_scope::TaskScope;
 use super::{final_read, free_space, replica_read_api};
 use crate::checker::{
-    CheckReport, HistoryIndex, RecoveryMetrics, Rules, RunRecord, StreamRules, check,
+    AppMetrics, CheckReport, HistoryIndex, RecoveryMetrics, Rules, RunRecord, StreamRules, check, measure_apps,
 };
 use crate::environment::{
-    Artifacts, ArtifactsError, ClientSet, Clients, Clusters, DrillContext, DrillSettings,
+    Artifacts, ArtifactsError, ClientKind, ClientSet, Clients, Clusters, DrillContext, DrillSettings,
     LoadCounters, ProgressListener, Publisher, Recorder, RunningWorkload, Servers,
 };
 use crate::history::{Event, HistoryError, HistoryWriter, read_history};
@@ -178,11 +179,13 @@ where
 async fn check_history(
     rules: Rules,
     path: PathBuf,
-) -> Result<(CheckReport, RecoveryMetrics), DrillError> {
+) -> Result<(CheckReport, (RecoveryMetrics, Vec<AppMetrics>)), DrillError> {
     let checking = tokio::task::spawn_blocking(move || {
         let events = read_history(&path)?;
-        let recovery = RecoveryMetrics::measure(&rules, &HistoryIndex::new(&events));
-        Ok((check(&rules, &events), recovery))
+        let report = check(&rules, &events);
+        let index = HistoryIndex::new(&events);
+        let recovery = RecoveryMetrics::measure(&rules, &index);
+        Ok((report, (recovery, measure_apps(&rules, &index))))
     });
     match checking.await {
         Ok(checked) => checked,
@@ -270,6 +273,7 @@ impl Stage<'_> {
                 Vec::new()
             }
         };
+        read_app_streams(&context, &streams).await;
         let correct = read_account(&context, &streams).await;
         for stream in streams.iter().filter(|stream| !stream.is_missing) {
             if replica_read_api::is_required(&context, &stream.spec) {
@@ -301,7 +305,7 @@ async fn prepare_streams(context: &DrillContext<'_>) -> Result<(), String> {
             elected.map_err(|error| error.reason().to_owned())?;
         }
     }
-    Ok(())
+    context.start_apps().await
 }
 
 /// Runs the script under the workload, and waits until the streams have settled.
@@ -322,6 +326,8 @@ where
         let started = Instant::now();
         *recorded = script(context).await;
         context.cancel_transfers();
+        recorder.clients.switches().turn_on(Some(ClientKind::Consumers));
+        finish_apps(context).await;
         let listener = &recorder.listener;
         listener.stage("stopping the workload, letting consumers finish");
         workload.stop_publishing(&recorder.history).await;

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use serde_json::json;
 
 use crate::artifacts::{create_run_directory, write_json};
-use crate::checker::{RecoveryMetrics, RunRecord};
+use crate::checker::{AppMetrics, RecoveryMetrics, RunRecord};
 use crate::compat::drill_data::format::with_format;
 
 #[derive(Debug, thiserror::Error)]
@@ -91,12 +91,15 @@ impl Artifacts {
     pub(crate) fn conclude(
         &self,
         record: &RunRecord,
-        recovery: RecoveryMetrics,
+        (recovery, apps): (RecoveryMetrics, Vec<AppMetrics>),
     ) -> Result<(), ArtifactsError> {
         let path = self.root.join("result.json");
         let result = serde_json::to_value(with_format(record)).map_err(io::Error::from);
         let mut result = result.map_err(ArtifactsError::at(&path))?;
         result["recovery"] = json!(recovery);
+        if !apps.is_empty() {
+            result["apps"] = json!(apps);
+        }
         write_json(&path, &result).map_err(ArtifactsError::at(&path))?;
         if !record.is_as_expected() {
             return Ok(());

@@ -100,6 +100,9 @@ impl Clusters {
                 if is_connected {
                     builder = builder.domain(RECOVERY_DOMAIN).leaf_of(&first);
                 }
+                if !setup.apps.is_empty() {
+                    builder = builder.logins_of(&first);
+                }
                 Some(start(builder, artifacts).await?)
             }
             None => None,

@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
 use lifeboat_harness::{Cluster, Error as HarnessError, Node};
 
+use super::apps::App;
 use super::artifacts::Artifacts;
 use super::background_transfers::Transfer;
 use super::clusters::Clusters;
@@ -25,6 +26,7 @@ pub(crate) struct DrillContext<'a> {
     pub(crate) artifacts: &'a Artifacts,
     pub(crate) recorder: Recorder,
     pub(crate) publishers: Vec<Publisher>,
+    pub(super) apps: OnceLock<Vec<App>>,
     pub(super) observation: tokio::sync::Mutex<Observation>,
     changes: AtomicU64,
     names: Mutex<Names>,
@@ -82,6 +84,7 @@ impl<'a> DrillContext<'a> {
             artifacts,
             recorder,
             publishers,
+            apps: OnceLock::new(),
             observation: tokio::sync::Mutex::default(),
             changes: AtomicU64::new(0),
             names: Mutex::default(),

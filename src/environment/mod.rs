@@ -1,5 +1,7 @@
 //! What the steps of a drill act on: clusters, clients, workload, and the history that records everything.
 
+mod app_control;
+mod apps;
 mod artifacts;
 mod background_transfers;
 mod backups;
@@ -16,6 +18,7 @@ mod step_error;
 mod stream_update;
 mod workload;
 
+pub(crate) use apps::App;
 pub(crate) use artifacts::{Artifacts, ArtifactsError};
 pub(crate) use background_transfers::{Transfer, TransferResult};
 pub(crate) use backups::restore_options;
@@ -36,6 +39,6 @@ pub(crate) use stream_update::{
     change_stream, change_unavailable_stream, create_consumer, set_field,
 };
 pub(crate) use workload::{
-    ANSWER_WITHIN, BULK_IN_FLIGHT, ClientSet, Clients, LoadCounters, MAX_REPUBLISHED,
+    ANSWER_WITHIN, BULK_IN_FLIGHT, ClientKind, ClientSet, Clients, LoadCounters, MAX_REPUBLISHED,
     ProgressListener, Publisher, RETRY_DELAY, Recorder, RunningWorkload, Throughput, connect,
 };

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::account::AccountFact;
+use super::app::AppEvent;
 use super::bucket::{BucketObject, BucketValue};
 use super::observation::Observation;
 use super::outcome::{AckOutcome, PublishOutcome, StepResult};
@@ -343,6 +344,13 @@ pub enum Event {
         /// The fact.
         fact: AccountFact,
     },
+    /// An event of an application.
+    App {
+        /// Name of the application.
+        app: String,
+        /// The event.
+        what: AppEvent,
+    },
     /// The state of the cluster changed. It dates a recovery, and reports show it until the next observation.
     ClusterObserved {
         /// The observed state.
@@ -384,6 +392,6 @@ impl Event {
                 | Self::MessageDelivered { .. }
                 | Self::MessageAcked { .. }
                 | Self::ReplicaMessage { .. }
-        )
+        ) || matches!(self, Self::App { what, .. } if what.is_frequent())
     }
 }

@@ -92,7 +92,7 @@ impl HistoryWriter {
     pub fn record(&self, event: Event) {
         let mut inner = self.lock();
         // The time is taken under the lock, so that lines are in the order of their times.
-        let at_us = u64::try_from(self.began.elapsed().as_micros()).unwrap_or(u64::MAX);
+        let at_us = self.now_us();
         let is_frequent = event.is_frequent();
         let line = Line {
             format: inner.format.take(),
@@ -106,6 +106,11 @@ impl HistoryWriter {
         if let Err(error) = written {
             inner.failed.get_or_insert(error);
         }
+    }
+
+    /// The time that an event would get now.
+    pub(crate) fn now_us(&self) -> u64 {
+        u64::try_from(self.began.elapsed().as_micros()).unwrap_or(u64::MAX)
     }
 
     /// Writes all recorded events to the file.

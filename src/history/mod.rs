@@ -1,6 +1,7 @@
 //! The history of a drill: its events in order, written to disk as they happen and read back by checkers.
 
 mod account;
+mod app;
 mod bucket;
 mod event;
 mod file;
@@ -10,6 +11,10 @@ mod outcome;
 
 pub use account::{
     AccountFact, ConsumerState, IntendedConsumer, IntendedStream, Lookup, Presence, ProbeOutcome,
+};
+pub use app::{
+    AppAck, AppConsumer, AppDelivery, AppEvent, AppPublish, AppRemoval, Backlog, ConsumerRules,
+    Roles,
 };
 pub use bucket::{BucketObject, BucketValue};
 pub use event::{Event, STANDBY, TimedEvent};

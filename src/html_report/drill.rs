@@ -7,10 +7,10 @@ use super::cluster_timeline::ClusterTimeline;
 use super::document::{Document, badge, command_line, fact, table};
 use super::format::{date, optional_seconds, parse_time, pluralize, result_class, seconds};
 use super::timeline::{StepSpan, Timeline};
-use super::{logs, losses, metrics, replicas, timeline_panels};
+use super::{apps, logs, losses, metrics, replicas, timeline_panels};
 use crate::checker::{
     CheckReport, Finding, HistoryIndex, RecoveryMetrics, RunRecord, StreamIndex, check,
-    losses as find_losses,
+    losses as find_losses, measure_apps,
 };
 use crate::drill::rules;
 use crate::history::{Event, StepResult, TimedEvent};
@@ -45,11 +45,13 @@ pub(super) fn render(run: &RunArtifacts) -> Markup {
     let title = format!("{} on nats-server {}: {result}", info.scenario, info.server);
     let summary = record.map(headline);
     let rules = run.scenario.as_ref().map(rules);
+    let app_metrics = rules.as_ref().map(|rules| measure_apps(rules, &index));
     let recovery = rules.map(|rules| RecoveryMetrics::measure(&rules, &index));
     let body = html! {
         (problems(run))
         @if let Some(report) = &report { (metrics::section(report, recovery.unwrap_or_default())) }
         @if let Some(record) = record { (findings(&record.report.findings)) }
+        (apps::section(&app_metrics.unwrap_or_default()))
         (timeline_panels::section(&timeline, cluster.as_ref()))
         @if let Some(report) = &report { (lost_messages(run, &index, report)) }
         (replicas::section(&index))

@@ -1,5 +1,6 @@
 //! Renders stored artifacts as one self-contained HTML file.
 
+mod apps;
 mod artifacts;
 mod chart;
 mod cluster_timeline;

@@ -101,6 +101,12 @@ findings! {
         "A stream acknowledged the same sequence for two messages, without a restore or an expected loss. Clients that remember a sequence skip messages.";
     Undeclared, "undeclared", No,
         "The account has streams that the scenario does not declare. They were not checked, and do not change the result.";
+    AppLost, "app-lost", UnlessLossExpected,
+        "A stream acknowledged messages of an application, and no replica stores them.";
+    AppStalled, "app-stalled", No,
+        "An application did not reconnect, publish or consume in time after the last step.";
+    AppExited, "app-exited", No,
+        "The command of an application ended, although the drill did not stop it.";
 }
 
 #[cfg(test)]

@@ -120,7 +120,7 @@ impl ExpectedResult {
 impl FindingKind {
     /// Whether acknowledged messages are missing on all replicas.
     pub(crate) fn is_loss(self) -> bool {
-        matches!(self, Self::LostPrefix | Self::LostMiddle | Self::LostSuffix)
+        matches!(self, Self::LostPrefix | Self::LostMiddle | Self::LostSuffix | Self::AppLost)
     }
 }
 

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use schemars::{JsonSchema, Schema, schema_for};
 use serde::Serialize;
 
-use crate::checker::{Finding, RecoveryMetrics, RunRecord};
+use crate::checker::{AppMetrics, Finding, RecoveryMetrics, RunRecord};
 use crate::compat::drill_data::format::NEWEST;
 use crate::matrix::{Comparison, RetestedFailure, Table};
 use crate::model::TestResult;
@@ -60,6 +60,9 @@ struct RunOutput {
     run: RunDocument,
     #[serde(flatten)]
     recovery: Option<RecoveryMetrics>,
+    /// The applications. The numbers of the run include their messages.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    apps: Vec<AppMetrics>,
 }
 
 impl RunsOutput {
@@ -67,6 +70,7 @@ impl RunsOutput {
         let output = |run| RunOutput {
             run: run_document(run),
             recovery: RecoveryMetrics::read(&run.artifacts),
+            apps: AppMetrics::read(&run.artifacts),
         };
         Self {
             runs: runs.iter().map(output).collect(),

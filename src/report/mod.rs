@@ -2,6 +2,7 @@
 //! OpenMetrics.
 
 mod account;
+mod apps;
 mod audit;
 mod backup;
 mod catalogue;
@@ -18,6 +19,7 @@ mod reference;
 mod restore_test;
 mod text;
 
+pub(crate) use apps::app_answers;
 pub use crate::compat::rust_api::kept_modules::report::*;
 pub use account::{account_text, account_verification_json, account_verification_text};
 pub use audit::{AuditView, audit_json, audit_text};

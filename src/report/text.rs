@@ -42,6 +42,7 @@ pub fn summary(runs: &[RunRecord]) -> String {
     parts.extend(runs.iter().filter_map(findings));
     parts.extend(runs.iter().filter_map(regional_outages));
     parts.extend(runs.iter().filter_map(recovery_point));
+    parts.extend(runs.iter().flat_map(super::apps::paragraphs));
     parts.extend(Some(retested(runs).join("\n")).filter(|text| !text.is_empty()));
     parts.push(counts(runs));
     parts.push(artifacts(runs));

@@ -8,7 +8,7 @@ use serde::Deserialize;
 
 use super::upgrade::{self, Upgraded};
 use crate::spec::{
-    At, ClusterTable, Diagnostic, Effects, ExpectTable, Expectations, MAX_REPLICAS, Result, Scope,
+    AppTable, At, ClusterTable, Diagnostic, Effects, ExpectTable, Expectations, MAX_REPLICAS, Result, Scope,
     Setup, SpecError, StreamTable, WorkloadTable,
 };
 use crate::steps::Step;
@@ -38,6 +38,9 @@ struct File {
     /// Messages that are published while the steps run
     #[serde(default)]
     workload: WorkloadTable,
+    /// Applications that run meanwhile
+    #[serde(default)]
+    app: Vec<AppTable>,
     /// What happens, in order
     #[serde(default)]
     step: Vec<At<Step>>,
@@ -177,6 +180,7 @@ impl File {
             recovery_cluster: recovery,
             streams,
             workload: self.workload.resolve()?,
+            apps: AppTable::resolve_all(&self.app)?,
             directory,
         })
     }

@@ -1,6 +1,7 @@
 //! The parts of a scenario file except its steps: clusters, streams, workload and expectations. Steps check the
 //! names they use against the [`Scope`].
 
+mod app;
 mod at;
 mod cluster;
 mod cluster_plan;
@@ -16,6 +17,7 @@ mod stream_expect;
 mod values;
 mod workload;
 
+pub(crate) use app::{AppSpec, AppTable};
 pub(crate) use at::{At, Result, SpecError};
 pub(crate) use cluster::{ClusterSpec, ClusterTable};
 #[cfg(test)]
@@ -43,6 +45,7 @@ pub struct Setup {
     pub recovery_cluster: Option<ClusterSpec>,
     pub streams: Vec<StreamSpec>,
     pub workload: Workload,
+    pub(crate) apps: Vec<AppSpec>,
     /// The directory of the scenario file. Its paths and commands start there.
     pub directory: PathBuf,
 }

@@ -1,5 +1,6 @@
 //! The names that the steps of a scenario can use, and what the steps do, collected from top to bottom.
 
+mod apps;
 mod failover;
 mod nodes;
 

@@ -26,6 +26,7 @@ impl Action for FailOver {
         let clients = ClientSet::open(recovery, None).await.map_err(not_run)?;
         context.recorder.clients.replace(clients).await;
         context.clusters.fail_over();
+        context.move_apps(None)?;
         context.note(format!(
             "the drill continues on {} of nats-server {}",
             count(recovery.nodes().len() as u64, "node"),

@@ -134,6 +134,11 @@ macro_rules! registry {
 registry! {
     publish::Publish,
     run::Run,
+    stop_workload::StopWorkload,
+    start_workload::StartWorkload,
+    stop_app::StopApp,
+    start_app::StartApp,
+    wait_app::WaitApp,
     kill::Kill,
     kill_all::KillAll,
     stop::Stop,

@@ -26,6 +26,6 @@ impl Action for MoveClients {
         let clients = ClientSet::open(context.cluster(), Some(&self.region)).await;
         let clients = clients.map_err(not_run)?;
         context.recorder.clients.replace(clients).await;
-        Ok(())
+        context.move_apps(Some(&self.region))
     }
 }

@@ -7,6 +7,7 @@ use lifeboat_harness::Cluster;
 use lifeboat_wait::{Probe, until};
 use tokio::sync::{RwLock, RwLockReadGuard, watch};
 
+use super::switches::Switches;
 use lifeboat_engine::jetstream::{ConnectSettings, Connection, Login};
 
 const CONNECTED_WITHIN: Duration = Duration::from_secs(30);
@@ -17,6 +18,7 @@ pub(crate) struct Clients {
     current: Arc<watch::Sender<ClientSet>>,
     /// Read while a client must not switch to the other cluster.
     in_use: Arc<RwLock<()>>,
+    switches: Arc<Switches>,
 }
 
 #[derive(Clone)]
@@ -60,7 +62,12 @@ impl Clients {
         Self {
             current: Arc::new(current),
             in_use: Arc::default(),
+            switches: Arc::default(),
         }
+    }
+
+    pub(crate) fn switches(&self) -> &Switches {
+        &self.switches
     }
 
     pub(crate) fn admin(&self) -> Connection {

@@ -22,6 +22,10 @@ pub(super) async fn consume(
     stop: watch::Receiver<bool>,
 ) {
     while !*stop.borrow() {
+        let Some(_running) = recorder.clients.switches().consumers.permit() else {
+            pause_for(RETRY_DELAY).await;
+            continue;
+        };
         // A message has to be acknowledged to the cluster that delivered it.
         let _no_failover = recorder.clients.keep().await;
         let consumer = recorder.clients.admin().consumer(&stream, &name);

@@ -5,8 +5,10 @@ mod consumer;
 mod progress;
 mod publisher;
 mod recorder;
+mod switches;
 
 pub(crate) use clients::{ClientSet, Clients, connect};
 pub(crate) use progress::{LoadCounters, ProgressListener, Throughput};
 pub(crate) use publisher::{BULK_IN_FLIGHT, MAX_REPUBLISHED, Publisher, RunningWorkload};
 pub(crate) use recorder::{ANSWER_WITHIN, RETRY_DELAY, Recorder};
+pub(crate) use switches::ClientKind;

@@ -206,10 +206,13 @@ impl Publisher {
                 in_flight.join_next().await;
                 continue;
             };
+            let Some(running) = self.recorder.clients.switches().publishers.permit() else {
+                continue;
+            };
             let publisher = self.clone();
             in_flight.spawn(async move {
                 publisher.publish(&client).await;
-                drop(permit);
+                drop((permit, running));
             });
         }
         while in_flight.join_next().await.is_some() {}

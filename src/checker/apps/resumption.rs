@@ -1,0 +1,195 @@
+//! Checks that an application runs to the end of the drill, and is connected, publishes and consumes after the last step.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use serde_json::Value;
+
+use super::activity::Activity;
+use crate::checker::app_index::matches_subject;
+use crate::checker::finding::{CheckReport, FindingKind};
+use crate::checker::index::HistoryIndex;
+use crate::history::{AppEvent, AppPublish, Backlog, Event, PublishOutcome};
+use lifeboat_archive::model::count;
+
+pub(super) struct AppCheck<'a> {
+    pub(super) name: &'a str,
+    index: &'a HistoryIndex<'a>,
+    pub(super) events: &'a [(u64, &'a AppEvent)],
+    /// Until the drill stopped it at the end.
+    pub(super) activity: Activity,
+    /// When the drill stopped it at the end.
+    pub(super) end_us: u64,
+    /// The end of the last fault, restore, failover or restart.
+    pub(super) disrupted_us: Option<u64>,
+}
+
+impl<'a> AppCheck<'a> {
+    pub(super) fn all(index: &'a HistoryIndex<'a>) -> impl Iterator<Item = Self> {
+        let apps = index.apps.events.iter();
+        apps.map(|(name, events)| {
+            let (mut activity, mut end_us) = (Activity::default(), 0);
+            for (at_us, event) in events {
+                end_us = *at_us;
+                if activity.awaited_us.is_some() && **event == AppEvent::Stopped {
+                    break;
+                }
+                activity.add(*at_us, event);
+            }
+            let starts = events.iter();
+            let starts = starts.filter(|(_, event)| matches!(event, AppEvent::Started(_)));
+            let restart = starts.skip(1).last().map(|(at_us, _)| *at_us);
+            Self {
+                name,
+                index,
+                events,
+                activity,
+                end_us,
+                disrupted_us: last_disruption(index).max(restart),
+            }
+        })
+    }
+
+    pub(super) fn check(&self, report: &mut CheckReport) {
+        let (name, activity) = (self.name, &self.activity);
+        let (mut exits, mut gaps) = (Vec::new(), BTreeSet::new());
+        for (_, event) in self.events {
+            if let AppEvent::Exited { reason } = event {
+                exits.push(reason);
+            } else if let AppEvent::Unrecorded { reason } = event {
+                gaps.insert(reason);
+            }
+        }
+        if let Some(reason) = exits.first() {
+            let text = format!("app {name}: it was not stopped, but {reason}");
+            report.fail(FindingKind::AppExited, text);
+        }
+        for reason in &gaps {
+            report.not_checked(format!("app {name}: {reason}"));
+        }
+        if !exits.is_empty() || !gaps.is_empty() {
+            return;
+        }
+        if activity.connections == 0 {
+            report.not_checked(format!("app {name}: it never connected to $NATS_URL"));
+        } else if activity.acknowledged + activity.delivered == 0 {
+            let failure = self.last_failure().map(|why| format!(" ({why})"));
+            report.not_checked(format!(
+                "app {name}: no stream acknowledged a message of it, and no consumer delivered one to it{}",
+                failure.unwrap_or_default()
+            ));
+        } else if activity.is_running {
+            match activity.awaited_us {
+                Some(awaited_us) => self.check_end(awaited_us, report),
+                None => report.not_checked(format!(
+                    "app {name}: the drill ended before it could show that it works"
+                )),
+            }
+        }
+    }
+
+    fn check_end(&self, awaited_us: u64, report: &mut CheckReport) {
+        let waited = Duration::from_micros(self.end_us.saturating_sub(awaited_us));
+        let stalled = |report: &mut CheckReport, what: String| {
+            let text = format!("app {}: {waited:.1?} after the last step, {what}", self.name);
+            report.fail(FindingKind::AppStalled, text);
+        };
+        if !self.activity.is_connected() {
+            return stalled(report, String::from("it had not reconnected"));
+        }
+        if self.activity.owes_publish() && !self.may_wait_for_input() {
+            let hint = "if it publishes only now and then, set `publishes = false`";
+            let why = self.last_failure().unwrap_or_else(|| hint.to_owned());
+            stalled(report, format!("it had not published again ({why})"));
+        }
+        let findings = report.findings.len();
+        for consumer in self.activity.silent_consumers() {
+            let (stream, name) = (consumer.name.stream.as_str(), &consumer.name.name);
+            let index = self.index.streams.get(stream);
+            if index.is_some_and(|stream| stream.is_deleted() || stream.successor.is_some()) {
+                continue;
+            }
+            let state = match consumer.backlog {
+                Some(Backlog::Messages(0)) | None => continue,
+                Some(Backlog::Missing) if consumer.has_successor => continue,
+                Some(Backlog::Messages(number)) => {
+                    format!("has {}", count(number, "undelivered message"))
+                }
+                Some(Backlog::Missing) => String::from("no longer exists"),
+                Some(Backlog::Unknown(reason)) => {
+                    report.not_checked(format!(
+                        "app {}: it received nothing from consumer {name} of {stream}, whose state is unknown: {reason}",
+                        self.name
+                    ));
+                    continue;
+                }
+            };
+            let what = format!("it had not consumed again: consumer {name} of {stream} {state}");
+            stalled(report, what);
+        }
+        let is_unproven = self.activity.last_delivery_us <= self.disrupted_us;
+        if self.activity.consumes() && is_unproven && report.findings.len() == findings {
+            report.not_checked(format!(
+                "app {}: it received nothing after the last fault or restore, and no consumer had messages for it; \
+                 publish some afterwards, or set `consumes = false`",
+                self.name
+            ));
+        }
+    }
+
+    /// Whether it may publish only in response to deliveries, has received none since the last step, and worked before.
+    fn may_wait_for_input(&self) -> bool {
+        self.activity.lacks_delivery()
+            && self.activity.last_publish_us > self.disrupted_us
+            && self.last_failure().is_none()
+    }
+
+    /// Describes its newest publish, unless that was acknowledged.
+    fn last_failure(&self) -> Option<String> {
+        let last = self.publishes().max_by_key(|publish| publish.sent_at_us)?;
+        let (PublishOutcome::Rejected { reason } | PublishOutcome::Unknown { reason }) =
+            &last.outcome
+        else {
+            return None;
+        };
+        Some(format!("its last publish, to {}: {reason}", last.subject))
+    }
+
+    /// Its publishes to streams. Requests to other clients look the same if they get no response.
+    pub(super) fn publishes(&self) -> impl Iterator<Item = &'a AppPublish> {
+        let declared = self.index.streams.values();
+        let declared = declared.filter_map(|one| Some(&one.account.intended?.config));
+        let configs = declared.chain(self.index.apps.streams.values().filter_map(|one| one.config));
+        let filters = configs.filter_map(|config| config.get("subjects")?.as_array());
+        let filters: Vec<_> = filters.flatten().filter_map(Value::as_str).collect();
+        self.events.iter().filter_map(move |(_, event)| {
+            let AppEvent::Published(publish) = event else {
+                return None;
+            };
+            let is_for_stream = matches!(publish.outcome, PublishOutcome::Acknowledged(_))
+                || (filters.iter()).any(|filter| matches_subject(filter, &publish.subject));
+            is_for_stream.then_some(publish)
+        })
+    }
+}
+
+fn last_disruption(index: &HistoryIndex<'_>) -> Option<u64> {
+    let first_fault = index.faults.first().map(|fault| fault.start_event);
+    let mut events = index.events.iter().enumerate();
+    let last = events.rfind(|(number, timed)| {
+        let is_fault = matches!(timed.event, Event::FaultInjected { .. });
+        (is_fault && first_fault.is_some_and(|first| first < *number))
+            || matches!(
+                timed.event,
+                Event::RestoreFinished { .. }
+                    | Event::MirrorPromoted { .. }
+                    | Event::FailedBack { .. }
+                    | Event::App {
+                        what: AppEvent::Moved,
+                        ..
+                    }
+            )
+    });
+    let fault = index.faults.last().map(|fault| fault.start_us);
+    last.map(|(_, timed)| timed.at_us).max(fault)
+}

@@ -1,0 +1,208 @@
+//! Tests of the checks of applications with written histories.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+
+use crate::checker::{Rules, StreamRules, check};
+use crate::history::{LossScope, TimedEvent};
+use crate::model::StreamSource;
+use lifeboat_archive::model::{Digest, Retention};
+
+/// The history of an application `a` and a stream `S`.
+struct Run(Vec<TimedEvent>);
+
+impl Run {
+    fn start() -> Self {
+        let run = Self(Vec::new()).app(json!({ "started": {} }));
+        run.app(json!({ "connected": { "node": "n1" } }))
+    }
+
+    fn event(mut self, mut event: Value) -> Self {
+        event["at_us"] = json!(self.0.len() * 10);
+        self.0.push(serde_json::from_value(event).unwrap());
+        self
+    }
+
+    fn app(self, what: Value) -> Self {
+        let mut event = json!({ "event": "app", "app": "a" });
+        event["what"] = what;
+        self.event(event)
+    }
+
+    fn publish_with(self, sequence: u64, payload: &str, more: &Value) -> Self {
+        let mut publish = json!({
+            "sent_at_us": self.0.len() * 10 - 5,
+            "subject": "s",
+            "payload": Digest::of(payload.as_bytes()),
+            "outcome": { "acknowledged": { "sequence": sequence, "stream": "S" } },
+        });
+        let fields = publish.as_object_mut().unwrap();
+        fields.extend(more.as_object().cloned().unwrap_or_default());
+        self.app(json!({ "published": publish }))
+    }
+
+    fn publish(self, sequence: u64, payload: &str) -> Self {
+        self.publish_with(sequence, payload, &Value::Null)
+    }
+
+    fn find(self, name: &str, is_ephemeral: bool) -> Self {
+        let rules = json!({ "is_ephemeral": is_ephemeral, "filters": [], "acks_each": true });
+        self.app(json!({ "consumer-found": [consumer(name), rules] }))
+    }
+
+    fn deliver(self, name: &str, sequence: u64, payload: &str) -> Self {
+        self.app(json!({ "delivered": {
+            "consumer": consumer(name), "sequence": sequence, "attempt": 1, "subject": "s",
+            "payload": Digest::of(payload.as_bytes()),
+        } }))
+    }
+
+    fn ack(self, name: &str, sequence: u64, is_final: bool) -> Self {
+        let ack = json!({ "consumer": consumer(name), "sequence": sequence, "is_final": is_final });
+        self.app(json!({ "acked": ack }))
+    }
+
+    fn backlog(self, name: &str, backlog: &Value) -> Self {
+        self.app(json!({ "backlog": [consumer(name), backlog] }))
+    }
+
+    fn of_backup(self, event: &str) -> Self {
+        self.event(json!({
+            "event": event, "stream": "S", "backup": "b", "messages": 1, "last_sequence": 1, "consumers": [],
+        }))
+    }
+
+    fn restore(self) -> Self {
+        let events = ["delete-started", "restore-started", "restore-finished"];
+        events.into_iter().fold(self, Self::of_backup)
+    }
+
+    fn awaited(self) -> Self {
+        self.app(json!("awaited"))
+    }
+
+    /// Returns the number of lost messages, and the kinds of findings. Stored messages have their payload as their id.
+    fn check(self, lost: LossScope, config: &Value, stored: &[(u64, &str)]) -> (u64, String) {
+        let mut run = self.app(json!("stopped"));
+        for (sequence, payload) in stored {
+            let digest = Digest::of(payload.as_bytes());
+            run = run.event(json!({ "event": "replica-message", "stream": "S", "node": "n1", "message": {
+                "sequence": sequence, "id": payload, "subject": "s", "time_ns": 0, "headers": digest, "payload": digest,
+            } }));
+        }
+        let run = run.event(json!({
+            "event": "replica-read", "stream": "S", "node": "n1", "messages": stored.len(), "defects": [],
+        }));
+        let stream = StreamRules {
+            replicas: 1,
+            consumers: Vec::new(),
+            retention: Retention::from_config(&config.as_object().cloned().unwrap_or_default()),
+            source: StreamSource::Publishers,
+        };
+        let rules = Rules {
+            lost,
+            recovery_time: None,
+            write_outage: None,
+            min_acknowledged: 0,
+            streams: BTreeMap::from([(String::from("S"), stream)]),
+        };
+        let report = check(&rules, &run.0);
+        let kinds: Vec<_> = report.findings.iter().map(|one| one.kind.id()).collect();
+        (report.metrics.lost, kinds.join(" "))
+    }
+
+    fn lost(self, config: &Value, stored: &[(u64, &str)]) -> u64 {
+        let (lost, kinds) = self.check(LossScope::Nothing, config, stored);
+        assert_eq!(kinds, if lost > 0 { "app-lost" } else { "" });
+        lost
+    }
+
+    fn findings(self) -> String {
+        let stored = [(1, "x"), (2, "y")];
+        self.check(LossScope::Nothing, &Value::Null, &stored).1
+    }
+}
+
+fn consumer(name: &str) -> Value {
+    json!({ "stream": "S", "name": name })
+}
+
+#[test]
+fn equal_message_at_a_reused_sequence_does_not_hide_a_loss() {
+    let run = || {
+        let run = Run::start().publish(1, "x").of_backup("backup-finished");
+        run.publish(2, "x").restore().publish(2, "x")
+    };
+    let check = |lost, stored: &[_]| run().check(lost, &Value::Null, stored);
+    let (both, failed) = ([(1, "x"), (2, "x")], String::from("app-lost"));
+    assert_eq!(check(LossScope::AfterBackup, &both), (1, String::new()));
+    assert_eq!(check(LossScope::Nothing, &both), (1, failed.clone()));
+    assert_eq!(check(LossScope::AfterBackup, &both[1..]), (2, failed.clone()));
+    assert_eq!(check(LossScope::AfterBackup, &both[..1]), (2, failed));
+}
+
+#[test]
+fn only_acknowledged_deliveries_explain_a_missing_job() {
+    for retention in ["workqueue", "interest"] {
+        let run = Run::start().find("c", false).publish(1, "x").publish(2, "y");
+        let run = run.publish(3, "z").deliver("c", 1, "x").ack("c", 1, true);
+        let run = run.deliver("c", 2, "y").ack("c", 2, false);
+        assert_eq!(run.lost(&json!({ "retention": retention }), &[]), 2);
+    }
+    let unwanted = Run::start().publish(1, "x").find("c", false);
+    assert_eq!(unwanted.lost(&json!({ "retention": "interest" }), &[]), 0);
+}
+
+#[test]
+fn limits_removals_and_duplicates_are_no_loss() {
+    let (two, last) = (|| Run::start().publish(1, "x").publish(2, "y"), [(2, "y")]);
+    assert_eq!(two().lost(&Value::Null, &last), 1);
+    assert_eq!(two().lost(&json!({ "max_msgs": 1 }), &last), 0);
+    assert_eq!(two().lost(&json!({ "max_msgs_per_subject": 1 }), &last), 0);
+    assert_eq!(two().lost(&json!({ "max_msgs_per_subject": 2 }), &last), 1);
+    let purge = json!({ "event": "stream-purged", "stream": "S", "below": 2 });
+    assert_eq!(two().event(purge).lost(&Value::Null, &[]), 1);
+    let own = json!({ "removed": { "stream": "S", "filter": "*", "first": 0, "last": 9 } });
+    assert_eq!(two().app(own).publish(3, "z").lost(&Value::Null, &[]), 1);
+    let duplicate = json!({ "id": "y", "is_duplicate": true });
+    let repeated = || Run::start().publish_with(2, "other", &duplicate);
+    assert_eq!(repeated().lost(&Value::Null, &last), 0);
+    assert_eq!(repeated().lost(&Value::Null, &[]), 1);
+    for (ttl, lost) in [("1us", 0), ("1h", 1), ("never", 1)] {
+        let run = Run::start().publish_with(1, "x", &json!({ "ttl": ttl }));
+        assert_eq!(run.lost(&Value::Null, &[]), lost, "{ttl}");
+    }
+}
+
+#[test]
+fn publisher_has_to_be_connected_and_publish_after_the_last_step() {
+    let run = || Run::start().publish(1, "x");
+    assert_eq!(run().awaited().publish(2, "y").findings(), "");
+    assert_eq!(run().awaited().findings(), "app-stalled");
+    let rare = || run().app(json!({ "started": { "publishes": false } }));
+    assert_eq!(rare().awaited().findings(), "");
+    let disconnected = rare().app(json!("disconnected"));
+    assert_eq!(disconnected.awaited().findings(), "app-stalled");
+    let exited = run().app(json!({ "exited": { "reason": "" } }));
+    assert_eq!(exited.awaited().findings(), "app-exited");
+    let unrecorded = run().app(json!({ "unrecorded": { "reason": "" } }));
+    assert_eq!(unrecorded.awaited().findings(), "not-checked");
+    assert_eq!(Run::start().awaited().findings(), "not-checked");
+}
+
+#[test]
+fn each_consumer_has_to_deliver_unless_it_is_empty_or_replaced() {
+    let (none, some, missing) = (json!({ "messages": 0 }), json!({ "messages": 1 }), json!("missing"));
+    let run = |is_ephemeral| Run::start().find("c", is_ephemeral).deliver("c", 1, "x").restore();
+    let end = |run: Run, name, backlog| run.awaited().backlog(name, backlog).findings();
+    assert_eq!(run(false).awaited().deliver("c", 2, "y").findings(), "");
+    assert_eq!(end(run(false), "c", &some), "app-stalled");
+    assert_eq!(end(run(true), "c", &missing), "app-stalled");
+    assert_eq!(end(run(false), "c", &none), "not-checked");
+    assert_eq!(end(run(false).deliver("c", 2, "y"), "c", &none), "");
+    assert_eq!(end(run(false).deliver("d", 2, "y"), "c", &some), "app-stalled");
+    assert_eq!(end(run(false).deliver("d", 2, "y"), "c", &missing), "");
+    assert_eq!(end(run(true).deliver("d", 2, "y"), "c", &some), "");
+    assert_eq!(end(run(true).find("d", true), "d", &some), "app-stalled");
+}

@@ -1,0 +1,129 @@
+//! Waits until the applications work after the last step, and reads the streams that only they use.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use futures_util::future::join_all;
+use lifeboat_wait::{Probe, until};
+
+use super::absence::is_stream_absent;
+use super::final_read::{PATIENCE, SettledStream, record_bounds};
+use super::replica_read_api::read_leader;
+use crate::checker::Activity;
+use crate::environment::{App, DrillContext};
+use crate::history::{AppConsumer, AppEvent, Backlog, Event};
+
+/// A consumer without a backlog gets this time to have one, because publishers may just be resuming.
+const QUIET: Duration = Duration::from_secs(2);
+
+/// Gives the applications time to show that they work, and then stops them.
+pub(super) async fn finish_apps(context: &DrillContext<'_>) {
+    // After a failed step, the cluster may be in no state to serve them.
+    if !context.apps().is_empty() && context.intent().is_finished() {
+        let listener = &context.recorder.listener;
+        listener.stage("waiting until the applications work");
+        join_all(context.apps().iter().map(|app| await_app(context, app))).await;
+    }
+    context.end_apps().await;
+}
+
+async fn await_app(context: &DrillContext<'_>, app: &App) {
+    app.record(AppEvent::Awaited);
+    let (started, backlogs) = (Instant::now(), RefCell::new(BTreeMap::new()));
+    // The checker decides from the events.
+    let _works = until(app.spec.within, || async {
+        if !app.is_running() {
+            return Probe::Ready(());
+        }
+        let silent = app.activity(Activity::silent_consumers);
+        let states = join_all(silent.iter().map(|one| backlog(context, &one.name))).await;
+        let mut is_served = match silent.is_empty() {
+            true => !app.activity(Activity::lacks_delivery),
+            false => started.elapsed() >= QUIET,
+        };
+        for (consumer, state) in silent.into_iter().zip(states) {
+            is_served &= state == Backlog::Messages(0)
+                || (state == Backlog::Missing && consumer.has_successor);
+            backlogs.borrow_mut().insert(consumer.name, state);
+        }
+        match is_served && app.activity(|all| all.is_connected() && !all.owes_publish()) {
+            true => Probe::Ready(()),
+            false => Probe::Pending(String::new()),
+        }
+    })
+    .await;
+    let mut backlogs = backlogs.into_inner();
+    for consumer in app.activity(Activity::silent_consumers) {
+        let state = backlogs.remove(&consumer.name);
+        let state = state.unwrap_or_else(|| Backlog::Unknown(String::from("no response")));
+        app.record(AppEvent::Backlog(consumer.name, state));
+    }
+}
+
+async fn backlog(context: &DrillContext<'_>, consumer: &AppConsumer) -> Backlog {
+    let connection = match context.connection().await {
+        Ok(connection) => connection,
+        Err(error) => return Backlog::Unknown(error.reason().to_owned()),
+    };
+    let consumer = connection.consumer(&consumer.stream, &consumer.name);
+    match consumer.info().await {
+        Ok(info) => Backlog::Messages(info.num_pending),
+        Err(error) if error.is_consumer_not_found() || error.is_stream_not_found() => {
+            Backlog::Missing
+        }
+        Err(error) => Backlog::Unknown(error.to_string()),
+    }
+}
+
+/// Reads the streams that acknowledged messages of applications and are not `declared`, through their leaders.
+pub(super) async fn read_app_streams(context: &DrillContext<'_>, declared: &[SettledStream]) {
+    // They still run if the drill was aborted. It then reads no stream.
+    context.end_apps().await;
+    if declared.is_empty() {
+        return;
+    }
+    let mut streams = BTreeMap::new();
+    for app in context.apps() {
+        let names = app.activity(|activity| activity.streams.clone());
+        streams.extend(names.into_iter().map(|name| (name, app)));
+    }
+    streams.retain(|name, _| declared.iter().all(|stream| stream.spec.name != *name));
+    let reads = streams.iter().map(async |(stream, app)| {
+        if let Err(reason) = read_stream(context, stream, app).await {
+            context.note(format!("{stream} could not be read: {reason}"));
+        }
+    });
+    join_all(reads).await;
+}
+
+async fn read_stream(context: &DrillContext<'_>, stream: &str, app: &App) -> Result<(), String> {
+    let connection = context.connection().await;
+    let connection = connection.map_err(|error| error.reason().to_owned())?;
+    let found = until(PATIENCE, || async {
+        match connection.stream_info(stream).await {
+            Ok(info) => match context.cluster().stream_members(stream).await {
+                Ok(members) if members.leader.is_some() => {
+                    Probe::Ready(members.leader.zip(Some(info.config)))
+                }
+                Ok(_) => Probe::Pending(String::from("it has no leader")),
+                Err(error) => Probe::Pending(error.to_string()),
+            },
+            Err(error) if error.is_stream_not_found() && is_stream_absent(context, stream).await => {
+                Probe::Ready(None)
+            }
+            Err(error) => Probe::Pending(error.to_string()),
+        }
+    });
+    let name = stream.to_owned();
+    let Some((leader, config)) = found.await.map_err(|timed_out| timed_out.to_string())? else {
+        context.record(Event::StreamMissing { stream: name });
+        return Ok(());
+    };
+    app.record(AppEvent::StreamFound {
+        stream: name,
+        config: config.as_object().cloned().unwrap_or_default(),
+    });
+    record_bounds(context, stream).await;
+    read_leader(context, stream, &leader).await
+}

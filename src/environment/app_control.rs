@@ -1,0 +1,143 @@
+//! Starts, moves and stops the applications of a drill.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use lifeboat_wait::{Probe, until};
+use tokio::sync::oneshot;
+
+use super::apps::App;
+use super::commands::RunningCommand;
+use super::context::DrillContext;
+use super::step_error::{Outcome, failed, not_run};
+use crate::history::AppEvent;
+
+/// The time between SIGTERM and SIGKILL.
+const GRACE: Duration = Duration::from_secs(10);
+/// The number of lines of the output that explain an exit.
+const LAST_LINES: usize = 3;
+
+impl DrillContext<'_> {
+    pub(crate) fn apps(&self) -> &[App] {
+        self.apps.get().map_or(&[], Vec::as_slice)
+    }
+
+    fn app(&self, name: &str) -> Outcome<&App> {
+        let app = self.apps().iter().find(|app| app.spec.name == name);
+        app.ok_or_else(|| not_run(format!("unknown app {name}")))
+    }
+
+    /// Starts all applications, and waits until they have connected.
+    pub(crate) async fn start_apps(&self) -> Result<(), String> {
+        let addresses = self.clusters.all().map(|one| one.nodes().len()).max();
+        let mut apps = Vec::new();
+        for spec in &self.setup.apps {
+            let app = App::bind(spec, addresses.unwrap_or(1), &self.recorder.history).await;
+            let app = app.and_then(|app| app.lead_to(&self.cluster().nodes()).map(|()| app));
+            apps.push(app.map_err(|error| format!("app {}: {error}", spec.name))?);
+        }
+        let apps = self.apps.get_or_init(|| apps).iter();
+        let started = join_all(apps.map(|app| self.start_app(&app.spec.name))).await;
+        let started: Outcome = started.into_iter().collect();
+        started.map_err(|error| error.reason().to_owned())
+    }
+
+    pub(crate) async fn start_app(&self, name: &str) -> Outcome {
+        let app = self.app(name)?;
+        if app.is_running() {
+            return Err(not_run(format!("app {name} is already running")));
+        }
+        let (spec, before) = (&app.spec, app.activity(|activity| activity.connections));
+        let command = self.start_command(&format!("app-{name}"), &spec.command, &app.urls())?;
+        app.record(AppEvent::Started(spec.roles));
+        app.supervise(|stopped, record| supervise(command, stopped, record));
+        let connected = until(spec.within, || async {
+            match app.activity(|activity| (activity.connections > before, activity.is_running)) {
+                (false, true) => Probe::Pending(String::new()),
+                (has_connected, _) => Probe::Ready(has_connected),
+            }
+        });
+        let problem = match connected.await {
+            Ok(true) => return Ok(()),
+            Ok(false) => String::from("exited before it connected to $NATS_URL"),
+            Err(_) => format!("did not connect to $NATS_URL within {:?}", spec.within),
+        };
+        Err(failed(format!(
+            "app {name} {problem}; see commands/app-{name}.log in the artifacts"
+        )))
+    }
+
+    pub(crate) async fn stop_app(&self, name: &str) -> Outcome {
+        let app = self.app(name)?;
+        if !app.is_running() {
+            return Err(not_run(format!("app {name} is not running")));
+        }
+        app.stop().await;
+        Ok(())
+    }
+
+    /// Waits until streams have acknowledged `published` more messages of an application, and it has received `received` more.
+    pub(crate) async fn wait_for_app(
+        &self,
+        name: &str,
+        published: u64,
+        received: u64,
+        within: Duration,
+    ) -> Outcome {
+        let app = self.app(name)?;
+        if !app.is_running() {
+            return Err(not_run(format!("app {name} is not running")));
+        }
+        let counts = || app.activity(|activity| (activity.acknowledged, activity.delivered));
+        let before = counts();
+        let done = until(within, || async {
+            let now = counts();
+            let more = (now.0 - before.0, now.1 - before.1);
+            if more.0 >= published && more.1 >= received {
+                Probe::Ready(Ok(()))
+            } else if app.is_running() {
+                Probe::Pending(format!("{} published, {} received", more.0, more.1))
+            } else {
+                Probe::Ready(Err(failed("it exited")))
+            }
+        });
+        done.await.map_err(failed)?
+    }
+
+    /// Makes the addresses of all applications lead to a region of the current cluster, or to all its nodes.
+    pub(crate) fn move_apps(&self, region: Option<&String>) -> Outcome {
+        for app in self.apps() {
+            app.lead_to(&self.nodes_of(region)?).map_err(not_run)?;
+            app.record(AppEvent::Moved);
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn end_apps(&self) {
+        join_all(self.apps().iter().map(App::end)).await;
+    }
+}
+
+/// Records how a command ends: when `stopped` resolves, or earlier.
+async fn supervise(
+    mut command: RunningCommand,
+    stopped: oneshot::Receiver<()>,
+    record: impl Fn(AppEvent),
+) {
+    let exit = tokio::select! {
+        biased;
+        exit = command.wait() => exit,
+        _dropped = stopped => {
+            record(AppEvent::Stopped);
+            command.end(GRACE).await;
+            return;
+        }
+    };
+    let status = exit.map_or_else(|error| error.to_string(), |status| status.to_string());
+    let lines = command.end(GRACE).await;
+    let reason = match &lines[lines.len().saturating_sub(LAST_LINES)..] {
+        [] => format!("ended with {status}"),
+        last => format!("ended with {status}; last output: {}", last.join(" | ")),
+    };
+    record(AppEvent::Exited { reason });
+}

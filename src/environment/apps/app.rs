@@ -1,0 +1,93 @@
+//! An application: its addresses, and its process while it runs.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use lifeboat_harness::{Node, TappedProxies};
+use tokio::sync::oneshot;
+use tokio::task::JoinHandle;
+
+use super::recording::Recording;
+use crate::checker::Activity;
+use crate::history::{AppEvent, HistoryWriter};
+use crate::spec::AppSpec;
+
+pub(crate) struct App {
+    pub(crate) spec: AppSpec,
+    recording: Arc<Recording>,
+    /// Unset at the end of the drill.
+    proxies: Mutex<Option<TappedProxies>>,
+    /// Dropping the sender makes the task end the process.
+    process: Mutex<Option<(oneshot::Sender<()>, JoinHandle<()>)>>,
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl App {
+    /// Opens the addresses of an application that does not run yet.
+    pub(crate) async fn bind(
+        spec: &AppSpec,
+        addresses: usize,
+        history: &Arc<HistoryWriter>,
+    ) -> lifeboat_harness::Result<Self> {
+        let recording = Recording::new(&spec.name, history);
+        let shared = Arc::clone(&recording);
+        let proxies = TappedProxies::bind(addresses, move || shared.tap()).await?;
+        Ok(Self {
+            spec: spec.clone(),
+            recording,
+            proxies: Mutex::new(Some(proxies)),
+            process: Mutex::default(),
+        })
+    }
+
+    pub(crate) fn urls(&self) -> Vec<String> {
+        let proxies = lock(&self.proxies);
+        proxies.iter().flat_map(TappedProxies::urls).collect()
+    }
+
+    pub(crate) fn lead_to(&self, nodes: &[Node<'_>]) -> lifeboat_harness::Result<()> {
+        let proxies = lock(&self.proxies);
+        proxies.iter().try_for_each(|one| one.lead_to(nodes))
+    }
+
+    pub(crate) fn record(&self, event: AppEvent) {
+        self.recording.record(event);
+    }
+
+    pub(crate) fn activity<T>(&self, read: impl FnOnce(&Activity) -> T) -> T {
+        self.recording.activity(read)
+    }
+
+    pub(crate) fn is_running(&self) -> bool {
+        self.activity(|activity| activity.is_running)
+    }
+
+    /// Runs `process` as a task. It gets a signal to stop, and a function that records an event.
+    pub(crate) fn supervise<F: Future<Output = ()> + Send + 'static>(
+        &self,
+        process: impl FnOnce(oneshot::Receiver<()>, Box<dyn Fn(AppEvent) + Send + Sync>) -> F,
+    ) {
+        let (stop, stopped) = oneshot::channel();
+        let recording = Arc::clone(&self.recording);
+        let record = Box::new(move |event| recording.record(event));
+        *lock(&self.process) = Some((stop, tokio::spawn(process(stopped, record))));
+    }
+
+    /// Returns when its processes have ended.
+    pub(crate) async fn stop(&self) {
+        let process = lock(&self.process).take();
+        if let Some((stop, task)) = process {
+            drop(stop);
+            let _ended = task.await;
+        }
+    }
+
+    /// Stops it for good, and records the publishes that have no response.
+    pub(crate) async fn end(&self) {
+        self.stop().await;
+        drop(lock(&self.proxies).take());
+        self.recording.finish();
+    }
+}

@@ -1,0 +1,6 @@
+//! The applications of a drill. Each has its own addresses, so that its traffic can be recorded.
+
+mod app;
+mod recording;
+
+pub(crate) use app::App;

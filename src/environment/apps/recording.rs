@@ -1,0 +1,110 @@
+//! Records the traffic of an application in the history.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use lifeboat_harness::Tap;
+
+use crate::checker::Activity;
+use crate::history::{AppEvent, Event, HistoryWriter};
+use crate::traffic::{Requests, Session};
+
+/// The most events of an application's traffic. Checkers keep the whole history in memory.
+const MAX_EVENTS: u64 = 3_000_000;
+
+/// What the connections of an application share.
+pub(super) struct Recording {
+    app: String,
+    history: Arc<HistoryWriter>,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    requests: Requests,
+    activity: Activity,
+    events: u64,
+}
+
+impl Recording {
+    pub(super) fn new(app: &str, history: &Arc<HistoryWriter>) -> Arc<Self> {
+        Arc::new(Self {
+            app: app.to_owned(),
+            history: Arc::clone(history),
+            state: Mutex::default(),
+        })
+    }
+
+    pub(super) fn tap(self: &Arc<Self>) -> Box<dyn Tap> {
+        Box::new(Connection {
+            recording: Arc::clone(self),
+            session: Session::default(),
+        })
+    }
+
+    pub(super) fn record(&self, what: AppEvent) {
+        self.write(&mut self.state().activity, what);
+    }
+
+    pub(super) fn activity<T>(&self, read: impl FnOnce(&Activity) -> T) -> T {
+        read(&self.state().activity)
+    }
+
+    /// Records the requests that have no response, after the last connection has ended.
+    pub(super) fn finish(&self) {
+        self.follow(|requests, sink| requests.give_up_until(u64::MAX, sink));
+    }
+
+    fn write(&self, activity: &mut Activity, what: AppEvent) {
+        activity.add(self.history.now_us(), &what);
+        let app = self.app.clone();
+        self.history.record(Event::App { app, what });
+    }
+
+    fn follow(&self, read: impl FnOnce(&mut Requests, &mut dyn FnMut(AppEvent))) {
+        let State {
+            requests,
+            activity,
+            events,
+        } = &mut *self.state();
+        read(requests, &mut |what| {
+            *events += 1;
+            if *events <= MAX_EVENTS {
+                return self.write(activity, what);
+            }
+            // The drill still has to see whether the application works.
+            activity.add(self.history.now_us(), &what);
+            if *events == MAX_EVENTS + 1 {
+                let reason = format!(
+                    "only its first {MAX_EVENTS} publishes, deliveries and acknowledgements were recorded; lower its rate"
+                );
+                self.write(activity, AppEvent::Unrecorded { reason });
+            }
+        });
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+struct Connection {
+    recording: Arc<Recording>,
+    session: Session,
+}
+
+impl Tap for Connection {
+    fn client_sent(&mut self, bytes: &[u8]) {
+        let now_us = self.recording.history.now_us();
+        (self.recording).follow(|requests, sink| self.session.send(now_us, bytes, requests, sink));
+    }
+
+    fn client_receives(&mut self, bytes: &[u8]) {
+        (self.recording).follow(|requests, sink| self.session.receive(bytes, requests, sink));
+    }
+}
+
+impl Drop for Connection {
+    fn drop(&mut self) {
+        self.recording.follow(|_, sink| self.session.close(sink));
+    }
+}

@@ -1,0 +1,74 @@
+//! Lets steps stop and start the clients of the workload.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use schemars::JsonSchema;
+use serde::Deserialize;
+use tokio::sync::{OwnedRwLockReadGuard, OwnedRwLockWriteGuard, RwLock};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum ClientKind {
+    Publishers,
+    Consumers,
+}
+
+impl ClientKind {
+    pub(crate) fn describe(only: Option<Self>) -> &'static str {
+        match only {
+            Some(Self::Publishers) => "publishers of the workload",
+            Some(Self::Consumers) => "consumers of the workload",
+            None => "workload",
+        }
+    }
+}
+
+#[derive(Default)]
+pub(crate) struct Switches {
+    pub(super) publishers: Switch,
+    pub(super) consumers: Switch,
+}
+
+/// Clients hold the read lock during an exchange, so the write lock waits for them and then keeps them off.
+#[derive(Default)]
+pub(super) struct Switch {
+    lock: Arc<RwLock<()>>,
+    off: Mutex<Option<OwnedRwLockWriteGuard<()>>>,
+}
+
+impl Switch {
+    /// Allows one exchange, unless the clients are stopped.
+    pub(super) fn permit(&self) -> Option<OwnedRwLockReadGuard<()>> {
+        Arc::clone(&self.lock).try_read_owned().ok()
+    }
+
+    fn off(&self) -> MutexGuard<'_, Option<OwnedRwLockWriteGuard<()>>> {
+        self.off.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Switches {
+    fn of(&self, only: Option<ClientKind>) -> Vec<&Switch> {
+        match only {
+            Some(ClientKind::Publishers) => vec![&self.publishers],
+            Some(ClientKind::Consumers) => vec![&self.consumers],
+            None => vec![&self.publishers, &self.consumers],
+        }
+    }
+
+    /// Returns when every exchange has its outcome. Each has a time limit.
+    pub(crate) async fn turn_off(&self, only: Option<ClientKind>) {
+        for switch in self.of(only) {
+            if switch.off().is_none() {
+                let guard = Arc::clone(&switch.lock).write_owned().await;
+                *switch.off() = Some(guard);
+            }
+        }
+    }
+
+    pub(crate) fn turn_on(&self, only: Option<ClientKind>) {
+        for switch in self.of(only) {
+            *switch.off() = None;
+        }
+    }
+}

@@ -1,0 +1,48 @@
+//! The applications of a drill.
+
+use maud::{Markup, html};
+
+use super::document::table;
+use super::format::{number, truncate};
+use crate::checker::AppMetrics;
+use crate::report::app_answers;
+
+const MAX_RANGES: usize = 50;
+const MAX_SUBJECT: usize = 120;
+
+pub(super) fn section(apps: &[AppMetrics]) -> Markup {
+    html! {
+        @if !apps.is_empty() {
+            section id="apps" {
+                h2 { "Applications" }
+                p .muted { "A disruption is a fault, a restore, a failover, or a restart of the application." }
+                @for app in apps {
+                    h3 { (app.name) }
+                    ul { @for (topic, answer) in app_answers(app) { li { b { (topic) } ": " (answer) } } }
+                    @if !app.lost_ranges.is_empty() { (lost_ranges(app)) }
+                }
+            }
+        }
+    }
+}
+
+fn lost_ranges(app: &AppMetrics) -> Markup {
+    let header = html! {
+        th { "Stream" } th .right { "Lost" } th .right { "Sequences" } th { "First subject" } th { "Expected" }
+    };
+    let rows = html! {
+        @for range in app.lost_ranges.iter().take(MAX_RANGES) {
+            tr {
+                td { (range.stream) }
+                td .right { (number(range.messages)) }
+                td .right .nowrap { (range.first_sequence) " to " (range.last_sequence) }
+                td { (truncate(&range.first_subject, MAX_SUBJECT)) }
+                td .bad[!range.is_allowed] { @if range.is_allowed { "yes" } @else { "no" } }
+            }
+        }
+    };
+    html! {
+        (table(&header, &rows))
+        @if app.lost_ranges.len() > MAX_RANGES { p .muted { "result.json lists more ranges." } }
+    }
+}

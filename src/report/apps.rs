@@ -1,0 +1,86 @@
+//! Describes in words what each application did in a drill.
+
+use crate::checker::{AppMetrics, RunRecord};
+use lifeboat_archive::model::count;
+
+/// The most ranges of lost messages in a text. `result.json` has more.
+const MAX_RANGES: usize = 3;
+
+/// Returns a paragraph for each application of a run.
+pub(super) fn paragraphs(run: &RunRecord) -> Vec<String> {
+    let paragraph = |app: &AppMetrics| {
+        let mut lines = vec![format!(
+            "{} on {}: app {}",
+            run.scenario, run.server, app.name
+        )];
+        let answers = app_answers(app).into_iter();
+        lines.extend(answers.map(|(topic, answer)| format!("  {topic}: {answer}")));
+        lines.join("\n")
+    };
+    let apps = AppMetrics::read(&run.artifacts);
+    apps.iter().map(paragraph).collect()
+}
+
+/// Returns the topics of a report with their answers.
+pub(crate) fn app_answers(app: &AppMetrics) -> [(&'static str, String); 4] {
+    let published = format!(
+        "{} acknowledged, {} rejected, {} unknown{}",
+        app.acknowledged,
+        app.rejected,
+        app.unknown,
+        resumption(app, app.published_again_seconds, app.write_outage_seconds)
+    );
+    let consumed = format!(
+        "{} received, {} acknowledged{}",
+        app.delivered,
+        app.acked,
+        resumption(app, app.consumed_again_seconds, app.delivery_outage_seconds)
+    );
+    [
+        ("lost", lost(app)),
+        ("connection", connection(app)),
+        ("published", published),
+        ("consumed", consumed),
+    ]
+}
+
+fn lost(app: &AppMetrics) -> String {
+    let number = match (app.is_complete, app.lost) {
+        (true, 0) => return String::from("nothing"),
+        (false, 0) => return String::from("unknown"),
+        (true, lost) => count(lost, "message"),
+        (false, lost) => format!("at least {}", count(lost, "message")),
+    };
+    let ranges = app.lost_ranges.iter().take(MAX_RANGES).map(|range| {
+        let expected = if range.is_allowed { "" } else { "not " };
+        format!(
+            "{} sequences {} to {}, {expected}expected",
+            range.stream, range.first_sequence, range.last_sequence
+        )
+    });
+    let more = (app.lost_ranges.len() > MAX_RANGES).then(|| String::from("…"));
+    let ranges: Vec<_> = ranges.chain(more).collect();
+    format!("{number} ({})", ranges.join("; "))
+}
+
+fn connection(app: &AppMetrics) -> String {
+    let seconds = app.disconnected_seconds.unwrap_or_default();
+    match app.reconnected {
+        _ if app.connections == 0 => String::from("never connected"),
+        None => String::from("never lost"),
+        Some(true) => format!("reconnected after at most {seconds:.1} s"),
+        Some(false) => String::from("lost, and not reconnected"),
+    }
+}
+
+fn resumption(app: &AppMetrics, again: Option<f64>, outage: Option<f64>) -> String {
+    let Some(outage) = outage else {
+        return String::new();
+    };
+    let again = match again {
+        Some(seconds) => format!("; again {seconds:.1} s after the last disruption"),
+        None if app.was_disrupted => String::from("; none after the last disruption"),
+        None => String::new(),
+    };
+    format!("{again}; longest pause {outage:.1} s")
+}

@@ -1,0 +1,27 @@
+//! Stops the clients of the workload.
+
+use super::prelude::*;
+use crate::environment::ClientKind;
+
+/// Stop the publishers and consumers of the workload; steps can still publish
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct StopWorkload {
+    /// Clients to stop [default: both]
+    only: Option<ClientKind>,
+}
+
+impl fmt::Display for StopWorkload {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "stop the {}", ClientKind::describe(self.only))
+    }
+}
+
+impl Action for StopWorkload {
+    fn check(&self, _scope: &mut Scope) -> Result<()> { Ok(()) }
+
+    async fn run(&self, context: &DrillContext<'_>) -> Outcome {
+        context.recorder.clients.switches().turn_off(self.only).await;
+        Ok(())
+    }
+}

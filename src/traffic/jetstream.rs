@@ -1,0 +1,155 @@
+//! What subjects and responses mean in JetStream.
+
+use serde::Deserialize;
+use serde_json::{Map, Value};
+
+use super::frames::{Message, number, text};
+use crate::history::{AppConsumer, AppEvent, AppRemoval, ConsumerRules, PubAck, PublishOutcome};
+
+/// The subject to which a delivery is acknowledged.
+pub(super) struct AckSubject {
+    pub(super) consumer: AppConsumer,
+    pub(super) attempt: u64,
+    pub(super) sequence: u64,
+}
+
+pub(super) const ACK_PREFIX: &[u8] = b"$JS.ACK.";
+
+impl AckSubject {
+    /// Parses what follows [`ACK_PREFIX`]: `stream.consumer.attempt.sequence` and three more numbers. The long form has a
+    /// domain and an account before them.
+    pub(super) fn parse(subject: &[u8]) -> Option<Self> {
+        let tokens = || subject.split(|byte| *byte == b'.');
+        let skipped = match tokens().count() {
+            7 => 0,
+            9.. => 2,
+            _ => return None,
+        };
+        let mut tokens = tokens().skip(skipped);
+        Some(Self {
+            consumer: AppConsumer {
+                stream: text(tokens.next()?),
+                name: text(tokens.next()?),
+            },
+            attempt: number(tokens.next()?)?,
+            sequence: number(tokens.next()?)?,
+        })
+    }
+}
+
+/// What a request is for.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Purpose {
+    /// A publish to a stream, or a request to another client.
+    Publish,
+    FindConsumer,
+    DeleteConsumer(AppConsumer),
+    Remove(AppRemoval),
+    Other,
+}
+
+/// The body of a purge or of the deletion of a message.
+#[derive(Default, Deserialize)]
+struct RemovalRequest {
+    filter: Option<String>,
+    seq: Option<u64>,
+}
+
+impl Purpose {
+    pub(super) fn of(request: &Message<'_>) -> Self {
+        let Some(subject) = request.subject.strip_prefix(b"$JS.") else {
+            return Self::Publish;
+        };
+        let subject = text(subject);
+        let tokens: Vec<_> = subject.split('.').collect();
+        let (["API", operation @ ..] | [_, "API", operation @ ..]) = &tokens[..] else {
+            return Self::Other;
+        };
+        let body = || serde_json::from_slice::<RemovalRequest>(request.payload).unwrap_or_default();
+        let removal = |stream: &str, filter: Option<String>, first, last| {
+            Self::Remove(AppRemoval {
+                stream: stream.to_owned(),
+                filter: filter.filter(|filter| !filter.is_empty()),
+                first,
+                last,
+            })
+        };
+        match operation {
+            // Buckets of another domain.
+            ["$KV" | "$O", ..] => Self::Publish,
+            ["CONSUMER", "CREATE" | "DURABLE" | "INFO", ..] => Self::FindConsumer,
+            ["CONSUMER", "DELETE", stream, name] => Self::DeleteConsumer(AppConsumer {
+                stream: (*stream).to_owned(),
+                name: (*name).to_owned(),
+            }),
+            ["STREAM", "PURGE", stream] => {
+                let RemovalRequest { filter, seq } = body();
+                let last = seq.and_then(|below| below.checked_sub(1));
+                removal(stream, filter, 0, last.unwrap_or(u64::MAX))
+            }
+            ["STREAM", "MSG", "DELETE", stream] => {
+                let sequence = body().seq.unwrap_or_default();
+                removal(stream, None, sequence, sequence)
+            }
+            _ => Self::Other,
+        }
+    }
+}
+
+/// The response of a stream or of the API.
+#[derive(Deserialize)]
+pub(super) struct Response {
+    error: Option<ApiError>,
+    stream: Option<String>,
+    seq: Option<u64>,
+    domain: Option<String>,
+    #[serde(default)]
+    pub(super) duplicate: bool,
+}
+
+#[derive(Deserialize)]
+struct ApiError {
+    err_code: u32,
+    #[serde(default)]
+    description: String,
+}
+
+impl Response {
+    pub(super) fn parse(payload: &[u8]) -> Option<Self> {
+        serde_json::from_slice(payload).ok()
+    }
+
+    pub(super) fn is_error(&self) -> bool {
+        self.error.is_some()
+    }
+
+    /// Returns nothing unless a stream has responded.
+    pub(super) fn into_outcome(self) -> Option<PublishOutcome> {
+        if let Some(error) = self.error {
+            let reason = format!("{} ({})", error.description, error.err_code);
+            return Some(PublishOutcome::Rejected { reason });
+        }
+        Some(PublishOutcome::Acknowledged(PubAck {
+            sequence: self.seq.filter(|sequence| *sequence > 0)?,
+            stream: Some(self.stream?),
+            domain: self.domain,
+        }))
+    }
+}
+
+/// Returns the consumer that a response describes.
+pub(super) fn found_consumer(payload: &[u8]) -> Option<AppEvent> {
+    #[derive(Deserialize)]
+    struct Info {
+        stream_name: String,
+        name: String,
+        config: Map<String, Value>,
+    }
+    let info: Info = serde_json::from_slice(payload).ok()?;
+    let consumer = AppConsumer {
+        stream: info.stream_name,
+        name: info.name,
+    };
+    let rules = ConsumerRules::from_config(&info.config);
+    Some(AppEvent::ConsumerFound(consumer, rules))
+}
