@@ -60,9 +60,16 @@ async fn main() {
     let (up, (recorded, address)) = tokio::join!(up.output(), connect_as_app(lab.0.path()));
     let up: Value = serde_json::from_slice(&up.unwrap().stdout).unwrap();
     let plain = connect(&address, up["urls"][0].as_str().unwrap()).await;
-    println!("{:34} {:>10} {:>10} {:>7}  quartiles", "", "plain/s", "recorded/s", "ratio");
+    println!(
+        "{:34} {:>10} {:>10} {:>7}  quartiles",
+        "", "plain/s", "recorded/s", "ratio"
+    );
     for (size, in_flight) in [(128, 1), (1024, 1), (128, IN_FLIGHT), (1024, IN_FLIGHT)] {
-        let messages = if in_flight == 1 { messages / 5 } else { messages };
+        let messages = if in_flight == 1 {
+            messages / 5
+        } else {
+            messages
+        };
         let mut pairs = Vec::new();
         for pair in 0..PAIRS {
             let mut rates = [[0.0; 2]; 2];
@@ -73,7 +80,10 @@ async fn main() {
         }
         for (operation, name) in ["publish", "consume"].iter().enumerate() {
             let rates = pairs.iter().map(|pair| pair.map(|side| side[operation]));
-            print(&format!("{name} {size} B, {in_flight} at once"), &rates.collect::<Vec<_>>());
+            print(
+                &format!("{name} {size} B, {in_flight} at once"),
+                &rates.collect::<Vec<_>>(),
+            );
         }
     }
 }
@@ -103,7 +113,14 @@ async fn measure(context: &Context, messages: usize, size: usize, in_flight: usi
     };
     let stream = context.create_stream(config).await.unwrap();
     let payload = Bytes::from(vec![7; size]);
-    let publish = async |_| context.publish("BENCH", payload.clone()).await.unwrap().await.unwrap();
+    let publish = async |_| {
+        context
+            .publish("BENCH", payload.clone())
+            .await
+            .unwrap()
+            .await
+            .unwrap()
+    };
     let started = Instant::now();
     let publishes = futures_util::stream::iter(0..messages).map(publish);
     publishes.buffer_unordered(in_flight).count().await;

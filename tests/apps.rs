@@ -19,7 +19,10 @@ fn worker(argument: &str) -> String {
 
 /// A scenario with the app `shop` and the stream ORDERS. `app` and `stream` are more fields, `rest` are more tables.
 fn scenario(command: &str, app: &str, stream: &str, steps: &[&str], rest: &str) -> String {
-    let steps: Vec<_> = steps.iter().map(|step| format!("[[step]]\n{step}")).collect();
+    let steps: Vec<_> = steps
+        .iter()
+        .map(|step| format!("[[step]]\n{step}"))
+        .collect();
     format!(
         "name = 'app'\nguarantee = 'app'\nabout = 'An application.'\n\
          [[stream]]\nname = 'ORDERS'\nsubjects = ['orders.>']\n{stream}\n\
@@ -55,7 +58,9 @@ fn artifact(run: &Value, name: &str) -> String {
 fn events(run: &Value) -> Vec<Value> {
     let history = artifact(run, "history.jsonl");
     let lines = history.lines();
-    lines.map(|line| serde_json::from_str(line).unwrap()).collect()
+    lines
+        .map(|line| serde_json::from_str(line).unwrap())
+        .collect()
 }
 
 const WORK: &str = "wait_app = { app = 'shop', published = 60, received = 60 }";
@@ -81,7 +86,10 @@ fn application_that_stops_consuming_after_a_restore_fails() {
     let findings = findings(&run);
     assert_eq!(findings.len(), 1, "{run}");
     assert!(findings[0].starts_with("app-stalled: app shop"), "{run}");
-    assert!(findings[0].contains("consumer worker of ORDERS has"), "{run}");
+    assert!(
+        findings[0].contains("consumer worker of ORDERS has"),
+        "{run}"
+    );
     let app = &run["apps"][0];
     assert!(app["published_again_seconds"].is_f64(), "{app}");
     assert!(app["consumed_again_seconds"].is_null(), "{app}");
@@ -131,16 +139,26 @@ fn application_follows_a_failover_and_loses_its_own_stream() {
         "fail_over = {}",
         "restore = { backup = 'nightly' }",
     ];
-    let rest = "[cluster]\nnodes = 3\n[recovery_cluster]\nnodes = 1\n[expect]\nlost = 'after-backup'";
-    let run = run(&Lifeboat::new(), &scenario(&command, "", "", &steps, rest), 10);
+    let rest =
+        "[cluster]\nnodes = 3\n[recovery_cluster]\nnodes = 1\n[expect]\nlost = 'after-backup'";
+    let run = run(
+        &Lifeboat::new(),
+        &scenario(&command, "", "", &steps, rest),
+        10,
+    );
     let findings = findings(&run);
     assert_eq!(findings.len(), 1, "{run}");
-    assert!(findings[0].starts_with("app-lost: app shop: stream AUDIT lacks"), "{run}");
+    assert!(
+        findings[0].starts_with("app-lost: app shop: stream AUDIT lacks"),
+        "{run}"
+    );
     let app = &run["apps"][0];
     assert_eq!(app["is_complete"], true, "{app}");
     assert!(app["consumed_again_seconds"].is_f64(), "{app}");
     let ranges = app["lost_ranges"].as_array().unwrap().iter();
-    let ranges: Vec<_> = ranges.map(|one| json!([one["stream"], one["is_allowed"]])).collect();
+    let ranges: Vec<_> = ranges
+        .map(|one| json!([one["stream"], one["is_allowed"]]))
+        .collect();
     assert_eq!(ranges, [json!(["AUDIT", false]), json!(["ORDERS", true])]);
 }
 
@@ -149,7 +167,10 @@ fn lab_stops_and_starts_an_application_and_the_workload() {
     let lifeboat = Lifeboat::new();
     let queue = "config = { retention = 'workqueue' }";
     let rest = "[cluster]\nnodes = 1\n[expect]\nlost = 'nothing'";
-    let file = lifeboat.scenario("lab.toml", &scenario(&worker("resumes"), "", queue, &[], rest));
+    let file = lifeboat.scenario(
+        "lab.toml",
+        &scenario(&worker("resumes"), "", queue, &[], rest),
+    );
     let lab = |line: &str| lifeboat.call(&line.split(' ').collect::<Vec<_>>());
     let _up = lifeboat.call(&["lab", "up", &file]).expect_code(0);
     let codes = [
@@ -164,11 +185,20 @@ fn lab_stops_and_starts_an_application_and_the_workload() {
     .map(|line| lab(line).code);
     let down = lab("lab down").expect_code(0);
     assert_eq!(codes, [Some(0); 7]);
-    assert!(down.stdout.contains("app shop\n  lost: nothing\n"), "{}", down.stdout);
+    assert!(
+        down.stdout.contains("app shop\n  lost: nothing\n"),
+        "{}",
+        down.stdout
+    );
     let pattern = lifeboat.home.path().join("**/history.jsonl");
-    let history = glob::glob(pattern.to_str().unwrap()).unwrap().next().unwrap().unwrap();
+    let history = glob::glob(pattern.to_str().unwrap())
+        .unwrap()
+        .next()
+        .unwrap()
+        .unwrap();
     let events = events(&json!({ "artifacts": history.parent() }));
-    let is_end_of = |step, event: &Value| event["event"] == "step-finished" && event["number"] == step;
+    let is_end_of =
+        |step, event: &Value| event["event"] == "step-finished" && event["number"] == step;
     let stopped = events.iter().skip_while(|event| !is_end_of(3, event));
     let (stopped, later): (Vec<_>, Vec<_>) = {
         let all: Vec<_> = stopped.collect();
@@ -185,20 +215,43 @@ fn lab_stops_and_starts_an_application_and_the_workload() {
 fn application_that_exits_or_is_not_recorded_does_not_pass() {
     let rest = "[cluster]\nnodes = 1\n[expect]\nlost = 'nothing'";
     // `waits` ends the app once the steps have begun, and the second step waits for that.
-    let waits = format!("{} & until [ -e go ]; do sleep 0.1; done; echo broken; exit 0", worker("resumes"));
+    let waits = format!(
+        "{} & until [ -e go ]; do sleep 0.1; done; echo broken; exit 0",
+        worker("resumes")
+    );
     let garbage = format!(
         "python3 -c \"import os, socket; socket.create_connection(('127.0.0.1', \
          os.environ['NATS_URL'].split(':')[-1])).sendall(b'GET /\\n')\"; {}",
         worker("resumes")
     );
-    let exit = [WORK, "exec = { command = 'touch go' }", "wait_app = { app = 'shop', published = 1000000 }"];
+    let exit = [
+        WORK,
+        "exec = { command = 'touch go' }",
+        "wait_app = { app = 'shop', published = 1000000 }",
+    ];
     for (command, app, steps, code, expected) in [
-        (&*waits, "", &exit[..], 10, "app-exited: app shop: it was not stopped, but ended with exit status: 0"),
+        (
+            &*waits,
+            "",
+            &exit[..],
+            10,
+            "app-exited: app shop: it was not stopped, but ended with exit status: 0",
+        ),
         ("no-such-program", "", &[WORK], 11, "no-such-program"),
-        ("sleep 600", "within = '1s'", &[WORK], 11, "did not connect to $NATS_URL"),
+        (
+            "sleep 600",
+            "within = '1s'",
+            &[WORK],
+            11,
+            "did not connect to $NATS_URL",
+        ),
         (&garbage, "", &[WORK, WORK], 11, "could not be followed"),
     ] {
-        let run = run(&Lifeboat::new(), &scenario(command, app, "", steps, rest), code);
+        let run = run(
+            &Lifeboat::new(),
+            &scenario(command, app, "", steps, rest),
+            code,
+        );
         assert!(findings(&run).join("\n").contains(expected), "{run}");
     }
 }
@@ -215,11 +268,24 @@ fn check_lists_the_commands_and_rejects_invalid_apps() {
     assert!(!lifeboat.home.path().join("ran").exists());
     for (command, app, step, expected) in [
         (" ", "", WORK, "expected a shell command"),
-        ("a", "[[app]]\nname = 'shop'\ncommand = 'b'", WORK, "duplicate app"),
-        ("a", "", "stop_app = { app = 'shob' }", "did you mean `shop`"),
+        (
+            "a",
+            "[[app]]\nname = 'shop'\ncommand = 'b'",
+            WORK,
+            "duplicate app",
+        ),
+        (
+            "a",
+            "",
+            "stop_app = { app = 'shob' }",
+            "did you mean `shop`",
+        ),
         ("a", "", "wait_app = { app = 'shop' }", "add `published`"),
     ] {
         let error = check(command, app, step).expect_code(2).stderr;
-        assert!(error.contains(expected) && error.contains("app.toml:"), "{error}");
+        assert!(
+            error.contains(expected) && error.contains("app.toml:"),
+            "{error}"
+        );
     }
 }

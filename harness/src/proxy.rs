@@ -231,7 +231,11 @@ async fn serve(listener: TcpListener, mut settings: watch::Receiver<Settings>) {
 }
 
 /// Relays one connection until either side closes it or the target changes.
-async fn relay(mut client: TcpStream, mut settings: watch::Receiver<Settings>, tap: Option<SharedTap>) {
+async fn relay(
+    mut client: TcpStream,
+    mut settings: watch::Receiver<Settings>,
+    tap: Option<SharedTap>,
+) {
     let mut early = BytesMut::new();
     let losses = settings.borrow().losses;
     let Some(target) = wait_for_target(&mut client, &mut early, &mut settings).await else {

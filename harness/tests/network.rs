@@ -10,7 +10,9 @@ use lifeboat_harness::wait::{Probe, pause_for, until};
 use lifeboat_harness::{Cluster, Error, Tap, TappedProxies};
 use serde_json::json;
 
-use crate::support::{TIMEOUT, connect, create_stream, options, publish, request, start, wait_replica};
+use crate::support::{
+    TIMEOUT, connect, create_stream, options, publish, request, start, wait_replica,
+};
 
 /// How long the tests publish to an isolated leader, which must not acknowledge anything.
 const ISOLATED_PUBLISH_TIME: Duration = Duration::from_secs(8);
@@ -168,7 +170,10 @@ async fn tapped_address_has_the_faults_of_its_node_and_can_be_moved() {
     let mut echoes = client.subscribe("echo").await.unwrap();
     let network = cluster.around(&["n1"]).unwrap().with_clients();
     network.partition().await.unwrap();
-    client.publish("echo", "x".repeat(100_000).into()).await.unwrap();
+    client
+        .publish("echo", "x".repeat(100_000).into())
+        .await
+        .unwrap();
     let blocked = tokio::time::timeout(Duration::from_millis(500), echoes.next()).await;
     assert!(blocked.is_err() && received.load(Ordering::SeqCst) < 100_000);
     network.heal().await.unwrap();

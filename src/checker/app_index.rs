@@ -50,6 +50,7 @@ pub(super) struct ConsumerIndex<'a> {
     pub(super) first_event: EventNumber,
     pub(super) rules: Option<&'a ConsumerRules>,
     pub(super) was_deleted: bool,
+    has_delivered: bool,
     /// The last final acknowledgement of each sequence.
     acks: BTreeMap<u64, EventNumber>,
 }
@@ -90,7 +91,7 @@ impl<'a> AppIndex<'a> {
                 }
             }
             AppEvent::Delivered(delivery) => {
-                self.consumer(event, &delivery.consumer);
+                self.consumer(event, &delivery.consumer).has_delivered = true;
                 let deliveries = &mut self.stream(&delivery.consumer.stream).deliveries;
                 let of_sequence = deliveries.entry(delivery.sequence).or_default();
                 of_sequence.push((event, delivery));
@@ -138,6 +139,12 @@ impl<'a> AppStream<'a> {
             }
             Some(_) | None => self.other_removals.push((event, removal)),
         }
+    }
+
+    /// Whether a consumer has delivered messages to an application.
+    pub(super) fn has_delivered(&self, consumer: &str) -> bool {
+        let consumer = self.consumers.get(consumer);
+        consumer.is_some_and(|consumer| consumer.has_delivered)
     }
 
     /// Whether an application may have purged or deleted a message.

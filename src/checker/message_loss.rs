@@ -38,9 +38,7 @@ impl<'a> StreamCheck<'a> {
     ) -> Absence {
         match self.expected_state(message) {
             ExpectedState::Deleted => Absence::Deleted,
-            ExpectedState::Stored | ExpectedState::Any if may_be_evicted() => {
-                Absence::Evicted
-            }
+            ExpectedState::Stored | ExpectedState::Any if may_be_evicted() => Absence::Evicted,
             ExpectedState::Stored => Absence::Lost { is_allowed: false },
             ExpectedState::Lost | ExpectedState::Any => Absence::Lost { is_allowed: true },
         }
@@ -252,9 +250,13 @@ impl<'a> StreamCheck<'a> {
             RetentionPolicy::WorkQueue => {
                 let intended = self.stream.account.intended.iter();
                 let mut all = intended.flat_map(|stream| &stream.consumers);
-                // The acknowledgements of external consumers are unknown.
+                // The acknowledgements of external consumers are unknown, unless a recorded application reads them.
+                let apps = self.index.apps.streams.get(self.stream.name);
+                let is_recorded = |name: &str| apps.is_some_and(|one| one.has_delivered(name));
                 consumers.iter().any(may_be_acked)
-                    || all.any(|one| !one.is_idle && !consumers.contains(&one.name))
+                    || all.any(|one| {
+                        !one.is_idle && !consumers.contains(&one.name) && !is_recorded(&one.name)
+                    })
             }
         }
     }

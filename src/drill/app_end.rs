@@ -109,7 +109,9 @@ async fn read_stream(context: &DrillContext<'_>, stream: &str, app: &App) -> Res
                 Ok(_) => Probe::Pending(String::from("it has no leader")),
                 Err(error) => Probe::Pending(error.to_string()),
             },
-            Err(error) if error.is_stream_not_found() && is_stream_absent(context, stream).await => {
+            Err(error)
+                if error.is_stream_not_found() && is_stream_absent(context, stream).await =>
+            {
                 Probe::Ready(None)
             }
             Err(error) => Probe::Pending(error.to_string()),

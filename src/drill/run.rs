@@ -21,11 +21,12 @@ use super::step_sequence::{SkipRule, run_steps};
 use super::task_scope::TaskScope;
 use super::{final_read, free_space, replica_read_api};
 use crate::checker::{
-    AppMetrics, CheckReport, HistoryIndex, RecoveryMetrics, Rules, RunRecord, StreamRules, check, measure_apps,
+    AppMetrics, CheckReport, HistoryIndex, RecoveryMetrics, Rules, RunRecord, StreamRules, check,
+    measure_apps,
 };
 use crate::environment::{
-    Artifacts, ArtifactsError, ClientKind, ClientSet, Clients, Clusters, DrillContext, DrillSettings,
-    LoadCounters, ProgressListener, Publisher, Recorder, RunningWorkload, Servers,
+    Artifacts, ArtifactsError, ClientKind, ClientSet, Clients, Clusters, DrillContext,
+    DrillSettings, LoadCounters, ProgressListener, Publisher, Recorder, RunningWorkload, Servers,
 };
 use crate::history::{Event, HistoryError, HistoryWriter, read_history};
 use crate::scenario::{Scenario, Source};
@@ -266,8 +267,15 @@ impl Stage<'_> {
         let context = DrillContext::new(setup, &clusters, artifacts, recorder, publishers);
         // Errors do not end the drill: the logs are still copied, and the disks are read.
         let abort = |reason| history.record(Event::DrillAborted { reason });
+        let has_other_clients =
+            self.on_hang == OnHang::Continue || self.scenario.effects.runs_commands;
         let mut streams = match prepare_streams(&context).await {
-            Ok(()) => run_script(&context, self.on_hang, script, recorded).await,
+            Ok(()) => tokio::select! {
+                // It subscribes before the first step runs.
+                biased;
+                never = context.observe_outside(), if has_other_clients => never,
+                streams = run_script(&context, self.on_hang, script, recorded) => streams,
+            },
             Err(reason) => {
                 abort(reason);
                 Vec::new()
@@ -326,7 +334,10 @@ where
         let started = Instant::now();
         *recorded = script(context).await;
         context.cancel_transfers();
-        recorder.clients.switches().turn_on(Some(ClientKind::Consumers));
+        recorder
+            .clients
+            .switches()
+            .turn_on(Some(ClientKind::Consumers));
         finish_apps(context).await;
         let listener = &recorder.listener;
         listener.stage("stopping the workload, letting consumers finish");

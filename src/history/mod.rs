@@ -8,6 +8,7 @@ mod file;
 mod loss_scope;
 mod observation;
 mod outcome;
+mod outside;
 
 pub use account::{
     AccountFact, ConsumerState, IntendedConsumer, IntendedStream, Lookup, Presence, ProbeOutcome,
@@ -24,3 +25,5 @@ pub use observation::{
     NodeObservation, NodeStatus, Observation, ReplicaObservation, StreamObservation, WorkloadStatus,
 };
 pub use outcome::{AckOutcome, PubAck, PublishOutcome, StepResult};
+pub(crate) use outside::OBSERVED;
+pub use outside::OutsideOperation;

@@ -19,9 +19,9 @@ mod reference;
 mod restore_test;
 mod text;
 
-pub(crate) use apps::app_answers;
 pub use crate::compat::rust_api::kept_modules::report::*;
 pub use account::{account_text, account_verification_json, account_verification_text};
+pub(crate) use apps::app_answers;
 pub use audit::{AuditView, audit_json, audit_text};
 pub use backup::{info_json, info_text, message_line, verification_json, verification_text};
 pub use catalogue::{catalogue, drills_text};

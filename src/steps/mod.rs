@@ -134,6 +134,7 @@ macro_rules! registry {
 registry! {
     publish::Publish,
     run::Run,
+    exec::Exec,
     stop_workload::StopWorkload,
     start_workload::StartWorkload,
     stop_app::StopApp,

@@ -17,7 +17,9 @@ impl fmt::Display for StartApp {
 }
 
 impl Action for StartApp {
-    fn check(&self, scope: &mut Scope) -> Result<()> { scope.app(&self.app) }
+    fn check(&self, scope: &mut Scope) -> Result<()> {
+        scope.app(&self.app)
+    }
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
         context.start_app(&self.app).await

@@ -18,7 +18,9 @@ impl fmt::Display for StartWorkload {
 }
 
 impl Action for StartWorkload {
-    fn check(&self, _scope: &mut Scope) -> Result<()> { Ok(()) }
+    fn check(&self, _scope: &mut Scope) -> Result<()> {
+        Ok(())
+    }
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
         context.recorder.clients.switches().turn_on(self.only);

@@ -17,7 +17,9 @@ impl fmt::Display for StopApp {
 }
 
 impl Action for StopApp {
-    fn check(&self, scope: &mut Scope) -> Result<()> { scope.app(&self.app) }
+    fn check(&self, scope: &mut Scope) -> Result<()> {
+        scope.app(&self.app)
+    }
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
         context.stop_app(&self.app).await

@@ -18,10 +18,17 @@ impl fmt::Display for StopWorkload {
 }
 
 impl Action for StopWorkload {
-    fn check(&self, _scope: &mut Scope) -> Result<()> { Ok(()) }
+    fn check(&self, _scope: &mut Scope) -> Result<()> {
+        Ok(())
+    }
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
-        context.recorder.clients.switches().turn_off(self.only).await;
+        context
+            .recorder
+            .clients
+            .switches()
+            .turn_off(self.only)
+            .await;
         Ok(())
     }
 }

@@ -25,7 +25,9 @@ pub(crate) struct WaitApp {
 impl fmt::Display for WaitApp {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let goals = [("published", &self.published), ("received", &self.received)];
-        let goals = goals.into_iter().filter_map(|(verb, number)| Some(format!("{verb} {}", count(**number.as_ref()?, "message"))));
+        let goals = goals.into_iter().filter_map(|(verb, number)| {
+            Some(format!("{verb} {}", count(**number.as_ref()?, "message")))
+        });
         let goals: Vec<_> = goals.collect();
         write!(f, "wait until app {} has {}", self.app, goals.join(" and "))
     }
@@ -35,14 +37,19 @@ impl Action for WaitApp {
     fn check(&self, scope: &mut Scope) -> Result<()> {
         scope.app(&self.app)?;
         if self.published.is_none() && self.received.is_none() {
-            return Err(self.app.error("add `published` or `received`, with a number of messages"));
+            return Err(self
+                .app
+                .error("add `published` or `received`, with a number of messages"));
         }
         let mut numbers = self.published.iter().chain(&self.received);
         numbers.try_for_each(|number| number.in_range(1..=MAX_MESSAGES, "messages").map(drop))
     }
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
-        let [published, received] = [&self.published, &self.received].map(|number| number.as_deref().copied().unwrap_or_default());
-        context.wait_for_app(&self.app, published, received, *self.within).await
+        let [published, received] = [&self.published, &self.received]
+            .map(|number| number.as_deref().copied().unwrap_or_default());
+        context
+            .wait_for_app(&self.app, published, received, *self.within)
+            .await
     }
 }

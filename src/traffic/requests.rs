@@ -134,7 +134,9 @@ impl Requests {
                     Some(PublishOutcome::Acknowledged(_)) if request.is_ambiguous => {
                         return Err("several publishes wait for a response on one subject");
                     }
-                    Some(outcome) => publish.finish(request.sent_at_us, outcome, is_duplicate, sink),
+                    Some(outcome) => {
+                        publish.finish(request.sent_at_us, outcome, is_duplicate, sink)
+                    }
                     None => {
                         request.kind = Kind::Publish(publish);
                         self.keep_answered(message.subject, request);

@@ -45,9 +45,10 @@ impl Wire {
                 one.consumer.name, one.sequence, one.payload
             )),
             AppEvent::Acked(one) => Some(format!("ack {} {}", one.sequence, one.is_final)),
-            AppEvent::Removed(one) => {
-                Some(format!("remove {:?} {}-{}", one.filter, one.first, one.last))
-            }
+            AppEvent::Removed(one) => Some(format!(
+                "remove {:?} {}-{}",
+                one.filter, one.first, one.last
+            )),
             AppEvent::Unrecorded { reason } => Some(reason),
             _ => None,
         };
@@ -59,7 +60,11 @@ const STORED: &str = r#"{"stream":"S","seq":7}"#;
 
 /// Writes a message in one of the spellings that the protocol allows.
 fn message(random: &mut fastrand::Rng, name: &str, arguments: &str, payload: &[u8]) -> Vec<u8> {
-    let headers = if random.bool() { "NATS/1.0\r\nA: b\r\n\r\n" } else { "" };
+    let headers = if random.bool() {
+        "NATS/1.0\r\nA: b\r\n\r\n"
+    } else {
+        ""
+    };
     let total = headers.len() + payload.len();
     let mut name = format!("{}{name}", if headers.is_empty() { "" } else { "H" });
     if random.bool() {
@@ -78,8 +83,16 @@ fn conversation(random: &mut fastrand::Rng) -> ([Vec<u8>; 2], Vec<String>) {
     let (mut sent, mut received) = (b"CONNECT {}\r\n".to_vec(), b"INFO {}\r\n".to_vec());
     let (mut first, mut then) = (Vec::new(), Vec::new());
     for number in 1..random.u64(2..30) {
-        let pieces: [&[u8]; 5] = [b"\r\n", b"PUB a b 1\r\n", b"\xff", b"x", b"MSG a 1 0\r\n\r\n"];
-        let payload: Vec<_> = (0..random.usize(..6)).map(|_| pieces[random.usize(..5)]).collect();
+        let pieces: [&[u8]; 5] = [
+            b"\r\n",
+            b"PUB a b 1\r\n",
+            b"\xff",
+            b"x",
+            b"MSG a 1 0\r\n\r\n",
+        ];
+        let payload: Vec<_> = (0..random.usize(..6))
+            .map(|_| pieces[random.usize(..5)])
+            .collect();
         let (payload, inbox) = (payload.concat(), format!("_INBOX.{number}"));
         let digest = Digest::of(&payload);
         let prefix = ["$JS.ACK", "$JS.ACK.domain.hash"][random.usize(..2)];
@@ -88,7 +101,12 @@ fn conversation(random: &mut fastrand::Rng) -> ([Vec<u8>; 2], Vec<String>) {
             0 => {
                 sent.extend(message(random, "PUB", &format!("s.a {inbox}"), &payload));
                 let body = format!(r#"{{"stream":"S", "seq":{number}}}"#);
-                received.extend(message(random, "MSG", &format!("{inbox} 1"), body.as_bytes()));
+                received.extend(message(
+                    random,
+                    "MSG",
+                    &format!("{inbox} 1"),
+                    body.as_bytes(),
+                ));
                 then.push(format!("s.a {digest} at {number}"));
             }
             1 => {
@@ -96,12 +114,18 @@ fn conversation(random: &mut fastrand::Rng) -> ([Vec<u8>; 2], Vec<String>) {
                 then.push(format!("c delivers {number} Some({digest})"));
             }
             2 => {
-                let (body, is_final) = [("", true), ("+ACK", true), ("-NAK", false)][random.usize(..3)];
+                let (body, is_final) =
+                    [("", true), ("+ACK", true), ("-NAK", false)][random.usize(..3)];
                 sent.extend(message(random, "PUB", &ack, body.as_bytes()));
                 first.push(format!("ack {number} {is_final}"));
             }
             3 => {
-                sent.extend(message(random, "PUB", &format!("service {inbox}"), &payload));
+                sent.extend(message(
+                    random,
+                    "PUB",
+                    &format!("service {inbox}"),
+                    &payload,
+                ));
                 received.extend(message(random, "MSG", &format!("{inbox} 1"), &payload));
             }
             _ => {
@@ -118,7 +142,11 @@ fn read_in_pieces(random: &mut fastrand::Rng, [sent, received]: &[Vec<u8>; 2]) -
     for (mut bytes, is_sent) in [(&sent[..], true), (&received[..], false)] {
         while !bytes.is_empty() {
             let (piece, rest) = bytes.split_at(random.usize(..=longest).min(bytes.len()));
-            if is_sent { wire.send(piece) } else { wire.receive(piece) }
+            if is_sent {
+                wire.send(piece)
+            } else {
+                wire.receive(piece)
+            }
             bytes = rest;
         }
     }
@@ -164,7 +192,11 @@ fn connection_that_cannot_be_followed_is_reported_once() {
         (&format!("PUB a {}\r\n", MAX_MESSAGE + 1), "", "65 MiB"),
         ("PUB a 1\r\nxy\r\n", "", "longer than it states"),
         ("HPUB a 2 1\r\n", "", "invalid arguments"),
-        ("PUB a r 1\r\nx\r\nPUB a r 1\r\ny\r\n", &stored, "one subject"),
+        (
+            "PUB a r 1\r\nx\r\nPUB a r 1\r\ny\r\n",
+            &stored,
+            "one subject",
+        ),
         ("", "INFO {\"connect_urls\":[\"a:1\"]}\r\n", "advertises"),
         ("", "MSG a 1 $JS.ACK.S 0\r\n\r\n", "unknown form"),
     ] {
@@ -174,7 +206,10 @@ fn connection_that_cannot_be_followed_is_reported_once() {
         wire.send("nonsense\r\n");
         let mut events = wire.finish();
         events.retain(|event| event.contains("not be followed"));
-        assert!(events.len() == 1 && events[0].contains(reason), "{events:?}");
+        assert!(
+            events.len() == 1 && events[0].contains(reason),
+            "{events:?}"
+        );
     }
 }
 
@@ -195,9 +230,15 @@ fn acknowledgement_counts_after_a_reconnect_and_after_another_response() {
     wire.respond("r1", "from a subscriber");
     wire.respond("r1", STORED);
     wire.receive("HMSG r2 1 16 16\r\nNATS/1.0 503\r\n\r\n\r\n");
-    wire.respond("r3", r#"{"error":{"code":400,"err_code":10071},"stream":"S","seq":0}"#);
+    wire.respond(
+        "r3",
+        r#"{"error":{"code":400,"err_code":10071},"stream":"S","seq":0}"#,
+    );
     let stored = format!("a {} at 7", Digest::of(b""));
-    assert_eq!(wire.finish(), [&stored, "b rejected", "c rejected", "d unknown"]);
+    assert_eq!(
+        wire.finish(),
+        [&stored, "b rejected", "c rejected", "d unknown"]
+    );
 }
 
 #[test]

@@ -123,7 +123,11 @@ impl<'a> LossCheck<'a> {
             consumers.insert(delivery.consumer);
             (first_deliveries.entry(delivery.consumer)).or_insert(delivery.event);
         }
-        let declared = stream.account.intended.iter().flat_map(|one| &one.consumers);
+        let declared = stream
+            .account
+            .intended
+            .iter()
+            .flat_map(|one| &one.consumers);
         for consumer in declared.filter(|one| one.presence == Presence::Present) {
             // A step can create a consumer of the workload later.
             let since = first_deliveries.get(consumer.name.as_str()).copied();

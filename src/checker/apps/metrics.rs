@@ -114,9 +114,14 @@ impl AppMetrics {
             metrics.is_complete &= !matches!(event, AppEvent::Unrecorded { .. });
         }
         metrics.delivered = deliveries.len() as u64;
-        (metrics.published_again_seconds, metrics.write_outage_seconds) = resumption(app, &acks);
-        (metrics.consumed_again_seconds, metrics.delivery_outage_seconds) =
-            resumption(app, &deliveries);
+        (
+            metrics.published_again_seconds,
+            metrics.write_outage_seconds,
+        ) = resumption(app, &acks);
+        (
+            metrics.consumed_again_seconds,
+            metrics.delivery_outage_seconds,
+        ) = resumption(app, &deliveries);
         metrics.add_connections(app);
         metrics
     }

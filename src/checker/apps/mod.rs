@@ -68,7 +68,13 @@ pub(super) fn lost_messages<'a>(
     index: &HistoryIndex<'a>,
 ) -> impl Iterator<Item = (&'a str, usize, u64)> + use<'a> {
     let (lost, events) = (Losses::find(rules, index).lost.into_iter(), index.events);
-    lost.map(move |lost| (lost.stream, lost.sent_event, events[lost.message.event].at_us))
+    lost.map(move |lost| {
+        (
+            lost.stream,
+            lost.sent_event,
+            events[lost.message.event].at_us,
+        )
+    })
 }
 
 #[cfg(test)]

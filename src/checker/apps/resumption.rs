@@ -9,7 +9,7 @@ use super::activity::Activity;
 use crate::checker::app_index::matches_subject;
 use crate::checker::finding::{CheckReport, FindingKind};
 use crate::checker::index::HistoryIndex;
-use crate::history::{AppEvent, AppPublish, Backlog, Event, PublishOutcome};
+use crate::history::{AppEvent, AppPublish, Backlog, Event, OutsideOperation, PublishOutcome};
 use lifeboat_archive::model::count;
 
 pub(super) struct AppCheck<'a> {
@@ -27,7 +27,7 @@ pub(super) struct AppCheck<'a> {
 impl<'a> AppCheck<'a> {
     pub(super) fn all(index: &'a HistoryIndex<'a>) -> impl Iterator<Item = Self> {
         let apps = index.apps.events.iter();
-        apps.map(|(name, events)| {
+        apps.map(move |(name, events)| {
             let (mut activity, mut end_us) = (Activity::default(), 0);
             for (at_us, event) in events {
                 end_us = *at_us;
@@ -91,7 +91,10 @@ impl<'a> AppCheck<'a> {
     fn check_end(&self, awaited_us: u64, report: &mut CheckReport) {
         let waited = Duration::from_micros(self.end_us.saturating_sub(awaited_us));
         let stalled = |report: &mut CheckReport, what: String| {
-            let text = format!("app {}: {waited:.1?} after the last step, {what}", self.name);
+            let text = format!(
+                "app {}: {waited:.1?} after the last step, {what}",
+                self.name
+            );
             report.fail(FindingKind::AppStalled, text);
         };
         if !self.activity.is_connected() {
@@ -159,7 +162,13 @@ impl<'a> AppCheck<'a> {
     pub(super) fn publishes(&self) -> impl Iterator<Item = &'a AppPublish> {
         let declared = self.index.streams.values();
         let declared = declared.filter_map(|one| Some(&one.account.intended?.config));
-        let configs = declared.chain(self.index.apps.streams.values().filter_map(|one| one.config));
+        let configs = declared.chain(
+            self.index
+                .apps
+                .streams
+                .values()
+                .filter_map(|one| one.config),
+        );
         let filters = configs.filter_map(|config| config.get("subjects")?.as_array());
         let filters: Vec<_> = filters.flatten().filter_map(Value::as_str).collect();
         self.events.iter().filter_map(move |(_, event)| {
@@ -173,23 +182,26 @@ impl<'a> AppCheck<'a> {
     }
 }
 
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "most events disrupt nothing"
+)]
 fn last_disruption(index: &HistoryIndex<'_>) -> Option<u64> {
-    let first_fault = index.faults.first().map(|fault| fault.start_event);
-    let mut events = index.events.iter().enumerate();
-    let last = events.rfind(|(number, timed)| {
-        let is_fault = matches!(timed.event, Event::FaultInjected { .. });
-        (is_fault && first_fault.is_some_and(|first| first < *number))
-            || matches!(
-                timed.event,
-                Event::RestoreFinished { .. }
-                    | Event::MirrorPromoted { .. }
-                    | Event::FailedBack { .. }
-                    | Event::App {
-                        what: AppEvent::Moved,
-                        ..
-                    }
-            )
+    let times = index.events.iter().filter_map(|timed| match &timed.event {
+        Event::FaultInjected { .. }
+        | Event::RestoreFinished { .. }
+        | Event::MirrorPromoted { .. }
+        | Event::FailedBack { .. }
+        | Event::App {
+            what: AppEvent::Moved,
+            ..
+        } => Some(timed.at_us),
+        Event::Outside {
+            operation: OutsideOperation::Restore { ended_us, .. },
+            ..
+        } => Some(*ended_us),
+        _ => None,
     });
-    let fault = index.faults.last().map(|fault| fault.start_us);
-    last.map(|(_, timed)| timed.at_us).max(fault)
+    let faults = index.faults.iter().map(|fault| fault.start_us);
+    times.chain(faults).max()
 }

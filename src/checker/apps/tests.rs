@@ -138,14 +138,20 @@ fn equal_message_at_a_reused_sequence_does_not_hide_a_loss() {
     let (both, failed) = ([(1, "x"), (2, "x")], String::from("app-lost"));
     assert_eq!(check(LossScope::AfterBackup, &both), (1, String::new()));
     assert_eq!(check(LossScope::Nothing, &both), (1, failed.clone()));
-    assert_eq!(check(LossScope::AfterBackup, &both[1..]), (2, failed.clone()));
+    assert_eq!(
+        check(LossScope::AfterBackup, &both[1..]),
+        (2, failed.clone())
+    );
     assert_eq!(check(LossScope::AfterBackup, &both[..1]), (2, failed));
 }
 
 #[test]
 fn only_acknowledged_deliveries_explain_a_missing_job() {
     for retention in ["workqueue", "interest"] {
-        let run = Run::start().find("c", false).publish(1, "x").publish(2, "y");
+        let run = Run::start()
+            .find("c", false)
+            .publish(1, "x")
+            .publish(2, "y");
         let run = run.publish(3, "z").deliver("c", 1, "x").ack("c", 1, true);
         let run = run.deliver("c", 2, "y").ack("c", 2, false);
         assert_eq!(run.lost(&json!({ "retention": retention }), &[]), 2);
@@ -193,15 +199,27 @@ fn publisher_has_to_be_connected_and_publish_after_the_last_step() {
 
 #[test]
 fn each_consumer_has_to_deliver_unless_it_is_empty_or_replaced() {
-    let (none, some, missing) = (json!({ "messages": 0 }), json!({ "messages": 1 }), json!("missing"));
-    let run = |is_ephemeral| Run::start().find("c", is_ephemeral).deliver("c", 1, "x").restore();
+    let (none, some, missing) = (
+        json!({ "messages": 0 }),
+        json!({ "messages": 1 }),
+        json!("missing"),
+    );
+    let run = |is_ephemeral| {
+        Run::start()
+            .find("c", is_ephemeral)
+            .deliver("c", 1, "x")
+            .restore()
+    };
     let end = |run: Run, name, backlog| run.awaited().backlog(name, backlog).findings();
     assert_eq!(run(false).awaited().deliver("c", 2, "y").findings(), "");
     assert_eq!(end(run(false), "c", &some), "app-stalled");
     assert_eq!(end(run(true), "c", &missing), "app-stalled");
     assert_eq!(end(run(false), "c", &none), "not-checked");
     assert_eq!(end(run(false).deliver("c", 2, "y"), "c", &none), "");
-    assert_eq!(end(run(false).deliver("d", 2, "y"), "c", &some), "app-stalled");
+    assert_eq!(
+        end(run(false).deliver("d", 2, "y"), "c", &some),
+        "app-stalled"
+    );
     assert_eq!(end(run(false).deliver("d", 2, "y"), "c", &missing), "");
     assert_eq!(end(run(true).deliver("d", 2, "y"), "c", &some), "");
     assert_eq!(end(run(true).find("d", true), "d", &some), "app-stalled");
