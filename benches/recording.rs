@@ -55,7 +55,8 @@ async fn main() {
     let messages: usize = messages.unwrap_or(5000);
     let lab = Lab(tempfile::tempdir().unwrap());
     std::fs::write(lab.0.path().join("lab.toml"), SCENARIO).unwrap();
-    let mut up = tokio::process::Command::from(lab.command(&["up", "lab.toml", "--json"]));
+    let mut up =
+        tokio::process::Command::from(lab.command(&["up", "--scenario", "lab.toml", "--json"]));
     // The lab is ready once its application has connected.
     let (up, (recorded, address)) = tokio::join!(up.output(), connect_as_app(lab.0.path()));
     let up: Value = serde_json::from_slice(&up.unwrap().stdout).unwrap();

@@ -172,7 +172,9 @@ fn lab_stops_and_starts_an_application_and_the_workload() {
         &scenario(&worker("resumes"), "", queue, &[], rest),
     );
     let lab = |line: &str| lifeboat.call(&line.split(' ').collect::<Vec<_>>());
-    let _up = lifeboat.call(&["lab", "up", &file]).expect_code(0);
+    let _up = lifeboat
+        .call(&["lab", "up", "--scenario", &file])
+        .expect_code(0);
     let codes = [
         "lab wait-app shop --published 60 --received 200",
         "lab stop-workload",

@@ -145,6 +145,10 @@ impl PartialEq for Route {
 }
 
 impl Route {
+    pub(crate) fn refuses(&self) -> bool {
+        self.0.borrow().current_target() == ProxyTarget::Refuse
+    }
+
     pub(crate) async fn relay(self, client: TcpStream, tap: Box<dyn Tap>) {
         relay(client, self.0, Some(Mutex::new(tap))).await;
     }

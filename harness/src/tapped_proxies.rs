@@ -20,11 +20,13 @@ type NewTap = Arc<dyn Fn() -> Box<dyn Tap> + Send + Sync>;
 
 /// Fixed addresses that lead to nodes, and pass the bytes of each connection to a [`Tap`].
 ///
-/// Connections are subject to the same faults as those to [`Node::client_url`]. The addresses can be moved to other nodes,
-/// also of another cluster. Dropping the value closes the addresses and their connections, and drops all taps.
+/// Like a load balancer, each address passes a new connection to the next node that does not refuse it. So a client with one
+/// URL survives the loss of a node. Connections are subject to the same faults as those to [`Node::client_url`]. Dropping
+/// the value closes the addresses and their connections, and drops all taps.
 #[derive(Debug)]
 pub struct TappedProxies {
-    routes: Vec<(SocketAddr, watch::Sender<Option<Route>>)>,
+    addresses: Vec<SocketAddr>,
+    routes: watch::Sender<Vec<Route>>,
     /// Not the thread of a cluster, so that taps do not delay the traffic between servers.
     _thread: RuntimeThread,
 }
@@ -41,19 +43,19 @@ impl TappedProxies {
     ) -> Result<Self> {
         let thread = RuntimeThread::start().map_err(io_error("starting a thread"))?;
         let new_tap: NewTap = Arc::new(new_tap);
-        let mut routes = Vec::new();
-        for _ in 0..count {
-            let (route, receiver) = watch::channel(None);
-            let new_tap = Arc::clone(&new_tap);
+        let (routes, mut addresses) = (watch::Sender::new(Vec::new()), Vec::new());
+        for first in 0..count {
+            let (receiver, new_tap) = (routes.subscribe(), Arc::clone(&new_tap));
             let bound = thread.run(async move {
                 let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
                 let address = listener.local_addr()?;
-                tokio::spawn(serve(listener, receiver, new_tap));
+                tokio::spawn(serve(listener, first, receiver, new_tap));
                 Ok::<_, io::Error>(address)
             });
-            routes.push((bound.await.map_err(io_error("binding a port"))?, route));
+            addresses.push(bound.await.map_err(io_error("binding a port"))?);
         }
         Ok(Self {
+            addresses,
             routes,
             _thread: thread,
         })
@@ -61,14 +63,14 @@ impl TappedProxies {
 
     /// Returns the URLs for clients.
     pub fn urls(&self) -> Vec<String> {
-        let addresses = self.routes.iter().map(|(address, _)| address);
+        let addresses = self.addresses.iter();
         addresses
             .map(|address| format!("nats://{address}"))
             .collect()
     }
 
-    /// Makes the first address lead to the first node, and so on; with fewer nodes, they repeat. Closes the connections of
-    /// each address that led to another node before.
+    /// Makes the addresses lead to these nodes, which may be of another cluster, and closes the connections to all others.
+    /// The first connection to the first address goes to the first node, and so on.
     ///
     /// # Errors
     /// [`Error::UnknownNode`](crate::Error::UnknownNode).
@@ -77,10 +79,8 @@ impl TappedProxies {
             let topology = node.topology;
             topology.node(node.name(), |node| node.client_proxy.route())
         };
-        let new: Vec<_> = nodes.iter().map(route).collect::<Result<_>>()?;
-        for ((_, route), new) in self.routes.iter().zip(new.iter().cycle()) {
-            route.send_if_modified(|route| route.replace(new.clone()).as_ref() != Some(new));
-        }
+        let routes = nodes.iter().map(route).collect::<Result<_>>()?;
+        self.routes.send_replace(routes);
         Ok(())
     }
 }
@@ -96,22 +96,31 @@ impl ClusterBuilder {
     }
 }
 
-async fn serve(listener: TcpListener, routes: watch::Receiver<Option<Route>>, new_tap: NewTap) {
+/// Accepts connections. `turn` selects the route that is tried first.
+async fn serve(
+    listener: TcpListener,
+    mut turn: usize,
+    routes: watch::Receiver<Vec<Route>>,
+    new_tap: NewTap,
+) {
     loop {
         let Ok((client, _)) = listener.accept().await else {
             pause_for(ACCEPT_RETRY_DELAY).await;
             continue;
         };
-        let mut routes = routes.clone();
-        let Some(route) = routes.borrow_and_update().clone() else {
+        let all = routes.borrow().clone();
+        let mut candidates = all.iter().enumerate().cycle().skip(turn).take(all.len());
+        let Some((index, route)) = candidates.find(|(_, route)| !route.refuses()) else {
             continue;
         };
-        let tap = new_tap();
+        turn = index + 1;
+        let (route, mut routes, tap) = (route.clone(), routes.clone(), new_tap());
         tokio::spawn(async move {
+            let relay = route.clone().relay(client, tap);
             tokio::select! {
                 biased;
-                _moved = routes.changed() => {}
-                () = route.relay(client, tap) => {}
+                _moved = routes.wait_for(|routes| !routes.contains(&route)) => {}
+                () = relay => {}
             }
         });
     }

@@ -157,13 +157,13 @@ impl Tap for Counter {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn tapped_address_has_the_faults_of_its_node_and_can_be_moved() {
+async fn tapped_address_has_the_faults_of_its_node_and_leads_to_another_one() {
     let cluster = start(Cluster::builder().nodes(3)).await;
     let received = Arc::new(AtomicUsize::new(0));
     let counter = Arc::clone(&received);
     let proxies = TappedProxies::bind(1, move || Box::new(Counter(Arc::clone(&counter))));
     let proxies = proxies.await.unwrap();
-    proxies.lead_to(&[cluster.node("n1")]).unwrap();
+    proxies.lead_to(&cluster.nodes()).unwrap();
     let connected = options(cluster.credentials()).connect(proxies.urls());
     let client = connected.await.unwrap();
     assert_eq!(client.server_info().connect_urls, [""; 0]);
@@ -179,12 +179,17 @@ async fn tapped_address_has_the_faults_of_its_node_and_can_be_moved() {
     network.heal().await.unwrap();
     tokio::time::timeout(TIMEOUT, echoes.next()).await.unwrap();
     assert!(received.load(Ordering::SeqCst) > 100_000);
-    proxies.lead_to(&[cluster.node("n2")]).unwrap();
-    let moved = until(TIMEOUT, || async {
-        match client.server_info().server_name {
-            name if name == "n2" => Probe::Ready(()),
-            name => Probe::Pending(name),
-        }
-    });
-    moved.await.unwrap();
+    let reaches = |node: &'static str| {
+        let client = &client;
+        until(TIMEOUT, move || async move {
+            match client.server_info().server_name {
+                name if name == node => Probe::Ready(()),
+                name => Probe::Pending(name),
+            }
+        })
+    };
+    cluster.node("n1").kill().await.unwrap();
+    reaches("n2").await.unwrap();
+    proxies.lead_to(&[cluster.node("n3")]).unwrap();
+    reaches("n3").await.unwrap();
 }

@@ -37,7 +37,7 @@ pub use record::RunRecord;
 pub use recovery::WriteOutage;
 
 pub(crate) use account::consumer_violations;
-pub(crate) use apps::{Activity, AppMetrics, measure as measure_apps};
+pub(crate) use apps::{Activity, AppMetrics, SilentConsumer, measure as measure_apps};
 pub(crate) use configuration::stream_changes;
 pub(crate) use index::{HistoryIndex, Replica, StreamIndex};
 pub(crate) use losses::losses;

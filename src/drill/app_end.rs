@@ -10,9 +10,9 @@ use lifeboat_wait::{Probe, until};
 use super::absence::is_stream_absent;
 use super::final_read::{PATIENCE, SettledStream, record_bounds};
 use super::replica_read_api::read_leader;
-use crate::checker::Activity;
+use crate::checker::{Activity, SilentConsumer};
 use crate::environment::{App, DrillContext};
-use crate::history::{AppConsumer, AppEvent, Backlog, Event};
+use crate::history::{AppEvent, Backlog, Event};
 
 /// A consumer without a backlog gets this time to have one, because publishers may just be resuming.
 const QUIET: Duration = Duration::from_secs(2);
@@ -37,7 +37,7 @@ async fn await_app(context: &DrillContext<'_>, app: &App) {
             return Probe::Ready(());
         }
         let silent = app.activity(Activity::silent_consumers);
-        let states = join_all(silent.iter().map(|one| backlog(context, &one.name))).await;
+        let states = join_all(silent.iter().map(|one| backlog(context, one))).await;
         let mut is_served = match silent.is_empty() {
             true => !app.activity(Activity::lacks_delivery),
             false => started.elapsed() >= QUIET,
@@ -61,13 +61,16 @@ async fn await_app(context: &DrillContext<'_>, app: &App) {
     }
 }
 
-async fn backlog(context: &DrillContext<'_>, consumer: &AppConsumer) -> Backlog {
+async fn backlog(context: &DrillContext<'_>, silent: &SilentConsumer) -> Backlog {
     let connection = match context.connection().await {
         Ok(connection) => connection,
         Err(error) => return Backlog::Unknown(error.reason().to_owned()),
     };
-    let consumer = connection.consumer(&consumer.stream, &consumer.name);
+    let consumer = connection.consumer(&silent.name.stream, &silent.name.name);
     match consumer.info().await {
+        Ok(info) if silent.owes_acks => {
+            Backlog::Messages(info.num_pending.saturating_add(info.num_ack_pending))
+        }
         Ok(info) => Backlog::Messages(info.num_pending),
         Err(error) if error.is_consumer_not_found() || error.is_stream_not_found() => {
             Backlog::Missing

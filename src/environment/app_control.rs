@@ -27,6 +27,15 @@ impl DrillContext<'_> {
         app.ok_or_else(|| not_run(format!("unknown app {name}")))
     }
 
+    fn running_app(&self, name: &str) -> Outcome<&App> {
+        let app = self.app(name)?;
+        match app.activity(|activity| (activity.is_running, activity.has_exited)) {
+            (true, _) => Ok(app),
+            (false, true) => Err(failed("it exited")),
+            (false, false) => Err(not_run(format!("app {name} is stopped; add `start_app`"))),
+        }
+    }
+
     /// Starts all applications, and waits until they have connected.
     pub(crate) async fn start_apps(&self) -> Result<(), String> {
         let addresses = self.clusters.all().map(|one| one.nodes().len()).max();
@@ -68,10 +77,7 @@ impl DrillContext<'_> {
     }
 
     pub(crate) async fn stop_app(&self, name: &str) -> Outcome {
-        let app = self.app(name)?;
-        if !app.is_running() {
-            return Err(not_run(format!("app {name} is not running")));
-        }
+        let app = self.running_app(name)?;
         app.stop().await;
         Ok(())
     }
@@ -84,10 +90,7 @@ impl DrillContext<'_> {
         received: u64,
         within: Duration,
     ) -> Outcome {
-        let app = self.app(name)?;
-        if !app.is_running() {
-            return Err(not_run(format!("app {name} is not running")));
-        }
+        let app = self.running_app(name)?;
         let counts = || app.activity(|activity| (activity.acknowledged, activity.delivered));
         let before = counts();
         let done = until(within, || async {

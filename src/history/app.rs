@@ -50,7 +50,7 @@ pub enum AppEvent {
     },
     /// The last step has ended. The application has to show now that it works.
     Awaited,
-    /// The state of a consumer from which it has received nothing since the last step.
+    /// The state of a consumer of which it has processed nothing since the last step.
     Backlog(AppConsumer, Backlog),
     /// The configuration of a stream that acknowledged its messages, and that the scenario does not declare.
     StreamFound {
@@ -162,7 +162,7 @@ impl ConsumerRules {
     }
 }
 
-/// What a consumer has not delivered.
+/// What an application has not processed of a consumer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]

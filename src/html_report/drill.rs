@@ -46,14 +46,19 @@ pub(super) fn render(run: &RunArtifacts) -> Markup {
     let summary = record.map(headline);
     let rules = run.scenario.as_ref().map(rules);
     let app_metrics = rules.as_ref().map(|rules| measure_apps(rules, &index));
+    let app_metrics = app_metrics.unwrap_or_default();
+    // The section of the applications lists their losses.
+    let lost_by_apps: u64 = app_metrics.iter().map(|app| app.lost).sum();
+    let has_other_losses =
+        |report: &&CheckReport| lost_by_apps == 0 || report.metrics.lost > lost_by_apps;
     let recovery = rules.map(|rules| RecoveryMetrics::measure(&rules, &index));
     let body = html! {
         (problems(run))
         @if let Some(report) = &report { (metrics::section(report, recovery.unwrap_or_default())) }
         @if let Some(record) = record { (findings(&record.report.findings)) }
-        (apps::section(&app_metrics.unwrap_or_default()))
+        (apps::section(&app_metrics))
         (timeline_panels::section(&timeline, cluster.as_ref()))
-        @if let Some(report) = &report { (lost_messages(run, &index, report)) }
+        @if let Some(report) = report.as_ref().filter(has_other_losses) { (lost_messages(run, &index, report)) }
         (replicas::section(&index))
         (steps(&timeline))
         (logs::section(&run.logs, started_at, ready_us(&run.events), &timeline))

@@ -8,6 +8,8 @@ use crate::history::{AppConsumer, AppEvent, Backlog, PublishOutcome, Roles};
 pub(crate) struct Activity {
     roles: Roles,
     pub(crate) is_running: bool,
+    /// Whether it does not run, although the drill has not stopped it.
+    pub(crate) has_exited: bool,
     /// Accepted connections, and how many of them are open.
     pub(crate) connections: u64,
     open_connections: u64,
@@ -28,26 +30,44 @@ pub(crate) struct Activity {
 struct ConsumerUse {
     first_seen_us: u64,
     last_delivery_us: Option<u64>,
+    /// The last response to a delivery, of any kind.
+    last_ack_us: Option<u64>,
+    /// Whether messages need no acknowledgement of their own.
+    skips_acks: bool,
     is_ephemeral: bool,
     is_unsubscribed: bool,
     is_deleted: bool,
     backlog: Option<Backlog>,
 }
 
-/// A consumer that the application needs, and from which it has received nothing since the last step.
+impl ConsumerUse {
+    /// When the application last showed that it processes messages. A library receives them even if nothing handles them,
+    /// so only acknowledgements count where there are some.
+    fn last_work_us(&self) -> Option<u64> {
+        let ack_us = self.last_ack_us.filter(|_| !self.skips_acks);
+        ack_us.or(self.last_delivery_us)
+    }
+}
+
+/// A consumer that the application needs, and of which it has processed nothing since the last step.
 #[derive(Debug, Clone)]
 pub(crate) struct SilentConsumer {
     pub(crate) name: AppConsumer,
     /// Whether the application has found another consumer of the stream since.
     pub(crate) has_successor: bool,
+    /// Whether it has received messages since its last acknowledgement.
+    pub(crate) owes_acks: bool,
     pub(super) backlog: Option<Backlog>,
 }
 
 impl Activity {
     pub(crate) fn add(&mut self, at_us: u64, event: &AppEvent) {
         match event {
-            AppEvent::Started(roles) => (self.roles, self.is_running) = (*roles, true),
-            AppEvent::Stopped | AppEvent::Exited { .. } => self.is_running = false,
+            AppEvent::Started(roles) => {
+                (self.roles, self.is_running, self.has_exited) = (*roles, true, false);
+            }
+            AppEvent::Stopped => self.is_running = false,
+            AppEvent::Exited { .. } => (self.is_running, self.has_exited) = (false, true),
             AppEvent::Connected { .. } => {
                 self.connections += 1;
                 self.open_connections += 1;
@@ -74,7 +94,11 @@ impl Activity {
             }
             AppEvent::ConsumerFound(name, rules) => self.change(at_us, name, |consumer| {
                 (consumer.is_ephemeral, consumer.is_deleted) = (rules.is_ephemeral, false);
+                consumer.skips_acks = !rules.acks_each;
             }),
+            AppEvent::Acked(ack) => {
+                self.change(at_us, &ack.consumer, |one| one.last_ack_us = Some(at_us));
+            }
             AppEvent::Unsubscribed(name) => {
                 self.change(at_us, name, |consumer| consumer.is_unsubscribed = true);
             }
@@ -86,7 +110,6 @@ impl Activity {
             }
             AppEvent::Awaited => self.awaited_us = Some(at_us),
             AppEvent::Moved
-            | AppEvent::Acked(_)
             | AppEvent::Removed(_)
             | AppEvent::Unrecorded { .. }
             | AppEvent::StreamFound { .. } => {}
@@ -142,9 +165,10 @@ impl Activity {
             let is_given_up = consumer.is_deleted
                 || (consumer.is_ephemeral && (consumer.is_unsubscribed || has_successor));
             let is_needed = (consumer.last_delivery_us.is_some() || is_successor) && !is_given_up;
-            (is_needed && consumer.last_delivery_us <= self.awaited_us).then(|| SilentConsumer {
+            (is_needed && consumer.last_work_us() <= self.awaited_us).then(|| SilentConsumer {
                 name: name.clone(),
                 has_successor,
+                owes_acks: consumer.last_work_us() < consumer.last_delivery_us,
                 backlog: consumer.backlog.clone(),
             })
         });

@@ -5,12 +5,13 @@ mod losses;
 mod metrics;
 mod resumption;
 
-pub(crate) use activity::Activity;
+pub(crate) use activity::{Activity, SilentConsumer};
 pub(crate) use metrics::AppMetrics;
 
 use super::Rules;
 use super::finding::{CheckReport, FindingKind};
 use super::index::HistoryIndex;
+use super::stream_check::StreamCheck;
 use lifeboat_archive::model::count;
 use losses::Losses;
 use resumption::AppCheck;
@@ -49,7 +50,14 @@ pub(super) fn check(rules: &Rules, index: &HistoryIndex<'_>, report: &mut CheckR
                 last.publish.subject,
                 last.ack.sequence
             );
-            report.fail(FindingKind::AppLost, text);
+            let stream = StreamCheck::new(rules, index, lost[0].stream);
+            if stream.is_some_and(|stream| stream.may_be_on_unread_replicas(report)) {
+                report.not_checked(format!(
+                    "{text}, but a majority of its replicas was not read"
+                ));
+            } else {
+                report.fail(FindingKind::AppLost, text);
+            }
         }
     }
 }

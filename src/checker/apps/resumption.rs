@@ -116,7 +116,7 @@ impl<'a> AppCheck<'a> {
                 Some(Backlog::Messages(0)) | None => continue,
                 Some(Backlog::Missing) if consumer.has_successor => continue,
                 Some(Backlog::Messages(number)) => {
-                    format!("has {}", count(number, "undelivered message"))
+                    format!("has {}", count(number, "unprocessed message"))
                 }
                 Some(Backlog::Missing) => String::from("no longer exists"),
                 Some(Backlog::Unknown(reason)) => {

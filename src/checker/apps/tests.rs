@@ -224,3 +224,14 @@ fn each_consumer_has_to_deliver_unless_it_is_empty_or_replaced() {
     assert_eq!(end(run(true).deliver("d", 2, "y"), "c", &some), "");
     assert_eq!(end(run(true).find("d", true), "d", &some), "app-stalled");
 }
+
+#[test]
+fn deliveries_do_not_count_once_acknowledgements_have_stopped() {
+    let run = || {
+        let run = Run::start().find("c", false).deliver("c", 1, "x");
+        run.ack("c", 1, true).awaited().deliver("c", 2, "y")
+    };
+    let end = |run: Run| run.backlog("c", &json!({ "messages": 1 })).findings();
+    assert_eq!(end(run()), "app-stalled");
+    assert_eq!(end(run().ack("c", 2, false)), "");
+}

@@ -8,7 +8,7 @@ mod recorder;
 mod switches;
 
 pub(crate) use clients::{ClientSet, Clients, connect};
-pub(crate) use progress::{LoadCounters, ProgressListener, Throughput};
+pub(crate) use progress::{LoadCounters, ProgressListener, Silent, Throughput};
 pub(crate) use publisher::{BULK_IN_FLIGHT, MAX_REPUBLISHED, Publisher, RunningWorkload};
 pub(crate) use recorder::{ANSWER_WITHIN, RETRY_DELAY, Recorder};
 pub(crate) use switches::ClientKind;
