@@ -33,6 +33,7 @@ mod environment;
 
 mod probe;
 mod spec;
+mod traffic;
 
 pub mod history;
 

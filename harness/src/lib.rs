@@ -77,6 +77,8 @@ mod server_config;
 mod server_log;
 mod step_down;
 mod stream_group;
+mod tap;
+mod tapped_proxies;
 mod temp_dir;
 mod topology;
 
@@ -112,4 +114,6 @@ pub use runtime::container::{ContainerEngine, identify_image};
 pub use runtime::store_area::StoreArea;
 pub use server_config::{ConfigError, ServerConfig};
 pub use stream_group::StreamMembers;
+pub use tap::Tap;
+pub use tapped_proxies::TappedProxies;
 pub use temp_dir::temp_dir;

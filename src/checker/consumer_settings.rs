@@ -124,7 +124,7 @@ impl<'a> StreamCheck<'a> {
             Some(Lookup::Missing | Lookup::Unknown { .. }) | None => true,
         };
         let created = stream.settings.consumers.iter();
-        let mut matching = created.filter(|(_, consumer)| consumer.rules.matches(subject));
+        let matching = created.filter(|(_, consumer)| consumer.rules.matches(subject));
         let plain = self.stream_rules.consumers.iter();
         let mut plain = plain.filter(|name| !stream.settings.consumers.contains_key(name.as_str()));
         match self.stream_rules.retention.policy {
@@ -138,7 +138,12 @@ impl<'a> StreamCheck<'a> {
                 plain.all(|name| may_be_acked(name)) && interested.all(is_done)
             }
             RetentionPolicy::WorkQueue => {
-                plain.any(|name| may_be_acked(name)) || matching.any(is_done)
+                // The history has the acknowledgements of an application.
+                let apps = self.index.apps.streams.get(stream.name);
+                let mut unrecorded = matching.filter(|(name, consumer)| {
+                    !(consumer.is_external && apps.is_some_and(|one| one.has_delivered(name)))
+                });
+                plain.any(|name| may_be_acked(name)) || unrecorded.any(is_done)
             }
         }
     }

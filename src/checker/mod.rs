@@ -3,6 +3,8 @@
 
 mod account;
 mod account_index;
+mod app_index;
+mod apps;
 mod configuration;
 mod consumer_settings;
 mod consumers;
@@ -38,6 +40,7 @@ pub use record::RunRecord;
 pub use recovery::WriteOutage;
 
 pub(crate) use account::consumer_violations;
+pub(crate) use apps::{Activity, AppMetrics, SilentConsumer, measure as measure_apps};
 pub(crate) use configuration::stream_changes;
 pub(crate) use index::{HistoryIndex, Replica, StreamIndex};
 pub(crate) use losses::losses;
@@ -111,6 +114,7 @@ pub fn check(rules: &Rules, events: &[TimedEvent]) -> CheckReport {
             stream.check_copies(&mut report);
         }
     }
+    apps::check(rules, &index, &mut report);
     recovery::check(rules, &index, &mut report);
     let mut findings = report.findings.iter();
     if findings.any(|finding| finding.kind == FindingKind::NotRun) {

@@ -79,6 +79,8 @@ async fn check_one(catalog: &Catalog, name: &str, server: &ServerArgs) -> Result
             let notes = check_configs(&scenario.setup, &binary, server.offline).await?;
             lines.extend(notes.iter().map(|note| format!("  {note}")));
         }
+        let apps = scenario.setup.apps.iter();
+        lines.extend(apps.map(|app| format!("  app {}: {}", app.name, app.command)));
         let steps = scenario.steps.iter().enumerate();
         lines.extend(steps.map(|(index, step)| format!("  {}. {step}", index + 1)));
         lines.extend(describe_definitions(scenario));

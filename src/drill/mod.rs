@@ -4,6 +4,7 @@
 mod absence;
 mod account_probe;
 mod account_read;
+mod app_end;
 mod consumer_probe;
 mod drain;
 mod final_read;

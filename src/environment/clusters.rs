@@ -87,6 +87,9 @@ impl Clusters {
                 if setup.has_leaf_nodes() {
                     builder = builder.leaf_of(&first);
                 }
+                if !setup.apps.is_empty() {
+                    builder = builder.logins_of(&first);
+                }
                 Some(start(builder, artifacts).await?)
             }
             None => None,

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::account::AccountFact;
+use super::app::AppEvent;
 use super::bucket::{BucketObject, BucketValue};
 use super::observation::Observation;
 use super::outcome::{AckOutcome, PublishOutcome, StepResult};
@@ -351,6 +352,13 @@ pub enum Event {
         /// The fact.
         fact: AccountFact,
     },
+    /// An event of an application.
+    App {
+        /// Name of the application.
+        app: String,
+        /// The event.
+        what: AppEvent,
+    },
     /// The state of the cluster changed. It dates a recovery, and reports show it until the next observation.
     ClusterObserved {
         /// The observed state.
@@ -380,18 +388,4 @@ pub enum Event {
         /// Why it was aborted.
         reason: String,
     },
-}
-
-impl Event {
-    /// Whether the event is recorded for every message. Such events are written in batches.
-    pub fn is_frequent(&self) -> bool {
-        matches!(
-            self,
-            Self::PublishStarted { .. }
-                | Self::PublishFinished { .. }
-                | Self::MessageDelivered { .. }
-                | Self::MessageAcked { .. }
-                | Self::ReplicaMessage { .. }
-        )
-    }
 }

@@ -21,6 +21,20 @@ struct Line {
     event: TimedEvent,
 }
 
+impl Event {
+    /// Whether the event is recorded for every message. Such events are written in batches.
+    pub fn is_frequent(&self) -> bool {
+        matches!(
+            self,
+            Self::PublishStarted { .. }
+                | Self::PublishFinished { .. }
+                | Self::MessageDelivered { .. }
+                | Self::MessageAcked { .. }
+                | Self::ReplicaMessage { .. }
+        ) || matches!(self, Self::App { what, .. } if what.is_frequent())
+    }
+}
+
 /// A history file cannot be written or read.
 #[derive(Debug, thiserror::Error)]
 pub enum HistoryError {

@@ -105,6 +105,12 @@ findings! {
         "The drill cannot judge a part of a stream or consumer, or has changed its definition. It does not change the result.";
     MissedDelivery, "missed-delivery", No,
         "Deliveries did not reach the client of a consumer, whose settings prevent or delay another attempt. It does not change the result.";
+    AppLost, "app-lost", UnlessLossExpected,
+        "A stream acknowledged messages of an application, and no replica stores them.";
+    AppStalled, "app-stalled", No,
+        "An application did not reconnect, publish or consume in time after the last step.";
+    AppExited, "app-exited", No,
+        "The command of an application ended, although the drill did not stop it.";
 }
 
 #[cfg(test)]

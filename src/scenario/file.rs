@@ -10,7 +10,7 @@ use serde::Deserialize;
 
 use super::upgrade::{self, Upgraded};
 use crate::spec::{
-    At, ClusterTable, ContextTarget, Definitions, Diagnostic, Effects, ExpectTable, Expectations,
+    AppTable, At, ClusterTable, ContextTarget, Definitions, Diagnostic, Effects, ExpectTable, Expectations,
     MAX_REPLICAS, Paths, Result, Scope, Setup, SpecError, StreamTable, WorkloadTable,
     resolve_contexts, resolve_streams,
 };
@@ -49,6 +49,9 @@ struct File {
     /// Messages that are published while the steps run
     #[serde(default)]
     workload: WorkloadTable,
+    /// Applications that run meanwhile
+    #[serde(default)]
+    app: Vec<AppTable>,
     /// What happens, in order
     #[serde(default)]
     step: Vec<At<Step>>,
@@ -212,6 +215,7 @@ impl File {
             streams,
             definitions: self.defined.clone(),
             workload: self.workload.resolve()?,
+            apps: AppTable::resolve_all(&self.app)?,
             directory,
         })
     }

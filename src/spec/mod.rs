@@ -1,6 +1,7 @@
 //! The parts of a scenario file except its steps: clusters, streams, workload and expectations. Steps check the
 //! names they use against the [`Scope`].
 
+mod app;
 mod at;
 mod cluster;
 mod cluster_plan;
@@ -18,6 +19,7 @@ mod stream_expect;
 mod values;
 mod workload;
 
+pub(crate) use app::{AppSpec, AppTable};
 pub(crate) use at::{At, Result, SpecError};
 pub(crate) use cluster::{ClusterSpec, ClusterTable};
 #[cfg(test)]
@@ -51,6 +53,7 @@ pub struct Setup {
     /// What `definitions` has read.
     pub(crate) definitions: Option<Arc<Definitions>>,
     pub workload: Workload,
+    pub(crate) apps: Vec<AppSpec>,
     /// The directory of the scenario file. Its paths and commands start there.
     pub directory: PathBuf,
     /// The contexts of commands, by name.

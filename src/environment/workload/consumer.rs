@@ -43,6 +43,11 @@ impl Consumer {
         let mut failovers = clients.subscribe();
         let (mut open, mut unacknowledged) = (None::<ConsumerReader>, Vec::new());
         while !*stop.borrow() {
+            let Some(_running) = clients.switches().consumers.permit() else {
+                self.close(open.take()).await;
+                pause_for(RETRY_DELAY).await;
+                continue;
+            };
             // A message has to be acknowledged to the cluster that delivered it.
             let _no_failover = clients.keep().await;
             if failovers.has_changed().unwrap_or(false) || open.is_none() {
@@ -66,11 +71,16 @@ impl Consumer {
                 pause_for(RETRY_DELAY).await;
             }
         }
-        if let Some(reader) = &mut open {
+        self.close(open).await;
+        self.record_gap(None);
+    }
+
+    /// Records what a push consumer has sent already, and unsubscribes.
+    async fn close(&mut self, reader: Option<ConsumerReader>) {
+        if let Some(mut reader) = reader {
             let last = reader.arrived().await;
             self.record(&last);
         }
-        self.record_gap(None);
     }
 
     fn record(&mut self, deliveries: &[Delivery]) {
