@@ -22,6 +22,11 @@ const REPLACEMENTS: &[(&str, &str)] = &[
     // Selections that take too long: one quick drill, once.
     ("matrix --", "matrix nats-6778-purged-then-killed --"),
     ("run --", "run nats-6778-purged-then-killed --"),
+    ("run drills/*.toml", "run drills/lost-node.toml"),
+    (
+        "lost-cluster.toml --server-version 2.12.8,2.14.6,2.15.1",
+        "lost-cluster.toml --server-version 2.15.1",
+    ),
     ("--repeat 5", "--repeat 1"),
     (
         "r3-rolling-upgrade r3-upgrade-node-lost",
@@ -204,10 +209,21 @@ fn kubernetes_example_works() {
 #[test]
 fn ci_guide_and_github_example_work() {
     let user = User::new();
+    user.start_production();
     user.follow(&read("docs/guides/ci.md"));
     let example = read("examples/github-recovery.yml");
     let (_, command) = example.split_once("command: ").unwrap();
     user.follow_command(&format!("lifeboat {command}"));
+}
+
+#[test]
+fn shop_example_works() {
+    let user = User::new();
+    std::os::unix::fs::symlink(root().join("examples"), user.path("examples")).unwrap();
+    let python = root().join("target/venv/bin");
+    for command in code_blocks(&read("examples/shop/README.md")).flat_map(console_commands) {
+        user.follow_command(&format!("PATH='{}':$PATH {command}", python.display()));
+    }
 }
 
 #[test]

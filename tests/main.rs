@@ -20,6 +20,7 @@ mod connect;
 mod containers;
 mod definitions;
 mod docs;
+mod drill_init;
 mod drills;
 mod embedded;
 mod explore;

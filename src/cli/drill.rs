@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 
 use super::explore::{DrillExplore, EXPLORE_HELP};
-use super::{EXIT_CODES, Reports, RuntimeArgs, ServerArgs, TableArgs};
+use super::{Connect, EXIT_CODES, Names, Reports, RuntimeArgs, ServerArgs, TableArgs};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Drill {
@@ -16,6 +16,12 @@ pub(crate) enum Drill {
     /// or pattern are skipped if this machine can't run them.
     #[command(after_help = EXIT_CODES)]
     Run(DrillRun),
+    /// Write the first drills for your own streams
+    ///
+    /// It reads the streams and consumers from a live system, which it does not change, or from --definitions. It writes
+    /// drills for a lost node, a lost single replica, a lost cluster and an upgrade, as far as they apply, with scripts to
+    /// replace by your own, and a workflow for GitHub.
+    Init(Box<DrillInit>),
     /// List the built-in drills
     List {
         /// Select drills by name, group (damage), guarantee (restore-r1) or pattern ('nats-*')
@@ -59,6 +65,26 @@ pub(crate) enum Drill {
     /// The state is saved after each run. The same command continues an interrupted exploration.
     #[command(after_help = EXPLORE_HELP)]
     Explore(DrillExplore),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct DrillInit {
+    /// New directory for the drills
+    #[arg(default_value = "drills")]
+    pub directory: PathBuf,
+    /// Use these files instead of a live system: JSON, NACK resources or a backup; can be repeated
+    #[arg(long, value_name = "PATH", conflicts_with_all = ["include", "exclude"])]
+    pub definitions: Vec<PathBuf>,
+    /// Take limits and timing from this nats-server configuration
+    #[arg(long, value_name = "FILE")]
+    pub server_config: Option<PathBuf>,
+    /// The nats-server version in production [default: that of the live system, or the newest]
+    #[arg(long, value_name = "VERSION")]
+    pub server_version: Option<String>,
+    #[command(flatten)]
+    pub names: Names,
+    #[command(flatten)]
+    pub connect: Connect,
 }
 
 #[derive(Debug, Args)]

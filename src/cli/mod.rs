@@ -27,7 +27,7 @@ use crate::ui;
 pub(crate) use audit::{Audit, SystemLogin};
 pub(crate) use config_files::{Config, ConfigApply, ConfigSave};
 pub(crate) use connect::Connect;
-pub(crate) use drill::{Drill, DrillMatrix, DrillRun};
+pub(crate) use drill::{Drill, DrillInit, DrillMatrix, DrillRun};
 pub(crate) use explore::DrillExplore;
 pub(crate) use lab::{Lab, LabName, LabServe, LabStep, LabUp};
 pub(crate) use maintain::{Docs, Maintain, NegativeControl};

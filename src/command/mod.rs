@@ -12,6 +12,7 @@ mod convert;
 mod docs;
 mod drill;
 mod drill_explore;
+mod drill_init;
 mod drill_matrix;
 mod drill_run;
 mod extract;
@@ -151,6 +152,7 @@ async fn unless_interrupted(work: impl Future<Output = Outcome>) -> Outcome {
 async fn run_drills(drill: Drill) -> Outcome {
     match drill {
         Drill::Run(options) => drill_run::run(options).await,
+        Drill::Init(options) => drill_init::run(*options).await,
         Drill::List { scenarios, json } => drill::list(&scenarios, json),
         Drill::Show { name } => drill::show(&name),
         Drill::Check { scenarios, server } => drill::check(&scenarios, &server).await,

@@ -13,12 +13,14 @@ mod lab;
 mod machine;
 mod placement;
 mod replica_read_api;
+mod rules;
 mod run;
 mod scheduler;
 mod step_sequence;
 mod task_scope;
 
 pub(crate) use lab::{LabAccess, LabChannels, LabCommand, LabState, StepStatus, run_lab};
-pub(crate) use run::{DrillError, check_requirements, rules, run_drill, run_skipping_steps};
+pub(crate) use rules::rules;
+pub(crate) use run::{DrillError, check_requirements, run_drill, run_skipping_steps};
 pub(crate) use scheduler::{Permit, ResourceCost, ResourcePool};
 pub(crate) use step_sequence::SkipRule;

@@ -16,17 +16,17 @@ use super::account_read::read_account;
 use super::app_end::{finish_apps, read_app_streams};
 use super::drain::drain_consumers;
 use super::final_read::SettledStream;
+use super::rules::rules;
 use super::step_sequence::{SkipRule, run_steps};
 use super::task_scope::TaskScope;
 use super::{final_read, free_space, replica_read_api};
 use crate::checker::{
-    AppMetrics, CheckReport, HistoryIndex, RecoveryMetrics, Rules, RunRecord, StreamRules, check,
-    measure_apps,
+    AppMetrics, CheckReport, HistoryIndex, RecoveryMetrics, Rules, RunRecord, check, measure_apps,
 };
-use crate::environment::create_streams;
 use crate::environment::{
-    Artifacts, ArtifactsError, ClientKind, ClientSet, Clients, Clusters, ConfiguredSetup, DrillContext,
-    DrillSettings, LoadCounters, ProgressListener, Publisher, Recorder, RunningWorkload, Servers,
+    Artifacts, ArtifactsError, ClientKind, ClientSet, Clients, Clusters, ConfiguredSetup,
+    DrillContext, DrillSettings, LoadCounters, ProgressListener, Publisher, Recorder,
+    RunningWorkload, Servers, create_streams,
 };
 use crate::history::{Event, HistoryError, HistoryWriter, read_history};
 use crate::scenario::{Scenario, Source};
@@ -194,28 +194,6 @@ async fn check_history(
         Err(error) => {
             Err(ArtifactsError::at(Path::new("the history"))(io::Error::other(error)).into())
         }
-    }
-}
-
-pub(crate) fn rules(scenario: &Scenario) -> Rules {
-    let expect = &scenario.expect;
-    let streams = scenario.setup.streams.iter();
-    Rules {
-        lost: expect.lost,
-        recovery_time: expect.recovery_time,
-        write_outage: expect.write_outage,
-        min_acknowledged: expect.min_acknowledged,
-        streams: streams
-            .map(|stream| {
-                let rules = StreamRules {
-                    replicas: stream.replicas,
-                    consumers: stream.consumers.clone(),
-                    retention: stream.retention.clone(),
-                    source: stream.source.clone(),
-                };
-                (stream.name.clone(), rules)
-            })
-            .collect(),
     }
 }
 

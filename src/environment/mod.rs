@@ -27,9 +27,7 @@ pub(crate) use apps::App;
 pub(crate) use artifacts::{Artifacts, ArtifactsError};
 pub(crate) use background_transfers::{Transfer, TransferResult};
 pub(crate) use backups::restore_options;
-pub(crate) use clusters::{
-    Clusters, Servers, find_server, upstream_in_first_cluster,
-};
+pub(crate) use clusters::{Clusters, Servers, find_server, upstream_in_first_cluster};
 pub(crate) use commands::{CliContext, RunningCommand, write_contexts};
 pub(crate) use config_check::{ConfigCheckError, check_configs, checked_config};
 pub(crate) use context::{DrillContext, NamedBackup};

@@ -10,8 +10,8 @@ use serde::Deserialize;
 
 use super::upgrade::{self, Upgraded};
 use crate::spec::{
-    AppTable, At, ClusterTable, ContextTarget, Definitions, Diagnostic, Effects, ExpectTable, Expectations,
-    MAX_REPLICAS, Paths, Result, Scope, Setup, SpecError, StreamTable, WorkloadTable,
+    AppTable, At, ClusterTable, ContextTarget, Definitions, Diagnostic, Effects, ExpectTable,
+    Expectations, MAX_REPLICAS, Paths, Result, Scope, Setup, SpecError, StreamTable, WorkloadTable,
     resolve_contexts, resolve_streams,
 };
 use crate::steps::Step;

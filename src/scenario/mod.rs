@@ -5,6 +5,7 @@ mod documentation;
 mod file;
 mod negative_control;
 mod recorder;
+mod starter;
 mod upgrade;
 
 pub use crate::compat::rust_api::kept_modules::scenario::*;
@@ -17,6 +18,7 @@ pub(crate) use file::load_unfinished;
 pub use file::{Scenario, load, schema};
 pub(crate) use negative_control::Control;
 pub use recorder::{ScenarioRecorder, TypedStep};
+pub(crate) use starter::{StarterFile, System, starter_files};
 
 #[cfg(test)]
 mod tests;

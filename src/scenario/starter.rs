@@ -1,0 +1,319 @@
+//! The first drills for a user's system, with the scripts and the workflow that they need.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use semver::Version;
+use toml::Value;
+
+use super::file::load_unfinished;
+use crate::spec::{Diagnostic, StreamSpec};
+
+const BACKUP_SCRIPT: &str = r#"#!/bin/sh
+# Saves all streams to a new directory. Replace it with your own script.
+set -eu
+lifeboat backup account "$1"
+"#;
+const RESTORE_SCRIPT: &str = r#"#!/bin/sh
+# Restores the streams that do not exist. Replace it with your own script.
+set -eu
+lifeboat restore account "$1" --if-exists skip
+"#;
+const WORKFLOW: &str = include_str!("starter/workflow.yml");
+
+/// Messages per second of all streams together, so that a small machine keeps up.
+const TOTAL_RATE: usize = 500;
+/// The node that is lost with the streams that have one replica.
+const SINGLE_NODE: &str = "n1";
+
+/// What is known of a user's system.
+pub(crate) struct System {
+    /// The paths of the definitions and of the server configuration, relative to the drills.
+    pub(crate) definitions: Vec<String>,
+    pub(crate) server_config: Option<String>,
+    pub(crate) version: Version,
+    /// The version to upgrade to.
+    pub(crate) next_version: Version,
+}
+
+/// A file for the directory of the drills.
+pub(crate) struct StarterFile {
+    pub(crate) name: String,
+    pub(crate) text: String,
+}
+
+/// Returns the drills that apply to a system, their scripts, and a workflow that runs `command`.
+///
+/// # Errors
+/// If the definitions are invalid.
+pub(crate) fn starter_files(
+    system: &System,
+    directory: &Path,
+    command: &str,
+) -> Result<Vec<StarterFile>, Diagnostic> {
+    let definitions = Value::from(system.definitions.clone());
+    let probe = format!(
+        "name = 'x'\nguarantee = 'x'\nabout = 'x'\ndefinitions = {definitions}\n\
+         cluster = {{ nodes = 5 }}\nexpect = {{ lost = 'nothing' }}"
+    );
+    let scenario = load_unfinished(directory.join("drill.toml").as_path(), &probe);
+    let scenario = scenario.map_err(|error| Diagnostic {
+        path: directory.to_owned(),
+        position: None,
+        ..error
+    })?;
+    let drills = Drills {
+        system,
+        streams: &scenario.setup.streams,
+    };
+    let all = [
+        drills.lost_node(),
+        drills.lost_replica(),
+        Some(drills.lost_cluster()),
+        Some(drills.upgrade()),
+    ];
+    let workflow = WORKFLOW.replace("{command}", &Value::from(command).to_string());
+    let others = [
+        ("backup.sh", BACKUP_SCRIPT),
+        ("restore.sh", RESTORE_SCRIPT),
+        ("github-workflow.yml", &workflow),
+    ];
+    let others = others.map(|(name, text)| StarterFile {
+        name: name.to_owned(),
+        text: text.to_owned(),
+    });
+    Ok(all.into_iter().flatten().chain(others).collect())
+}
+
+struct Drills<'a> {
+    system: &'a System,
+    streams: &'a [StreamSpec],
+}
+
+/// The parts in which the drills differ.
+struct Drill {
+    name: &'static str,
+    guarantee: &'static str,
+    about: &'static str,
+    nodes: usize,
+    /// Streams with the nodes on which they start.
+    placement: Vec<(String, Vec<String>)>,
+    steps: Vec<String>,
+    lost: &'static str,
+}
+
+fn step(comment: &str, text: &str) -> String {
+    match comment {
+        "" => format!("[[step]]\n{text}\n"),
+        _ => format!("# {comment}\n[[step]]\n{text}\n"),
+    }
+}
+
+fn run() -> String {
+    step("", "run = \"3s\"")
+}
+
+fn back_up() -> [String; 3] {
+    let exec = r#"exec = { command = './backup.sh "$LIFEBOAT_WORK/nightly"', backup = "nightly" }"#;
+    let comment = "What was acknowledged before this script began has to survive.";
+    [run(), step(comment, exec), run()]
+}
+
+fn restore() -> [String; 2] {
+    let exec = r#"exec = { command = './restore.sh "$LIFEBOAT_WORK/nightly"', restores = "nightly", within = "5m" }"#;
+    [step("", exec), run()]
+}
+
+fn lose(node: &str) -> String {
+    let kill = format!("kill = {{ node = \"{node}\", wipe = true, as = \"victim\" }}");
+    step("Scripts find its name in $LIFEBOAT_NODE_VICTIM.", &kill)
+}
+
+fn remove_peer() -> String {
+    step(
+        "Without this, the servers wait for the node and replace no replica.",
+        "peer_remove = { node = \"victim\" }",
+    )
+}
+
+fn wait_for(stream: &StreamSpec) -> String {
+    let name = Value::from(&*stream.name);
+    step(
+        "",
+        &format!("wait_replicas = {{ stream = {name}, within = \"2m\" }}"),
+    )
+}
+
+impl Drills<'_> {
+    /// The first stream with the most replicas.
+    fn most_replicated(&self) -> Option<&StreamSpec> {
+        self.streams
+            .iter()
+            .rev()
+            .max_by_key(|stream| stream.replicas)
+    }
+
+    /// The smallest cluster for the streams.
+    fn nodes(&self) -> usize {
+        match self.most_replicated().map_or(1, |stream| stream.replicas) {
+            2 => 3,
+            replicas => replicas,
+        }
+    }
+
+    /// The streams with one replica, all on one node.
+    fn singles(&self) -> Vec<(String, Vec<String>)> {
+        let singles = self.streams.iter().filter(|stream| stream.replicas == 1);
+        let place = |stream: &StreamSpec| (stream.name.clone(), vec![SINGLE_NODE.to_owned()]);
+        singles.map(place).collect()
+    }
+
+    fn lost_node(&self) -> Option<StarterFile> {
+        let stream = self
+            .most_replicated()
+            .filter(|stream| stream.replicas >= 3)?;
+        let mut placement = self.singles();
+        let nodes = (2..=stream.replicas + 1).map(|number| format!("n{number}"));
+        placement.push((stream.name.clone(), nodes.collect()));
+        Some(self.file(&Drill {
+            name: "lost-node",
+            guarantee: "replica-repair",
+            about: "A node is lost with its disk. A spare node takes over its replicas, and no message is lost.",
+            nodes: stream.replicas + 1,
+            placement,
+            steps: vec![run(), lose("n2"), remove_peer(), wait_for(stream), run()],
+            lost: "nothing",
+        }))
+    }
+
+    fn lost_replica(&self) -> Option<StarterFile> {
+        let placement = self.singles();
+        let mut lost: BTreeSet<_> = placement.iter().map(|(name, _)| name).collect();
+        if lost.is_empty() || self.nodes() == 1 {
+            return None;
+        }
+        for _ in self.streams {
+            let copies = self.streams.iter();
+            let copies = copies.filter(|one| {
+                one.source
+                    .upstreams()
+                    .iter()
+                    .any(|name| lost.contains(name))
+            });
+            lost.extend(copies.map(|stream| &stream.name).collect::<Vec<_>>());
+        }
+        let mut steps = Vec::from(back_up());
+        steps.extend([lose(SINGLE_NODE), remove_peer()]);
+        let mut comment =
+            "The lost streams keep their names, and their mirrors would be ahead of the backup.";
+        for name in lost {
+            let delete = format!("delete_stream = {{ stream = {} }}", Value::from(&**name));
+            steps.push(step(std::mem::take(&mut comment), &delete));
+        }
+        steps.extend(restore());
+        Some(self.file(&Drill {
+            name: "lost-single-replica",
+            guarantee: "restore-r1",
+            about: "The node of the streams with one replica is lost. They are restored from the backup.",
+            nodes: self.nodes() + 1,
+            placement: placement.clone(),
+            steps,
+            lost: "after-backup",
+        }))
+    }
+
+    fn lost_cluster(&self) -> StarterFile {
+        let mut steps = Vec::from(back_up());
+        steps.push(step("", "kill_all = { wipe = true }"));
+        steps.push(step(
+            "The servers return with empty disks.",
+            "start_all = {}",
+        ));
+        steps.push(step("", "wait_ready = {}"));
+        steps.extend(restore());
+        self.file(&Drill {
+            name: "lost-cluster",
+            guarantee: "account-restore",
+            about: "All nodes are lost with their disks. The account is restored from the backup.",
+            nodes: self.nodes(),
+            placement: Vec::new(),
+            steps,
+            lost: "after-backup",
+        })
+    }
+
+    fn upgrade(&self) -> StarterFile {
+        let (from, to) = (&self.system.version, &self.system.next_version);
+        let mut comment = match from == to {
+            true => format!(
+                "No newer version than {from} is known, so this only restarts the nodes. Change `to`."
+            ),
+            false => format!("Run this drill with --server-version {from}."),
+        };
+        let mut steps = vec![run()];
+        for node in 1..=self.nodes() {
+            let upgrade = format!("upgrade = {{ node = \"n{node}\", to = \"{to}\" }}");
+            steps.push(step(&std::mem::take(&mut comment), &upgrade));
+            steps.extend(self.most_replicated().map(wait_for));
+        }
+        steps.push(run());
+        self.file(&Drill {
+            name: "upgrade",
+            guarantee: "replica-repair",
+            about: "The servers are upgraded one at a time under load, and no message is lost.",
+            nodes: self.nodes(),
+            placement: Vec::new(),
+            steps,
+            lost: "nothing",
+        })
+    }
+
+    fn file(&self, drill: &Drill) -> StarterFile {
+        let Drill {
+            name,
+            guarantee,
+            about,
+            nodes,
+            lost,
+            ..
+        } = drill;
+        let definitions = Value::from(self.system.definitions.clone());
+        let mut parts = vec![format!(
+            "name = \"{name}\"\nguarantee = \"{guarantee}\"\nabout = \"{about}\"\ndefinitions = {definitions}\n\
+             # The contexts that your scripts name:\n# contexts = {{ prod = \"streams\", sys = \"system\" }}\n"
+        )];
+        if !drill.placement.is_empty() {
+            let lines = drill.placement.iter().map(|(name, nodes)| {
+                let (name, nodes) = (Value::from(&**name), Value::from(nodes.clone()));
+                [
+                    "  { name = ",
+                    &name.to_string(),
+                    ", nodes = ",
+                    &nodes.to_string(),
+                    " },\n",
+                ]
+                .concat()
+            });
+            let lines: String = lines.collect();
+            parts.push(format!("# Where the streams start, so that the drill knows what the lost node had.\nstream = [\n{lines}]\n"));
+        }
+        let config = match &self.system.server_config {
+            Some(path) => format!("config = {}", Value::from(&**path)),
+            None => String::from("# config = \"nats-server.conf\""),
+        };
+        parts.push(format!("[cluster]\nnodes = {nodes}\n{config}\n"));
+        let rate = (TOTAL_RATE / self.streams.len().max(1)).clamp(5, 100);
+        parts.push(format!(
+            "# Messages per second and stream.\n[workload]\nrate = {rate}\n\n\
+             # Your application, which finds the cluster in $NATS_URL:\n# [[app]]\n# name = \"worker\"\n# command = \"./worker\"\n"
+        ));
+        parts.extend(drill.steps.iter().cloned());
+        parts.push(format!(
+            "[expect]\nlost = \"{lost}\"\nmin_acknowledged = 10\n# recovery_time = \"2m\"\n"
+        ));
+        StarterFile {
+            name: format!("{name}.toml"),
+            text: parts.join("\n"),
+        }
+    }
+}

@@ -1,0 +1,92 @@
+//! `drill init`: the drills that it writes run as they are.
+
+use std::fs;
+
+use serde_json::json;
+
+use crate::support::{Lifeboat, entries};
+
+fn define(lifeboat: &Lifeboat, streams: &[serde_json::Value]) {
+    let directory = lifeboat.home.path().join("our streams");
+    fs::create_dir(&directory).unwrap();
+    for (number, stream) in streams.iter().enumerate() {
+        fs::write(directory.join(format!("{number}.json")), stream.to_string()).unwrap();
+    }
+}
+
+#[test]
+fn the_drills_for_defined_streams_pass() {
+    let lifeboat = Lifeboat::new();
+    let streams = [
+        json!({ "name": "ORDERS", "subjects": ["orders.>"], "num_replicas": 3, "storage": "file" }),
+        json!({ "name": "AUDIT", "subjects": ["audit.*"], "num_replicas": 1, "storage": "file" }),
+        json!({ "name": "COPY", "mirror": { "name": "AUDIT" }, "num_replicas": 3, "storage": "file" }),
+    ];
+    define(&lifeboat, &streams);
+    let init = [
+        "drill",
+        "init",
+        "ci/drills",
+        "--definitions",
+        "our streams",
+        "--server-version",
+        "2.14.6",
+    ];
+    let hint = lifeboat.call(&init).expect_code(0).stderr;
+    let command = "drill run ci/drills/*.toml --server-version 2.14.6";
+    assert!(hint.contains(command), "{hint}");
+    let directory = lifeboat.home.path().join("ci/drills");
+    let workflow = fs::read_to_string(directory.join("github-workflow.yml")).unwrap();
+    assert!(workflow.contains(command), "{workflow}");
+
+    let drills = [
+        "lost-node",
+        "lost-single-replica",
+        "lost-cluster",
+        "upgrade",
+    ];
+    let files = drills.map(|name| format!("ci/drills/{name}.toml"));
+    let run = [
+        "drill",
+        "run",
+        "--json",
+        "--server-version",
+        "2.14.6",
+        "--jobs",
+        "2",
+    ];
+    let run: Vec<_> = run
+        .into_iter()
+        .chain(files.iter().map(String::as_str))
+        .collect();
+    let document = lifeboat.call(&run).expect_code(0).json();
+    let runs = document["runs"].as_array().unwrap();
+    assert_eq!(runs.len(), drills.len());
+    for run in runs {
+        let restores =
+            ["lost-single-replica", "lost-cluster"].contains(&run["scenario"].as_str().unwrap());
+        assert_eq!(run["lost"] != 0, restores, "{run}");
+    }
+}
+
+#[test]
+fn an_error_leaves_nothing_and_overwrites_nothing() {
+    let lifeboat = Lifeboat::new();
+    define(
+        &lifeboat,
+        &[json!({ "name": "ORDERS", "subjects": "orders" })],
+    );
+    let init =
+        |directory| lifeboat.call(&["drill", "init", directory, "--definitions", "our streams"]);
+    let stderr = init("drills").expect_code(2).stderr;
+    assert!(
+        stderr.contains("0.json") && stderr.contains("subjects"),
+        "{stderr}"
+    );
+    assert!(!lifeboat.home.path().join("drills").exists());
+    let _refused = init("our streams").expect_code(15);
+    assert_eq!(
+        entries(&lifeboat.home.path().join("our streams")),
+        ["0.json"]
+    );
+}
