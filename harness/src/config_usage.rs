@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::binary::ServerBinary;
+use crate::binary::{ServerBinary, sha256};
 use crate::builder::ClusterBuilder;
 use crate::error::Error;
 use crate::server_config::{ConfigError, FileSettings, Key, Kind, ServerConfig};
@@ -32,6 +32,20 @@ impl ConfigUsage {
     /// Like [`ConfigUsage::number`], for a text such as `["jetstream", "domain"]`.
     pub fn text(&self, key: &[&str]) -> Option<&str> {
         self.settings.text(key)
+    }
+}
+
+impl ServerConfig {
+    /// Returns a SHA-256 digest of the settings that servers can get. Comments, addresses and secrets do not change it.
+    pub fn digest(&self) -> String {
+        let used = self.settings.all.iter().filter_map(|(key, setting)| {
+            let Kind::Used(value) = &setting.kind else {
+                return None;
+            };
+            Some((key, value))
+        });
+        let text = serde_json::json!([Vec::from_iter(used), self.is_encrypted()]);
+        sha256(text.to_string().as_bytes())
     }
 }
 

@@ -13,8 +13,6 @@ mod value;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::binary::sha256;
-
 pub use error::ConfigError;
 pub(crate) use error::Origin;
 pub(crate) use file_settings::FileSettings;
@@ -36,10 +34,18 @@ impl ServerConfig {
     /// settings that are not used need no value.
     ///
     /// # Errors
-    /// If a file can't be read, or has a syntax error. [`ServerConfig::check`] finds invalid keys and values.
+    /// If a file can't be read, is empty, or has a syntax error. [`ServerConfig::check`] finds invalid keys and values.
     pub fn read(path: impl AsRef<Path>) -> Result<Self, ConfigError> {
         let path = path.as_ref();
         let file = parser::parse_file(path, &|name| std::env::var(name).ok())?;
+        // An export that failed leaves such a file, and a test with it would have no limits.
+        if file.is_empty() {
+            let message = format!(
+                "{} has no settings; check how it was written",
+                path.display()
+            );
+            return Err(ConfigError::new(message));
+        }
         Ok(Self {
             path: path.to_owned(),
             settings: Arc::new(Settings::of(&file)?),
@@ -54,17 +60,5 @@ impl ServerConfig {
     /// Returns whether the file enables encryption at rest.
     pub fn is_encrypted(&self) -> bool {
         self.settings.is_encrypted
-    }
-
-    /// Returns a SHA-256 digest of the settings that servers can get. Comments, addresses and secrets do not change it.
-    pub fn digest(&self) -> String {
-        let used = self.settings.all.iter().filter_map(|(key, setting)| {
-            let Kind::Used(value) = &setting.kind else {
-                return None;
-            };
-            Some((key, value))
-        });
-        let text = serde_json::json!([Vec::from_iter(used), self.is_encrypted()]);
-        sha256(text.to_string().as_bytes())
     }
 }

@@ -182,7 +182,7 @@ fn error_of(text: impl AsRef<[u8]>) -> String {
 }
 
 #[test]
-fn endless_and_huge_files_are_errors() {
+fn endless_huge_and_empty_files_are_errors() {
     let doubled = (1..60).map(|level| format!("v{level}: [$v{0}, $v{0}]\n", level - 1));
     let deepened = (1..60).map(|level| format!("v{level}: [$v{}]\n", level - 1));
     for (text, expected) in [
@@ -206,6 +206,7 @@ fn endless_and_huge_files_are_errors() {
             "too large",
         ),
         ("#".repeat(17 << 20), "at most 16 MiB"),
+        (String::from("# nothing"), "has no settings"),
         (String::from("a\0:\0"), "save it as UTF-8"),
     ] {
         let error = error_of(text);
