@@ -19,7 +19,7 @@ pub(super) struct BackupConfigs {
 
 /// Whether a directory is the backup of one stream.
 pub(super) fn is_stream_backup(directory: &Path) -> bool {
-    BackupLayout::at(directory).metadata().is_file() || directory.join("meta.inf").is_file()
+    !BackupLayout::at(directory).formats().is_empty() || directory.join("meta.inf").is_file()
 }
 
 /// Reads the backup of a stream or an account. Archives are read to their end, because they contain the consumers.
