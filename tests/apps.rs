@@ -165,7 +165,7 @@ fn application_follows_a_failover_and_loses_its_own_stream() {
 #[test]
 fn lab_stops_and_starts_an_application_and_the_workload() {
     let lifeboat = Lifeboat::new();
-    let queue = "config = { retention = 'workqueue' }";
+    let queue = "external_consumers = ['worker']\nconfig = { retention = 'workqueue' }";
     let rest = "[cluster]\nnodes = 1\n[expect]\nlost = 'nothing'";
     let file = lifeboat.scenario(
         "lab.toml",
