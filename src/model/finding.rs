@@ -100,7 +100,7 @@ findings! {
     SequenceReused, "sequence-reused", UnlessLossExpected,
         "A stream acknowledged the same sequence for two messages, without a restore or an expected loss. Clients that remember a sequence skip messages.";
     Undeclared, "undeclared", No,
-        "The account has streams that the scenario does not declare. They were not checked, and do not change the result.";
+        "The account has streams that the scenario does not declare. Only the messages of applications in them were checked.";
     OutOfScope, "out-of-scope", No,
         "The drill cannot judge a part of a stream or consumer, or has changed its definition. It does not change the result.";
     MissedDelivery, "missed-delivery", No,
