@@ -93,8 +93,7 @@ async fn prepare(builder: ClusterBuilder) -> Result<Cluster> {
     let system = new_user(SYSTEM_ACCOUNT);
     let accounts: Vec<_> = builder.accounts.iter().map(|name| new_user(name)).collect();
     let user = accounts[0].clone();
-    let name = builder.name;
-    let name = name.unwrap_or_else(|| format!("lifeboat-{}", random_hex()));
+    let name = (builder.name).unwrap_or_else(|| format!("lifeboat-{}", random_hex()));
     let nodes = node_names(&builder.regions, &builder.node_prefix, builder.nodes, &name);
     let (hub_proxies, hub_urls) = match &builder.hub {
         Some(hub) => hub.connect(&thread, host.server_network()).await?,
