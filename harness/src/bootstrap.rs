@@ -92,8 +92,7 @@ async fn prepare(builder: ClusterBuilder) -> Result<Cluster> {
     let client_thread = thread.handle().clone();
     let (system, accounts) = users(&builder.accounts, builder.logins);
     let user = accounts[0].clone();
-    let name = builder.name;
-    let name = name.unwrap_or_else(|| format!("lifeboat-{}", random_hex()));
+    let name = (builder.name).unwrap_or_else(|| format!("lifeboat-{}", random_hex()));
     let nodes = node_names(&builder.regions, &builder.node_prefix, builder.nodes, &name);
     let (hub_proxies, hub_urls) = match &builder.hub {
         Some(hub) => hub.connect(&thread, host.server_network()).await?,
