@@ -147,6 +147,27 @@ fn a_wrong_runbook_fails_with_its_cause(
 }
 
 #[test]
+fn a_stream_that_was_deleted_before_the_backup_stays_deleted() {
+    let steps = [
+        "run = '500ms'",
+        DELETED[1],
+        "exec = { command = './backup.sh', backup = 'nightly' }",
+        DISK_LOST[0],
+        DISK_LOST[1],
+        "exec = { command = './recover.sh', restores = 'nightly' }",
+        "run = '500ms'",
+    ];
+    let lifeboat = Lifeboat::new();
+    let scripts = [("backup.sh", BACK_UP), ("recover.sh", RESTORE)];
+    let path = write(&lifeboat, &scenario("", &steps, "after-backup"), &scripts);
+    let run = run_of(
+        lifeboat.call(&["drill", "run", path.to_str().unwrap(), "--json"]),
+        0,
+    );
+    assert_eq!(run["findings"], Value::Array(Vec::new()));
+}
+
+#[test]
 fn a_script_reaches_only_the_cluster_of_the_drill() {
     let script = "\
         test -z \"${NATS_CREDS-}${NATS_CONTEXT-}\"\n\

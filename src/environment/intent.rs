@@ -3,7 +3,7 @@
 //! A step announces a change before its request, and confirms it afterwards. In between, and if it never confirms, both
 //! values are correct.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Map, Value};
 
@@ -32,6 +32,8 @@ struct StreamIntent {
     former: Vec<(String, Value)>,
     /// The settings in each backup and each saved configuration, by its name.
     saved: BTreeMap<String, Settings>,
+    /// The names of the backups that contain it.
+    backups: BTreeSet<String>,
     /// The settings of the restore in progress.
     restoring: Option<Settings>,
     consumers: BTreeMap<String, Config>,
@@ -198,7 +200,14 @@ impl Intent {
                 ..
             }
             | Event::DrillAborted { .. } => self.is_unfinished = true,
-            Event::BackupFinished { backup, .. } => self.save(backup),
+            Event::BackupFinished { stream, backup, .. }
+            | Event::Outside {
+                stream,
+                operation: OutsideOperation::Backup { backup, .. },
+            } => {
+                self.stream(stream).backups.insert(backup.clone());
+                self.save(backup);
+            }
             Event::RestoreFinished { stream, .. } => self.end_restore(stream, false),
             Event::DeleteStarted { stream } => self.set_presence(stream, Presence::Either),
             Event::Outside {
@@ -224,6 +233,15 @@ impl Intent {
             }
             _ => {}
         }
+    }
+
+    /// Whether a stream was created, and no step has deleted it since.
+    pub(super) fn exists(&self, stream: &str) -> bool {
+        self.streams.contains_key(stream) && !self.may_be_deleted(stream)
+    }
+
+    pub(super) fn is_in_backup(&self, stream: &str, backup: &str) -> bool {
+        (self.streams.get(stream)).is_some_and(|stream| stream.backups.contains(backup))
     }
 
     /// Whether a step is restoring a stream.

@@ -269,6 +269,16 @@ fn a_history_of_format_2_is_checked_again_with_its_account() {
 }
 
 #[test]
+fn a_history_of_format_2_is_checked_again_with_its_scripts_and_application() {
+    let html = report(&Lifeboat::new(), &sample("format-2", "own-system"));
+    for text in ["<b>app-lost</b>", "from before backup"] {
+        assert!(html.contains(text), "{text}");
+    }
+    assert!(!html.contains("in result.json, but"));
+    assert!(!html.contains("the scenario is invalid"));
+}
+
+#[test]
 fn a_scenario_and_a_matrix_of_format_2_keep_their_known_failure() {
     let lifeboat = Lifeboat::new();
     copy(&lifeboat, "format-2", "changed.toml");

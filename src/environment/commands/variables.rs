@@ -15,7 +15,8 @@ use crate::environment::context::DrillContext;
 use crate::model::quote_path;
 
 /// Inherited variables with these prefixes could lead to other servers, or to another lab.
-const REMOVED: [&str; 4] = [
+const REMOVED: [&str; 5] = [
+    "LIFEBOAT_SYS_",
     "NATS_",
     "LIFEBOAT_NODE_",
     "LIFEBOAT_BACKUP_",

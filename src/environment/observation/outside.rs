@@ -86,7 +86,8 @@ impl DrillContext<'_> {
 
     /// Records that a command has backed up the account, as far as the scenario is concerned.
     pub(crate) fn record_command_backup(&self, backup: &str, began_us: u64) {
-        for stream in &self.setup.streams {
+        let streams = self.setup.streams.iter();
+        for stream in streams.filter(|stream| self.intent().exists(&stream.name)) {
             let operation = OutsideOperation::Backup {
                 backup: backup.to_owned(),
                 began_us,
@@ -105,12 +106,8 @@ impl DrillContext<'_> {
             return;
         };
         let now = self.recorder.history.now_us();
-        let only = self.named_backup(backup).ok().and_then(|named| {
-            let is_of_stream = named.path == self.artifacts.backup(backup);
-            is_of_stream.then_some(named.stream)
-        });
         for stream in self.setup.streams.iter().map(|stream| &stream.name) {
-            let is_saved = only.as_ref().is_none_or(|only| only == stream);
+            let is_saved = self.intent().is_in_backup(stream, backup);
             // A stream that a step deleted has to come back, also if the command forgot it.
             let is_due = changed.is_empty() || self.intent().may_be_deleted(stream);
             if !(changed.contains_key(stream) || (is_saved && is_due)) {

@@ -49,7 +49,7 @@ impl FirstRun {
             Some(earlier) => Self::of_finished(earlier),
             None if record.streams.is_empty() => {
                 write(&Self {
-                    streams: Some(selection.all.iter().cloned().collect()),
+                    streams: Some(selection.all.clone()),
                     consumers: selection.consumers.clone(),
                     ..Self::default()
                 })?;
