@@ -95,6 +95,41 @@ fn application_that_stops_consuming_after_a_restore_fails() {
     assert!(app["consumed_again_seconds"].is_null(), "{app}");
 }
 
+/// A runbook restores the stream without its consumer, and creates that at another position.
+#[rstest::rstest]
+#[case::backlog_skipped(
+    "\"deliver_policy\": \"new\"",
+    "undelivered: consumer worker of ORDERS: it has passed"
+)]
+#[case::beyond_the_end(
+    "\"deliver_policy\": \"by_start_sequence\", \"opt_start_seq\": 900000",
+    "is beyond the end of the stream"
+)]
+fn consumer_of_an_application_must_not_skip_messages(#[case] start: &str, #[case] finding: &str) {
+    let lifeboat = Lifeboat::new();
+    let config = format!(r#"{{ "durable_name": "worker", "ack_policy": "explicit", {start} }}"#);
+    let consumer =
+        format!(r#"{{ "stream_name": "ORDERS", "name": "worker", "config": {config} }}"#);
+    fs::write(lifeboat.home.path().join("worker.json"), consumer).unwrap();
+    let steps = [
+        WORK,
+        "stop_app = { app = 'shop' }",
+        "publish = { stream = 'ORDERS', messages = 20 }",
+        "exec = { command = 'lifeboat backup stream ORDERS b --no-consumers', backup = 'b' }",
+        "delete_stream = { stream = 'ORDERS' }",
+        "exec = { command = 'lifeboat restore stream b && lifeboat config apply worker.json', restores = 'b' }",
+        "start_app = { app = 'shop' }",
+    ];
+    let rest = format!("{ALONE}\n[expect]\nlost = 'after-backup'\nmin_acknowledged = 1");
+    let text = scenario(&worker("resumes"), "within = '12s'", "", &steps, &rest);
+    let run = run(&lifeboat, &text, 10);
+    let findings = findings(&run);
+    assert!(
+        findings.len() == 1 && findings[0].contains(finding),
+        "{run}"
+    );
+}
+
 #[test]
 fn corrected_application_passes_and_its_losses_are_reported() {
     let lifeboat = Lifeboat::new();

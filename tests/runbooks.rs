@@ -168,6 +168,50 @@ fn a_stream_that_was_deleted_before_the_backup_stays_deleted() {
 }
 
 #[test]
+fn messages_that_a_recreated_stream_acknowledged_must_not_be_destroyed() {
+    let steps = [
+        "run = '500ms'",
+        "exec = { command = 'lifeboat config save $LIFEBOAT_WORK/c && ./backup.sh', backup = 'nightly' }",
+        DISK_LOST[0],
+        DISK_LOST[1],
+        "exec = { command = 'lifeboat config apply $LIFEBOAT_WORK/c' }",
+        "publish = { stream = 'ORDERS', messages = 10 }",
+        "exec = { command = './recover.sh', restores = 'nightly' }",
+        "run = '500ms'",
+    ];
+    let (lifeboat, recover) = (Lifeboat::new(), format!("{RESTORE} --if-exists replace"));
+    let text = scenario("", &steps, "after-backup") + "max_destroyed = 9\n";
+    let path = write(
+        &lifeboat,
+        &text,
+        &[("backup.sh", BACK_UP), ("recover.sh", &recover)],
+    );
+    let run = run_of(
+        lifeboat.call(&["drill", "run", path.to_str().unwrap(), "--json"]),
+        10,
+    );
+    let mut findings = run["findings"].as_array().unwrap().iter();
+    assert!(findings.any(|one| one["kind"] == "destroyed"), "{run}");
+}
+
+#[test]
+fn the_address_of_a_script_is_that_of_a_running_node() {
+    let steps = [
+        "exec = { command = 'echo $NATS_URL >first' }",
+        "stop = { node = 'n1' }",
+        "exec = { command = 'case $LIFEBOAT_URLS,$NATS_URL in *$(cat first)*) exit 1; esac' }",
+        "start = { node = 'n1' }",
+        "publish = { stream = 'ORDERS', messages = 10 }",
+    ];
+    let lifeboat = Lifeboat::new();
+    let text = scenario("", &steps, "nothing").replace("nodes = 1", "nodes = 3");
+    let path = write(&lifeboat, &text, &[]);
+    let _passed = lifeboat
+        .call(&["drill", "run", path.to_str().unwrap()])
+        .expect_code(0);
+}
+
+#[test]
 fn a_script_reaches_only_the_cluster_of_the_drill() {
     let script = "\
         test -z \"${NATS_CREDS-}${NATS_CONTEXT-}\"\n\

@@ -9,7 +9,7 @@ use crate::history::{
     AppConsumer, AppDelivery, AppEvent, AppPublish, AppRemoval, ConsumerRules, PubAck,
     PublishOutcome,
 };
-use lifeboat_archive::model::{Digest, SubjectPattern};
+use lifeboat_archive::model::{Digest, Fingerprint, SubjectPattern};
 
 /// The events of all applications.
 #[derive(Debug, Default)]
@@ -145,6 +145,21 @@ impl<'a> AppStream<'a> {
     pub(super) fn has_delivered(&self, consumer: &str) -> bool {
         let consumer = self.consumers.get(consumer);
         consumer.is_some_and(|consumer| consumer.has_delivered)
+    }
+
+    /// The lowest sequence that a consumer has delivered to an application.
+    pub(super) fn first_delivered(&self, consumer: &str) -> Option<u64> {
+        let mut all = self.deliveries.values().flatten();
+        let (_, first) = all.find(|(_, delivery)| delivery.consumer.name == consumer)?;
+        Some(first.sequence)
+    }
+
+    /// Whether a consumer has delivered a stored message to an application.
+    pub(super) fn was_delivered(&self, consumer: &str, message: &Fingerprint) -> bool {
+        let mut all = self.deliveries.get(&message.sequence).into_iter().flatten();
+        all.any(|(_, one)| {
+            one.consumer.name == consumer && one.payload.is_none_or(|own| own == message.payload)
+        })
     }
 
     /// Whether an application may have purged or deleted a message.

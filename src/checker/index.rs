@@ -29,6 +29,8 @@ pub(crate) struct HistoryIndex<'a> {
     pub(crate) workload_us: Option<(u64, Option<u64>)>,
     /// The streams of the account that the scenario does not declare.
     pub(super) undeclared: &'a [String],
+    /// The most messages that the recovery may destroy.
+    pub(super) max_destroyed: Option<u64>,
     /// What the drill does not judge.
     pub(super) out_of_scope: Vec<&'a str>,
     pub(super) apps: AppIndex<'a>,
@@ -354,6 +356,7 @@ impl<'a> HistoryIndex<'a> {
                 probes.push((number, consumer.as_deref(), outcome));
             }
             AccountFact::Undeclared { streams } => self.undeclared = streams,
+            AccountFact::MaxDestroyed { messages } => self.max_destroyed = Some(*messages),
             AccountFact::OutOfScope { text } => self.out_of_scope.push(text),
             AccountFact::StreamCreated { stream, .. }
             | AccountFact::ConsumerCreated { stream, .. }

@@ -75,6 +75,11 @@ impl<'a> StreamCheck<'a> {
             {
                 text = format!("{text}, from before {backup} began");
             }
+            let intended = self.stream.account.intended;
+            let storage = intended.and_then(|stream| stream.config.get("storage"));
+            if self.stream_rules.replicas == 1 && storage.is_some_and(|kind| kind == "memory") {
+                text.push_str("; its only replica is in memory, which a restart clears");
+            }
             if kind == FindingKind::LostSuffix && self.may_be_on_unread_replicas(report) {
                 report.metrics.lost -= messages.len() as u64;
                 report.not_checked(format!(

@@ -3,9 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use lifeboat_archive::model::count;
+
 use super::Rules;
 use super::finding::{CheckReport, FindingKind};
 use super::index::HistoryIndex;
+use super::recovery_point::RecoveryMetrics;
 use super::recovery_time::recovery_span;
 
 /// Clients that publish nothing for that long have left a region.
@@ -36,6 +39,17 @@ pub(super) fn check(rules: &Rules, index: &HistoryIndex<'_>, report: &mut CheckR
     report.metrics.write_outage_by_region = outages_by_region(index);
     if let Some(limit) = rules.write_outage {
         compare("write outage", outage, limit, report);
+    }
+    if let Some(limit) = index.max_destroyed {
+        let destroyed = RecoveryMetrics::measure(rules, index).destroyed_in_recovery;
+        if destroyed > limit {
+            let text = format!(
+                "the recovery destroyed {} that an empty or recreated stream had acknowledged after the fault; the limit \
+                 is {limit}. Stop the publishers until the restore has finished",
+                count(destroyed, "message")
+            );
+            report.fail(FindingKind::Destroyed, text);
+        }
     }
 }
 

@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use futures_util::StreamExt as _;
 use futures_util::future::join_all;
 use lifeboat_wait::{Probe, until};
 
@@ -12,10 +13,13 @@ use super::final_read::{PATIENCE, SettledStream, record_bounds};
 use super::replica_read_api::read_leader;
 use crate::checker::{Activity, SilentConsumer};
 use crate::environment::{App, DrillContext};
-use crate::history::{AppEvent, Backlog, Event};
+use crate::history::{AppConsumer, AppEvent, Backlog, ConsumerRules, Event};
 
 /// A consumer without a backlog gets this time to have one, because publishers may just be resuming.
 const QUIET: Duration = Duration::from_secs(2);
+
+/// The consumers whose state is requested at once.
+const PARALLEL_REQUESTS: usize = 16;
 
 /// Gives the applications time to show that they work, and then stops them.
 pub(super) async fn finish_apps(context: &DrillContext<'_>) {
@@ -59,6 +63,49 @@ async fn await_app(context: &DrillContext<'_>, app: &App) {
         let state = state.unwrap_or_else(|| Backlog::Unknown(String::from("no response")));
         app.record(AppEvent::Backlog(consumer.name, state));
     }
+    let consumers = futures_util::stream::iter(app.activity(Activity::durable_consumers));
+    let record = |consumer| record_ack_floor(context, app, consumer);
+    consumers
+        .for_each_concurrent(PARALLEL_REQUESTS, record)
+        .await;
+}
+
+/// Records up to which sequence a consumer has delivered all of its messages, if its settings promise that.
+async fn record_ack_floor(context: &DrillContext<'_>, app: &App, name: AppConsumer) {
+    let found = until(PATIENCE, || async {
+        let Ok(connection) = context.connection().await else {
+            return Probe::Pending(String::from("no connection"));
+        };
+        match connection.consumer(&name.stream, &name.name).info().await {
+            Ok(info) => Probe::Ready(Some(info)),
+            Err(error) if error.is_consumer_not_found() || error.is_stream_not_found() => {
+                Probe::Ready(None)
+            }
+            Err(error) => Probe::Pending(error.to_string()),
+        }
+    });
+    match found.await {
+        Ok(Some(info)) => {
+            let rules = ConsumerRules::from_config(&info.config);
+            let policy = info.config.get("deliver_policy");
+            let is_selective = policy.is_some_and(|policy| policy == "last_per_subject");
+            if rules.acks_each && rules.max_deliver.is_none() && !is_selective {
+                app.record(AppEvent::AckFloor(
+                    name,
+                    rules.filters,
+                    info.ack_floor.stream,
+                ));
+            }
+        }
+        Ok(None) => {}
+        Err(timed_out) => {
+            let reason = format!(
+                "the position of {} of {} is unknown: {timed_out}",
+                name.name, name.stream
+            );
+            app.record(AppEvent::Unrecorded { reason });
+        }
+    }
 }
 
 async fn backlog(context: &DrillContext<'_>, silent: &SilentConsumer) -> Backlog {
@@ -68,6 +115,16 @@ async fn backlog(context: &DrillContext<'_>, silent: &SilentConsumer) -> Backlog
     };
     let consumer = connection.consumer(&silent.name.stream, &silent.name.name);
     match consumer.info().await {
+        // The stream is read later, so it can only have grown.
+        Ok(info) if info.num_pending == 0 && !(silent.owes_acks && info.num_ack_pending > 0) => {
+            match connection.stream_info(&silent.name.stream).await {
+                Ok(stream) if info.delivered.stream > stream.state.last_seq => {
+                    Backlog::Ahead(info.delivered.stream - stream.state.last_seq)
+                }
+                Ok(_) => Backlog::Messages(0),
+                Err(error) => Backlog::Unknown(error.to_string()),
+            }
+        }
         Ok(info) if silent.owes_acks => {
             Backlog::Messages(info.num_pending.saturating_add(info.num_ack_pending))
         }

@@ -28,7 +28,7 @@ use crate::environment::{
     DrillContext, DrillSettings, LoadCounters, ProgressListener, Publisher, Recorder,
     RunningWorkload, Servers, create_streams,
 };
-use crate::history::{Event, HistoryError, HistoryWriter, read_history};
+use crate::history::{AccountFact, Event, HistoryError, HistoryWriter, read_history};
 use crate::scenario::{Scenario, Source};
 use crate::spec::Diagnostic;
 use lifeboat_archive::model::count;
@@ -129,6 +129,10 @@ where
         seed,
         at: began_at.clone(),
     });
+    if let Some(messages) = source.scenario.expect.max_destroyed {
+        let fact = AccountFact::MaxDestroyed { messages };
+        history.record(Event::Account { fact });
+    }
     let stage = Stage {
         scenario: &source.scenario,
         settings,

@@ -17,6 +17,8 @@ pub(crate) struct Outside {
     saved: BTreeSet<String>,
     /// When the streams were deleted that were not restored since.
     pub(super) deleted: BTreeMap<String, u64>,
+    /// The streams that other programs have created since the last restore by a command.
+    pub(super) created: BTreeSet<String>,
     /// When the restores in progress began.
     pub(super) restoring: BTreeMap<String, u64>,
 }
@@ -46,7 +48,10 @@ impl Outside {
                 self.deleted.entry(stream.clone()).or_insert(now);
                 return Some(OutsideOperation::Deletion);
             }
-            StreamOperation::Created => drop(change(Some(now))),
+            StreamOperation::Created => {
+                change(Some(now));
+                self.created.insert(stream.clone());
+            }
             StreamOperation::RestoreStarted => {
                 change(None);
                 let began = self.deleted.remove(stream).unwrap_or(now);

@@ -80,6 +80,11 @@ pub enum AccountFact {
         /// The one after it. Not set when the workload stops.
         next: Option<u64>,
     },
+    /// The scenario limits the messages that are acknowledged after the fault, and then lost.
+    MaxDestroyed {
+        /// The limit.
+        messages: u64,
+    },
     /// The drill does not judge something, or has changed a definition.
     OutOfScope {
         /// What and why.

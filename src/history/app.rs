@@ -52,6 +52,9 @@ pub enum AppEvent {
     Awaited,
     /// The state of a consumer of which it has processed nothing since the last step.
     Backlog(AppConsumer, Backlog),
+    /// The filters and the final ack floor of a consumer that it has read, and that repeats each delivery until it is
+    /// acknowledged.
+    AckFloor(AppConsumer, Vec<String>, u64),
     /// The configuration of a stream that acknowledged its messages, and that the scenario does not declare.
     StreamFound {
         /// Name of the stream.
@@ -169,6 +172,8 @@ impl ConsumerRules {
 pub enum Backlog {
     /// This number of messages.
     Messages(u64),
+    /// The consumer is beyond the end of its stream, and skips this number of new messages.
+    Ahead(u64),
     /// The consumer does not exist.
     Missing,
     /// No server responded, for this reason.

@@ -105,6 +105,8 @@ findings! {
         "The drill cannot judge a part of a stream or consumer, or has changed its definition. It does not change the result.";
     MissedDelivery, "missed-delivery", No,
         "Deliveries did not reach the client of a consumer, whose settings prevent or delay another attempt. It does not change the result.";
+    Destroyed, "destroyed", No,
+        "The recovery destroyed more messages than `max_destroyed` allows. They were acknowledged after the fault.";
     AppLost, "app-lost", UnlessLossExpected,
         "A stream acknowledged messages of an application, and no replica stores them.";
     AppStalled, "app-stalled", No,

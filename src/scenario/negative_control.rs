@@ -58,6 +58,7 @@ impl Scenario {
         // Times and known failures belong to the original expectation.
         control.expect.recovery_time = None;
         control.expect.write_outage = None;
+        control.expect.max_destroyed = None;
         control.expect.known.clear();
         control
     }

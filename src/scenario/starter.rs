@@ -119,9 +119,9 @@ fn back_up() -> [String; 3] {
     [run(), step(comment, exec), run()]
 }
 
-fn restore() -> [String; 2] {
+fn restore() -> String {
     let exec = r#"exec = { command = './restore.sh "$LIFEBOAT_WORK/nightly"', restores = "nightly", within = "5m" }"#;
-    [step("", exec), run()]
+    step("", exec)
 }
 
 fn lose(node: &str) -> String {
@@ -203,14 +203,16 @@ impl Drills<'_> {
             lost.extend(copies.map(|stream| &stream.name).collect::<Vec<_>>());
         }
         let mut steps = Vec::from(back_up());
-        steps.extend([lose(SINGLE_NODE), remove_peer()]);
+        let comment = "Some servers create the lost streams again, empty. What they acknowledge would be deleted.";
+        let stop = step(comment, "stop_workload = { only = \"publishers\" }");
+        steps.extend([lose(SINGLE_NODE), stop, remove_peer()]);
         let mut comment =
             "The lost streams keep their names, and their mirrors would be ahead of the backup.";
         for name in lost {
             let delete = format!("delete_stream = {{ stream = {} }}", Value::from(&**name));
             steps.push(step(std::mem::take(&mut comment), &delete));
         }
-        steps.extend(restore());
+        steps.extend([restore(), step("", "start_workload = {}"), run()]);
         Some(self.file(&Drill {
             name: "lost-single-replica",
             guarantee: "restore-r1",
@@ -230,7 +232,7 @@ impl Drills<'_> {
             "start_all = {}",
         ));
         steps.push(step("", "wait_ready = {}"));
-        steps.extend(restore());
+        steps.extend([restore(), run()]);
         self.file(&Drill {
             name: "lost-cluster",
             guarantee: "account-restore",
@@ -308,8 +310,12 @@ impl Drills<'_> {
              # Your application, which finds the cluster in $NATS_URL:\n# [[app]]\n# name = \"worker\"\n# command = \"./worker\"\n"
         ));
         parts.extend(drill.steps.iter().cloned());
+        let destroyed = match *lost {
+            "nothing" => "",
+            _ => "max_destroyed = 0\n",
+        };
         parts.push(format!(
-            "[expect]\nlost = \"{lost}\"\nmin_acknowledged = 10\n# recovery_time = \"2m\"\n"
+            "[expect]\nlost = \"{lost}\"\n{destroyed}min_acknowledged = 10\n# recovery_time = \"2m\"\n"
         ));
         StarterFile {
             name: format!("{name}.toml"),

@@ -31,6 +31,8 @@ pub(crate) struct ExpectTable {
     recovery_time: Option<At<Time>>,
     /// Longest time without an acknowledged message
     write_outage: Option<Time>,
+    /// Most messages that are acknowledged after the fault, and then destroyed by the recovery [default: any]
+    max_destroyed: Option<u64>,
     /// Fewest acknowledged messages for a result [default: 100]
     #[schemars(range(min = 1, max = MAX_MIN_ACKNOWLEDGED))]
     min_acknowledged: Option<At<u64>>,
@@ -97,6 +99,7 @@ pub struct Expectations {
     pub lost: LossScope,
     pub recovery_time: Option<Duration>,
     pub write_outage: Option<Duration>,
+    pub(crate) max_destroyed: Option<u64>,
     /// With fewer acknowledged messages the result is inconclusive.
     pub min_acknowledged: u64,
     pub known: Vec<KnownFailure>,
@@ -133,6 +136,7 @@ impl ExpectTable {
             lost,
             recovery_time: self.recovery_time.as_ref().map(|time| ***time),
             write_outage: self.write_outage.map(|time| *time),
+            max_destroyed: self.max_destroyed,
             min_acknowledged,
             known: self.known.clone(),
         })

@@ -59,7 +59,9 @@ impl Action for Exec {
     }
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
-        let mut urls = context.cluster().reachable_urls();
+        let mut nodes = context.cluster().reachable();
+        nodes.retain(|node| matches!(node.is_removed(), Ok(false)));
+        let mut urls: Vec<_> = nodes.iter().flat_map(Node::client_url).collect();
         if urls.is_empty() {
             urls = context.cluster().client_urls();
         }

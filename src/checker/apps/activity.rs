@@ -61,6 +61,15 @@ pub(crate) struct SilentConsumer {
 }
 
 impl Activity {
+    /// The durable consumers that have delivered to it, and that it has not deleted.
+    pub(crate) fn durable_consumers(&self) -> Vec<AppConsumer> {
+        let consumers = self.consumers.iter();
+        let read = consumers.filter(|(_, one)| {
+            one.last_delivery_us.is_some() && !one.is_ephemeral && !one.is_deleted
+        });
+        read.map(|(name, _)| name.clone()).collect()
+    }
+
     pub(crate) fn add(&mut self, at_us: u64, event: &AppEvent) {
         match event {
             AppEvent::Started(roles) => {
@@ -110,6 +119,7 @@ impl Activity {
             }
             AppEvent::Awaited => self.awaited_us = Some(at_us),
             AppEvent::Moved
+            | AppEvent::AckFloor(..)
             | AppEvent::Removed(_)
             | AppEvent::Unrecorded { .. }
             | AppEvent::StreamFound { .. } => {}

@@ -4,6 +4,7 @@ mod activity;
 mod losses;
 mod metrics;
 mod resumption;
+mod skipped;
 
 pub(crate) use activity::{Activity, SilentConsumer};
 pub(crate) use metrics::AppMetrics;
@@ -29,6 +30,7 @@ pub(super) fn check(rules: &Rules, index: &HistoryIndex<'_>, report: &mut CheckR
     }
     report.metrics.removed += losses.removed;
     report.metrics.evicted += losses.evicted;
+    skipped::check(rules, index, report);
     for app in AppCheck::all(index) {
         app.check(report);
         let metrics = AppMetrics::of(&app, &losses);

@@ -118,6 +118,10 @@ impl<'a> AppCheck<'a> {
                 Some(Backlog::Messages(number)) => {
                     format!("has {}", count(number, "unprocessed message"))
                 }
+                Some(Backlog::Ahead(number)) => format!(
+                    "is beyond the end of the stream, and skips the next {}",
+                    count(number, "message")
+                ),
                 Some(Backlog::Missing) => String::from("no longer exists"),
                 Some(Backlog::Unknown(reason)) => {
                     report.not_checked(format!(

@@ -107,6 +107,11 @@ impl DrillContext<'_> {
         };
         let now = self.recorder.history.now_us();
         for stream in self.setup.streams.iter().map(|stream| &stream.name) {
+            if self.outside().created.remove(stream) && !changed.contains_key(stream) {
+                self.note(format!(
+                    "another client had created {stream} again, and the command did not restore it"
+                ));
+            }
             let is_saved = self.intent().is_in_backup(stream, backup);
             // A stream that a step deleted has to come back, also if the command forgot it.
             let is_due = changed.is_empty() || self.intent().may_be_deleted(stream);
