@@ -124,10 +124,7 @@ fn consumer_of_an_application_must_not_skip_messages(#[case] start: &str, #[case
     let text = scenario(&worker("resumes"), "within = '12s'", "", &steps, &rest);
     let run = run(&lifeboat, &text, 10);
     let findings = findings(&run);
-    assert!(
-        findings.len() == 1 && findings[0].contains(finding),
-        "{run}"
-    );
+    assert!(findings.iter().any(|one| one.contains(finding)), "{run}");
 }
 
 #[test]

@@ -16,12 +16,15 @@ pub(crate) fn documents() -> Vec<PathBuf> {
         "scenarios/README.md",
         "docs/**/*.md",
         "harness/README.md",
+        "archive/README.md",
+        "engine/README.md",
         "examples/*",
+        "examples/*/README.md",
     ];
     let paths = patterns.map(|pattern| glob::glob(root().join(pattern).to_str().unwrap()).unwrap());
     let paths = paths.into_iter().flatten().map(Result::unwrap);
     paths
-        .filter(|path| !path.ends_with("docs/commands.md"))
+        .filter(|path| path.is_file() && !path.ends_with("docs/commands.md"))
         .collect()
 }
 

@@ -257,7 +257,7 @@ fn a_script_reaches_only_the_cluster_of_the_drill() {
     let report = [
         "report",
         artifacts.to_str().unwrap(),
-        "--out",
+        "--output",
         "report.html",
     ];
     let _written = lifeboat.call(&report).expect_code(0);
