@@ -85,7 +85,12 @@ async fn drain_consumer(
                     let floor = position.ack_floor.stream;
                     let reached = rules.map_or(floor, |_| position.delivered.stream);
                     let is_awaited = !rules.is_some_and(ConsumerRules::redelivers_late);
-                    if undelivered == 0 && (unacknowledged == 0 || !is_awaited) && reached >= last_due {
+                    // A replicated consumer counts a delivery as pending only after its replicas have it.
+                    let has_floor = floor >= last_due
+                        || position.ack_floor.consumer >= position.delivered.consumer
+                        || rules.is_some_and(|rules| rules.gives_up_after().is_some());
+                    let is_acked = (unacknowledged == 0 && has_floor) || !is_awaited;
+                    if undelivered == 0 && is_acked && reached >= last_due {
                         return Probe::Ready(Some((position, last)));
                     }
                     Probe::Pending(format!(
