@@ -10,6 +10,7 @@ use super::final_read::PATIENCE;
 use crate::environment::{DrillContext, is_caught_up};
 use crate::history::Event;
 use crate::model::ConsumerRules;
+use lifeboat_archive::model::ConsumerPosition;
 use lifeboat_engine::jetstream::{Connection, RequestError};
 
 /// The most time for mirrors to catch up. Servers ask an upstream less often the longer it is unavailable: after many minutes,
@@ -85,10 +86,7 @@ async fn drain_consumer(
                     let floor = position.ack_floor.stream;
                     let reached = rules.map_or(floor, |_| position.delivered.stream);
                     let is_awaited = !rules.is_some_and(ConsumerRules::redelivers_late);
-                    // A replicated consumer counts a delivery as pending only after its replicas have it.
-                    let has_floor = floor >= last_due
-                        || position.ack_floor.consumer >= position.delivered.consumer
-                        || rules.is_some_and(|rules| rules.gives_up_after().is_some());
+                    let has_floor = floor >= last_due || is_floor_final(&position, rules);
                     let is_acked = (unacknowledged == 0 && has_floor) || !is_awaited;
                     if undelivered == 0 && is_acked && reached >= last_due {
                         return Probe::Ready(Some((position, last)));
@@ -134,6 +132,12 @@ async fn drain_consumer(
     Err(String::from(
         "it was still receiving messages when the drill ended",
     ))
+}
+
+/// Whether the ack floor need not rise. A replicated consumer reports a delivery before it counts it as pending.
+fn is_floor_final(position: &ConsumerPosition, rules: Option<ConsumerRules<'_>>) -> bool {
+    position.ack_floor.consumer >= position.delivered.consumer
+        || rules.is_some_and(|rules| rules.gives_up_after().is_some())
 }
 
 /// Returns the last sequence of a stream, and the last one that a consumer with these settings has to deliver.
