@@ -9,7 +9,8 @@ use crate::history::{
     AppConsumer, AppDelivery, AppEvent, AppPublish, AppRemoval, ConsumerRules, PubAck,
     PublishOutcome,
 };
-use lifeboat_archive::model::{Digest, Fingerprint, SubjectPattern};
+use crate::model::matches as matches_subject;
+use lifeboat_archive::model::{Digest, Fingerprint};
 
 /// The events of all applications.
 #[derive(Debug, Default)]
@@ -62,11 +63,6 @@ pub(super) struct Identity<'a> {
     pub(super) subject: &'a str,
     pub(super) payload: Digest,
     pub(super) sent_event: EventNumber,
-}
-
-pub(super) fn matches_subject(filter: &str, subject: &str) -> bool {
-    let pattern = filter.parse::<SubjectPattern>();
-    pattern.is_ok_and(|pattern| pattern.matches(subject.as_bytes()))
 }
 
 impl<'a> AppIndex<'a> {

@@ -151,16 +151,12 @@ pub struct ConsumerRules {
 
 impl ConsumerRules {
     pub(crate) fn from_config(config: &Map<String, Value>) -> Self {
-        let text = |field| config.get(field).and_then(Value::as_str);
-        let several = config.get("filter_subjects").and_then(Value::as_array);
-        let several = several.into_iter().flatten().filter_map(Value::as_str);
-        let filters = several.chain(text("filter_subject"));
-        let max_deliver = config.get("max_deliver").and_then(Value::as_u64);
+        let rules = crate::model::ConsumerRules(config);
         Self {
-            is_ephemeral: text("durable_name").is_none_or(str::is_empty),
-            filters: (filters.filter(|one| !one.is_empty()).map(str::to_owned)).collect(),
-            acks_each: text("ack_policy") == Some("explicit"),
-            max_deliver: max_deliver.filter(|max| *max > 0),
+            is_ephemeral: rules.text("durable_name").is_none(),
+            filters: rules.filters().map(str::to_owned).collect(),
+            acks_each: rules.ack_policy() == "explicit",
+            max_deliver: rules.limit("max_deliver"),
         }
     }
 }

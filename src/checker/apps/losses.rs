@@ -5,14 +5,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::checker::app_index::{AppMessage, AppStream, Identity, matches_subject};
+use crate::checker::app_index::{AppMessage, AppStream, Identity};
 use crate::checker::expectation::ExpectedState;
 use crate::checker::index::{AckedMessage, EventNumber, HistoryIndex};
 use crate::checker::message_loss::Absence;
 use crate::checker::stream_check::StreamCheck;
 use crate::checker::{Rules, StreamRules};
 use crate::history::{ConsumerRules, Presence};
-use crate::model::StreamSource;
+use crate::model::{StreamSource, matches as matches_subject};
 use lifeboat_archive::model::{Digest, Fingerprint, Retention, RetentionPolicy};
 
 #[derive(Default)]

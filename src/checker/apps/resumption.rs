@@ -6,10 +6,10 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::activity::Activity;
-use crate::checker::app_index::matches_subject;
 use crate::checker::finding::{CheckReport, FindingKind};
 use crate::checker::index::HistoryIndex;
 use crate::history::{AppEvent, AppPublish, Backlog, Event, OutsideOperation, PublishOutcome};
+use crate::model::matches as matches_subject;
 use lifeboat_archive::model::count;
 
 pub(super) struct AppCheck<'a> {

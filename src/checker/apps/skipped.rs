@@ -3,10 +3,10 @@
 use lifeboat_archive::model::count;
 
 use crate::checker::Rules;
-use crate::checker::app_index::matches_subject;
 use crate::checker::finding::{CheckReport, FindingKind};
 use crate::checker::index::HistoryIndex;
 use crate::history::AppEvent;
+use crate::model::matches as matches_subject;
 
 pub(super) fn check(rules: &Rules, index: &HistoryIndex<'_>, report: &mut CheckReport) {
     let events = || index.apps.events.values().flatten();
