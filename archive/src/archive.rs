@@ -11,11 +11,13 @@ use bytes::{Buf as _, Bytes};
 use super::block_archive::{self, DirectoryFiles, TarFiles};
 use super::compression::{Compression, Decoder};
 use super::defect::Level;
+use super::encryption::StoreKeys;
 use super::error::{ArchiveError, Result};
 use super::layout::ArchiveFormat;
 use super::message::Message;
 use super::message_archive;
 use super::read_callback::{CountingReader, ReadCallback};
+use super::resync::{Resync, SkippingReader};
 use super::sequences::Sequences;
 use super::supplement::Supplement;
 use super::visitor::{Item, VisitResult, VisitStop, Visitor};
@@ -27,6 +29,8 @@ pub struct Archive {
     source: Source,
     on_read: Option<ReadCallback>,
     supplement: Option<Arc<Supplement>>,
+    keys: StoreKeys,
+    resync: Option<Resync>,
     /// First sequence of the stream when its backup began, or 0 if unknown.
     pub(super) first_sequence: u64,
     /// The size of the largest message, including deleted ones, once a scan has read all of them.
@@ -41,11 +45,23 @@ enum Source {
     Directory(PathBuf),
     /// The content of a file.
     Memory(Bytes),
+    /// Only messages, which can't be scanned.
+    Messages(Arc<dyn MessageSource>),
+}
+
+/// Messages that come from several archives.
+pub(super) trait MessageSource: Send + Sync {
+    /// Reads the messages with the given sequences, in ascending order.
+    fn read(
+        &self,
+        live: Option<&Sequences>,
+        on_message: &mut dyn FnMut(&Message<'_>) -> VisitResult,
+    ) -> Result<()>;
 }
 
 /// An opened archive, at its beginning.
 pub(super) enum ArchiveReader {
-    Directory(DirectoryFiles),
+    Directory(Box<DirectoryFiles>),
     Tar(Decoder),
     Messages(Decoder),
 }
@@ -57,6 +73,7 @@ impl fmt::Debug for Archive {
                 write!(f, "Archive({})", path.display())
             }
             Source::Memory(bytes) => write!(f, "Archive({} bytes)", bytes.len()),
+            Source::Messages(_) => f.write_str("Archive(merged)"),
         }
     }
 }
@@ -82,6 +99,8 @@ impl Archive {
             source,
             on_read: None,
             supplement: None,
+            keys: StoreKeys::default(),
+            resync: None,
             first_sequence: 0,
             largest_message: Arc::default(),
         }
@@ -90,6 +109,24 @@ impl Archive {
     /// Returns the archive with this content.
     pub fn in_memory(bytes: impl Into<Bytes>) -> Self {
         Self::new(Source::Memory(bytes.into()))
+    }
+
+    pub(super) fn of_messages(source: impl MessageSource + 'static) -> Self {
+        Self::new(Source::Messages(Arc::new(source)))
+    }
+
+    /// Sets the keys for a stream's directory that is encrypted at rest. Archives of such streams are not encrypted.
+    #[must_use]
+    pub fn with_keys(self, keys: &StoreKeys) -> Self {
+        let keys = keys.clone();
+        Self { keys, ..self }
+    }
+
+    /// Continues after damage at the next frame, header, record or entry that is intact.
+    #[must_use]
+    pub(super) fn resyncing(self, resync: Resync) -> Self {
+        let resync = Some(resync);
+        Self { resync, ..self }
     }
 
     /// Sets the first sequence that the stream had when the backup began. Blocks also contain earlier messages,
@@ -177,6 +214,9 @@ impl Archive {
         stop_at_damage: bool,
         on_message: &mut dyn FnMut(&Message<'_>) -> VisitResult,
     ) -> Result<()> {
+        if let Source::Messages(source) = &self.source {
+            return source.read(live, on_message);
+        }
         let is_live = |sequence| live.is_none_or(|live| live.contains(sequence));
         let supplement = self.supplement.as_ref();
         let mut supplement = supplement.map(|supplement| supplement.reader(live));
@@ -201,31 +241,48 @@ impl Archive {
             }
             Ok(())
         };
-        self.open_reader(Level::Checksums)?
-            .walk(Level::Checksums, &mut visitor)?;
+        self.walk(&mut visitor)?;
         match supplement.map(|mut added| added.read_before(u64::MAX, on_message)) {
             Some(Err(VisitStop::Error(error))) => Err(error),
             Some(Ok(()) | Err(VisitStop::EndedEarly)) | None => Ok(()),
         }
     }
 
+    /// Reads the archive to its end, checks all checksums, and passes everything in it to the visitor.
+    pub(super) fn walk(&self, visitor: &mut Visitor<'_>) -> Result<()> {
+        let mut reader = self.open_reader(Level::Checksums)?;
+        reader.walk(Level::Checksums, self.resync.as_ref(), visitor)
+    }
+
     /// Opens the archive and detects its format and compression.
     pub(super) fn open_reader(&self, level: Level) -> Result<ArchiveReader> {
-        let decoder = match &self.source {
+        let resyncs = self.resync.is_some();
+        let input: Box<dyn Read + Send> = match &self.source {
             Source::Directory(path) => {
-                let files = DirectoryFiles::open(path, self.on_read.clone())?;
-                return Ok(ArchiveReader::Directory(files));
+                let files = DirectoryFiles::open(path, self.on_read.clone(), &self.keys, resyncs)?;
+                return Ok(ArchiveReader::Directory(Box::new(files)));
             }
             Source::File(path) => {
-                let failed = ArchiveError::io(format!("opening {}", path.display()));
-                let input = files::open(path).map_err(failed)?;
-                Decoder::start(self.count_reads(input), level)?
+                let failed = || ArchiveError::io(format!("opening {}", path.display()));
+                let file = files::open(path).map_err(failed())?;
+                match resyncs {
+                    true => Box::new(SkippingReader::of_file(file).map_err(failed())?),
+                    false => Box::new(file),
+                }
             }
-            Source::Memory(bytes) => {
-                Decoder::start(self.count_reads(bytes.clone().reader()), level)?
+            Source::Memory(bytes) => Box::new(bytes.clone().reader()),
+            Source::Messages(_) => {
+                return Err(ArchiveError::unsupported(
+                    "scanning",
+                    "the messages are merged",
+                ));
             }
         };
-        ArchiveReader::new(decoder)
+        let decoder = Decoder::start_with(self.count_reads(input), level, resyncs)?;
+        match &self.resync {
+            Some(resync) => ArchiveReader::resyncing(decoder, resync.format),
+            None => ArchiveReader::new(decoder),
+        }
     }
 
     fn count_reads<R: Read>(&self, input: R) -> CountingReader<R> {
@@ -253,15 +310,38 @@ impl ArchiveReader {
         Ok(Self::Tar(decoder))
     }
 
+    /// Like [`ArchiveReader::new`]. Content whose first frame is damaged has the format `assumed`.
+    fn resyncing(mut decoder: Decoder, assumed: ArchiveFormat) -> Result<Self> {
+        let head = decoder.peek(message_archive::MAGIC.len())?;
+        if head == message_archive::MAGIC || (head.is_empty() && assumed == ArchiveFormat::Message)
+        {
+            decoder.consume(message_archive::MAGIC.len());
+            return Ok(Self::Messages(decoder));
+        }
+        decoder.pass_damage();
+        Ok(Self::Tar(decoder))
+    }
+
     /// Reads the archive to its end and passes everything in it to the visitor. A visitor that needs no further
     /// contents is a success.
-    pub(super) fn walk(&mut self, level: Level, visitor: &mut Visitor<'_>) -> Result<()> {
+    pub(super) fn walk(
+        &mut self,
+        level: Level,
+        resync: Option<&Resync>,
+        visitor: &mut Visitor<'_>,
+    ) -> Result<()> {
         let result = match self {
-            Self::Directory(files) => block_archive::walk(files, true, level, visitor),
-            Self::Tar(decoder) => {
-                block_archive::walk(&mut TarFiles::new(decoder), false, level, visitor)
+            Self::Directory(files) => {
+                block_archive::walk(&mut **files, true, level, resync, visitor)
             }
-            Self::Messages(decoder) => message_archive::walk(decoder, visitor),
+            Self::Tar(decoder) => {
+                let mut files = match resync {
+                    Some(_) => TarFiles::resyncing(decoder),
+                    None => TarFiles::new(decoder),
+                };
+                block_archive::walk(&mut files, false, level, resync, visitor)
+            }
+            Self::Messages(decoder) => message_archive::walk(decoder, resync.is_some(), visitor),
         };
         match result {
             Ok(()) | Err(VisitStop::EndedEarly) => Ok(()),

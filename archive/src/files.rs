@@ -115,6 +115,23 @@ pub(crate) fn has_stream(directory: &Path) -> bool {
     files.iter().any(|file| file.is_file()) || !layout.formats().is_empty()
 }
 
+/// Returns the account, if a directory is at `<account>/streams/<stream>`, and its own name.
+pub(crate) fn names_in_store(directory: &Path) -> (Option<String>, String) {
+    let path = directory
+        .canonicalize()
+        .unwrap_or_else(|_| directory.to_owned());
+    let mut names = path
+        .ancestors()
+        .filter_map(Path::file_name)
+        .map(|name| name.to_string_lossy().into_owned());
+    let stream = names.next().unwrap_or_default();
+    let account = names
+        .next()
+        .filter(|parent| parent == "streams")
+        .and_then(|_| names.next());
+    (account, stream)
+}
+
 /// Whether a file system, a storage appliance or a desktop created a file or directory, such as `lost+found` or
 /// `@eaDir`. Streams and consumers can have some of these names, so the content counts too.
 pub fn is_system_entry(path: &Path) -> bool {

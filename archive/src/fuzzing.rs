@@ -2,7 +2,9 @@
 
 use super::block_archive;
 use super::consumer_state;
+use super::resync::Resync;
 use super::stream_index::Index;
+use super::{Archive, ArchiveFormat};
 
 /// Reads the records of a block without checking their hashes.
 pub fn block(bytes: &[u8]) {
@@ -25,4 +27,22 @@ pub fn consumer(bytes: &[u8]) {
         let decoded = consumer_state::decode(&consumer_state::encode(&state), "fuzzed");
         assert_eq!(decoded.ok(), Some(state));
     }
+}
+
+/// Reads an archive as a salvage does, and returns its messages with ascending sequences.
+pub fn intact_messages(
+    bytes: Vec<u8>,
+    stream: &str,
+    format: ArchiveFormat,
+) -> Vec<crate::model::StoredMessage> {
+    let (stream, mut messages) = (Some(stream.to_owned()), Vec::new());
+    let archive = Archive::in_memory(bytes).resyncing(Resync { stream, format });
+    let _unsupported = archive.walk(&mut |item| {
+        if let crate::visitor::Item::Message(message) = item {
+            messages.push(message.to_stored());
+        }
+        Ok(())
+    });
+    assert!(messages.is_sorted_by(|one, next| one.sequence < next.sequence));
+    messages
 }

@@ -15,6 +15,11 @@ pub const CONSUMERS_FILE: &str = "lifeboat-consumers.json";
 /// rejects account backups that contain anything but streams.
 pub const ACCOUNT_FILE: &str = "lifeboat-account.json";
 
+/// What an account had when its backup began. Only an unfinished backup has this file.
+pub const START_FILE: &str = "lifeboat-start.json";
+/// The archive of an unfinished backup, while the server sends it.
+pub const RECEIVED_FILE: &str = "received.s2";
+
 /// The format of an archive.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]

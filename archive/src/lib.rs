@@ -22,6 +22,7 @@ mod consumer;
 mod consumer_state;
 mod cursor;
 mod defect;
+mod encryption;
 mod error;
 mod expiry;
 pub mod files;
@@ -34,6 +35,7 @@ mod message_archive;
 pub mod model;
 pub mod offline;
 mod read_callback;
+mod resync;
 mod scan;
 mod scanner;
 mod sequences;
@@ -50,10 +52,12 @@ pub use block_archive::{HeaderLength, header_lengths, payload_ranges};
 pub use compression::Compression;
 pub use consumer::{Consumer, ConsumerState, Pending, is_valid_name};
 pub use defect::{Defect, DefectKind, Defects, Level, Severity};
+pub use encryption::StoreKeys;
 pub use error::{ArchiveError, Result};
 pub use expiry::Expiry;
 pub use layout::{
     ACCOUNT_FILE, ArchiveFormat, BackupLayout, CONSUMERS_FILE, MANIFEST_FILE, METADATA_FILE,
+    RECEIVED_FILE, START_FILE,
 };
 pub use message::Message;
 pub use message_archive::MessageArchiveWriter;
@@ -61,7 +65,7 @@ pub use read_callback::ReadCallback;
 pub use scan::Scan;
 pub use sequences::Sequences;
 pub use stats::{MessageTotals, Stats};
-pub use stream_directory::{StreamDirectory, read_stream_directory};
+pub use stream_directory::{StreamDirectory, read_encrypted_directory, read_stream_directory};
 pub use stream_state::{StreamState, time_text};
 pub use supplement::Supplement;
 pub use visitor::{StreamMeta, VisitResult, VisitStop};

@@ -127,7 +127,7 @@ fn scan_all(
         subjects: SubjectCounts::default(),
         index: None,
     };
-    reader.walk(level, &mut |item| scanner.visit(item))?;
+    reader.walk(level, None, &mut |item| scanner.visit(item))?;
     Ok(scanner.finish(reader.bytes()))
 }
 
@@ -157,12 +157,6 @@ impl Scanner<'_> {
             self.compare_with_state(&state);
         }
         self.scan
-    }
-
-    /// Whether servers accept the index: they do if it was written together with the last block.
-    fn is_accepted(&self, index: &Index) -> bool {
-        self.blocks.keys().next_back() == Some(&index.last_block)
-            && (self.last_hash == index.last_hash || self.last_hash == [0; 8])
     }
 
     /// Reports headers and subjects that indicate a damaged length. The hashes of records do not cover lengths.
@@ -199,16 +193,16 @@ impl Scanner<'_> {
         self.scan.indexed_sequence = index.last_sequence.max(self.scan.last_sequence);
         self.scan.indexed_messages = Some(index.messages);
         self.check_blocks(index, present);
-        if !self.is_accepted(index) {
+        if !index.is_accepted(&self.blocks, self.last_hash) {
             let detail = "it was not written together with the last block, so servers rebuild it from the blocks";
             self.report(DefectKind::IndexMismatch.at(PLACE, detail));
             if !self.scan.is_store {
-                self.scan.removed_later = self.not_in_index(index, live);
+                self.scan.removed_later = index.not_contained(&self.blocks, live);
             }
             return;
         }
         self.scan.is_exact = true;
-        *live -= self.not_in_index(index, live);
+        *live -= index.not_contained(&self.blocks, live);
         let (found, counted) = (live.len(), index.messages);
         if found < counted {
             let detail = format!(
@@ -227,17 +221,6 @@ impl Scanner<'_> {
         self.scan.last_sequence = self.scan.last_sequence.max(index.last_sequence);
     }
 
-    fn not_in_index(&self, index: &Index, live: &Sequences) -> Sequences {
-        let mut ends = self.blocks.iter().peekable();
-        let mut missing = live.clone();
-        missing.retain(|sequence| {
-            while ends.next_if(|(_, last)| **last < sequence).is_some() {}
-            let block = ends.peek().map_or(0, |(number, _)| **number);
-            !index.contains(block, sequence)
-        });
-        missing
-    }
-
     /// Reports blocks that are missing or contain fewer messages than the index counts.
     ///
     /// An index that servers accept describes all blocks. Any other index describes only some of them reliably. In
@@ -245,7 +228,7 @@ impl Scanner<'_> {
     /// is older: blocks may have been deleted since, but the last block is only deleted after a later one exists.
     fn check_blocks(&mut self, index: &Index, present: &Sequences) {
         let newest = self.blocks.keys().next_back().copied().unwrap_or(0);
-        let is_accepted = self.is_accepted(index);
+        let is_accepted = index.is_accepted(&self.blocks, self.last_hash);
         for (number, block) in &index.blocks {
             let place = format!("block {number}");
             let is_described = is_accepted
@@ -319,6 +302,7 @@ impl Scanner<'_> {
             Item::BlockEnd(last_hash) => self.last_hash = last_hash,
             Item::Index(index) => self.index = Some(index),
             Item::Consumer(consumer) => return self.add_consumer(consumer),
+            Item::Lost(_) => {}
         }
         Ok(())
     }

@@ -49,9 +49,13 @@ impl SubjectCounts {
         if subject.is_empty() || subject.contains(&0x7f) {
             return;
         }
-        let mut hasher = DefaultHasher::new();
-        hasher.write(subject);
-        let term = hasher.finish().wrapping_mul(messages);
+        let term = subject_hash(subject).wrapping_mul(messages);
         self.0 = self.0.wrapping_add(term);
     }
+}
+
+pub(super) fn subject_hash(subject: &[u8]) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    hasher.write(subject);
+    hasher.finish()
 }

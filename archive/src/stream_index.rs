@@ -14,6 +14,8 @@ pub(crate) struct Index {
     pub(crate) first_sequence: u64,
     pub(crate) last_sequence: u64,
     pub(crate) subjects: SubjectCounts,
+    /// The hashes of its subjects, in ascending order. Empty unless they were requested and are not too many.
+    pub(crate) subject_hashes: Vec<u64>,
     /// The hash of the last record of the last block.
     pub(crate) last_hash: [u8; HASH_BYTES],
     pub(crate) last_block: u64,

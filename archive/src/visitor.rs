@@ -40,6 +40,18 @@ pub(super) enum Item<'a> {
     /// The index of a block archive.
     Index(Index),
     Consumer(Consumer),
+    /// Damage has destroyed a part, or made it unreliable. A defect describes it.
+    Lost(LostPart),
+}
+
+/// A part of an archive that can't be used.
+pub(super) enum LostPart {
+    /// Any number of records or entries at this position.
+    Records,
+    /// The stream's configuration.
+    Config,
+    ConsumerConfig(String),
+    ConsumerState(String),
 }
 
 /// Receives the contents of an archive. An error stops the reading.

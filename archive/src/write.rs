@@ -140,7 +140,7 @@ pub fn copy_blocks(stream: Stream<'_>, directory: &Path) -> Result<()> {
     let mut reader = stream.source.open_reader(Level::Checksums)?;
     let mut tar;
     let files: &mut dyn BlockFiles = match &mut reader {
-        ArchiveReader::Directory(files) => files,
+        ArchiveReader::Directory(files) => &mut **files,
         ArchiveReader::Tar(decoder) => {
             tar = TarFiles::new(decoder);
             &mut tar

@@ -6,7 +6,7 @@
 
 use std::borrow::Cow;
 
-use super::super::compression::decode_all;
+use super::super::compression::{decode_all, decode_intact};
 use super::super::cursor::Cursor;
 use super::super::defect::{Defect, DefectKind};
 
@@ -40,4 +40,14 @@ pub(super) fn decompress<'a>(content: &'a [u8], place: &str) -> Result<Cow<'a, [
     };
     records.extend(hash);
     Ok(Cow::Owned(records))
+}
+
+/// Returns what remains of a block that may be compressed and is damaged, or nothing if it has no intact frame and does not
+/// begin like a compressed block.
+pub(super) fn decompress_intact(content: &[u8]) -> Option<Vec<u8>> {
+    let (frames, hash) = content.split_last_chunk::<HASH_BYTES>()?;
+    let max_bytes = usize::try_from(MAX_BLOCK_BYTES).unwrap_or(usize::MAX);
+    let (mut records, has_frames) = decode_intact(frames, max_bytes);
+    records.extend(hash);
+    (has_frames || content.starts_with(MAGIC)).then_some(records)
 }

@@ -1,13 +1,16 @@
 //! Reads the files of a stream's directory, in the same order as in a server's tar.
 
 use std::collections::VecDeque;
-use std::io::Read as _;
+use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
 use super::super::defect::{Defect, DefectKind};
+use super::super::encryption::StoreKeys;
 use super::super::error::{ArchiveError, Result};
 use super::super::read_callback::ReadCallback;
+use super::super::resync::{SkippingReader, is_medium_error};
 use super::MAX_FILE_BYTES;
+use super::decrypt::Decryptor;
 use super::files::{BlockFiles, FileName, too_large};
 use crate::files;
 
@@ -17,20 +20,31 @@ pub(crate) struct DirectoryFiles {
     defects: Vec<Defect>,
     bytes: u64,
     on_read: Option<ReadCallback>,
+    /// Whether unreadable parts of the disk are damage instead of errors.
+    resyncs: bool,
+    decryptor: Option<Decryptor>,
 }
 
 impl DirectoryFiles {
     /// Lists the files of a directory. Links are not followed.
-    pub(crate) fn open(root: &Path, on_read: Option<ReadCallback>) -> Result<Self> {
+    pub(crate) fn open(
+        root: &Path,
+        on_read: Option<ReadCallback>,
+        keys: &StoreKeys,
+        resyncs: bool,
+    ) -> Result<Self> {
         let mut directory = Self {
             root: root.to_owned(),
             files: VecDeque::new(),
             defects: Vec::new(),
             bytes: 0,
             on_read,
+            resyncs,
+            decryptor: Decryptor::open(root, keys, resyncs)?,
         };
         let mut files = Vec::new();
         directory.list("", &mut files)?;
+        files.retain(|(name, _)| *name != FileName::Key);
         files.sort_by_cached_key(|(name, path)| (order(name), path.clone()));
         directory.files = files.into();
         Ok(directory)
@@ -43,7 +57,14 @@ impl DirectoryFiles {
     fn list(&mut self, parent: &str, files: &mut Vec<(FileName, String)>) -> Result<()> {
         let directory = self.root.join(parent);
         let failed = || ArchiveError::io(format!("reading {}", directory.display()));
-        for entry in files::list(&directory).map_err(failed())? {
+        let entries = match files::list(&directory) {
+            Err(error) if self.resyncs && is_medium_error(&error) => {
+                self.add_unreadable(parent, &error);
+                return Ok(());
+            }
+            entries => entries.map_err(failed())?,
+        };
+        for entry in entries {
             if files::is_system_entry(&entry.path()) {
                 continue;
             }
@@ -76,6 +97,29 @@ impl DirectoryFiles {
         }
         Ok(())
     }
+
+    fn add_unreadable(&mut self, path: &str, error: &dyn std::fmt::Display) {
+        let detail = format!("it can't be read: {error}");
+        self.defects
+            .push(DefectKind::Entry.at(format!("`{path}`"), detail));
+    }
+
+    fn read(&mut self, path: &str, content: &mut Vec<u8>) -> io::Result<usize> {
+        content.clear();
+        let file = files::open(&self.root.join(path))?;
+        if !self.resyncs {
+            return file.take(MAX_FILE_BYTES + 1).read_to_end(content);
+        }
+        let mut file = SkippingReader::of_file(file)?;
+        let read = file
+            .by_ref()
+            .take(MAX_FILE_BYTES + 1)
+            .read_to_end(content)?;
+        if let Some(error) = file.first_error() {
+            self.add_unreadable(path, error);
+        }
+        Ok(read)
+    }
 }
 
 impl BlockFiles for DirectoryFiles {
@@ -83,20 +127,31 @@ impl BlockFiles for DirectoryFiles {
         while let Some((name, path)) = self.files.pop_front() {
             let full_path = self.root.join(&path);
             let failed = || ArchiveError::io(format!("reading {}", full_path.display()));
-            let file = files::open(&full_path).map_err(failed())?;
-            content.clear();
-            let read = file
-                .take(MAX_FILE_BYTES + 1)
-                .read_to_end(content)
-                .map_err(failed())?;
+            let read = match self.read(&path, content) {
+                Err(error) if self.resyncs && is_medium_error(&error) => {
+                    self.add_unreadable(&path, &error);
+                    continue;
+                }
+                read => read.map_err(failed())?,
+            };
             self.bytes += read as u64;
             if let Some(on_read) = &self.on_read {
                 on_read(read as u64).map_err(failed())?;
             }
-            if read as u64 <= MAX_FILE_BYTES {
-                return Ok(Some((name, path)));
+            if read as u64 > MAX_FILE_BYTES {
+                self.defects.push(too_large(&path));
+                continue;
             }
-            self.defects.push(too_large(&path));
+            let decrypted = self
+                .decryptor
+                .as_mut()
+                .map(|one| one.decrypt(&name, content));
+            if decrypted == Some(false) {
+                let detail = "it can't be decrypted, because it or its key file is damaged";
+                self.defects
+                    .push(DefectKind::Metadata.at(format!("`{path}`"), detail));
+            }
+            return Ok(Some((name, path)));
         }
         Ok(None)
     }
@@ -109,12 +164,11 @@ impl BlockFiles for DirectoryFiles {
 /// Returns the sort key of a file. It gives the files the order of a server's tar, with the blocks by number.
 fn order(name: &FileName) -> (u8, u64) {
     match name {
-        // An encrypted store is rejected before its blocks are read.
-        FileName::Meta | FileName::Key => (0, 0),
+        FileName::Meta => (0, 0),
         FileName::MetaSum => (1, 0),
         FileName::Block(number) => (2, *number),
         FileName::Index => (3, 0),
         FileName::ConsumerMeta(_) | FileName::ConsumerSum(_) | FileName::ConsumerState(_) => (4, 0),
-        FileName::Errors | FileName::Other => (5, 0),
+        FileName::Errors | FileName::Key | FileName::Fragment | FileName::Other => (5, 0),
     }
 }

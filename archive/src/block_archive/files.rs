@@ -13,6 +13,8 @@ pub(crate) enum FileName {
     MetaSum,
     /// `msgs/<N>.blk`: a block with records.
     Block(u64),
+    /// Bytes of a damaged tar that belong to no readable header.
+    Fragment,
     /// `msgs/index.db`: the index of all blocks.
     Index,
     /// `obs/<consumer>/meta.inf`: the configuration of a consumer.

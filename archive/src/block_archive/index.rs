@@ -14,7 +14,7 @@ use super::super::cursor::Cursor;
 use super::super::defect::{Defect, DefectKind};
 use super::super::message::MAX_SEQUENCE;
 use super::super::sequences::Sequences;
-use super::super::stats::SubjectCounts;
+use super::super::stats::{SubjectCounts, subject_hash};
 use super::super::stream_index::{HASH_BYTES, Index, IndexedBlock};
 use super::hash::HashKey;
 
@@ -28,13 +28,24 @@ const TTLS_VERSION: u8 = 2;
 const SCHEDULES_VERSION: u8 = 3;
 /// The first version in which every subject has a last block. Before, only subjects with several messages had one.
 const LAST_BLOCK_VERSION: u8 = 4;
+/// The most subjects whose hashes are kept, which take 16 MiB.
+const MAX_LISTED_SUBJECTS: u64 = 2 << 20;
 
 impl Index {
-    /// Decodes an index. With the name of the stream, its hash is also checked. If only the hash is wrong, the
-    /// index is returned together with the defect.
+    #[cfg(any(test, fuzzing))]
     pub(crate) fn decode(
         bytes: &[u8],
         stream: Option<&str>,
+    ) -> Result<(Self, Option<Defect>), Defect> {
+        Self::decode_with(bytes, stream, false)
+    }
+
+    /// Decodes an index. With the name of the stream, its hash is also checked. If only the hash is wrong, the
+    /// index is returned together with the defect.
+    pub(crate) fn decode_with(
+        bytes: &[u8],
+        stream: Option<&str>,
+        lists_subjects: bool,
     ) -> Result<(Self, Option<Defect>), Defect> {
         let Some((body, hash)) = bytes.split_last_chunk::<HASH_BYTES>() else {
             return Err(DefectKind::Truncated.at(PLACE, "truncated"));
@@ -51,11 +62,38 @@ impl Index {
             return Err(DefectKind::Metadata.at(PLACE, detail));
         }
         let mut cursor = Cursor::new(rest);
-        match read(&mut cursor, *version) {
+        match read(&mut cursor, *version, lists_subjects) {
             Some(index) if cursor.is_empty() => Ok((index, defect)),
             Some(_) => Err(DefectKind::TrailingData.at(PLACE, "data follows the end")),
             None => Err(DefectKind::Truncated.at(PLACE, "truncated or inconsistent")),
         }
+    }
+
+    /// Whether servers accept the index: they do if it was written together with the last block. `blocks` has the last
+    /// sequence of each block, and `last_hash` is that of the last record.
+    pub(crate) fn is_accepted(
+        &self,
+        blocks: &BTreeMap<u64, u64>,
+        last_hash: [u8; HASH_BYTES],
+    ) -> bool {
+        blocks.keys().next_back() == Some(&self.last_block)
+            && (last_hash == self.last_hash || last_hash == [0; HASH_BYTES])
+    }
+
+    /// Returns the messages of these blocks that the index does not contain.
+    pub(crate) fn not_contained(
+        &self,
+        blocks: &BTreeMap<u64, u64>,
+        messages: &Sequences,
+    ) -> Sequences {
+        let mut ends = blocks.iter().peekable();
+        let mut missing = messages.clone();
+        missing.retain(|sequence| {
+            while ends.next_if(|(_, last)| **last < sequence).is_some() {}
+            let block = ends.peek().map_or(0, |(number, _)| **number);
+            !self.contains(block, sequence)
+        });
+        missing
     }
 
     /// Whether the index contains a message of a block. Messages that are newer than the index count as contained.
@@ -92,7 +130,7 @@ impl IndexedBlock {
     }
 }
 
-fn read(cursor: &mut Cursor<'_>, version: u8) -> Option<Index> {
+fn read(cursor: &mut Cursor<'_>, version: u8, lists_subjects: bool) -> Option<Index> {
     let messages = cursor.uvarint()?;
     let _bytes = cursor.uvarint()?;
     let first_sequence = cursor.uvarint()?;
@@ -101,7 +139,7 @@ fn read(cursor: &mut Cursor<'_>, version: u8) -> Option<Index> {
         .uvarint()
         .filter(|sequence| *sequence <= MAX_SEQUENCE)?;
     let _last_time = cursor.varint()?;
-    let subjects = read_subjects(cursor, version)?;
+    let (subjects, subject_hashes) = read_subjects(cursor, version, lists_subjects)?;
     let mut blocks = BTreeMap::new();
     for _ in 0..cursor.uvarint()? {
         let (number, block) = read_block(cursor, version)?;
@@ -114,15 +152,21 @@ fn read(cursor: &mut Cursor<'_>, version: u8) -> Option<Index> {
         first_sequence,
         last_sequence,
         subjects,
+        subject_hashes,
         last_block: cursor.uvarint()?,
         last_hash: cursor.bytes(HASH_BYTES)?.try_into().ok()?,
         blocks,
     })
 }
 
-fn read_subjects(cursor: &mut Cursor<'_>, version: u8) -> Option<SubjectCounts> {
-    let mut subjects = SubjectCounts::default();
-    for _ in 0..cursor.uvarint()? {
+fn read_subjects(
+    cursor: &mut Cursor<'_>,
+    version: u8,
+    lists: bool,
+) -> Option<(SubjectCounts, Vec<u64>)> {
+    let (mut subjects, mut hashes) = (SubjectCounts::default(), Vec::new());
+    let count = cursor.uvarint()?;
+    for _ in 0..count {
         let length = usize::try_from(cursor.uvarint()?).ok()?;
         if length == 0 {
             continue;
@@ -134,8 +178,12 @@ fn read_subjects(cursor: &mut Cursor<'_>, version: u8) -> Option<SubjectCounts> 
             let _last_block = cursor.uvarint()?;
         }
         subjects.add(subject, total);
+        if lists && count <= MAX_LISTED_SUBJECTS {
+            hashes.push(subject_hash(subject));
+        }
     }
-    Some(subjects)
+    hashes.sort_unstable();
+    Some((subjects, hashes))
 }
 
 fn read_block(cursor: &mut Cursor<'_>, version: u8) -> Option<(u64, IndexedBlock)> {

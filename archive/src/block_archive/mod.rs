@@ -1,6 +1,7 @@
 //! The block archive: the files of a stream's directory, in a tar or on disk.
 
 mod compressed;
+mod decrypt;
 mod directory;
 mod files;
 mod hash;
@@ -8,13 +9,16 @@ mod index;
 mod index_write;
 mod offsets;
 mod record;
+mod record_resync;
 mod tar_read;
 mod walk;
 mod write;
 
+pub(super) use decrypt::check_keys;
 pub(super) use directory::DirectoryFiles;
 pub(super) use files::{BlockFiles, FileName};
 pub use offsets::{HeaderLength, header_lengths, payload_ranges};
+pub(super) use record::MAX_RECORD_BYTES;
 pub(super) use tar_read::TarFiles;
 pub(super) use walk::walk;
 pub(super) use write::{BlockWriter, FileSink, SOURCE_INDEX_KEY, append_file, create_file};

@@ -20,12 +20,12 @@ use super::super::defect::{Defect, DefectKind};
 use super::super::message::{Message, RECORD_BYTES};
 use super::hash::HashKey;
 
-const HAS_HEADERS: u32 = 1 << 31;
-const ERASED: u64 = 1 << 63;
-const TOMBSTONE: u64 = 1 << 62;
+pub(super) const HAS_HEADERS: u32 = 1 << 31;
+pub(super) const ERASED: u64 = 1 << 63;
+pub(super) const TOMBSTONE: u64 = 1 << 62;
 /// Maximum size of a record. Servers have the same limit (`rlBadThresh`).
-pub(super) const MAX_RECORD_BYTES: usize = 32 << 20;
-const HASH_BYTES: usize = 8;
+pub(crate) const MAX_RECORD_BYTES: usize = 32 << 20;
+pub(super) const HASH_BYTES: usize = 8;
 /// Position of sequence and time in a record.
 const STAMP: Range<usize> = 4..20;
 
@@ -80,27 +80,36 @@ impl<'a> Records<'a> {
         let (record, rest) = rest.split_at_checked(length).ok_or_else(truncated)?;
         // The next record can be read even if this one is damaged.
         self.rest = rest;
-        let (body, hash) = record.split_at(length - HASH_BYTES);
-        self.last_hash.copy_from_slice(hash);
-        let Some(message) = split_fields(body, has_headers) else {
-            return Err(
-                DefectKind::Record.at(self.place, "the lengths in a record exceed its size")
-            );
-        };
-        let sequence = message.sequence & !(ERASED | TOMBSTONE);
-        let has_wrong_hash = |key| hash_fields(key, &body[STAMP], &message) != hash;
-        if self.key.is_some_and(has_wrong_hash) {
-            let detail = format!("the hash of sequence {sequence} does not match");
-            return Err(DefectKind::RecordChecksum.at(self.place, detail));
-        }
-        Ok(if message.sequence & TOMBSTONE != 0 {
-            Record::Tombstone(sequence)
-        } else if message.sequence & ERASED != 0 {
-            Record::Erased(sequence)
-        } else {
-            Record::Message(message)
-        })
+        self.last_hash
+            .copy_from_slice(&record[length - HASH_BYTES..]);
+        decode(record, has_headers, self.key, self.place)
     }
+}
+
+/// Decodes one record of at least [`RECORD_BYTES`], without looking at its length field.
+pub(super) fn decode<'a>(
+    record: &'a [u8],
+    has_headers: bool,
+    key: Option<HashKey>,
+    place: &str,
+) -> Result<Record<'a>, Defect> {
+    let (body, hash) = record.split_at(record.len() - HASH_BYTES);
+    let Some(message) = split_fields(body, has_headers) else {
+        return Err(DefectKind::Record.at(place, "the lengths in a record exceed its size"));
+    };
+    let sequence = message.sequence & !(ERASED | TOMBSTONE);
+    let has_wrong_hash = |key| hash_fields(key, &body[STAMP], &message) != hash;
+    if key.is_some_and(has_wrong_hash) {
+        let detail = format!("the hash of sequence {sequence} does not match");
+        return Err(DefectKind::RecordChecksum.at(place, detail));
+    }
+    Ok(if message.sequence & TOMBSTONE != 0 {
+        Record::Tombstone(sequence)
+    } else if message.sequence & ERASED != 0 {
+        Record::Erased(sequence)
+    } else {
+        Record::Message(message)
+    })
 }
 
 impl<'a> Iterator for Records<'a> {

@@ -12,35 +12,37 @@ use serde_json::{Map, Value};
 use super::super::consumer::{Consumer, ConsumerMemory, ConsumerState, is_valid_name};
 use super::super::consumer_state;
 use super::super::defect::{Defect, DefectKind, Level};
-use super::super::error::ArchiveError;
+use super::super::resync::{Resync, Stamp};
 use super::super::stream_index::Index;
-use super::super::visitor::{Item, StreamMeta, VisitResult, Visitor};
+use super::super::visitor::{Item, LostPart, StreamMeta, VisitResult, VisitStop, Visitor};
 use super::compressed;
 use super::files::{BlockFiles, FileName};
 use super::hash::HashKey;
 use super::record::{Record, Records};
+use super::record_resync::{IntactRecords, find_block, intact_content};
 
 /// Maximum length of the server error that is included in a defect.
 const MAX_ERROR_BYTES: usize = 500;
 
-/// Reads all files. Unlike a backup, a server's store can also contain keys and files that servers derive from the
-/// blocks.
+/// Reads all files. Unlike a backup, a server's store can also contain files that servers derive from the blocks.
 pub(crate) fn walk(
     files: &mut dyn BlockFiles,
     is_store: bool,
     level: Level,
+    resync: Option<&Resync>,
     visitor: &mut Visitor<'_>,
 ) -> VisitResult {
     let mut walk = Walk {
         visitor,
         verify: level >= Level::Checksums,
         is_store,
-        stream: None,
+        resyncs: resync.is_some(),
+        stream: resync.and_then(|resync| resync.stream.clone()),
         sum: String::new(),
         has_sum: false,
         paths: BTreeSet::new(),
         last_block: None,
-        last_sequence: 0,
+        last: Stamp::default(),
         has_index: false,
         consumer: None,
         consumer_memory: ConsumerMemory::default(),
@@ -63,6 +65,7 @@ struct Walk<'a> {
     /// Whether to verify checksums.
     verify: bool,
     is_store: bool,
+    resyncs: bool,
     stream: Option<String>,
     /// The expected content of `meta.sum`.
     sum: String,
@@ -70,7 +73,8 @@ struct Walk<'a> {
     /// Paths of the previous files, to detect duplicates.
     paths: BTreeSet<String>,
     last_block: Option<u64>,
-    last_sequence: u64,
+    /// The last record with a sequence of its own.
+    last: Stamp,
     has_index: bool,
     consumer: Option<UnfinishedConsumer>,
     consumer_memory: ConsumerMemory,
@@ -90,9 +94,17 @@ impl Walk<'_> {
         (self.visitor)(Item::Defect(defect))
     }
 
+    fn report_loss(&mut self, defect: Defect, part: LostPart) -> VisitResult {
+        self.report(defect)?;
+        (self.visitor)(Item::Lost(part))
+    }
+
     fn file(&mut self, name: FileName, path: &str, content: &[u8]) -> VisitResult {
         // Files that do not belong in a backup are ignored or reported below.
-        let is_expected = !matches!(name, FileName::Errors | FileName::Key | FileName::Other);
+        let is_expected = !matches!(
+            name,
+            FileName::Errors | FileName::Key | FileName::Fragment | FileName::Other
+        );
         if is_expected && !self.paths.insert(path.to_owned()) {
             return self.report(DefectKind::Duplicate.at(path, "the archive contains it twice"));
         }
@@ -100,10 +112,11 @@ impl Walk<'_> {
             FileName::Meta => self.meta(content),
             FileName::MetaSum => {
                 self.has_sum = true;
-                let is_valid = self.stream.is_none() || content == self.sum.as_bytes();
-                self.check_sum("meta.sum", is_valid)
+                let is_valid = self.sum.is_empty() || content == self.sum.as_bytes();
+                self.check_sum("meta.sum", is_valid, LostPart::Config)
             }
             FileName::Block(number) => self.block(number, content),
+            FileName::Fragment => self.fragment(content),
             FileName::Index => self.index(content),
             FileName::ConsumerMeta(consumer) => self.consumer_meta(consumer, content),
             FileName::ConsumerSum(consumer) => self.consumer_sum(&consumer, content),
@@ -114,10 +127,6 @@ impl Walk<'_> {
                 self.report(DefectKind::ServerError.at(path, detail))
             }
             FileName::Other if self.is_store => Ok(()),
-            FileName::Key if self.is_store => {
-                let detail = "it is encrypted at rest, and only its server has the key";
-                Err(ArchiveError::unsupported("this store", detail).into())
-            }
             FileName::Key | FileName::Other => {
                 let detail = "servers do not write this file";
                 self.report(DefectKind::UnexpectedFile.at(path, detail))
@@ -140,7 +149,7 @@ impl Walk<'_> {
             self.report(DefectKind::Metadata.at(PLACE, detail))?;
         }
         self.sum = HashKey::of_stream(&name).sum(content);
-        self.stream = Some(name.clone());
+        self.stream.get_or_insert_with(|| name.clone());
         (self.visitor)(Item::Stream(StreamMeta {
             name,
             config,
@@ -148,12 +157,12 @@ impl Walk<'_> {
         }))
     }
 
-    fn check_sum(&mut self, place: &str, is_valid: bool) -> VisitResult {
+    fn check_sum(&mut self, place: &str, is_valid: bool, part: LostPart) -> VisitResult {
         if is_valid || !self.verify {
             return Ok(());
         }
         let detail = "the checksum of meta.inf does not match";
-        self.report(DefectKind::MetadataChecksum.at(place, detail))
+        self.report_loss(DefectKind::MetadataChecksum.at(place, detail), part)
     }
 
     fn block(&mut self, number: u64, content: &[u8]) -> VisitResult {
@@ -167,39 +176,90 @@ impl Walk<'_> {
             return self.report(DefectKind::Metadata.at(place, "no readable meta.inf precedes it"));
         };
         let key = self.verify.then(|| HashKey::of_block(stream, number));
+        if let Some(key) = key.filter(|_| self.resyncs) {
+            let (content, defect) = intact_content(content, &place, key);
+            defect.map_or(Ok(()), |defect| self.report(defect))?;
+            let rest = self.intact_records(&content, &place, key)?;
+            return if self.is_store || rest.is_empty() {
+                Ok(())
+            } else {
+                self.fragment(rest)
+            };
+        }
         let content = match compressed::decompress(content, &place) {
             Ok(content) => content,
             Err(defect) => return self.report(defect),
         };
         let mut records = Records::new(&content, &place, key);
         for record in records.by_ref() {
-            let item = match record {
-                Ok(Record::Message(message)) => {
-                    let (sequence, last) = (message.sequence, self.last_sequence);
-                    if sequence <= last {
-                        let detail = format!("sequence {sequence} follows sequence {last}");
-                        self.report(DefectKind::SequenceOrder.at(&place, detail))?;
-                        continue;
-                    }
-                    self.last_sequence = sequence;
-                    Item::Message(message)
-                }
-                Ok(Record::Erased(sequence)) => {
-                    self.last_sequence = self.last_sequence.max(sequence);
-                    Item::Erased(sequence)
-                }
-                Ok(Record::Tombstone(sequence)) => Item::Tombstone(sequence),
-                Err(defect) => Item::Defect(defect),
-            };
-            (self.visitor)(item)?;
+            self.record(record, &place)?;
         }
         (self.visitor)(Item::BlockEnd(records.last_hash()))
+    }
+
+    /// Reads the intact records of a block. Returns the bytes after the last one.
+    fn intact_records<'b>(
+        &mut self,
+        content: &'b [u8],
+        place: &str,
+        key: HashKey,
+    ) -> Result<&'b [u8], VisitStop> {
+        let mut records = IntactRecords::new(content, place, key, self.last);
+        for record in records.by_ref() {
+            self.record(record, place)?;
+        }
+        let last_hash = content.last_chunk().copied().unwrap_or_default();
+        (self.visitor)(Item::BlockEnd(last_hash))?;
+        Ok(&content[records.intact_end()..])
+    }
+
+    /// Reads the blocks whose headers a tar has lost. Their hashes show their numbers.
+    fn fragment(&mut self, mut rest: &[u8]) -> VisitResult {
+        (self.visitor)(Item::Lost(LostPart::Records))?;
+        let stream = self.stream.clone().unwrap_or_default();
+        while let Some(number) = find_block(rest, &stream, self.last_block) {
+            if self.last_block.replace(number) != Some(number) {
+                (self.visitor)(Item::Block(number))?;
+            }
+            let (place, key) = (
+                format!("block {number}"),
+                HashKey::of_block(&stream, number),
+            );
+            let next = self.intact_records(rest, &place, key)?;
+            if std::mem::replace(&mut rest, next).len() == next.len() {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    fn record(&mut self, record: Result<Record<'_>, Defect>, place: &str) -> VisitResult {
+        let item = match record {
+            Ok(Record::Message(message)) => {
+                let (sequence, last) = (message.sequence, self.last.sequence);
+                if sequence <= last {
+                    let detail = format!("sequence {sequence} follows sequence {last}");
+                    let defect = DefectKind::SequenceOrder.at(place, detail);
+                    return self.report_loss(defect, LostPart::Records);
+                }
+                self.last = Stamp::of(&message);
+                Item::Message(message)
+            }
+            Ok(Record::Erased(sequence)) => {
+                self.last.sequence = self.last.sequence.max(sequence);
+                Item::Erased(sequence)
+            }
+            Ok(Record::Tombstone(sequence)) => Item::Tombstone(sequence),
+            Err(defect) => return self.report_loss(defect, LostPart::Records),
+        };
+        (self.visitor)(item)
     }
 
     fn index(&mut self, content: &[u8]) -> VisitResult {
         self.has_index = true;
         let stream = self.stream.as_deref().filter(|_| self.verify);
-        match Index::decode(content, stream) {
+        match Index::decode_with(content, stream, self.resyncs) {
+            Ok((_, Some(defect))) if self.resyncs => self.report(defect),
             Ok((index, defect)) => {
                 defect.map_or(Ok(()), |defect| self.report(defect))?;
                 (self.visitor)(Item::Index(index))
@@ -218,7 +278,8 @@ impl Walk<'_> {
         let (config, created) = match parse_metadata(content) {
             Ok(metadata) => metadata,
             Err(error) => {
-                return self.report(DefectKind::Metadata.at(place, format!("meta.inf: {error}")));
+                let defect = DefectKind::Metadata.at(place, format!("meta.inf: {error}"));
+                return self.report_loss(defect, LostPart::ConsumerConfig(name));
             }
         };
         let stream = self.stream.as_deref().unwrap_or_default();
@@ -247,13 +308,14 @@ impl Walk<'_> {
     }
 
     fn consumer_sum(&mut self, name: &str, content: &[u8]) -> VisitResult {
+        let part = LostPart::ConsumerConfig(name.to_owned());
         let unfinished = match self.unfinished(name) {
             Ok(unfinished) => unfinished,
-            Err(defect) => return self.report(defect),
+            Err(defect) => return self.report_loss(defect, part),
         };
         unfinished.has_sum = true;
         let is_valid = content == unfinished.sum.as_bytes();
-        self.check_sum(&format!("consumer {name}"), is_valid)
+        self.check_sum(&format!("consumer {name}"), is_valid, part)
     }
 
     fn consumer_state(&mut self, name: &str, content: &[u8]) -> VisitResult {
@@ -265,7 +327,7 @@ impl Walk<'_> {
         });
         match decoded {
             Ok(()) => Ok(self.consumer_memory.add(content.len())?),
-            Err(defect) => self.report(defect),
+            Err(defect) => self.report_loss(defect, LostPart::ConsumerState(name.to_owned())),
         }
     }
 
@@ -273,24 +335,34 @@ impl Walk<'_> {
         let Some(unfinished) = self.consumer.take() else {
             return Ok(());
         };
-        let place = format!("consumer {}", unfinished.consumer.name);
+        let name = &unfinished.consumer.name;
+        let place = format!("consumer {name}");
         if !unfinished.has_sum {
             let detail = "its meta.sum is missing, so servers do not restore it";
-            self.report(DefectKind::Metadata.at(&place, detail))?;
+            self.report_loss(
+                DefectKind::Metadata.at(&place, detail),
+                LostPart::ConsumerConfig(name.clone()),
+            )?;
         }
         if !unfinished.has_state {
             let detail = "its state (o.dat) is missing, so it starts over after a restore";
-            self.report(DefectKind::NoConsumerState.at(place, detail))?;
+            self.report_loss(
+                DefectKind::NoConsumerState.at(place, detail),
+                LostPart::ConsumerState(name.clone()),
+            )?;
         }
         (self.visitor)(Item::Consumer(unfinished.consumer))
     }
 
     fn end(&mut self) -> VisitResult {
         self.finish_consumer()?;
-        if self.stream.is_none() {
+        if self.sum.is_empty() {
             self.report(DefectKind::Metadata.at("the stream", "it has no readable meta.inf"))?;
         } else if !self.has_sum {
-            self.report(DefectKind::Metadata.at("the stream", "its meta.sum is missing"))?;
+            self.report_loss(
+                DefectKind::Metadata.at("the stream", "its meta.sum is missing"),
+                LostPart::Config,
+            )?;
         }
         if !self.has_index {
             let detail = "it is missing, so servers rebuild it from the blocks";

@@ -10,15 +10,15 @@ use std::io::{self, Read};
 use super::super::defect::{Defect, DefectKind};
 use super::Chunk;
 
-const IDENTIFIER: u8 = 0xff;
+pub(super) const IDENTIFIER: u8 = 0xff;
 /// Content of the identifier: S2, or Snappy, which S2 extends.
 const NAMES: [&[u8]; 2] = [b"S2sTwO", b"sNaPpY"];
-const COMPRESSED: u8 = 0;
-const UNCOMPRESSED: u8 = 1;
+pub(super) const COMPRESSED: u8 = 0;
+pub(super) const UNCOMPRESSED: u8 = 1;
 const HEADER_BYTES: u64 = 4;
-const CRC_BYTES: usize = 4;
+pub(super) const CRC_BYTES: usize = 4;
 /// Maximum size of a frame's decoded data according to the S2 format.
-const MAX_DATA_BYTES: usize = 4 << 20;
+pub(super) const MAX_DATA_BYTES: usize = 4 << 20;
 
 /// Returns the checksum of a frame's decoded data, masked as in Snappy's framing format.
 pub(super) fn checksum(data: &[u8]) -> u32 {
@@ -28,10 +28,10 @@ pub(super) fn checksum(data: &[u8]) -> u32 {
 }
 
 pub(super) struct Frames<R> {
-    input: R,
+    pub(super) input: R,
     verify: bool,
-    number: u64,
-    offset: u64,
+    pub(super) number: u64,
+    pub(super) offset: u64,
     content: Vec<u8>,
 }
 
@@ -46,15 +46,15 @@ impl<R: Read> Frames<R> {
         }
     }
 
-    fn defect(&self, kind: DefectKind, detail: &str) -> Defect {
+    pub(super) fn defect(&self, kind: DefectKind, detail: &str) -> Defect {
         let place = format!("frame {} at byte {}", self.number, self.offset);
         kind.at(place, detail)
     }
 
     fn truncated(&self, detail: &str) -> Chunk {
         Chunk {
-            bytes: Vec::new(),
             defects: vec![self.defect(DefectKind::Truncated, detail)],
+            ..Chunk::default()
         }
     }
 
@@ -117,7 +117,7 @@ impl<R: Read> Frames<R> {
 
 /// Decodes the data of a frame. If this fails but the decoded size is known, the error contains that many zeros,
 /// so that the following content keeps its position.
-fn decode_data(kind: u8, data: &[u8]) -> Result<Vec<u8>, Vec<u8>> {
+pub(super) fn decode_data(kind: u8, data: &[u8]) -> Result<Vec<u8>, Vec<u8>> {
     let length = match kind {
         UNCOMPRESSED => data.len(),
         _ => minlz::s2::decode_len(data).map_or(usize::MAX, |(length, _)| length),

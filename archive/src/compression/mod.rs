@@ -5,6 +5,7 @@
 
 mod frames;
 mod gzip;
+mod resync;
 mod write;
 
 use std::io::{self, BufReader, Read};
@@ -18,11 +19,14 @@ use super::error::{ArchiveError, Result};
 use super::read_callback::ReadCallback;
 
 pub(super) use frames::decode_all;
+pub(super) use resync::decode_intact;
 pub(super) use write::FrameWriter;
 
 /// Number of chunks that are decoded in advance. Most chunks have 1 MiB, the largest 4 MiB.
 const CHUNKS_AHEAD: usize = 4;
 const READ_BUFFER_BYTES: usize = 256 << 10;
+/// The bytes that identify a file, up to the end of `ustar` in a tar.
+const HEAD_BYTES: u64 = 262;
 
 /// The compression of an archive.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
@@ -49,11 +53,18 @@ impl Compression {
     }
 }
 
+/// Whether a file begins like a tar or a message archive. A frame without compression has these bytes later.
+fn is_uncompressed(head: &[u8]) -> bool {
+    head.starts_with(b"NATSARC") || head.ends_with(b"ustar")
+}
+
 /// A chunk of decoded content, and the defects that were found while decoding it.
 #[derive(Debug, Default)]
 struct Chunk {
     bytes: Vec<u8>,
     defects: Vec<Defect>,
+    /// Whether the bytes are what remains of damaged frames. They can be wrong, and too few or too many.
+    is_damaged: bool,
 }
 
 /// Reads the decoded content of an archive.
@@ -71,24 +82,43 @@ pub(super) struct Decoder {
     bytes: u64,
     compression: Compression,
     on_decoded: Option<ReadCallback>,
+    /// A damaged chunk, before which the content seems to end.
+    held: Option<Chunk>,
+    passes_damage: bool,
+    /// The position after the last damaged chunk that was passed on.
+    damage_end: Option<u64>,
 }
 
 impl Decoder {
     /// Detects the compression and starts decoding. The level decides whether the checksums of frames are verified.
     pub(super) fn start(input: impl Read + Send + 'static, level: Level) -> Result<Self> {
+        Self::start_with(input, level, false)
+    }
+
+    /// Like [`Decoder::start`]. If it `resyncs`, the content ends at each damaged frame, until [`Decoder::skip_damage`] or
+    /// [`Decoder::pass_damage`] is called.
+    pub(super) fn start_with(
+        input: impl Read + Send + 'static,
+        level: Level,
+        resyncs: bool,
+    ) -> Result<Self> {
         let mut input = BufReader::with_capacity(READ_BUFFER_BYTES, input);
         let mut head = Vec::new();
         input
             .by_ref()
-            .take(4)
+            .take(HEAD_BYTES)
             .read_to_end(&mut head)
             .map_err(failed())?;
-        let compression = Compression::detect(&head);
+        let compression = match Compression::detect(&head) {
+            Compression::None if resyncs && !is_uncompressed(&head) => Compression::S2,
+            detected @ (Compression::S2 | Compression::Gzip | Compression::None) => detected,
+        };
         let input = io::Cursor::new(head).chain(input);
         let (sender, chunks) = sync_channel(CHUNKS_AHEAD);
         let decode = move || {
             let verify = level >= Level::Checksums;
             let decoded: Box<dyn Iterator<Item = io::Result<Chunk>>> = match compression {
+                Compression::S2 if resyncs => Box::new(resync::IntactFrames::new(input)),
                 Compression::S2 => Box::new(frames::Frames::new(input, verify)),
                 Compression::Gzip => Box::new(gzip::gzip_chunks(input)),
                 Compression::None => Box::new(gzip::plain_chunks(input)),
@@ -114,6 +144,9 @@ impl Decoder {
             bytes: 0,
             compression,
             on_decoded: None,
+            held: None,
+            passes_damage: false,
+            damage_end: None,
         })
     }
 
@@ -135,6 +168,32 @@ impl Decoder {
         self.bytes
     }
 
+    /// Continues after the damaged frame before which the content has ended. Returns whether there was one.
+    pub(super) fn skip_damage(&mut self) -> bool {
+        self.held.take().is_some()
+    }
+
+    /// Passes on what remains of damaged frames, for content with its own checksums.
+    pub(super) fn pass_damage(&mut self) {
+        self.passes_damage = true;
+    }
+
+    /// Returns the number of bytes that were consumed.
+    pub(super) fn position(&self) -> u64 {
+        (self.bytes).saturating_sub((self.buffer.len() - self.consumed) as u64)
+    }
+
+    /// Whether a damaged frame may have been passed on at or after a position.
+    pub(super) fn has_damage_since(&self, position: u64) -> bool {
+        self.damage_end.is_some_and(|end| position <= end)
+    }
+
+    /// Puts bytes back in front of the content.
+    pub(super) fn unread(&mut self, bytes: &[u8]) {
+        self.buffer = [bytes, &self.buffer[self.consumed..]].concat();
+        self.consumed = 0;
+    }
+
     fn stop(&mut self) -> io::Result<()> {
         self.chunks = None;
         match self.thread.take().map(JoinHandle::join) {
@@ -148,13 +207,24 @@ impl Decoder {
     /// end of the archive.
     pub(super) fn fill(&mut self) -> Result<&[u8]> {
         while self.consumed == self.buffer.len() {
-            let Some(next) = self.next_chunk().map_err(failed())? else {
+            let next = match self.held.take() {
+                Some(held) => Some(held),
+                None => self.next_chunk().map_err(failed())?,
+            };
+            let Some(mut next) = next else {
                 return Ok(&[]);
             };
-            self.bytes += next.bytes.len() as u64;
             // Damaged content can have a defect in every few bytes.
             let free = Defects::KEPT.saturating_sub(self.defects.len());
-            self.defects.extend(next.defects.into_iter().take(free));
+            self.defects.extend(next.defects.drain(..).take(free));
+            if next.is_damaged && !self.passes_damage {
+                self.held = Some(next);
+                return Ok(&[]);
+            }
+            self.bytes += next.bytes.len() as u64;
+            if next.is_damaged {
+                self.damage_end = Some(self.bytes);
+            }
             self.buffer = next.bytes;
             self.consumed = 0;
         }
@@ -177,10 +247,7 @@ impl Decoder {
         if self.buffer.len() - self.consumed < count {
             let mut bytes = Vec::new();
             self.read_into(&mut bytes, count as u64)?;
-            // Put the bytes back in front of the rest of the buffer.
-            bytes.extend_from_slice(&self.buffer[self.consumed..]);
-            self.buffer = bytes;
-            self.consumed = 0;
+            self.unread(&bytes);
         }
         let end = self.buffer.len().min(self.consumed + count);
         Ok(&self.buffer[self.consumed..end])

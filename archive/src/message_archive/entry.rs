@@ -29,12 +29,12 @@ pub(super) const PLACE: &str = "the message archive";
 
 /// The fields of an entry before its name.
 #[derive(Default, PartialEq)]
-struct EntryHeader {
-    name_length: u64,
-    time_ns: i64,
-    sequence: u64,
-    header_length: u64,
-    payload_length: u64,
+pub(super) struct EntryHeader {
+    pub(super) name_length: u64,
+    pub(super) time_ns: i64,
+    pub(super) sequence: u64,
+    pub(super) header_length: u64,
+    pub(super) payload_length: u64,
 }
 
 /// An entry, borrowed from the read buffer.
@@ -62,8 +62,7 @@ fn truncated() -> ArchiveError {
     damaged(DefectKind::Truncated, "truncated inside an entry")
 }
 
-/// Reads the next entry into the buffer. Returns `None` for the closing entry, whose fields are all zero. After
-/// damage, the following entries can't be located.
+/// Reads the next entry into the buffer. Returns `None` for the closing entry, whose fields are all zero.
 pub(super) fn read<'a>(input: &mut Decoder, content: &'a mut Vec<u8>) -> Result<Option<Entry<'a>>> {
     let header = EntryHeader::read(input)?;
     if header == EntryHeader::default() {
@@ -107,8 +106,7 @@ impl EntryHeader {
         };
         let length = bytes.len() - cursor.rest().len();
         input.consume(length);
-        let part_length = header.header_length.max(header.payload_length);
-        if header.name_length > MAX_NAME_BYTES || part_length > MAX_PART_BYTES {
+        if header.is_too_large() {
             let detail = format!(
                 "an entry is too large: {} bytes of name, {} of headers, {} of payload",
                 header.name_length, header.header_length, header.payload_length
@@ -118,7 +116,12 @@ impl EntryHeader {
         Ok(header)
     }
 
-    fn parse(cursor: &mut Cursor<'_>) -> Option<Self> {
+    pub(super) fn is_too_large(&self) -> bool {
+        self.name_length > MAX_NAME_BYTES
+            || self.header_length.max(self.payload_length) > MAX_PART_BYTES
+    }
+
+    pub(super) fn parse(cursor: &mut Cursor<'_>) -> Option<Self> {
         Some(Self {
             name_length: cursor.uvarint()?,
             time_ns: cursor.varint()?,

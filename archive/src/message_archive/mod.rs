@@ -1,6 +1,7 @@
 //! The message archive (`NATSARC1`): entries with the stream's state, consumers and messages.
 
 mod entry;
+mod resync;
 mod walk;
 mod write;
 

@@ -5,16 +5,19 @@ use super::super::consumer::{Consumer, ConsumerMemory, is_valid_name};
 use super::super::defect::{Defect, DefectKind};
 use super::super::error::ArchiveError;
 use super::super::message::{MAX_SEQUENCE, Message};
+use super::super::resync::Stamp;
 use super::super::stream_state::StreamState;
-use super::super::visitor::{Item, VisitResult, Visitor};
+use super::super::visitor::{Item, LostPart, VisitResult, Visitor};
 use super::entry::{self, CONSUMERS, ConsumerEntry, Entry, PLACE, STATE};
+use super::resync::find_entry;
 
-/// Reads all entries. The magic was already consumed.
-pub(crate) fn walk(input: &mut Decoder, visitor: &mut Visitor<'_>) -> VisitResult {
+/// Reads all entries. The magic was already consumed, unless it is damaged. Damage ends the reading, unless it `resyncs`.
+pub(crate) fn walk(input: &mut Decoder, resyncs: bool, visitor: &mut Visitor<'_>) -> VisitResult {
     let mut walk = Walk {
         visitor,
         expected_consumers: 0,
-        last_sequence: 0,
+        last: Stamp::default(),
+        end: MAX_SEQUENCE,
         entries: 0,
         consumer_memory: ConsumerMemory::default(),
     };
@@ -25,6 +28,14 @@ pub(crate) fn walk(input: &mut Decoder, visitor: &mut Visitor<'_>) -> VisitResul
         match read {
             Ok(Some(entry)) => walk.entry(&entry)?,
             Ok(None) => return walk.end(input),
+            Err(ArchiveError::Damaged(defect)) if resyncs => {
+                walk.report(defect)?;
+                (walk.visitor)(Item::Lost(LostPart::Records))?;
+                walk.entries = walk.entries.max(1);
+                if !find_entry(input, walk.last, walk.end)? {
+                    return walk.report_all(input.take_defects());
+                }
+            }
             Err(ArchiveError::Damaged(defect)) => return walk.report(defect),
             Err(error) => return Err(error.into()),
         }
@@ -35,7 +46,10 @@ struct Walk<'a> {
     visitor: &'a mut Visitor<'a>,
     /// Number of consumers that the state counts and that were not read yet.
     expected_consumers: u64,
-    last_sequence: u64,
+    /// The last message.
+    last: Stamp,
+    /// The last sequence of the stream.
+    end: u64,
     entries: u64,
     consumer_memory: ConsumerMemory,
 }
@@ -80,7 +94,7 @@ impl Walk<'_> {
                 self.report(too_large(STATE, state.last_seq))
             }
             Ok(state) => {
-                self.expected_consumers = state.consumer_count;
+                (self.expected_consumers, self.end) = (state.consumer_count, state.last_seq);
                 (self.visitor)(Item::State(state))
             }
             Err(error) => self.report(DefectKind::Metadata.at(STATE, error.to_string())),
@@ -120,7 +134,7 @@ impl Walk<'_> {
 
     fn message(&mut self, entry: &Entry<'_>) -> VisitResult {
         self.check_consumer_count()?;
-        let (sequence, last) = (entry.sequence, self.last_sequence);
+        let (sequence, last) = (entry.sequence, self.last.sequence);
         if sequence <= last {
             let detail = format!("sequence {sequence} follows sequence {last}");
             return self.report(DefectKind::SequenceOrder.at(PLACE, detail));
@@ -128,7 +142,10 @@ impl Walk<'_> {
         if sequence > MAX_SEQUENCE {
             return self.report(too_large(PLACE, sequence));
         }
-        self.last_sequence = sequence;
+        self.last = Stamp {
+            sequence,
+            time_ns: entry.time_ns,
+        };
         (self.visitor)(Item::Message(Message {
             sequence,
             subject: entry.name,

@@ -15,10 +15,11 @@ use super::manifest::Manifest;
 use super::packed::check_unpacked;
 use super::source_positions;
 use super::staging::PARTIAL_PREFIX;
+use crate::block_archive::check_keys;
 use crate::files;
 use crate::{
     Archive, ArchiveFormat, BackupLayout, CONSUMERS_FILE, Defect, DefectKind, MANIFEST_FILE,
-    METADATA_FILE, Scan, StreamState, is_valid_name,
+    METADATA_FILE, Scan, StoreKeys, StreamState, is_valid_name,
 };
 
 /// The files of a backup. The archive is not read yet.
@@ -92,6 +93,17 @@ impl BackupFiles {
         }
         backup.archive = Some(Archive::open(path)?);
         backup.add_defect(DefectKind::NoManifest, "the backup", NO_MANIFEST);
+        Ok(backup)
+    }
+
+    /// Like [`BackupFiles::open`], for a stream's directory that may be encrypted at rest.
+    ///
+    /// # Errors
+    /// Also fails with [`OfflineError::InvalidArgument`] if no key opens it.
+    pub fn open_with_keys(path: &Path, keys: &StoreKeys) -> Result<Self> {
+        let mut backup = Self::open(path)?;
+        require_key(path, keys)?;
+        backup.archive = backup.archive.map(|archive| archive.with_keys(keys));
         Ok(backup)
     }
 
@@ -268,6 +280,14 @@ impl BackupFiles {
             }
         }
         Ok(())
+    }
+}
+
+/// Rejects keys that do not open an encrypted directory.
+pub(super) fn require_key(path: &Path, keys: &StoreKeys) -> Result<()> {
+    match check_keys(path, keys) {
+        Err(reason) if !keys.is_empty() => Err(OfflineError::invalid(path.display(), &reason)),
+        Ok(()) | Err(_) => Ok(()),
     }
 }
 

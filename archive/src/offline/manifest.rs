@@ -1,5 +1,6 @@
 //! The manifest (`lifeboat.json`), our record of a complete backup. It is written last and seals the backup.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
@@ -22,6 +23,19 @@ pub(super) struct ManifestFile {
     /// Absent in version 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) notes: Option<Vec<String>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) salvage: Option<SalvageRecord>,
+}
+
+/// What a salvage has lost, so that a later one with more sources can continue.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(super) struct SalvageRecord {
+    /// Not set if it is unknown.
+    pub(super) account: Option<String>,
+    /// The first and the last sequence of each range. The last one is not set if the end of the stream is unknown.
+    pub(super) lost_sequences: Vec<(u64, Option<u64>)>,
+    pub(super) lost_consumers: BTreeSet<String>,
+    pub(super) lost_positions: BTreeSet<String>,
 }
 
 impl ManifestFile {
@@ -121,9 +135,19 @@ impl Manifest {
     /// # Errors
     /// Fails if the file can't be written.
     pub fn write(&self, staging: &Staging, notes: Vec<String>) -> Result<()> {
+        self.write_with(staging, notes, None)
+    }
+
+    pub(super) fn write_with(
+        &self,
+        staging: &Staging,
+        notes: Vec<String>,
+        salvage: Option<SalvageRecord>,
+    ) -> Result<()> {
         let file = ManifestFile {
             manifest: self.clone(),
             notes: Some(notes),
+            salvage,
         };
         staging.write_json(MANIFEST_FILE, &file).map(drop)
     }

@@ -1,5 +1,5 @@
-//! Operations on backups that need no server: verify, summarize, read, convert, and extract into the store of a
-//! stopped server.
+//! Operations on backups that need no server: verify, summarize, read, convert, salvage, and extract into the
+//! store of a stopped server.
 
 mod account;
 mod account_part;
@@ -20,6 +20,7 @@ mod ownership;
 mod packed;
 mod resumption;
 mod rewrite_source;
+mod salvage;
 mod source_positions;
 mod source_resumption;
 mod staging;
@@ -43,6 +44,9 @@ pub use messages::{MessageFilter, ReadSummary, read_messages};
 pub use notes::read_notes;
 pub use resumption::{ResumedConsumer, Resumption, describe_repeated_deliveries};
 pub use rewrite_source::{RewriteOptions, RewriteSource, is_mirror, raise_size_limit};
+pub use salvage::{
+    Fork, LostRange, SalvageOptions, SalvageReport, SalvagedStream, SourceSummary, salvage,
+};
 pub use source_positions::{SourcePositions, short_hash};
 pub use source_resumption::SourceResumption;
 pub use staging::{

@@ -264,7 +264,7 @@ fn sum_up(archive: &Archive, live: &Sequences) -> Result<MessageTotals> {
 }
 
 /// Returns the state of the stream, computed from the messages that the archive contains.
-fn new_state(backup: &BackupFiles, scan: &Scan, sums: MessageTotals) -> StreamState {
+pub(super) fn new_state(backup: &BackupFiles, scan: &Scan, sums: MessageTotals) -> StreamState {
     let reported = scan.state.clone().or_else(|| backup.state());
     let reported = reported.unwrap_or_default();
     // Messages that were published during the backup have used their sequences. Consumers that were saved later

@@ -17,7 +17,7 @@ use crate::backup::error::{BackupError, Result};
 use crate::jetstream::ConsumerInfo;
 use lifeboat_archive::offline::{AccountRecord, StreamRecord};
 
-const FILE: &str = "lifeboat-start.json";
+const FILE: &str = lifeboat_archive::START_FILE;
 const NEXT_FILE: &str = "lifeboat-start.json.new";
 const VERSION: u32 = 1;
 

@@ -52,7 +52,7 @@ pub(super) async fn export_messages(
     } else {
         Vec::new()
     };
-    let path = directory.join("received.s2");
+    let path = directory.join(lifeboat_archive::RECEIVED_FILE);
     let file = File::create_new(&path).map_err(BackupError::io("creating", &path))?;
     let (send, messages) = mpsc::channel(MESSAGES_AHEAD);
     let writing =

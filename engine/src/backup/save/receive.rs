@@ -59,7 +59,7 @@ pub(super) async fn receive(
     chunk_bytes: usize,
     progress: &Arc<dyn Progress>,
 ) -> Result<ReceivedArchive> {
-    let path = directory.join("received.s2");
+    let path = directory.join(lifeboat_archive::RECEIVED_FILE);
     let file = File::create_new(&path).map_err(BackupError::io("creating", &path))?;
     let capacity = (MAX_BUFFERED_BYTES / chunk_bytes.max(1)).clamp(4, 4096);
     let (to_disk, chunks) = mpsc::channel(capacity);

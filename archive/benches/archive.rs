@@ -1,24 +1,28 @@
-//! Measures how fast archives are verified and converted, and how much memory that takes.
+//! Measures how fast archives are verified, converted and salvaged, and how much memory that takes.
 //!
-//! `cargo bench --bench archive -- [GIB]...` creates a backup of each size (1 GiB by default) in both formats. The
-//! steps before `scan` show the cost of its parts: reading, hashing and decompressing. Each step runs in its own
-//! process, which shows its peak memory. Compare only results of the same run.
+//! `cargo bench -p lifeboat-archive --bench archive -- [GIB]...` creates a backup of each size (1 GiB by default) in both formats. The
+//! steps before `scan` show the cost of its parts: reading, hashing and decompressing. A salvage reads
+//! sources with one flipped bit each. Each step runs in its own process,
+//! which shows its peak memory. Compare only results of the same run.
 
 #![expect(clippy::print_stdout, clippy::unwrap_used, reason = "a benchmark")]
 
 use std::fs::{self, File};
 use std::hint::black_box;
 use std::io::{BufReader, BufWriter, Read as _, Write as _};
+use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::process::Command;
 use std::time::Instant;
 
 use highway::{HighwayHash as _, HighwayHasher, Key};
-use lifeboat_archive::offline::{BackupFiles, RewriteOptions, convert, verify};
+use lifeboat_archive::offline::{
+    BackupFiles, ExtractOptions, RewriteOptions, SalvageOptions, convert, extract, salvage, verify,
+};
 use lifeboat_archive::{Archive, ArchiveFormat, BackupLayout, Level};
 use sha2::{Digest as _, Sha256};
 
-const STEPS: [&str; 7] = [
+const STEPS: [&str; 8] = [
     "read",
     "sha256",
     "decompress",
@@ -26,12 +30,15 @@ const STEPS: [&str; 7] = [
     "scan",
     "verify",
     "convert",
+    "salvage",
 ];
 /// The size of a message. One half is random, so that the archive compresses like JSON with identifiers.
 const PAYLOAD: usize = 1 << 10;
 /// The approximate size of a stored message with its subject and header.
 const RECORD: usize = PAYLOAD + 60;
 const ROUNDS: usize = 3;
+/// Of larger streams, only the store and all sources together are measured.
+const ALL_STEPS_UP_TO_GIB: u64 = 8;
 
 fn main() {
     let arguments = std::env::args().skip(1);
@@ -61,17 +68,90 @@ fn measure(gib: u64) {
     write_backup(&message, gib << 30);
     let block = temp_dir.path().join("block");
     convert_to(ArchiveFormat::Block, &message, &block);
-    for (format, directory) in [("block", &block), ("message", &message)] {
-        for step in STEPS {
-            let rounds = if step == "convert" { 1 } else { ROUNDS };
-            let runs = (0..rounds).map(|_| run_in_process(step, directory));
-            let mut runs: Vec<_> = runs.collect();
-            runs.sort_by(|a, b| a[0].total_cmp(&b[0]));
-            let [seconds, bytes, peak] = runs[rounds / 2];
-            let rate = bytes / 1e9 / seconds;
-            println!("{gib:>5} {format:8} {step:16} {seconds:>8.2} {rate:>8.2} {peak:>9.0}");
+    let store = extract_to(&block, &temp_dir.path().join("store"));
+    let sources = [
+        ("block", &block, &STEPS[..]),
+        ("message", &message, &STEPS),
+        ("store", &store, &STEPS[6..]),
+    ];
+    for (number, (format, directory, steps)) in (1..).zip(sources) {
+        for step in steps {
+            if *step == "salvage" {
+                flip_a_bit(directory, number);
+            }
+            if gib <= ALL_STEPS_UP_TO_GIB || format == "store" {
+                print_step(gib, format, step, directory);
+            }
         }
     }
+    print_step(gib, "all 3", "salvage", temp_dir.path());
+    // The time has to grow like the size.
+    for mib in [8, 64] {
+        fs::remove_dir_all(store.join("msgs")).unwrap();
+        fs::create_dir(store.join("msgs")).unwrap();
+        let mut noise = vec![0; mib << 20];
+        fastrand::Rng::with_seed(1).fill(&mut noise);
+        fs::write(store.join("msgs/1.blk"), noise).unwrap();
+        print_step(0, &format!("noise {mib}"), "salvage", &store);
+    }
+}
+
+fn print_step(gib: u64, format: &str, step: &str, directory: &Path) {
+    let rounds = if STEPS[6..].contains(&step) {
+        1
+    } else {
+        ROUNDS
+    };
+    let runs = (0..rounds).map(|_| run_in_process(step, directory));
+    let mut runs: Vec<_> = runs.collect();
+    runs.sort_by(|a, b| a[0].total_cmp(&b[0]));
+    let [seconds, bytes, peak] = runs[rounds / 2];
+    let rate = bytes / 1e9 / seconds;
+    println!("{gib:>5} {format:8} {step:16} {seconds:>8.2} {rate:>8.2} {peak:>9.0}");
+}
+
+/// Returns the directory of the stream in a new store.
+fn extract_to(backup: &Path, store: &Path) -> std::path::PathBuf {
+    fs::create_dir(store).unwrap();
+    let account = String::from("$G");
+    let options = ExtractOptions {
+        account,
+        new_account: true,
+        config: None,
+        file_storage: false,
+        stopped: true,
+    };
+    extract(&BackupFiles::open(backup).unwrap(), store, &options, None)
+        .unwrap()
+        .directory
+}
+
+/// Flips a bit after so many fifths of the archive, or of a block.
+fn flip_a_bit(directory: &Path, fifths: u64) {
+    let layout = BackupLayout::at(directory);
+    let path = layout
+        .formats()
+        .first()
+        .map_or(directory.join("msgs/7.blk"), |format| {
+            layout.archive(*format)
+        });
+    let file = File::options().read(true).write(true).open(path).unwrap();
+    let (at, mut byte) = (file.metadata().unwrap().len() / 5 * fifths, [0]);
+    file.read_exact_at(&mut byte, at).unwrap();
+    file.write_all_at(&[byte[0] ^ 4], at).unwrap();
+}
+
+/// Salvages the sources in a directory, and returns the size of the messages.
+fn salvage_all(directory: &Path) -> u64 {
+    let (mut options, target) = (
+        SalvageOptions::new([directory]),
+        directory.with_extension("saved"),
+    );
+    options.target = Some(target.clone());
+    let report = salvage(&options, None).unwrap();
+    assert!(report.streams.len() == 1 && report.streams[0].error.is_none());
+    fs::remove_dir_all(target).unwrap();
+    report.streams[0].messages * (PAYLOAD as u64 + 40)
 }
 
 /// Runs a step in a new process. Returns the seconds, the number of processed bytes, and the peak memory in MiB.
@@ -85,7 +165,7 @@ fn run_in_process(step: &str, directory: &Path) -> [f64; 3] {
 
 fn run_step(step: &str, directory: &Path) {
     let layout = BackupLayout::at(directory);
-    let path = layout.archive(layout.formats()[0]);
+    let path = layout.archive(layout.formats().first().copied().unwrap_or_default());
     let began = Instant::now();
     let bytes = match step {
         "read" => read(&path, |_| {}),
@@ -113,6 +193,7 @@ fn run_step(step: &str, directory: &Path) {
             assert!(report.defects.first_damage().is_none());
             report.archive.unwrap().stats.bytes
         }
+        "salvage" => salvage_all(directory),
         _ => convert_to_other_format(directory),
     };
     let seconds = began.elapsed().as_secs_f64();
@@ -172,14 +253,13 @@ fn convert_to(format: ArchiveFormat, directory: &Path, target: &Path) -> u64 {
         config: None,
         file_storage: false,
     };
-    convert(&backup, target, &options, None).unwrap();
-    backup.state().unwrap().bytes
+    convert(&backup, target, &options, None).unwrap().messages * (PAYLOAD as u64 + 40)
 }
 
 fn convert_to_other_format(directory: &Path) -> u64 {
-    let format = match BackupLayout::at(directory).formats()[0] {
-        ArchiveFormat::Block => ArchiveFormat::Message,
-        ArchiveFormat::Message => ArchiveFormat::Block,
+    let format = match BackupLayout::at(directory).formats().first() {
+        Some(ArchiveFormat::Block) => ArchiveFormat::Message,
+        Some(ArchiveFormat::Message) | None => ArchiveFormat::Block,
     };
     let target = directory.with_extension("converted");
     let bytes = convert_to(format, directory, &target);

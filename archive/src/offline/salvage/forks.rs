@@ -1,0 +1,257 @@
+//! Compares the sources of a stream, so that different histories are never mixed.
+
+use std::collections::BTreeMap;
+
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
+
+use super::merge::{Part, merge};
+use super::report::Fork;
+use super::survey::Survey;
+use crate::resync::Stamp;
+use crate::{Message, Result, Sequences, time_text};
+
+/// Two sources by their numbers, the lower one first.
+type Pair = (usize, usize);
+
+/// What a comparison has found.
+#[derive(Default)]
+pub(super) struct Agreement {
+    /// A fork that the preferences do not decide.
+    pub(super) fork: Option<Fork>,
+    /// The forks that they decide, in sentences.
+    pub(super) notes: Vec<String>,
+    /// The messages of which the sources have different lengths of the subject, and nothing shows the right one.
+    pub(super) ambiguous: Sequences,
+}
+
+struct Comparison<'a> {
+    surveys: &'a [Survey],
+    last_common: BTreeMap<Pair, u64>,
+    forks: BTreeMap<Pair, Fork>,
+    /// The previous sequence, with the sources that have it.
+    previous: Vec<(usize, Stamp)>,
+    /// The messages of each source in which a length is damaged.
+    outvoted: Vec<Sequences>,
+    ambiguous: Sequences,
+}
+
+/// Compares the sources. Those that lose a fork keep only their messages before it.
+pub(super) fn reconcile(surveys: &mut [Survey]) -> Result<Agreement> {
+    if surveys.len() < 2 {
+        return Ok(Agreement::default());
+    }
+    let parts: Vec<_> = surveys
+        .iter()
+        .map(|survey| Part::new(survey, survey.present.clone()))
+        .collect();
+    let mut comparison = Comparison {
+        surveys,
+        last_common: BTreeMap::new(),
+        forks: BTreeMap::new(),
+        previous: Vec::new(),
+        outvoted: vec![Sequences::new(); surveys.len()],
+        ambiguous: Sequences::new(),
+    };
+    merge(&parts, None, &mut |messages| {
+        comparison.add(messages);
+        Ok(())
+    })?;
+    comparison.add_recreations();
+    let Comparison {
+        forks,
+        outvoted,
+        ambiguous,
+        ..
+    } = comparison;
+    for (survey, outvoted) in surveys.iter_mut().zip(outvoted) {
+        survey.suspect = survey
+            .suspect
+            .iter()
+            .chain(outvoted.iter().map(|one| (one, one)))
+            .collect();
+        survey.present -= outvoted;
+    }
+    Ok(Agreement {
+        ambiguous,
+        ..decide(surveys, forks)
+    })
+}
+
+fn decide(surveys: &mut [Survey], forks: BTreeMap<Pair, Fork>) -> Agreement {
+    let ranks: Vec<_> = surveys
+        .iter()
+        .map(|one| one.source.rank.unwrap_or(usize::MAX))
+        .collect();
+    let mut forks = Vec::from_iter(forks);
+    forks.sort_by_key(|((one, other), fork)| (ranks[*one].min(ranks[*other]), fork.sequence));
+    let (mut agreement, mut ends) = (Agreement::default(), vec![u64::MAX; surveys.len()]);
+    for ((one, other), fork) in forks {
+        if fork.sequence > ends[one].min(ends[other]) {
+            continue;
+        }
+        if ranks[one] == ranks[other] {
+            agreement.fork = Some(fork);
+            break;
+        }
+        let loser = if ranks[one] < ranks[other] {
+            other
+        } else {
+            one
+        };
+        ends[loser] = fork.last_common_sequence;
+        surveys[loser].cut_after(fork.last_common_sequence);
+        let path = surveys[loser].source.path.display();
+        agreement.notes.push(format!(
+            "{fork}; the rest of {path} is left out, as --prefer asks"
+        ));
+    }
+    agreement
+}
+
+impl Comparison<'_> {
+    fn add(&mut self, messages: &[(usize, Message<'_>)]) {
+        let mut has_damaged_length = false;
+        for (position, (one, own)) in messages.iter().enumerate() {
+            for (other, message) in &messages[position + 1..] {
+                let is_same = is_same(own, message);
+                if is_same || has_same_bytes(own, message) {
+                    has_damaged_length |= !is_same;
+                    self.last_common.insert((*one, *other), own.sequence);
+                } else {
+                    self.add_fork(
+                        [(*one, own.time_ns), (*other, message.time_ns)],
+                        own.sequence,
+                    );
+                }
+            }
+        }
+        // Without a common sequence, a message from before its predecessor shows another history.
+        let is_continued =
+            |(one, _): &(usize, Message<'_>)| self.previous.iter().any(|(other, _)| one == other);
+        if let (Some(&(one, earlier)), Some((other, message))) =
+            (self.previous.first(), messages.first())
+            && !messages.iter().any(is_continued)
+            && !Stamp::of(message).can_follow(earlier)
+        {
+            self.add_fork(
+                [(one, earlier.time_ns), (*other, message.time_ns)],
+                earlier.sequence,
+            );
+        }
+        self.previous.clear();
+        self.previous.extend(
+            messages
+                .iter()
+                .map(|(one, message)| (*one, Stamp::of(message))),
+        );
+        if has_damaged_length {
+            self.vote(messages);
+        }
+    }
+
+    fn add_fork(&mut self, mut sides: [(usize, i64); 2], sequence: u64) {
+        sides.sort_unstable();
+        let pair = (sides[0].0, sides[1].0);
+        self.forks.entry(pair).or_insert_with(|| Fork {
+            sources: sides.map(|(number, _)| self.surveys[number].source.path.clone()),
+            last_common_sequence: self.last_common.get(&pair).copied().unwrap_or(0),
+            sequence,
+            times: sides.map(|(_, time_ns)| time_text(Some(time_ns))),
+        });
+    }
+
+    /// Decides between copies of a message whose parts have different lengths.
+    fn vote(&mut self, messages: &[(usize, Message<'_>)]) {
+        let score = |(number, own): &(usize, Message<'_>)| {
+            let survey = &self.surveys[*number];
+            let is_protected = !survey.source.is_store && !survey.is_damaged();
+            let votes = messages
+                .iter()
+                .filter(|(_, other)| is_same(own, other))
+                .count();
+            (
+                is_protected,
+                votes,
+                survey.subjects.is_plausible(own.subject) && !own.has_odd_headers(),
+            )
+        };
+        let scores: Vec<_> = messages.iter().map(score).collect();
+        let Some((best, (_, winner))) =
+            scores.iter().zip(messages).max_by_key(|(score, _)| **score)
+        else {
+            return;
+        };
+        for (score, (number, message)) in scores.iter().zip(messages) {
+            if has_same_bytes(winner, message) && !is_same(winner, message) {
+                self.outvoted[*number].insert(message.sequence);
+                self.ambiguous
+                    .extend((score == best).then_some(message.sequence));
+            }
+        }
+    }
+
+    /// Adds the sources whose stream was created after the messages of another one, with none in common. Their deletions
+    /// would otherwise remove those messages.
+    fn add_recreations(&mut self) {
+        for (new, newer) in self.surveys.iter().enumerate() {
+            let Some(created_ns) = created_ns(newer) else {
+                continue;
+            };
+            for (old, older) in self
+                .surveys
+                .iter()
+                .enumerate()
+                .filter(|(old, _)| *old != new)
+            {
+                let first = older.live().min().filter(|first| *first <= newer.last);
+                let time_ns = older.last_time_ns.filter(|time_ns| *time_ns < created_ns);
+                if let (Some(first), Some(time_ns)) = (first, time_ns)
+                    && !self.last_common.contains_key(&(new.min(old), new.max(old)))
+                    && newer.last_time_ns.is_none_or(|own| own >= created_ns)
+                {
+                    self.add_fork([(old, time_ns), (new, created_ns)], first);
+                }
+            }
+        }
+    }
+}
+
+fn created_ns(survey: &Survey) -> Option<i64> {
+    let sealed = || {
+        survey
+            .source
+            .backup
+            .manifest
+            .as_ref()?
+            .stream_created
+            .as_deref()
+    };
+    let created = survey
+        .meta
+        .as_ref()
+        .and_then(|meta| meta.created.as_deref())
+        .or_else(sealed)?;
+    i64::try_from(
+        OffsetDateTime::parse(created, &Rfc3339)
+            .ok()?
+            .unix_timestamp_nanos(),
+    )
+    .ok()
+}
+
+fn is_same(one: &Message<'_>, other: &Message<'_>) -> bool {
+    one == other
+        || (one.subject == other.subject
+            && one.payload == other.payload
+            && has_same_bytes(one, other))
+}
+
+/// Whether two messages have the same hash in a block.
+fn has_same_bytes(one: &Message<'_>, other: &Message<'_>) -> bool {
+    let bytes = |message: &Message<'_>| {
+        let [before, after] = message.portable_headers();
+        [message.subject, before, after, message.payload].concat()
+    };
+    one.time_ns == other.time_ns && bytes(one) == bytes(other)
+}

@@ -1,0 +1,320 @@
+//! Reads a source to its end, and surveys it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::super::manifest::SalvageRecord;
+use super::ranges::Ranges;
+use super::source::Source;
+use super::subjects::Subjects;
+use super::survey::Survey;
+use crate::resync::Resync;
+use crate::sequences::SequenceCollector;
+use crate::stream_index::Index;
+use crate::visitor::{Item, LostPart};
+use crate::{
+    ArchiveFormat, Defect, DefectKind, Message, ReadCallback, Result, StreamState, VisitResult,
+};
+
+pub(super) fn survey(source: Source, on_read: Option<&ReadCallback>) -> Result<Survey> {
+    let named = source
+        .backup
+        .archive_path
+        .to_string_lossy()
+        .contains(".arc.");
+    let formats = match named {
+        true => [ArchiveFormat::Message, ArchiveFormat::Block],
+        false => [ArchiveFormat::Block, ArchiveFormat::Message],
+    };
+    let survey = read(source.clone(), formats[0], on_read)?;
+    // The name of a file can be wrong, and its first frame is the only other hint.
+    if survey.present.is_empty() && survey.is_damaged() && !source.is_store {
+        let other = read(source, formats[1], on_read)?;
+        if !other.present.is_empty() {
+            return Ok(other);
+        }
+    }
+    Ok(survey)
+}
+
+fn read(source: Source, format: ArchiveFormat, on_read: Option<&ReadCallback>) -> Result<Survey> {
+    let resync = Resync {
+        stream: Some(source.stream.clone()),
+        format,
+    };
+    let archive = (source.archive.as_ref())
+        .map(|archive| archive.with_read_callback(on_read).resyncing(resync));
+    let mut reading = Reading::default();
+    reading
+        .survey
+        .defects
+        .extend(source.backup.defects.iter().cloned());
+    (reading.survey.source, reading.survey.archive) = (source, archive.clone());
+    match archive {
+        Some(archive) => archive.walk(&mut |item| reading.visit(item))?,
+        None => {
+            reading.gap = Gap::Damage;
+            reading
+                .survey
+                .defects
+                .push(DefectKind::Truncated.at("the backup", "its archive is missing"));
+        }
+    }
+    Ok(reading.finish())
+}
+
+/// What lies between the last record and the next one.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+enum Gap {
+    #[default]
+    Nothing,
+    /// A block can have been cut between two records, or removed.
+    Boundary,
+    Damage,
+}
+
+#[derive(Default)]
+struct Reading {
+    survey: Survey,
+    present: SequenceCollector,
+    deleted: SequenceCollector,
+    gap: Gap,
+    /// The last sequence with a record of its own.
+    previous: u64,
+    /// The last sequence of each block.
+    blocks: BTreeMap<u64, u64>,
+    last_hash: [u8; 8],
+    index: Option<Index>,
+    subjects: Subjects,
+    has_unread_files: bool,
+}
+
+impl Reading {
+    fn visit(&mut self, item: Item<'_>) -> VisitResult {
+        let survey = &mut self.survey;
+        match item {
+            Item::Defect(defect) => self.add_defect(defect),
+            Item::Stream(meta) => {
+                survey.meta = Some(meta).filter(|meta| meta.name == survey.source.stream)
+            }
+            Item::State(state) => survey.state = Some(state),
+            Item::Block(number) => {
+                let expected = self.blocks.keys().next_back().map_or(1, |last| last + 1);
+                if number > expected || (survey.source.is_store && !self.blocks.is_empty()) {
+                    self.gap = self.gap.max(Gap::Boundary);
+                }
+                self.blocks.entry(number).or_insert(0);
+                self.last_hash = [0; 8];
+            }
+            Item::Message(message) => return self.add_message(&message),
+            Item::Erased(sequence) => {
+                self.add_record(sequence);
+                self.deleted.push(sequence)?;
+            }
+            Item::Tombstone(sequence) => {
+                survey.last = survey.last.max(sequence);
+                self.deleted.push(sequence)?;
+            }
+            Item::BlockEnd(hash) => self.last_hash = hash,
+            Item::Index(index) => self.index = Some(index),
+            Item::Consumer(consumer) => survey.consumers.push(consumer),
+            Item::Lost(LostPart::Records) => self.gap = Gap::Damage,
+            Item::Lost(LostPart::Config) => survey.meta = None,
+            Item::Lost(LostPart::ConsumerConfig(name)) => drop(survey.lost_configs.insert(name)),
+            Item::Lost(LostPart::ConsumerState(name)) => drop(survey.lost_states.insert(name)),
+        }
+        Ok(())
+    }
+
+    fn add_defect(&mut self, defect: Defect) {
+        use DefectKind::{Entry, NotClosed, ServerError, TooLarge, Truncated};
+        let is_store = self.survey.source.is_store;
+        // What follows the blocks shows that all of them were read.
+        let has_ended = self.index.is_some() || !self.survey.consumers.is_empty();
+        self.has_unread_files |= [Entry, TooLarge].contains(&defect.kind) && is_store;
+        self.has_unread_files |= defect.kind == ServerError;
+        if [NotClosed, Truncated].contains(&defect.kind) && !has_ended && !is_store {
+            self.has_unread_files = true;
+        }
+        self.survey.defects.push(defect);
+    }
+
+    fn add_message(&mut self, message: &Message<'_>) -> VisitResult {
+        self.add_record(message.sequence);
+        if let Some(mut last) = self.blocks.last_entry() {
+            last.insert(message.sequence);
+            self.subjects.add(message.subject);
+        }
+        self.survey.last_time_ns = self.survey.last_time_ns.max(Some(message.time_ns));
+        Ok(self.present.push(message.sequence)?)
+    }
+
+    fn add_record(&mut self, sequence: u64) {
+        if sequence <= self.previous {
+            return;
+        }
+        if self.gap > Gap::Nothing {
+            self.survey.suspect.push(self.previous + 1, sequence - 1);
+        }
+        if self.gap == Gap::Damage {
+            self.survey.damaged.push(self.previous + 1, sequence);
+        }
+        (self.gap, self.previous) = (Gap::Nothing, sequence);
+    }
+
+    fn finish(mut self) -> Survey {
+        self.survey.present = std::mem::take(&mut self.present).finish();
+        self.survey.deleted = std::mem::take(&mut self.deleted).finish();
+        let index = self.index.take();
+        let is_accepted = index
+            .as_ref()
+            .is_some_and(|index| index.is_accepted(&self.blocks, self.last_hash));
+        self.find_end(index.as_ref(), is_accepted);
+        if let Some(index) = index {
+            self.apply_index(index, is_accepted);
+        }
+        if !self.survey.source.is_store {
+            self.apply_backup();
+        }
+        let mut survey = self.survey;
+        // The checksums of frames cover the lengths of subjects.
+        if survey.source.is_store || survey.is_damaged() {
+            let config = survey.meta.as_ref().map(|meta| &meta.config);
+            config
+                .into_iter()
+                .for_each(|config| self.subjects.set_config(config));
+            survey.subjects = Arc::new(self.subjects);
+        }
+        survey
+    }
+
+    /// The state of the stream when the backup began.
+    fn state(&self) -> Option<StreamState> {
+        let source = &self.survey.source;
+        let saved = source
+            .backup
+            .state()
+            .filter(|_| source.has_intact_metadata() != Some(false));
+        self.survey.state.clone().or(saved)
+    }
+
+    /// Whether a store lacks all records, although a new stream has only the empty block 1.
+    fn is_emptied(&self) -> bool {
+        self.previous == 0 && self.survey.last == 0 && !self.blocks.contains_key(&1)
+    }
+
+    fn find_end(&mut self, index: Option<&Index>, is_accepted: bool) {
+        let is_emptied = self.is_emptied();
+        let (state, survey) = (self.state(), &mut self.survey);
+        let is_store = survey.source.is_store;
+        let is_cut = self.gap == Gap::Damage || self.has_unread_files || (is_store && is_emptied);
+        let sealed = survey
+            .source
+            .backup
+            .manifest
+            .as_ref()
+            .filter(|_| is_cut)
+            .map(|one| one.last_sequence);
+        let stated = sealed.or(state.map(|state| state.last_seq));
+        // The index of a tar is newer than its blocks.
+        let indexed = index.map(|index| index.last_sequence);
+        let described = indexed.filter(|_| is_store || is_accepted || (is_cut && stated.is_none()));
+        survey.last = [stated, described, Some(self.previous)]
+            .into_iter()
+            .flatten()
+            .fold(survey.last, u64::max);
+        survey.used = survey.last.max(indexed.unwrap_or(0));
+        survey.has_open_end =
+            is_cut && stated.is_none() && !is_accepted && indexed <= Some(self.previous);
+        if is_cut || is_store || self.gap > Gap::Nothing {
+            survey.suspect.push(self.previous + 1, survey.last);
+        }
+        if is_cut {
+            survey
+                .damaged
+                .push(self.previous + 1, survey.last.saturating_add(1));
+        }
+    }
+
+    fn apply_index(&mut self, mut index: Index, is_accepted: bool) {
+        let survey = &mut self.survey;
+        let mut gone = index.not_contained(&self.blocks, &survey.present);
+        for block in index.blocks.values() {
+            gone |= &block.deleted;
+        }
+        let blocks = index.blocks.values().filter(|block| !block.is_empty());
+        let listed: Ranges = blocks
+            .map(|block| (block.first.max(index.first_sequence), block.last))
+            .collect();
+        survey.suspect = (survey.suspect).intersection(&listed.with_all_after(index.last_sequence));
+        // The stream can have removed blocks since an older index, but not its last one.
+        let newest = self.blocks.keys().next_back().copied().unwrap_or(0);
+        if is_accepted || !survey.source.is_store || index.last_block >= newest {
+            let missing = survey.suspect.intersection(&listed);
+            survey.damaged = survey.damaged.iter().chain(missing.iter()).collect();
+        }
+        self.subjects.listed = std::mem::take(&mut index.subject_hashes);
+        (self.subjects.listed_until, self.subjects.unlisted) = (index.last_sequence, gone.clone());
+        survey.is_exact = is_accepted;
+        if is_accepted || survey.source.is_store {
+            survey.first = index.first_sequence;
+            survey.deleted |= gone;
+        } else {
+            survey.removed_later = gone;
+        }
+    }
+
+    fn apply_backup(&mut self) {
+        let (state, survey) = (self.state(), &mut self.survey);
+        if let Some(earlier) = survey.source.earlier.clone() {
+            return self.apply_earlier_salvage(earlier);
+        }
+        let manifest = survey.source.backup.manifest.as_ref();
+        let is_message_archive = self.blocks.is_empty();
+        let is_incomplete = match (manifest, &state) {
+            (Some(manifest), _) => !manifest.missing.is_empty(),
+            (None, Some(state)) => {
+                is_message_archive && !survey.is_damaged() && survey.present.len() < state.messages
+            }
+            (None, None) => false,
+        };
+        if is_incomplete {
+            (survey.suspect, survey.first, survey.is_exact) =
+                (Ranges::of(1, survey.last), 0, false);
+            // The mark of its last sequence is no deletion.
+            survey.deleted.remove(survey.last);
+            return;
+        }
+        if manifest.is_some() && !survey.is_damaged() {
+            survey.suspect = Ranges::default();
+        }
+        let first = state.map_or(0, |state| state.first_seq);
+        survey.suspect = survey.suspect.intersection(&Ranges::of(first, u64::MAX));
+        // Nothing else protects the digits of `backup.json`.
+        if survey.state.is_some() || survey.source.has_intact_metadata() == Some(true) {
+            survey.first = survey.first.max(first);
+        }
+        survey.gaps_are_deletions = is_message_archive;
+        survey.is_exact |= is_message_archive;
+    }
+
+    fn apply_earlier_salvage(&mut self, earlier: SalvageRecord) {
+        let survey = &mut self.survey;
+        let ranges = earlier.lost_sequences.iter();
+        let lost = ranges
+            .clone()
+            .filter_map(|(first, last)| Some((*first, (*last)?)));
+        survey.has_open_end |= ranges.clone().any(|(_, last)| last.is_none());
+        let own = survey.suspect.iter().filter(|_| survey.is_damaged());
+        survey.suspect = own.chain(lost.clone()).collect();
+        survey.damaged = survey.damaged.iter().chain(lost).collect();
+        // A mirror ends before the sequences that it lost.
+        survey.last = ranges
+            .filter_map(|(_, last)| *last)
+            .fold(survey.last, u64::max);
+        // Its index lacks the lost messages, and its last record can be the mark of a sequence.
+        (survey.first, survey.deleted) = Default::default();
+        survey.lost_configs.extend(earlier.lost_consumers);
+        survey.lost_states.extend(earlier.lost_positions);
+    }
+}

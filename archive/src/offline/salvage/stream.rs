@@ -1,0 +1,316 @@
+//! Salvages one stream: from its sources to its new backup.
+
+use std::cmp::Reverse;
+use std::path::Path;
+
+use time::OffsetDateTime;
+
+use super::super::backup_files::BackupFiles;
+use super::super::error::Result;
+use super::super::manifest::{Manifest, SalvageRecord};
+use super::super::rewrite_source::{RewriteSource, is_mirror, new_state};
+use super::super::staging::Staging;
+use super::consumers::Consumers;
+use super::discover::UNKNOWN_ACCOUNT;
+use super::forks::reconcile;
+use super::options::SalvageOptions;
+use super::plan::{Consumed, Plan};
+use super::reading::survey;
+use super::report::{LostRange, SalvagedStream};
+use super::source::{Source, name_of};
+use super::survey::Survey;
+use crate::block_archive::MAX_RECORD_BYTES;
+use crate::model::{Retention, count};
+use crate::{ArchiveFormat, BackupLayout, Consumer, ReadCallback, Scan, StreamMeta, time_text};
+
+/// The lost ranges that get a sentence of their own.
+const DESCRIBED_RANGES: usize = 100;
+const NO_FILES: &str = "its backup has no archive, or was interrupted before it";
+const NO_CONFIG: &str = "no source has its intact configuration; pass one with --config";
+
+/// Fills in the report of a stream, and writes its backup to `target`. Returns the manifest.
+pub(super) fn salvage_stream(
+    report: &mut SalvagedStream,
+    sources: Vec<Source>,
+    target: Option<&Path>,
+    options: &SalvageOptions,
+    on_read: Option<&ReadCallback>,
+) -> Result<Option<Manifest>> {
+    let mut surveys = Vec::new();
+    for source in sources {
+        surveys.push(survey(source, on_read)?);
+    }
+    report.sources = surveys.iter().map(Survey::summary).collect();
+    let agreement = reconcile(&mut surveys)?;
+    if let Some(fork) = agreement.fork {
+        report.error = Some(format!("{fork}; choose one with --prefer"));
+        report.fork = Some(fork);
+        return Ok(None);
+    }
+    let mut newest: Vec<_> = surveys.iter().collect();
+    newest.sort_by_key(|survey| Reverse((survey.last, survey.source.is_store)));
+    let Some((meta, origin)) = choose_meta(&report.stream, &newest, options) else {
+        let has_files = surveys.iter().any(|survey| survey.archive.is_some());
+        report.error = Some(if has_files { NO_CONFIG } else { NO_FILES }.to_owned());
+        return Ok(None);
+    };
+    let mut consumers = Consumers::of(&newest);
+    let completed = consumers.completed(&Retention::from_config(&meta.config));
+    let mut plan = Plan::new(
+        &surveys,
+        (&meta, origin == Origin::Newest),
+        Consumed {
+            reached: consumers.reached,
+            completed,
+        },
+    )?;
+    if is_mirror(&meta.config) && !plan.live.is_empty() {
+        // A mirror copies its lost end again.
+        plan.last_sequence = plan.live.max().unwrap_or(0);
+    }
+    for consumer in &mut consumers.all {
+        consumer.reset_to_end(plan.last_sequence);
+    }
+    report.missing = describe(&plan.lost);
+    report.missing.extend((agreement.ambiguous & &plan.live).iter().take(DESCRIBED_RANGES).map(|sequence| {
+        format!("the subject of sequence {sequence} has different lengths in the sources, so the saved one may be wrong")
+    }));
+    report.missing.append(&mut consumers.missing);
+    report.notes = agreement.notes;
+    report.notes.append(&mut consumers.notes);
+    report.consumers = consumers.all.len();
+    add_plan(report, &plan);
+    add_origin(report, origin, plan.evicted);
+    add_ends(report, &newest);
+    let written = target.map(|target| {
+        let record = SalvageRecord {
+            account: Some(report.account.clone()).filter(|account| account != UNKNOWN_ACCOUNT),
+            lost_sequences: plan
+                .lost
+                .iter()
+                .map(|one| (one.first_sequence, one.last_sequence))
+                .collect(),
+            lost_consumers: consumers.lost,
+            lost_positions: consumers.lost_positions,
+        };
+        write(
+            (report, record),
+            rewrite_source(plan, meta, consumers.all),
+            &newest,
+            target,
+            on_read,
+        )
+    });
+    written.transpose()
+}
+
+fn rewrite_source(
+    plan: Plan,
+    meta: StreamMeta,
+    consumers: Vec<Consumer>,
+) -> (RewriteSource, ArchiveFormat) {
+    let is_in_memory = meta
+        .config
+        .get("storage")
+        .is_some_and(|storage| storage == "memory");
+    let format = match is_in_memory || plan.largest > MAX_RECORD_BYTES as u64 {
+        true => ArchiveFormat::Message,
+        false => ArchiveFormat::Block,
+    };
+    let scan = Scan {
+        live: plan.live,
+        last_sequence: plan.last_sequence,
+        indexed_sequence: plan.last_sequence,
+        consumers,
+        ..Scan::default()
+    };
+    let source = RewriteSource {
+        state: new_state(&BackupFiles::default(), &scan, plan.totals),
+        archive: plan.archive,
+        scan,
+        sums: plan.totals,
+        meta,
+        made_at_ns: i64::try_from(OffsetDateTime::now_utc().unix_timestamp_nanos()).unwrap_or(0),
+    };
+    (source, format)
+}
+
+/// Where the configuration comes from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Origin<'a> {
+    Given,
+    Newest,
+    Older(&'a Path),
+}
+
+fn choose_meta<'a>(
+    name: &str,
+    newest: &[&'a Survey],
+    options: &SalvageOptions,
+) -> Option<(StreamMeta, Origin<'a>)> {
+    let given = options.configs.iter().map(|config| (config, Origin::Given));
+    let found = newest.iter().filter_map(|survey| {
+        let source = &survey.source;
+        let saved = |is_intact| {
+            (source.backup.config()).filter(|_| source.has_intact_metadata() == is_intact)
+        };
+        let config = saved(Some(true))
+            .or(survey.meta.as_ref().map(|meta| &meta.config))
+            .or(saved(None))?;
+        // The replicas of a stream have one configuration.
+        let is_newest = source.is_store || survey.last >= newest[0].last;
+        Some((
+            config,
+            if is_newest {
+                Origin::Newest
+            } else {
+                Origin::Older(&source.path)
+            },
+        ))
+    });
+    let (config, origin) = given
+        .chain(found)
+        .find(|(config, _)| name_of(config) == Some(name))?;
+    let mut config = config.clone();
+    // A user can pass a `meta.inf`.
+    config.shift_remove("Created");
+    let created = newest
+        .iter()
+        .find_map(|survey| survey.meta.as_ref()?.created.clone());
+    Some((
+        StreamMeta {
+            name: name.to_owned(),
+            config,
+            created,
+        },
+        origin,
+    ))
+}
+
+fn describe(lost: &[LostRange]) -> Vec<String> {
+    let (described, rest) = lost.split_at(lost.len().min(DESCRIBED_RANGES));
+    let rest = rest.iter().map(|range| match range.last_sequence {
+        Some(last) if last == range.first_sequence => last.to_string(),
+        Some(last) => format!("{} to {last}", range.first_sequence),
+        None => format!("{} and later ones", range.first_sequence),
+    });
+    let rest = Some(rest.collect::<Vec<_>>().join(", ")).filter(|rest| !rest.is_empty());
+    let rest = rest.map(|rest| format!("these sequences are lost too: {rest}"));
+    described
+        .iter()
+        .map(ToString::to_string)
+        .chain(rest)
+        .collect()
+}
+
+fn add_plan(report: &mut SalvagedStream, plan: &Plan) {
+    report.messages = plan.live.len();
+    (report.first_sequence, report.last_sequence) =
+        (plan.live.min().unwrap_or(0), plan.live.max().unwrap_or(0));
+    (report.deleted, report.possibly_revived) = (plan.deleted, plan.possibly_revived);
+    report.lost.clone_from(&plan.lost);
+    if plan.deleted > 0 {
+        let messages = count(plan.deleted, "message");
+        report.notes.push(format!(
+            "another source proves the deletion of {messages}; to keep those, salvage without it"
+        ));
+    }
+    if plan.possibly_revived > 0 {
+        let messages = count(plan.possibly_revived, "saved message");
+        report.notes.push(format!(
+            "up to {messages} may have been deleted; no source proves it"
+        ));
+    }
+}
+
+fn add_origin(report: &mut SalvagedStream, origin: Origin<'_>, evicted: u64) {
+    let messages = count(evicted, "message");
+    match origin {
+        Origin::Older(path) if evicted > 0 => report.missing.push(format!(
+            "the limits in the older configuration of {} leave out {messages}; if they were raised since, pass --config",
+            path.display()
+        )),
+        Origin::Older(path) => (report.notes).push(format!("the configuration is the older one of {}", path.display())),
+        Origin::Given if evicted > 0 => (report.notes).push(format!("the limits of --config leave out {messages}")),
+        Origin::Given | Origin::Newest => {}
+    }
+}
+
+/// Describes what the sources do not show about the end of the stream, and what the newest one lacked already.
+fn add_ends(report: &mut SalvagedStream, newest: &[&Survey]) {
+    let Some(first) = newest.first() else {
+        return;
+    };
+    if let (Some(manifest), None) = (&first.source.backup.manifest, &first.source.earlier) {
+        let lacked = manifest
+            .missing
+            .iter()
+            .filter(|_| newest.get(1).is_none_or(|next| next.last < first.last));
+        report.missing.extend(
+            lacked.map(|text| format!("{} was incomplete: {text}", first.source.path.display())),
+        );
+    }
+    let stores: Vec<_> = newest
+        .iter()
+        .filter(|survey| survey.source.is_store)
+        .collect();
+    let Some(store) = stores.first() else {
+        return;
+    };
+    let is_exact = stores.iter().any(|survey| survey.is_exact);
+    if store.last < first.last {
+        let text = format!(
+            "the disks end at sequence {}, before the backup does: they are older, or the stream has lost its end or was \
+             created again",
+            store.last
+        );
+        if is_exact {
+            &mut report.notes
+        } else {
+            &mut report.missing
+        }
+        .push(text);
+    } else if !is_exact {
+        report.notes.push(String::from(
+            "no disk has a current index, so newer messages that never reached a disk, and some purges, left no trace",
+        ));
+    }
+}
+
+fn write(
+    (report, record): (&SalvagedStream, SalvageRecord),
+    (source, format): (RewriteSource, ArchiveFormat),
+    newest: &[&Survey],
+    target: &Path,
+    on_read: Option<&ReadCallback>,
+) -> Result<Manifest> {
+    let staging = Staging::create(target)?;
+    let path = BackupLayout::at(staging.path()).archive(format);
+    let (scan, archive_sha256, archive_bytes) = source.write_file(format, &path, on_read)?;
+    let mut backups = newest.iter().map(|survey| &survey.source.backup);
+    let sealed = backups.find_map(|backup| Some((backup, backup.manifest.as_ref()?)));
+    if let Some(positions) = sealed.and_then(|(backup, _)| backup.source_positions().ok()) {
+        positions.write(&staging)?;
+    }
+    // The backup is as old as its content.
+    let stored_at = source
+        .sums
+        .last_time_ns
+        .map(|time_ns| time_text(Some(time_ns)));
+    let taken_at = stored_at.max(sealed.map(|(_, manifest)| manifest.taken_at.clone()));
+    let manifest = Manifest {
+        metadata_sha256: staging.write_metadata(&source.meta.config, &source.state)?,
+        missing: report.missing.clone(),
+        server: sealed.and_then(|(_, manifest)| manifest.server.clone()),
+        taken_at: taken_at.unwrap_or_else(|| time_text(Some(source.made_at_ns))),
+        ..Manifest::for_archive(&source.meta.name, &scan, archive_bytes, archive_sha256)
+    };
+    let origin = format!(
+        "`lifeboat salvage` made this backup from {}",
+        count(newest.len() as u64, "source")
+    );
+    let notes = [origin].into_iter().chain(report.notes.iter().cloned());
+    manifest.write_with(&staging, notes.collect(), Some(record))?;
+    staging.commit(on_read)?;
+    Ok(manifest)
+}

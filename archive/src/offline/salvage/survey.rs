@@ -1,0 +1,112 @@
+//! What one source has of a stream: which messages are intact, which it proves deleted, and where damage may hide others.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::ranges::Ranges;
+use super::report::SourceSummary;
+use super::source::Source;
+use super::subjects::Subjects;
+use crate::{Archive, Consumer, Defects, Sequences, StreamMeta, StreamState, time_text};
+
+/// The defects that a summary shows.
+const SHOWN_DEFECTS: usize = 10;
+
+/// What a source has of a stream.
+#[derive(Debug, Default)]
+pub(super) struct Survey {
+    pub(super) source: Source,
+    /// The archive, which continues after damage.
+    pub(super) archive: Option<Archive>,
+    /// The intact messages, including deleted ones.
+    pub(super) present: Sequences,
+    /// The sequences whose deletion it proves, apart from those before `first`.
+    pub(super) deleted: Sequences,
+    pub(super) first: u64,
+    /// The sequences that the stream removed while this backup was made.
+    pub(super) removed_later: Sequences,
+    /// It shows nothing about later sequences.
+    pub(super) last: u64,
+    /// The stream had used the sequences up to this one.
+    pub(super) used: u64,
+    /// Where messages can be missing. The stream did not have the others that are not present.
+    pub(super) suspect: Ranges,
+    /// Where damage is visible. A range includes the sequence after the damage, which can have hit only tombstones.
+    pub(super) damaged: Ranges,
+    /// Whether its end is destroyed, so that the stream may have had later sequences.
+    pub(super) has_open_end: bool,
+    /// Whether it shows all deletions, whatever is damaged.
+    pub(super) is_exact: bool,
+    /// Whether a gap outside of the suspect ranges proves a deletion. Message archives have no tombstones.
+    pub(super) gaps_are_deletions: bool,
+    /// The intact configuration in the archive.
+    pub(super) meta: Option<StreamMeta>,
+    pub(super) state: Option<StreamState>,
+    pub(super) consumers: Vec<Consumer>,
+    pub(super) lost_configs: BTreeSet<String>,
+    pub(super) lost_states: BTreeSet<String>,
+    pub(super) last_time_ns: Option<i64>,
+    pub(super) subjects: Arc<Subjects>,
+    pub(super) defects: Defects,
+}
+
+impl Survey {
+    pub(super) fn is_damaged(&self) -> bool {
+        self.defects.first_damage().is_some()
+    }
+
+    /// The messages that it does not show as deleted.
+    pub(super) fn live(&self) -> Sequences {
+        let mut live = &self.present - &self.deleted;
+        live.remove_range(..self.first);
+        live
+    }
+
+    /// Uses only its messages up to a sequence, because its history differs afterwards.
+    pub(super) fn cut_after(&mut self, sequence: u64) {
+        let mut present = self.live();
+        present.remove_range(sequence.saturating_add(1)..);
+        let Self {
+            mut source,
+            archive,
+            subjects,
+            meta,
+            ..
+        } = std::mem::take(self);
+        source.is_store = false;
+        (source.backup.manifest, source.backup.saved_consumers) = Default::default();
+        *self = Self {
+            source,
+            archive,
+            present,
+            subjects,
+            meta,
+            ..Self::default()
+        };
+    }
+
+    pub(super) fn summary(&self) -> SourceSummary {
+        let live = self.live();
+        let consumers = self
+            .consumers
+            .iter()
+            .filter(|one| !self.lost_configs.contains(&one.name));
+        SourceSummary {
+            path: self.source.path.clone(),
+            messages: live.len(),
+            first_sequence: live.min().unwrap_or(0),
+            last_sequence: live.max().unwrap_or(0),
+            last_time: self.last_time_ns.map(|time| time_text(Some(time))),
+            has_config: self.meta.is_some()
+                || (self.source.backup.config().is_some()
+                    && self.source.has_intact_metadata() != Some(false)),
+            consumers: consumers.count(),
+            defects: self
+                .defects
+                .serious()
+                .take(SHOWN_DEFECTS)
+                .map(ToString::to_string)
+                .collect(),
+        }
+    }
+}
