@@ -12,6 +12,13 @@ mod history {
     mod outcome;
     pub use {app::*, outcome::*};
 }
+#[path = "../../src/model"]
+#[allow(dead_code)]
+mod model {
+    mod consumer_rules;
+    mod routing;
+    pub(crate) use consumer_rules::ConsumerRules;
+}
 #[path = "../../src/traffic/mod.rs"]
 mod traffic;
 
