@@ -17,6 +17,14 @@ fn worker(argument: &str) -> String {
     shlex::try_join([python.unwrap_or("python3"), script, argument]).unwrap()
 }
 
+/// The command of the Rust application.
+fn rust_worker() -> String {
+    let program = std::env::current_exe().unwrap();
+    let test = "apps::application_follows_a_failover_and_loses_its_own_stream";
+    let command = shlex::try_join([program.to_str().unwrap(), "--exact", test, "--nocapture"]);
+    format!("{}=$NATS_URL {}", rust_app::URL, command.unwrap())
+}
+
 /// A scenario with the app `shop` and the stream ORDERS. `app` and `stream` are more fields, `rest` are more tables.
 fn scenario(command: &str, app: &str, stream: &str, steps: &[&str], rest: &str) -> String {
     let steps: Vec<_> = steps
@@ -159,10 +167,7 @@ fn application_follows_a_failover_and_loses_its_own_stream() {
     if let Some(url) = std::env::var_os(rust_app::URL) {
         return rust_app::run(url.to_str().unwrap());
     }
-    let program = std::env::current_exe().unwrap();
-    let test = "apps::application_follows_a_failover_and_loses_its_own_stream";
-    let command = shlex::try_join([program.to_str().unwrap(), "--exact", test, "--nocapture"]);
-    let command = format!("{}=$NATS_URL {}", rust_app::URL, command.unwrap());
+    let command = rust_worker();
     let steps = [
         WORK,
         "backup = { stream = 'ORDERS', as = 'nightly' }",
@@ -192,6 +197,25 @@ fn application_follows_a_failover_and_loses_its_own_stream() {
         .map(|one| json!([one["stream"], one["is_allowed"]]))
         .collect();
     assert_eq!(ranges, [json!(["AUDIT", false]), json!(["ORDERS", true])]);
+}
+
+#[test]
+fn script_restores_a_stream_that_only_the_application_creates() {
+    let steps = [
+        WORK,
+        "exec = { command = 'lifeboat backup account b', backup = 'b' }",
+        WORK,
+        "stop_app = { app = 'shop' }",
+        "kill = { node = 'n1', wipe = true }",
+        "start = { node = 'n1' }",
+        "exec = { command = 'lifeboat restore account b', restores = 'b' }",
+        "start_app = { app = 'shop' }",
+    ];
+    let rest = format!("{ALONE}\n[expect]\nlost = 'after-backup'");
+    let text = scenario(&rust_worker(), "", "", &steps, &rest);
+    let run = run(&Lifeboat::new(), &text, 0);
+    let ranges = run["apps"][0]["lost_ranges"].as_array().unwrap();
+    assert!(ranges.iter().any(|one| one["stream"] == "AUDIT"), "{run}");
 }
 
 #[test]

@@ -9,7 +9,7 @@ use lifeboat::model::TestResult;
 use rstest::rstest;
 use serde_json::{Value, json};
 
-use crate::backup::context::TestContext;
+use crate::backup::context::{STREAM, TestContext};
 use crate::support::{Lifeboat, expect_valid, root};
 
 const HEAD: &str = "name = 'own'\nguarantee = 'own'\nabout = 'Own streams.'\n";
@@ -479,4 +479,124 @@ async fn resources_are_applied_and_their_backup_defines_the_same_drill() {
         "{}",
         again.stdout
     );
+}
+
+/// Returns the start of a scenario with the data of a backup.
+async fn scenario_with_data(context: &TestContext) -> String {
+    context.create_sample_stream(1, &json!({})).await;
+    let streams = [
+        ("JOBS", json!({ "retention": "workqueue" })),
+        ("EVENTS", json!({ "retention": "interest" })),
+        ("RECENT", json!({ "max_msgs": 30 })),
+    ];
+    for (stream, fields) in &streams {
+        context.create_stream(stream, 1, fields).await;
+    }
+    for (stream, name) in [("JOBS", "a"), ("EVENTS", "a"), ("EVENTS", "idle")] {
+        let config = json!({ "durable_name": name, "ack_policy": "explicit" });
+        context
+            .connection
+            .create_consumer(stream, &config)
+            .await
+            .unwrap();
+    }
+    for (stream, _) in &streams {
+        context.publish_bulk(stream, 30, 10).await;
+    }
+    context.consume("JOBS", "a", 5, |_| true).await;
+    context.consume("EVENTS", "idle", 10, |_| true).await;
+    // The workload would choose this id, too.
+    let mut headers = async_nats::HeaderMap::new();
+    headers.insert("Nats-Msg-Id", "EVENTS-3");
+    let sent = (context.client).request_with_headers("EVENTS.a", headers, "old".into());
+    sent.await.unwrap();
+    let backup = context.path("backup");
+    let backup = backup.to_str().unwrap();
+    let _saved = context.call(&["backup", "account", backup]).expect_code(0);
+    format!("{HEAD}definitions = '{backup}'\nwith_data = true\ncluster = {{ nodes = 1 }}\n")
+}
+
+#[tokio::test]
+async fn purged_jobs_and_a_rewound_consumer_of_a_backup_fail_the_drill() {
+    let (context, lifeboat) = (TestContext::start(1).await, Lifeboat::new());
+    let text = scenario_with_data(&context).await
+        + "workload = { rate = 0 }\nexpect = { lost = 'nothing' }\n\
+           stream = [{ name = 'JOBS', external_consumers = ['a'] }, { name = 'EVENTS', idle_consumers = ['a', 'idle'] }]";
+    let scenario = lifeboat.scenario("own.toml", &format!("{text}\nstep = [{{ run = '1s' }}]"));
+    let drill = lifeboat::Drill::load(&scenario).unwrap();
+    let drill = drill.artifacts(lifeboat.home.path()).start().await.unwrap();
+    let access = drill.access();
+    let login = async_nats::ConnectOptions::with_user_and_password(access.user, access.password);
+    let client = login.connect(access.urls).await.unwrap();
+    let idle = json!({ "stream_name": "EVENTS", "config": { "durable_name": "idle", "ack_policy": "explicit" } });
+    for (call, body) in [
+        ("STREAM.PURGE.JOBS", json!({})),
+        ("CONSUMER.DELETE.EVENTS.idle", json!({})),
+        ("CONSUMER.DURABLE.CREATE.EVENTS.idle", idle),
+    ] {
+        let body = if call.contains("DELETE") {
+            String::new()
+        } else {
+            body.to_string()
+        };
+        client
+            .request(format!("$JS.API.{call}"), body.into())
+            .await
+            .unwrap();
+    }
+    let result = drill.finish().await.unwrap();
+    let findings = result
+        .findings()
+        .iter()
+        .filter(|one| one.result != TestResult::Pass);
+    let kinds: Vec<_> = findings.map(|one| one.kind).collect();
+    assert_eq!(
+        kinds,
+        [FindingKind::LostPrefix, FindingKind::Redelivered],
+        "{:?}",
+        result.findings()
+    );
+}
+
+#[tokio::test]
+async fn drill_starts_with_the_data_of_a_backup_and_finds_its_loss() {
+    let (context, lifeboat) = (TestContext::start(1).await, Lifeboat::new());
+    let head = scenario_with_data(&context).await;
+    let text = format!(
+        "{head}\
+         stream = [{{ name = 'EVENTS', idle_consumers = ['idle'] }}]\n\
+         step = [{{ run = '1s' }}, {{ stop = {{ node = 'n1' }} }}, {{ start = {{ node = 'n1' }} }}, {{ run = '1s' }}]\n\
+         expect = {{ lost = 'nothing', min_acknowledged = 1 }}"
+    );
+    let passed = run(&lifeboat, &lifeboat.scenario("own.toml", &text), 0);
+    let artifacts = Path::new(passed["artifacts"].as_str().unwrap());
+    let recording = Recording::of(artifacts);
+    assert_eq!(recording.failures(&recording.events), []);
+    for stream in [STREAM, "EVENTS"] {
+        let failures = recording.without_prefix(stream);
+        assert!(
+            failures.contains(&FindingKind::LostPrefix),
+            "{stream}: {failures:?}"
+        );
+    }
+    // The consumers continue where they were.
+    let delivered = |name: &str| {
+        let sequences = recording.events.iter().filter_map(|timed| {
+            let Event::MessageDelivered {
+                stream,
+                consumer,
+                message,
+                ..
+            } = &timed.event
+            else {
+                return None;
+            };
+            (format!("{stream}/{consumer}") == name).then_some(message.sequence)
+        });
+        sequences.min().unwrap()
+    };
+    assert_eq!([delivered("JOBS/a"), delivered("EVENTS/a")], [6, 1]);
+    let copy = artifacts.join("scenario.toml");
+    let repeated = findings(&run(&lifeboat, copy.to_str().unwrap(), 11));
+    assert!(repeated.contains("run the original scenario"), "{repeated}");
 }

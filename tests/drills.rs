@@ -75,6 +75,11 @@ fn replica_of_a_lost_follower_is_replaced() {
 }
 
 #[test]
+fn three_damaged_replicas_are_salvaged_without_loss() {
+    run_without_loss("r3-all-damaged-salvaged", "pass");
+}
+
+#[test]
 fn replica_of_a_lost_leader_is_replaced() {
     let run = run_passing("r3-leader-replaced");
     assert_eq!(run["lost"], 0);

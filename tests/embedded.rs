@@ -47,10 +47,8 @@ async fn own_code_runs_between_steps_and_a_loss_prints_its_findings() {
     );
     assert_eq!(result.findings()[0].kind, FindingKind::LostPrefix);
     let error = format!("{:?}", result.ensure_passed().unwrap_err());
-    assert!(
-        error.contains("no replica stores 40 acknowledged"),
-        "{error}"
-    );
+    // The order of the acknowledgements decides whether the 40 are one finding.
+    assert!(error.contains("ORDERS: no replica stores"), "{error}");
     let history = std::fs::read_to_string(result.artifacts().join("history.jsonl")).unwrap();
     assert_eq!(history.matches("step-finished").count(), 3);
 }

@@ -36,6 +36,7 @@ mod properties;
 mod recoveries;
 mod restore_test;
 mod runbooks;
+mod salvage;
 mod server_config;
 mod structure;
 mod support;

@@ -106,15 +106,15 @@ pub(crate) fn consumer_violations(
 ) -> Vec<(FindingKind, String)> {
     let changes = consumer_changes(&intended.config, &state.config, stream);
     let changes = (!changes.is_empty()).then(|| (FindingKind::Misconfigured, changes.join("; ")));
-    let skipped =
-        skipped_backlog(state, ConsumerRules(&intended.config)).filter(|_| intended.is_idle);
+    let skipped = skipped_backlog(state, intended).filter(|_| intended.is_idle);
     let skipped = skipped.map(|text| (FindingKind::Position, text));
     changes.into_iter().chain(skipped).collect()
 }
 
 /// Describes the messages that an idle consumer will not deliver. Servers count pending messages inexactly, so the count
 /// matters only if the consumer has passed a stored message.
-fn skipped_backlog(state: &ConsumerState, rules: ConsumerRules<'_>) -> Option<String> {
+fn skipped_backlog(state: &ConsumerState, intended: &IntendedConsumer) -> Option<String> {
+    let rules = ConsumerRules(&intended.config);
     let (delivered, last) = (state.delivered, state.last_sequence);
     if delivered > last.max(rules.skipped_sequences()) {
         return Some(format!(
@@ -122,14 +122,14 @@ fn skipped_backlog(state: &ConsumerState, rules: ConsumerRules<'_>) -> Option<St
         ));
     }
     // The replicas show the backlog of other consumers.
-    (rules.delivers_all() && delivered >= state.first_sequence && state.backlog < state.messages)
-        .then(|| {
-            format!(
-                "it has no client, but its backlog is {} of the {} in the stream",
-                state.backlog,
-                count(state.messages, "message")
-            )
-        })
+    let owes_all = rules.delivers_all() && !intended.is_restored;
+    (owes_all && delivered >= state.first_sequence && state.backlog < state.messages).then(|| {
+        format!(
+            "it has no client, but its backlog is {} of the {} in the stream",
+            state.backlog,
+            count(state.messages, "message")
+        )
+    })
 }
 
 fn mention_undeclared(streams: &[String], report: &mut CheckReport) {

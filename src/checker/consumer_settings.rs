@@ -6,7 +6,7 @@ use super::expectation::ExpectedState;
 use super::finding::{CheckReport, FindingKind};
 use super::index::AckedMessage;
 use super::settings_index::CreatedConsumer;
-use super::stream_check::StreamCheck;
+use super::stream_check::{StreamCheck, name_of};
 use crate::history::Lookup;
 use lifeboat_archive::model::{Fingerprint, RetentionPolicy, count};
 
@@ -17,6 +17,8 @@ impl<'a> StreamCheck<'a> {
         let end = self.stream.positions.get(consumer);
         let end = end.map_or(0, |end| end.position.delivered.consumer.saturating_add(1));
         let restores = self.restores_of(consumer);
+        let initial = self.stream.settings.initial_positions.get(consumer);
+        let initial = initial.map_or(0, |position| position.delivered.consumer);
         let (mut missed, mut previous) = (0_u64, 0);
         for gap in self
             .stream
@@ -32,7 +34,7 @@ impl<'a> StreamCheck<'a> {
             let restore = restores.rfind(|one| (previous..gap.event).contains(&one.start));
             let last = match restore {
                 Some(restore) if next <= gap.last => restore.position.delivered.consumer,
-                Some(_) | None => gap.last,
+                Some(_) | None => gap.last.max(initial),
             };
             missed = missed.saturating_add(next.saturating_sub(last).saturating_sub(1));
             previous = gap.event;
@@ -114,14 +116,9 @@ impl<'a> StreamCheck<'a> {
         };
         // A stream with sources has its own sequences.
         let sequence = Some(message.sequence).filter(|_| !self.is_sourced());
-        let is_done = |(name, consumer): (&&str, &CreatedConsumer<'_>)| match stream
-            .account
-            .consumers
-            .get(name)
-        {
-            _ if !consumer.is_external => may_be_acked(name),
-            Some(Lookup::Exists(state)) => sequence.is_none_or(|own| own <= state.delivered),
-            Some(Lookup::Missing | Lookup::Unknown { .. }) | None => true,
+        let is_done = |(name, consumer): (&&str, &CreatedConsumer<'_>)| match consumer.is_external {
+            true => self.may_have_delivered(name, sequence),
+            false => may_be_acked(name),
         };
         let created = stream.settings.consumers.iter();
         let matching = created.filter(|(_, consumer)| consumer.rules.matches(subject));
@@ -148,6 +145,21 @@ impl<'a> StreamCheck<'a> {
         }
     }
 
+    /// Whether the final state of a consumer allows that clients have received a message without a record.
+    pub(super) fn may_have_delivered(&self, consumer: &str, sequence: Option<u64>) -> bool {
+        let stream = self.stream;
+        let Some(Lookup::Exists(state)) = stream.account.consumers.get(consumer) else {
+            return true;
+        };
+        let initial = stream.settings.initial_positions.get(consumer);
+        let initial = initial.map_or(0, |position| position.delivered.consumer);
+        // A consumer that was created again counts from 0.
+        let is_original =
+            stream.restores.is_empty() && stream.delete_event.or(stream.outside_deletion).is_none();
+        let is_unused = is_original && state.deliveries == Some(initial);
+        !is_unused && sequence.is_none_or(|own| own <= state.delivered)
+    }
+
     /// Checks the idle consumers whose backlog is only a part of the stream.
     pub(super) fn check_partial_backlogs(&self, report: &mut CheckReport) {
         let (stream, settings) = (self.stream, &self.stream.settings);
@@ -160,8 +172,8 @@ impl<'a> StreamCheck<'a> {
             .filter(|one| one.is_idle)
             .map(|one| one.name.as_str())
         {
-            let is_partial =
-                (settings.consumers.get(name)).is_some_and(|one| !one.rules.delivers_all());
+            let is_partial = settings.initial_positions.contains_key(name)
+                || (settings.consumers.get(name)).is_some_and(|one| !one.rules.delivers_all());
             let (true, Some(Lookup::Exists(state))) =
                 (is_partial, stream.account.consumers.get(name))
             else {
@@ -170,7 +182,7 @@ impl<'a> StreamCheck<'a> {
             let stored = self.replicas.values().flat_map(|replica| &replica.messages);
             let due = stored
                 .filter(|one| one.sequence <= state.last_sequence && settings.is_due(name, one));
-            let due: BTreeMap<_, _> = due.map(|one| (one.sequence, &one.id)).collect();
+            let due: BTreeMap<_, _> = due.map(|one| (one.sequence, name_of(one))).collect();
             if let Some((first, id)) = due.first_key_value()
                 && *first <= state.delivered
                 && state.backlog < due.len() as u64

@@ -105,9 +105,11 @@ impl StreamCheck<'_> {
     fn check_undelivered(&self, consumer: &str, report: &mut CheckReport) {
         let (stream, restores) = (self.stream, self.restores_of(consumer));
         let deliveries = stream.deliveries.iter();
-        let last_deliveries: BTreeMap<&str, EventNumber> = deliveries
+        // Messages of a backup can lack an id, or share one.
+        let initial = |one: &Fingerprint| stream.settings.is_initial(one).then_some(one.sequence);
+        let last_deliveries: BTreeMap<_, EventNumber> = deliveries
             .filter(|delivery| delivery.consumer == consumer)
-            .map(|delivery| (delivery.message.id.as_str(), delivery.event))
+            .map(|one| ((one.message.id.as_str(), initial(one.message)), one.event))
             .collect();
         let stored: BTreeMap<u64, &Fingerprint> = stream
             .replicas
@@ -119,7 +121,7 @@ impl StreamCheck<'_> {
         let end = stream.positions.get(consumer);
         let end = end.map_or(u64::MAX, |end| end.last_sequence);
         let is_undelivered = |message: &&&Fingerprint| {
-            let last_delivery = last_deliveries.get(message.id.as_str());
+            let last_delivery = last_deliveries.get(&(message.id.as_str(), initial(message)));
             last_delivery.is_none_or(|last| {
                 restores.last().is_some_and(|restore| {
                     let key = (consumer, message.id.as_str());

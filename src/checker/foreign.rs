@@ -18,13 +18,18 @@ impl HistoryIndex<'_> {
                     prefix(example).is_some() && prefix(example) == prefix(id)
                 })
         };
-        !self.streams.values().any(is_own)
+        self.initial_ids.contains(id) || !self.streams.values().any(is_own)
+    }
+
+    /// Whether the streams start with messages, and the workload adds none.
+    pub(super) fn checks_only_backups(&self) -> bool {
+        !self.initial_ids.is_empty() && self.streams.values().all(|one| one.sent.is_empty())
     }
 
     /// Counts the foreign messages that any replica of a stream stores.
     pub(super) fn count_foreign(&self, stream: &StreamIndex<'_>) -> u64 {
         let stored = (stream.replicas.values()).flat_map(|replica| &replica.messages);
-        let foreign = stored.filter(|message| self.is_foreign(message));
+        let foreign = stored.filter(|one| self.is_foreign(one) && !stream.settings.is_initial(one));
         let sequences: BTreeSet<u64> = foreign.map(|message| message.sequence).collect();
         sequences.len() as u64
     }

@@ -1,6 +1,6 @@
 //! An index of a history: its events, grouped by stream and by what the checkers look up.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::app_index::AppIndex;
 pub(crate) use super::stream_events::{
@@ -33,6 +33,8 @@ pub(crate) struct HistoryIndex<'a> {
     pub(super) max_destroyed: Option<u64>,
     /// What the drill does not judge.
     pub(super) out_of_scope: Vec<&'a str>,
+    /// The ids of the messages with which the streams start.
+    pub(super) initial_ids: BTreeSet<&'a str>,
     pub(super) apps: AppIndex<'a>,
 }
 
@@ -360,7 +362,14 @@ impl<'a> HistoryIndex<'a> {
             AccountFact::OutOfScope { text } => self.out_of_scope.push(text),
             AccountFact::StreamCreated { stream, .. }
             | AccountFact::ConsumerCreated { stream, .. }
+            | AccountFact::InitialConsumer { stream, .. }
             | AccountFact::DeliveryGap { stream, .. } => {
+                self.stream(stream).settings.add(number, fact);
+            }
+            AccountFact::InitialMessage {
+                stream, message, ..
+            } => {
+                self.initial_ids.insert(&message.id);
                 self.stream(stream).settings.add(number, fact);
             }
         }

@@ -2,6 +2,7 @@
 //! loss is expected.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use super::app_index::Identity;
 use super::expectation::ExpectedState;
@@ -159,9 +160,13 @@ impl<'a> StreamCheck<'a> {
 
     /// Whether the limits for the number, size and age of messages evict it.
     pub(super) fn exceeds_limits(&self, message: &AckedMessage<'_>) -> bool {
+        self.exceeds_stream_limits(message) || self.is_expired(message, self.read_at_us())
+    }
+
+    /// When the last replica was read.
+    pub(super) fn read_at_us(&self) -> u64 {
         let read = self.replicas.values().map(|replica| replica.read_at_us);
-        self.exceeds_stream_limits(message)
-            || self.is_expired(message, read.max().unwrap_or_default())
+        read.max().unwrap_or_default()
     }
 
     /// Whether an application removed the message, or took it from a work queue.
@@ -302,6 +307,16 @@ impl<'a> StreamCheck<'a> {
             first.zip(last.map(|message| message.sequence).max())
         })
     }
+}
+
+/// Whether a message of this age may have expired by its header `Nats-TTL`.
+pub(super) fn has_outlived_ttl(ttl: Option<&str>, age_us: u64) -> bool {
+    let Some(ttl) = ttl.filter(|ttl| *ttl != "never") else {
+        return false;
+    };
+    let seconds = ttl.parse().ok().map(Duration::from_secs);
+    let ttl = seconds.or_else(|| humantime::parse_duration(ttl).ok());
+    ttl.is_none_or(|ttl| ttl <= Duration::from_micros(age_us))
 }
 
 /// Returns a function that classifies lost messages by where they are missing: before all stored messages, after

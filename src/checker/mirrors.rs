@@ -168,8 +168,9 @@ impl<'a> StreamCheck<'a> {
             })
         };
         let mut names = self.stream_rules.source.upstreams().iter();
-        let has_upstreams =
-            self.stream.promotion.is_none() && !self.upstreams().any(StreamIndex::is_deleted);
+        let has_upstreams = self.stream.promotion.is_none()
+            && !self.upstreams().any(StreamIndex::is_deleted)
+            && !self.index.checks_only_backups();
         if compared < needed && has_upstreams && names.all(keeps_messages) {
             report.not_checked(format!(
                 "stream {name}: its upstreams store only {}; the drill needs at least {needed}",

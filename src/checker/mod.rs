@@ -14,6 +14,7 @@ mod expectation;
 mod finding;
 mod foreign;
 mod index;
+mod initial;
 mod kv_bucket;
 mod losses;
 mod message_loss;
@@ -131,7 +132,7 @@ fn check_scope(rules: &Rules, index: &HistoryIndex<'_>, report: &mut CheckReport
     let is_unjudged = |(name, rules): (&String, &StreamRules)| {
         index.streams.get(name.as_str()).is_some_and(|stream| {
             let is_unused = rules.source == StreamSource::Objects && stream.is_unused_bucket();
-            stream.settings.is_unjudged || is_unused
+            (stream.settings.is_unjudged || is_unused) && stream.settings.initial.is_empty()
         })
     };
     if !rules.streams.is_empty() && rules.streams.iter().all(is_unjudged) {
@@ -152,6 +153,7 @@ fn check_stream(stream: &StreamCheck<'_>, report: &mut CheckReport) {
         return;
     }
     stream.check_readability(report);
+    initial::check(stream, report);
     if stream.stream.settings.is_unjudged {
         return;
     }

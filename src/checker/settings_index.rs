@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::stream_events::EventNumber;
 use crate::history::AccountFact;
 use crate::model::{ConsumerRules, Routing};
-use lifeboat_archive::model::Fingerprint;
+use lifeboat_archive::model::{ConsumerPosition, Fingerprint};
 
 #[derive(Debug, Default)]
 pub(crate) struct SettingsIndex<'a> {
@@ -18,6 +18,19 @@ pub(crate) struct SettingsIndex<'a> {
     pub(super) gaps: BTreeMap<&'a str, Vec<Gap>>,
     /// Whether its messages cannot be checked.
     pub(super) is_unjudged: bool,
+    /// The messages of the backup with which it starts, in the order of their sequences.
+    pub(super) initial: Vec<InitialMessage<'a>>,
+    /// The positions of the consumers in that backup.
+    pub(super) initial_positions: BTreeMap<&'a str, &'a ConsumerPosition>,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) struct InitialMessage<'a> {
+    pub(super) event: EventNumber,
+    pub(super) message: &'a Fingerprint,
+    /// Its age at that event.
+    pub(super) age_us: u64,
+    pub(super) ttl: Option<&'a str>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -75,13 +88,38 @@ impl<'a> SettingsIndex<'a> {
         {
             let (last, next) = (*last, *next);
             (self.gaps.entry(consumer).or_default()).push(Gap { event, last, next });
+        } else if let AccountFact::InitialMessage {
+            message,
+            age_us,
+            ttl,
+            ..
+        } = fact
+        {
+            let (age_us, ttl) = (*age_us, ttl.as_deref());
+            self.initial.push(InitialMessage {
+                event,
+                message,
+                age_us,
+                ttl,
+            });
+        } else if let AccountFact::InitialConsumer { position, .. } = fact {
+            self.initial_positions.insert(&position.name, position);
         }
+    }
+
+    /// Whether a message is from the backup with which the stream starts.
+    pub(super) fn is_initial(&self, message: &Fingerprint) -> bool {
+        let found =
+            (self.initial).binary_search_by_key(&message.sequence, |one| one.message.sequence);
+        found.is_ok_and(|found| self.initial[found].message.time_ns == message.time_ns)
     }
 
     /// Whether a consumer has to deliver a stored message.
     pub(super) fn is_due(&self, consumer: &str, message: &Fingerprint) -> bool {
+        let restored = self.initial_positions.get(consumer);
+        let restored = restored.map(|position| position.delivered.stream);
         self.consumers.get(consumer).is_none_or(|consumer| {
-            message.sequence > consumer.starts_after
+            message.sequence > restored.unwrap_or(consumer.starts_after)
                 && consumer.rules.matches(&message.subject)
                 && !consumer.rules.skips_time(message.time_ns)
         })

@@ -17,7 +17,7 @@ impl StreamCheck<'_> {
         report.metrics.rejected += stream.rejected.len() as u64;
         report.metrics.unknown += stream.unknown.len() as u64;
         let acknowledged = acknowledged + self.index.apps.acknowledged(stream.name);
-        if acknowledged < needed {
+        if acknowledged < needed && !self.index.checks_only_backups() {
             report.not_checked(format!(
                 "stream {}: only {} acknowledged; the drill needs at least {needed}",
                 stream.name,

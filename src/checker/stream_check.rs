@@ -304,7 +304,7 @@ impl<'a> StreamCheck<'a> {
 }
 
 /// Returns the id of a message. Those of other clients may have none.
-fn name_of(message: &Fingerprint) -> &str {
+pub(super) fn name_of(message: &Fingerprint) -> &str {
     match message.id.as_str() {
         "" => "a message without id",
         id => id,

@@ -32,7 +32,7 @@ pub(crate) use explore::DrillExplore;
 pub(crate) use lab::{Lab, LabName, LabServe, LabStep, LabUp};
 pub(crate) use maintain::{Docs, Maintain, NegativeControl};
 pub(crate) use merge::Merge;
-pub(crate) use offline::{Cat, Convert, Extract, Info, Verify};
+pub(crate) use offline::{Cat, Convert, Extract, Info, Keys, Salvage, Verify};
 pub(crate) use online::{
     Backup, BackupAccount, BackupArgs, BackupStream, Restore, RestoreAccount, RestoreArgs,
     RestoreStream,
@@ -164,6 +164,11 @@ pub(crate) enum Command {
     /// The server finds the stream and its consumers when it starts. Existing files are never overwritten, and after an
     /// error the directory is unchanged.
     Extract(Extract),
+    /// Save every intact message of damaged disks and backups
+    ///
+    /// It combines the sources of each stream, writes ordinary backups, and lists the sequences that are lost. It needs no
+    /// server and changes no source. Do not start a server on a damaged disk before: it can delete the rest.
+    Salvage(Box<Salvage>),
     /// Create an HTML report of a drill, a restore test, a matrix or an exploration
     ///
     /// The report is one file that loads nothing, so it can be mailed or attached. Of a run without a result, for example

@@ -13,6 +13,16 @@ BACKUP is a directory of `backup stream` or of the nats CLI, an archive file (st
 or a .tgz), or the directory of a stream in a server's store.";
 
 #[derive(Debug, Args)]
+pub(crate) struct Keys {
+    /// File with the key of a store that is encrypted at rest; can be repeated [default: the key in LIFEBOAT_STORE_KEY]
+    #[arg(long, value_name = "FILE", help_heading = "Encrypted stores")]
+    pub key_file: Vec<PathBuf>,
+    /// Account of an encrypted stream [default: the one in its path, or $G]
+    #[arg(long, value_name = "ACCOUNT", help_heading = "Encrypted stores")]
+    pub key_account: Option<String>,
+}
+
+#[derive(Debug, Args)]
 #[command(after_help = BACKUP)]
 pub(crate) struct Info {
     /// Backup of a stream or an account
@@ -20,6 +30,8 @@ pub(crate) struct Info {
     /// Maximum number of subjects to show, those with the most messages first; 0 shows all
     #[arg(long, value_name = "N", default_value_t = 10)]
     pub subjects: usize,
+    #[command(flatten)]
+    pub keys: Keys,
     #[command(flatten)]
     pub output: super::Output,
 }
@@ -37,6 +49,8 @@ pub(crate) struct Verify {
         value_parser = PossibleValuesParser::new(["structure", "checksums", "content"])
     )]
     pub level: String,
+    #[command(flatten)]
+    pub keys: Keys,
     #[command(flatten)]
     pub output: super::Output,
 }
@@ -70,6 +84,8 @@ pub(crate) struct Cat {
     /// Print log lines instead of a progress bar
     #[arg(long)]
     pub no_progress: bool,
+    #[command(flatten)]
+    pub keys: Keys,
 }
 
 #[derive(Debug, Args)]
@@ -96,6 +112,8 @@ pub(crate) struct Convert {
     /// Stream configuration as JSON, for a message archive without backup.json
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
+    #[command(flatten)]
+    pub keys: Keys,
     #[command(flatten)]
     pub output: super::Output,
 }
@@ -130,6 +148,41 @@ pub(crate) struct Extract {
     /// uses variables, or can't be read.
     #[arg(long)]
     pub stopped: bool,
+    #[command(flatten)]
+    pub keys: Keys,
+    #[command(flatten)]
+    pub output: super::Output,
+}
+
+#[derive(Debug, Args)]
+#[command(after_help = format!("\
+The result is DIR/ACCOUNT/STREAM. Backups do not record their account: they join the account whose stores have their
+streams, and otherwise the account `default`. The exit code is 12 if anything is missing.
+
+{EXIT_CODES}"))]
+pub(crate) struct Salvage {
+    /// Data directories of stopped servers, directories of streams, and backups
+    #[arg(required = true, value_name = "SOURCE")]
+    pub sources: Vec<PathBuf>,
+    /// New directory for the backups, on another disk
+    #[arg(long, value_name = "DIR", required_unless_present = "dry_run")]
+    pub out: Option<PathBuf>,
+    /// Show what each source has and what is lost, and write nothing
+    #[arg(long)]
+    pub dry_run: bool,
+    /// Source whose history counts where sources have different messages at the same sequences; can be repeated
+    #[arg(long, value_name = "SOURCE")]
+    pub prefer: Vec<PathBuf>,
+    /// Stream configuration as JSON, in place of that in the sources; can be repeated
+    #[arg(long, value_name = "FILE")]
+    pub config: Vec<PathBuf>,
+    /// Salvage only this account, to which the backups belong
+    #[arg(long, value_name = "ACCOUNT")]
+    pub account: Option<String>,
+    #[command(flatten)]
+    pub names: super::Names,
+    #[command(flatten)]
+    pub keys: Keys,
     #[command(flatten)]
     pub output: super::Output,
 }

@@ -5,7 +5,7 @@ use std::io::{self, Write as _};
 use time::format_description::well_known::Rfc3339;
 use time::{Duration, OffsetDateTime};
 
-use super::offline::run_with_progress;
+use super::offline::{read_store_keys, run_with_progress};
 use super::output::{report_missing, report_notes};
 use super::{Failure, Outcome};
 use crate::cli::Cat;
@@ -17,6 +17,7 @@ use lifeboat_archive::offline::{
 
 pub(super) async fn run(options: Cat) -> Outcome {
     let filter = filter(&options)?;
+    let keys = read_store_keys(&options.keys, None)?;
     let backup = options.backup;
     let notes = read_notes(&backup);
     // On a terminal, the progress bar would overwrite messages.
@@ -24,7 +25,7 @@ pub(super) async fn run(options: Cat) -> Outcome {
     let summary = run_with_progress("reading", no_progress, move |on_read| {
         let mut output = ui::output();
         let read = read_messages(
-            &BackupFiles::open(&backup)?,
+            &BackupFiles::open_with_keys(&backup, &keys)?,
             &filter,
             Some(&on_read),
             &mut |message| {

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::Outcome;
-use super::offline::{read_stream_config, run_with_progress};
+use super::offline::{read_store_keys, read_stream_config, run_with_progress};
 use super::output::{print_result, report_missing, report_notes, start_output};
 use crate::cli::Convert;
 use crate::compat::backup_output::CONVERT;
@@ -13,6 +13,7 @@ use lifeboat_archive::offline::{BackupFiles, RewriteOptions, convert, read_notes
 
 pub(super) async fn run(options: Convert) -> Outcome {
     start_output(&options.output);
+    let keys = read_store_keys(&options.keys, None)?;
     let rewrite_options = RewriteOptions {
         format: if options.to == "block" {
             ArchiveFormat::Block
@@ -26,7 +27,7 @@ pub(super) async fn run(options: Convert) -> Outcome {
     let (backup, target) = (options.backup, options.target);
     let directory = target.clone();
     let manifest = run_with_progress("converting", options.output.no_progress, move |on_read| {
-        let files = BackupFiles::open(&backup)?;
+        let files = BackupFiles::open_with_keys(&backup, &keys)?;
         convert(&files, &target, &rewrite_options, Some(&on_read))
     })
     .await?;

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::Outcome;
-use super::offline::{read_stream_config, run_with_progress};
+use super::offline::{read_store_keys, read_stream_config, run_with_progress};
 use super::output::{print_result, report_missing, report_notes, start_output};
 use crate::cli::Extract;
 use crate::compat::backup_output::EXTRACT;
@@ -12,6 +12,7 @@ use lifeboat_archive::offline::{BackupFiles, ExtractOptions, extract, read_notes
 
 pub(super) async fn run(options: Extract) -> Outcome {
     start_output(&options.output);
+    let keys = read_store_keys(&options.keys, None)?;
     let extract_options = ExtractOptions {
         account: options.account.clone(),
         new_account: options.new_account,
@@ -22,7 +23,7 @@ pub(super) async fn run(options: Extract) -> Outcome {
     let (backup, data) = (options.backup, options.data_dir);
     let notes = read_notes(&backup);
     let extracted = run_with_progress("extracting", options.output.no_progress, move |on_read| {
-        let files = BackupFiles::open(&backup)?;
+        let files = BackupFiles::open_with_keys(&backup, &keys)?;
         extract(&files, &data, &extract_options, Some(&on_read))
     })
     .await?;

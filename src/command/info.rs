@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::Outcome;
-use super::offline::run_with_progress;
+use super::offline::{read_store_keys, run_with_progress};
 use super::output::{print_result, report_missing, report_notes, start_output, with_notes};
 use crate::cli::Info;
 use crate::compat::backup_output;
@@ -18,9 +18,13 @@ pub(super) async fn run(options: Info) -> Outcome {
     if AccountFiles::is_account(&options.backup) {
         return show_account(&options).await;
     }
+    let keys = read_store_keys(&options.keys, None)?;
     let backup = options.backup.clone();
     let mut info = run_with_progress("reading", options.output.no_progress, move |on_read| {
-        inspect(&BackupFiles::open(&backup)?, Some(&on_read))
+        inspect(
+            &BackupFiles::open_with_keys(&backup, &keys)?,
+            Some(&on_read),
+        )
     })
     .await?;
     let subjects = match options.subjects {

@@ -1,4 +1,4 @@
-//! Runs the commands, and maps errors to exit codes.
+//! Runs the commands.
 
 mod audit;
 mod backup;
@@ -16,6 +16,7 @@ mod drill_init;
 mod drill_matrix;
 mod drill_run;
 mod extract;
+mod failure;
 mod file_mode;
 mod info;
 mod interrupt;
@@ -34,44 +35,30 @@ mod report_files;
 mod restore;
 mod restore_account;
 mod restore_test;
+mod salvage;
 mod server_config;
 mod servers;
 mod verify;
 
-use std::fmt;
 use std::io;
 use std::time::Duration;
 
-use lifeboat_harness::{BinaryError, Error as HarnessError};
-use tokio::task::JoinError;
-
+pub(crate) use failure::Failure;
+use failure::{exit_of_backup, exit_of_request};
 use interrupt::interruption;
 
 use crate::cli::{
     Backup, Cli, Command, Config, Drill, FIRST_STEPS, Lab, Maintain, Names, Restore, Servers,
 };
-use crate::compat::drill_data::format::NewerFormat;
-use crate::drill::DrillError;
 use crate::exit::Exit;
-use crate::html_report::HtmlReportError;
-use crate::lab::{ClientError, RuntimeDirError, ServeError};
-use crate::restore_test::RestoreTestError;
-use crate::spec::Diagnostic;
 use crate::ui;
-use lifeboat_archive::ArchiveError;
 use lifeboat_archive::model::NameFilter;
-use lifeboat_archive::offline::{OfflineError, remove_unfinished};
+use lifeboat_archive::offline::remove_unfinished;
 use lifeboat_engine::backup::BackupError;
-use lifeboat_engine::jetstream::{ContextError, RequestError};
-
-#[derive(Debug)]
-pub(crate) struct Failure {
-    exit: Exit,
-    error: Box<dyn std::error::Error + Send + Sync>,
-}
 
 type Outcome = Result<Exit, Failure>;
 
+const SALVAGE_HINT: &str = "`lifeboat salvage SOURCE --out DIR` saves the messages that are intact";
 /// How long threads that still read files may take to end.
 const THREADS_END_WITHIN: Duration = Duration::from_millis(200);
 
@@ -101,6 +88,7 @@ async fn run_command(cli: Cli) -> Exit {
         ui::enable_verbose();
     }
     file_mode::make_private(&command);
+    let names_salvage = !matches!(command, Command::Salvage(_) | Command::Backup(_));
     let outcome = match command {
         Command::Drill(Drill::Run(options)) => Box::pin(drill_run::run(options)).await,
         Command::Drill(Drill::Explore(options)) => Box::pin(drill_explore::run(options)).await,
@@ -125,6 +113,7 @@ async fn run_command(cli: Cli) -> Exit {
         Command::Cat(options) => cat::run(options).await,
         Command::Convert(options) => convert::run(options).await,
         Command::Extract(options) => extract::run(options).await,
+        Command::Salvage(options) => salvage::run(*options).await,
         Command::Report(options) => report::run(&options),
         Command::Merge(options) => merge::partitions(&options),
         Command::Schema { name } => completions::schema(&name),
@@ -133,9 +122,16 @@ async fn run_command(cli: Cli) -> Exit {
         Command::Maintain(command) => Box::pin(unless_interrupted(run_maintenance(command))).await,
     };
     match outcome {
-        Ok(exit) => exit,
+        Ok(exit) => {
+            if exit == Exit::Damaged && names_salvage {
+                ui::status(&format!("note: {SALVAGE_HINT}"));
+            }
+            exit
+        }
         Err(failure) => {
-            ui::report_error(&*failure.error, failure.exit);
+            let hint =
+                Some(SALVAGE_HINT).filter(|_| failure.exit == Exit::Damaged && names_salvage);
+            ui::report_error_with(&*failure.error, failure.exit, hint);
             failure.exit
         }
     }
@@ -200,201 +196,5 @@ impl From<&Names> for NameFilter {
             include: names.include.clone(),
             exclude: names.exclude.clone(),
         }
-    }
-}
-
-impl fmt::Display for Failure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.error.fmt(f)
-    }
-}
-
-impl Failure {
-    fn new(exit: Exit, error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> Self {
-        let error = error.into();
-        let is_newer = NewerFormat::is_cause_of(&*error);
-        let exit = if is_newer { Exit::Unsupported } else { exit };
-        Self { exit, error }
-    }
-}
-
-/// Converts errors that always have the same exit code.
-macro_rules! exit_codes {
-    ($($error:ty => $exit:ident,)*) => {
-        $(impl From<$error> for Failure {
-            fn from(error: $error) -> Self {
-                Self::new(Exit::$exit, error)
-            }
-        })*
-    };
-}
-
-exit_codes! {
-    io::Error => Unexpected,
-    fmt::Error => Unexpected,
-    serde_json::Error => Unexpected,
-    quick_junit::SerializeError => Unexpected,
-    JoinError => Unexpected,
-    DrillError => Unexpected,
-    ContextError => Usage,
-    HtmlReportError => Usage,
-}
-
-impl From<Diagnostic> for Failure {
-    fn from(error: Diagnostic) -> Self {
-        let is_newer = NewerFormat::is_message(&error.message);
-        let exit = if is_newer {
-            Exit::Unsupported
-        } else {
-            Exit::Usage
-        };
-        Self::new(exit, error)
-    }
-}
-
-impl From<HarnessError> for Failure {
-    fn from(error: HarnessError) -> Self {
-        let is_invalid = matches!(error, HarnessError::Config(_));
-        Self::new(
-            if is_invalid {
-                Exit::Usage
-            } else {
-                Exit::NotReady
-            },
-            error,
-        )
-    }
-}
-
-impl From<RuntimeDirError> for Failure {
-    fn from(error: RuntimeDirError) -> Self {
-        let exit = match error {
-            RuntimeDirError::InvalidName { .. } => Exit::Usage,
-            RuntimeDirError::NotPrivate { .. } | RuntimeDirError::InUse { .. } => Exit::Refused,
-            RuntimeDirError::Io { .. } => Exit::Unexpected,
-        };
-        Self::new(exit, error)
-    }
-}
-
-impl From<ServeError> for Failure {
-    fn from(error: ServeError) -> Self {
-        match error {
-            ServeError::RuntimeDir(error) => Self::from(error),
-            ServeError::Drill(error) => Self::from(error),
-            ServeError::Listen { .. } => Self::new(Exit::Unexpected, error),
-        }
-    }
-}
-
-impl From<ClientError> for Failure {
-    fn from(error: ClientError) -> Self {
-        let exit = match error {
-            ClientError::NotRunning { .. } => Exit::Usage,
-            ClientError::Exited { .. } | ClientError::TimedOut { .. } => Exit::NotReady,
-            ClientError::Io { .. } | ClientError::InvalidResponse { .. } => Exit::Unexpected,
-        };
-        Self::new(exit, error)
-    }
-}
-
-impl From<RestoreTestError> for Failure {
-    fn from(error: RestoreTestError) -> Self {
-        let exit = match error {
-            RestoreTestError::Offline(error) => return Self::from(error),
-            RestoreTestError::Cluster(error @ HarnessError::Config(_)) => return Self::from(error),
-            RestoreTestError::NoMatchingStream { .. } => Exit::Usage,
-            RestoreTestError::InsufficientSpace { .. } => Exit::Refused,
-            RestoreTestError::Cluster(_) | RestoreTestError::Connection(_) => Exit::NotReady,
-            RestoreTestError::Artifacts { .. } => Exit::Unexpected,
-        };
-        Self::new(exit, error)
-    }
-}
-
-impl From<BinaryError> for Failure {
-    fn from(error: BinaryError) -> Self {
-        let exit = if matches!(
-            error,
-            BinaryError::BadVersion { .. } | BinaryError::UnknownVersion { .. }
-        ) {
-            Exit::Usage
-        } else {
-            Exit::NotReady
-        };
-        Self::new(exit, error)
-    }
-}
-
-impl From<RequestError> for Failure {
-    fn from(error: RequestError) -> Self {
-        Self::new(exit_of_request(&error), error)
-    }
-}
-
-impl From<OfflineError> for Failure {
-    fn from(error: OfflineError) -> Self {
-        let exit = match &error {
-            OfflineError::TargetExists { .. }
-            | OfflineError::UnusableStore { .. }
-            | OfflineError::MemoryStream { .. } => Exit::Refused,
-            OfflineError::NotABackup { .. } | OfflineError::Archive(ArchiveError::Damaged(_)) => {
-                Exit::Damaged
-            }
-            OfflineError::MissingConfig { .. }
-            | OfflineError::NotFound { .. }
-            | OfflineError::InvalidArgument { .. } => Exit::Usage,
-            OfflineError::Archive(ArchiveError::Unsupported { .. }) => Exit::Unsupported,
-            OfflineError::WrittenDiffers { .. } => Exit::Failed,
-            OfflineError::Archive(_) | OfflineError::Io { .. } => Exit::Unexpected,
-        };
-        Self::new(exit, error)
-    }
-}
-
-impl From<BackupError> for Failure {
-    fn from(error: BackupError) -> Self {
-        Self::new(exit_of_backup(&error), error)
-    }
-}
-
-fn exit_of_request(error: &RequestError) -> Exit {
-    if error.is_rejection() {
-        Exit::Refused
-    } else {
-        Exit::NotReady
-    }
-}
-
-fn exit_of_backup(error: &BackupError) -> Exit {
-    match error {
-        BackupError::TargetExists { .. }
-        | BackupError::StreamExists { .. }
-        | BackupError::ConcurrentRestore { .. }
-        | BackupError::UnfinishedBackup { .. }
-        | BackupError::DirectoryInUse { .. }
-        | BackupError::AccountNotRestorable { .. }
-        | BackupError::StreamDeleted { .. }
-        | BackupError::NotRestorable { .. } => Exit::Refused,
-        BackupError::IncompleteSnapshot { .. } => Exit::Incomplete,
-        BackupError::Archive(ArchiveError::Unsupported { .. }) => Exit::Unsupported,
-        BackupError::NotABackup { .. }
-        | BackupError::DamagedSnapshot { .. }
-        | BackupError::Archive(_) => Exit::Damaged,
-        BackupError::Request { source, .. } => exit_of_request(source),
-        BackupError::RollbackFailed { failure, .. }
-        | BackupError::ReplaceFailed { failure, .. } => exit_of_backup(failure),
-        BackupError::ContentMismatch { .. } | BackupError::ConsumerMissing { .. } => Exit::Failed,
-        BackupError::RetriesExhausted { failure, .. } => exit_of_backup(failure),
-        BackupError::InvalidInput { .. } | BackupError::StreamNotFound { .. } => Exit::Usage,
-        BackupError::UnreadableMessage { .. } => Exit::Unsupported,
-        BackupError::StreamStillExists { .. }
-        | BackupError::NoLeader { .. }
-        | BackupError::StreamUnavailable { .. } => Exit::NotReady,
-        BackupError::ComparisonIncomplete { .. }
-        | BackupError::MarkerNotRemoved { .. }
-        | BackupError::HasNewMessages { .. } => Exit::Inconclusive,
-        BackupError::Interrupted => Exit::Interrupted,
-        BackupError::Io { .. } => Exit::Unexpected,
     }
 }

@@ -1,6 +1,6 @@
 //! Functions for commands that work on files: they run on a blocking thread, with progress and cancellation.
 
-use std::io;
+use std::io::{self, Read as _};
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -10,12 +10,14 @@ use lifeboat_wait::pause_for;
 use serde_json::{Map, Value};
 
 use super::{Failure, interruption};
+use crate::cli::Keys;
 use crate::ui::{self, TransferProgress};
 use lifeboat_archive::model::decode_text;
 use lifeboat_archive::offline::OfflineError;
-use lifeboat_archive::{ReadCallback, is_valid_name};
+use lifeboat_archive::{ReadCallback, StoreKeys, is_valid_name};
 use lifeboat_engine::backup::{BackupError, Progress as _};
 
+const KEY_VARIABLE: &str = "LIFEBOAT_STORE_KEY";
 /// How long interrupted work may clean up.
 const CLEANUP_TIMEOUT: Duration = Duration::from_millis(1500);
 
@@ -88,4 +90,43 @@ pub(super) fn read_stream_config(
         )));
     }
     Ok(Some(config))
+}
+
+/// Reads the keys of encrypted stores. `account` is the default of `--key-account`.
+pub(super) fn read_store_keys(
+    arguments: &Keys,
+    account: Option<&str>,
+) -> Result<StoreKeys, Failure> {
+    const MAX_BYTES: u64 = 64 << 10;
+    let mut keys = StoreKeys::default();
+    for path in &arguments.key_file {
+        let invalid = |reason: String| {
+            let what = format!("--key-file {}", path.display());
+            Failure::from(OfflineError::InvalidArgument { what, reason })
+        };
+        // It can be a pipe from a secret store.
+        let mut bytes = Vec::new();
+        let read =
+            std::fs::File::open(path).and_then(|file| file.take(MAX_BYTES).read_to_end(&mut bytes));
+        read.map_err(|error| invalid(error.to_string()))?;
+        let text = decode_text(&bytes).map_err(|error| invalid(error.to_string()))?;
+        if text.trim().is_empty() {
+            return Err(invalid(String::from(
+                "it is empty; it needs the value of `key` in the server's configuration",
+            )));
+        }
+        // The key of a server can end with a line break, if it came from such a file.
+        keys = keys
+            .with_key(text.trim())
+            .with_key(text.trim_end_matches(['\r', '\n']))
+            .with_key(&*text);
+    }
+    let variable = std::env::var_os(KEY_VARIABLE).filter(|key| !key.is_empty());
+    if let Some(key) = variable.filter(|_| arguments.key_file.is_empty()) {
+        keys = keys.with_key(key.as_encoded_bytes());
+    }
+    Ok(match arguments.key_account.as_deref().or(account) {
+        Some(account) => keys.with_account(account),
+        None => keys,
+    })
 }

@@ -1,7 +1,7 @@
 //! `verify`: lists the defects of a backup.
 
 use super::Outcome;
-use super::offline::run_with_progress;
+use super::offline::{read_store_keys, run_with_progress};
 use super::output::{print_result, report_notes, start_output, with_notes};
 use crate::cli::Verify;
 use crate::compat::backup_output::{VERIFY_ACCOUNT, VERIFY_STREAM};
@@ -19,6 +19,7 @@ pub(super) async fn run(options: Verify) -> Outcome {
         "checksums" => Level::Checksums,
         _ => Level::Content,
     };
+    let keys = read_store_keys(&options.keys, None)?;
     let (backup, no_progress) = (options.backup, options.output.no_progress);
     let notes = read_notes(&backup);
     let result = if AccountFiles::is_account(&backup) {
@@ -39,7 +40,11 @@ pub(super) async fn run(options: Verify) -> Outcome {
         report.result
     } else {
         let report = run_with_progress("verifying", no_progress, move |on_read| {
-            verify(&BackupFiles::open(&backup)?, level, Some(&on_read))
+            verify(
+                &BackupFiles::open_with_keys(&backup, &keys)?,
+                level,
+                Some(&on_read),
+            )
         })
         .await?;
         print_result(

@@ -11,7 +11,6 @@ use super::account_read::{CorrectStream, record};
 use super::consumer_probe::probe_consumer;
 use super::drain::MAX_MIRROR_PATIENCE;
 use super::final_read::{PATIENCE, SettledStream, record_bounds};
-use super::replica_read_api;
 use crate::environment::{DrillContext, have_same_end, replicas_equal};
 use crate::history::{AccountFact, ProbeOutcome, PubAck};
 use crate::probe::{NAME, ProbeError, ProbeMessage, RESPONSE_TIMEOUT, receive};
@@ -268,7 +267,7 @@ impl Prober<'_, '_> {
     /// Waits until all replicas have the probe message. In a stream with limits, it evicts the oldest one.
     async fn settle(&self, stream: &SettledStream) {
         let (context, spec) = (self.context, &stream.spec);
-        if replica_read_api::is_required(context, spec) {
+        if spec.in_memory {
             // Its replicas were read before.
             return;
         }

@@ -207,6 +207,7 @@ impl Reader<'_, '_> {
         Ok(ConsumerState {
             config: info.config,
             delivered: info.delivered.stream,
+            deliveries: Some(info.delivered.consumer),
             backlog: info.num_pending.saturating_add(info.num_ack_pending),
             messages: before.messages.min(after.messages),
             first_sequence: after.first_seq,

@@ -12,12 +12,12 @@ use serde_json::{Map, Value};
 use super::absence::is_stream_absent;
 use crate::environment::{
     DrillContext, have_same_end, holders, is_complete, leader_state, newest_in_first_cluster,
-    replicas_equal, running_members,
+    replicas_equal, running_members, store_keys,
 };
 use crate::history::Event;
 use crate::spec::StreamSpec;
 use lifeboat_archive::model::{Digest, RetentionPolicy};
-use lifeboat_archive::{StreamDirectory, read_stream_directory};
+use lifeboat_archive::{StoreKeys, StreamDirectory, read_encrypted_directory};
 
 /// How long replicas may take to become equal at the end, and consumers may make no progress. Elections and catching up take
 /// less, even on a busy machine.
@@ -234,13 +234,25 @@ async fn read_replica(
         return Ok((StreamDirectory::default(), None));
     }
     let config = spec.config.clone();
-    tokio::task::spawn_blocking(move || {
-        let defect = repair_config(&target, config).map_err(|error| error.to_string())?;
-        let directory = read_stream_directory(&target).map_err(|error| error.to_string())?;
-        Ok((directory, defect))
-    })
-    .await
-    .map_err(|error| error.to_string())?
+    let keys = store_keys(context.cluster_spec()).with_stream(stream);
+    let read = tokio::task::spawn_blocking(move || read_copy(&target, config, &keys));
+    read.await.map_err(|error| error.to_string())?
+}
+
+fn read_copy(
+    copy: &Path,
+    config: Map<String, Value>,
+    keys: &StoreKeys,
+) -> Result<(StreamDirectory, Option<String>), String> {
+    let read = || read_encrypted_directory(copy, keys).map_err(|error| error.to_string());
+    if copy.join("meta.key").exists() {
+        let directory = read()?;
+        if !(directory.defects.iter()).any(|defect| defect.place == "meta.inf") {
+            return Ok((directory, None));
+        }
+    }
+    let defect = repair_config(copy, config).map_err(|error| error.to_string())?;
+    Ok((read()?, defect))
 }
 
 /// Replaces the configuration in a copied store if it has not the name of the stream, because the checksums of

@@ -1,4 +1,4 @@
-//! Reads replicas through the API, where their disks can't be read: the leader's messages, and the counters of the
+//! Reads replicas through the API, where they are in memory: the leader's messages, and the counters of the
 //! other replicas.
 
 use futures_util::StreamExt as _;
@@ -7,11 +7,6 @@ use crate::environment::DrillContext;
 use crate::history::Event;
 use crate::spec::StreamSpec;
 use lifeboat_engine::jetstream::read_messages;
-
-/// Whether the disks hold no readable messages of a stream.
-pub(super) fn is_required(context: &DrillContext<'_>, stream: &StreamSpec) -> bool {
-    stream.in_memory || context.cluster_spec().encrypted
-}
 
 /// Reads the replicas of a stream from the running servers.
 pub(super) async fn read(context: &DrillContext<'_>, stream: &StreamSpec, nodes: &[String]) {

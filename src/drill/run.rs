@@ -271,14 +271,14 @@ impl Stage<'_> {
         read_app_streams(&context, &streams).await;
         let correct = read_account(&context, &streams).await;
         for stream in streams.iter().filter(|stream| !stream.is_missing) {
-            if replica_read_api::is_required(&context, &stream.spec) {
+            if stream.spec.in_memory {
                 replica_read_api::read(&context, &stream.spec, &stream.nodes).await;
             }
         }
         let probes = probe_account(&context, &streams, &correct).await;
         // A server that exited on its own was not part of the scenario.
         check_exits(&context).await.unwrap_or_else(abort);
-        streams.retain(|stream| !replica_read_api::is_required(&context, &stream.spec));
+        streams.retain(|stream| !stream.spec.in_memory);
         listener.stage("stopping the servers");
         let stopped = clusters.stop_all().await;
         stopped.unwrap_or_else(|error| abort(error.to_string()));

@@ -235,11 +235,6 @@ impl Intent {
         }
     }
 
-    /// Whether a stream was created, and no step has deleted it since.
-    pub(super) fn exists(&self, stream: &str) -> bool {
-        self.streams.contains_key(stream) && !self.may_be_deleted(stream)
-    }
-
     pub(super) fn is_in_backup(&self, stream: &str, backup: &str) -> bool {
         (self.streams.get(stream)).is_some_and(|stream| stream.backups.contains(backup))
     }
@@ -285,6 +280,7 @@ impl Intent {
             name: name.clone(),
             presence: presence(!expect.deleted_consumers.contains(name)),
             is_idle: spec.idle_consumers.contains(name),
+            is_restored: spec.details.has_data,
             config: config.clone(),
         });
         Some(IntendedStream {

@@ -10,6 +10,7 @@ mod commands;
 mod config_check;
 mod context;
 mod faults;
+mod initial_data;
 mod intent;
 mod leadership;
 mod node_selection;
@@ -38,7 +39,7 @@ pub(crate) use observation::{
     replicas_complete, replicas_equal, running_members,
 };
 pub(crate) use progress_checker::ProgressChecker;
-pub(crate) use server_config::{ConfiguredSetup, encryption_key};
+pub(crate) use server_config::{ConfiguredSetup, another_key, encryption_key, store_keys};
 pub(crate) use settings::DrillSettings;
 pub(crate) use step_error::{Outcome, StepError, failed, not_run};
 pub(crate) use stream_creation::{add_consumer, create_stream, create_streams};

@@ -1,5 +1,6 @@
 //! Combines the user's server configuration with a scenario, and keeps the workload within its limits.
 
+use lifeboat_archive::StoreKeys;
 use lifeboat_harness::{Cluster, ClusterBuilder, ConfigError};
 
 use crate::model::ConfigUsage;
@@ -15,6 +16,18 @@ const RESERVE_BYTES: u64 = 1 << 50;
 /// The encryption key of a cluster. It is no secret: the artifacts hold the unencrypted messages.
 pub(crate) fn encryption_key(spec: &ClusterSpec) -> String {
     format!("lifeboat-{}", spec.node_prefix)
+}
+
+/// The key that a step can give a node instead.
+pub(crate) fn another_key(spec: &ClusterSpec) -> String {
+    format!("{}-another", encryption_key(spec))
+}
+
+/// The keys with which the stores of a cluster can be encrypted.
+pub(crate) fn store_keys(spec: &ClusterSpec) -> StoreKeys {
+    let keys = StoreKeys::default().with_account(&spec.account);
+    keys.with_key(encryption_key(spec))
+        .with_key(another_key(spec))
 }
 
 /// Returns a builder with everything that decides which settings of the file a cluster uses.

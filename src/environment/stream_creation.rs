@@ -8,6 +8,7 @@ use serde_json::{Map, Value, json};
 
 use super::clusters::{placement_tag, upstream_in_first_cluster};
 use super::context::DrillContext;
+use super::initial_data::restore_initial;
 use super::workload::connect;
 use crate::history::{AccountFact, Event};
 use crate::model::ConsumerRules;
@@ -32,7 +33,13 @@ pub(crate) async fn create_streams(context: &DrillContext<'_>) -> Result<(), Str
     }
     let connection = context.recorder.clients.admin();
     for stream in (context.setup.streams.iter()).filter(|stream| !stream.details.is_later) {
-        create_stream(context, &connection, stream, CREATED_WITHIN).await?;
+        if stream.details.has_data {
+            let config = placed_config(stream, context.setup.cluster.nodes);
+            let config = config.unwrap_or_else(|| stream.config.clone());
+            restore_initial(context, &connection, stream, config).await?;
+        }
+        let exists = stream.details.has_data;
+        create_stream(context, &connection, (stream, exists), CREATED_WITHIN).await?;
     }
     Ok(())
 }
@@ -41,15 +48,22 @@ fn record(context: &DrillContext<'_>, fact: AccountFact) {
     context.record(Event::Account { fact });
 }
 
-/// Creates a stream with its consumers and its standby.
+/// Creates a stream with its consumers and its standby. One that `exists` gets their configurations.
 pub(crate) async fn create_stream(
     context: &DrillContext<'_>,
     connection: &Connection,
-    stream: &StreamSpec,
+    (stream, exists): (&StreamSpec, bool),
     within: Duration,
 ) -> Result<(), String> {
     let nodes = context.setup.cluster.nodes;
-    let config = put_stream(connection, stream, nodes, within).await?;
+    let config = match exists {
+        true => {
+            let update = || connection.put_stream(&stream.name, &stream.config, false);
+            let updated = repeat(within, update, is_invalid_stream).await;
+            updated.map_err(|error| format!("stream {} was not updated: {error}", stream.name))?
+        }
+        false => put_stream(connection, stream, nodes, within).await?,
+    };
     if !stream.is_plain() || stream.details.unjudged.is_some() {
         let fact = AccountFact::StreamCreated {
             stream: stream.name.clone(),
@@ -143,16 +157,13 @@ async fn put_stream(
     nodes: usize,
     within: Duration,
 ) -> Result<Config, String> {
-    let is_invalid = |error: &RequestError| {
-        (error.err_code()).is_some_and(|code| INVALID_STREAM.contains(&code))
-    };
-    let created = repeat(
-        within,
-        || try_put_stream(connection, stream, nodes),
-        is_invalid,
-    )
-    .await;
+    let create = || try_put_stream(connection, stream, nodes);
+    let created = repeat(within, create, is_invalid_stream).await;
     created.map_err(|error| format!("stream {} was not created: {error}", stream.name))
+}
+
+fn is_invalid_stream(error: &RequestError) -> bool {
+    (error.err_code()).is_some_and(|code| INVALID_STREAM.contains(&code))
 }
 
 /// Creates the mirror of a stream in the recovery cluster.
@@ -178,23 +189,25 @@ async fn try_put_stream(
 ) -> Result<Config, RequestError> {
     // Servers of 2.12.1 and 2.12.2 that are killed soon after an update delete the stream (fixed in 2.12.3). Without a
     // choice of nodes, none is needed.
-    let config = if stream.nodes.is_empty() || stream.nodes.len() == nodes {
-        connection
-            .put_stream(&stream.name, &stream.config, true)
-            .await?
-    } else {
-        // The placement only chooses the first nodes. It must not restrict which nodes replace them.
-        let mut placed = stream.config.clone();
-        let placement = placed.entry("placement").or_insert_with(|| json!({}));
-        let mut tags = placement["tags"].as_array().cloned().unwrap_or_default();
-        tags.push(json!(placement_tag(&stream.name)));
-        if let Value::Object(placement) = placement {
-            placement.insert(String::from("tags"), Value::Array(tags));
-        }
-        let placed = Value::Object(placed);
-        connection.create_stream(&stream.name, &placed).await?;
-        let updated = connection.put_stream(&stream.name, &stream.config, false);
-        updated.await?
-    };
-    Ok(config)
+    let placed = placed_config(stream, nodes);
+    if let Some(placed) = &placed {
+        (connection.create_stream(&stream.name, &json!(placed))).await?;
+    }
+    (connection.put_stream(&stream.name, &stream.config, placed.is_none())).await
+}
+
+/// Returns a configuration that chooses the first nodes of a stream, if the scenario does. It has to be replaced afterwards,
+/// because it must not restrict which nodes replace them.
+fn placed_config(stream: &StreamSpec, nodes: usize) -> Option<Config> {
+    if stream.nodes.is_empty() || stream.nodes.len() == nodes {
+        return None;
+    }
+    let mut placed = stream.config.clone();
+    let placement = placed.entry("placement").or_insert_with(|| json!({}));
+    let mut tags = placement["tags"].as_array().cloned().unwrap_or_default();
+    tags.push(json!(placement_tag(&stream.name)));
+    if let Value::Object(placement) = placement {
+        placement.insert(String::from("tags"), Value::Array(tags));
+    }
+    Some(placed)
 }

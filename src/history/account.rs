@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::outcome::PubAck;
+use lifeboat_archive::model::{ConsumerPosition, Fingerprint};
 
 /// A fact about the streams and consumers of the account.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -68,6 +69,25 @@ pub enum AccountFact {
         /// Whether it is left to other clients than the workload.
         is_external: bool,
     },
+    /// A stream starts with this message of a backup.
+    InitialMessage {
+        /// Name of the stream.
+        stream: String,
+        /// The message.
+        message: Fingerprint,
+        /// Its age at this moment.
+        age_us: u64,
+        /// The header `Nats-TTL`.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        ttl: Option<String>,
+    },
+    /// A consumer starts at its position in that backup.
+    InitialConsumer {
+        /// Name of the stream.
+        stream: String,
+        /// The position.
+        position: ConsumerPosition,
+    },
     /// The workload received two consumer sequences that do not follow each other. Recorded only for consumers that do not
     /// repeat every delivery soon.
     DeliveryGap {
@@ -122,6 +142,9 @@ pub struct IntendedConsumer {
     pub presence: Presence,
     /// Whether it has no client, so that all messages of the stream are its backlog.
     pub is_idle: bool,
+    /// Whether it started at its position in a backup, so that earlier messages are not its backlog.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_restored: bool,
     /// The configuration, with the defaults of the server.
     pub config: Map<String, Value>,
 }
@@ -163,6 +186,9 @@ pub struct ConsumerState {
     pub config: Map<String, Value>,
     /// The last sequence that it has delivered or skipped.
     pub delivered: u64,
+    /// Number of its deliveries. A purge moves the position without one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deliveries: Option<u64>,
     /// Number of messages that are undelivered or unacknowledged.
     pub backlog: u64,
     /// Number of messages of the stream at that moment.

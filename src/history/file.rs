@@ -8,10 +8,14 @@ use std::time::Instant;
 
 use serde::Serialize;
 
+use super::account::AccountFact;
 use super::event::{Event, TimedEvent};
 use crate::compat::drill_data::format::{NEWEST, check_format};
 use crate::compat::drill_data::history::parse_event;
 use lifeboat_archive::files;
+
+/// Frequent events are written in batches of this size.
+const BUFFER_BYTES: usize = 256 << 10;
 
 #[derive(Serialize)]
 struct Line {
@@ -31,6 +35,9 @@ impl Event {
                 | Self::MessageDelivered { .. }
                 | Self::MessageAcked { .. }
                 | Self::ReplicaMessage { .. }
+                | Self::Account {
+                    fact: AccountFact::InitialMessage { .. }
+                }
         ) || matches!(self, Self::App { what, .. } if what.is_frequent())
     }
 }
@@ -94,7 +101,7 @@ impl HistoryWriter {
             path: path.to_owned(),
             began: Instant::now(),
             inner: Mutex::new(Inner {
-                file: BufWriter::new(file),
+                file: BufWriter::with_capacity(BUFFER_BYTES, file),
                 format: Some(NEWEST),
                 failed: None,
             }),

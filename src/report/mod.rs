@@ -17,6 +17,7 @@ mod matrix;
 mod metrics;
 mod reference;
 mod restore_test;
+mod salvage;
 mod text;
 
 pub use crate::compat::rust_api::kept_modules::report::*;
@@ -41,6 +42,7 @@ pub use reference::{
     audit_reference, findings_reference, guarantees_reference, scenario_reference,
 };
 pub use restore_test::{restore_test_as_junit, restore_test_headline, restore_test_text};
+pub(crate) use salvage::salvage_text;
 pub use text::{headline, summary};
 
 use comfy_table::presets::NOTHING;

@@ -61,7 +61,7 @@ impl CheckName {
         match self {
             Self::Sound => {
                 "the backup is damaged, and the damaged data cannot be restored from it; take a new backup, and \
-                 find out what changed its files"
+                 find out what changed its files; `lifeboat salvage` saves its intact messages"
             }
             Self::Complete => {
                 "the backup lacks data that existed when it was taken, so a restore does not bring all of it back"

@@ -32,6 +32,8 @@ struct File {
     servers: Option<VersionReq>,
     /// Files, directories or backups with the definitions of streams and consumers
     definitions: Option<At<Paths>>,
+    /// Start with the messages and consumer positions of the backups in `definitions`
+    with_data: Option<At<bool>>,
     /// What `definitions` has read.
     #[serde(skip)]
     defined: Option<Arc<Definitions>>,
@@ -130,7 +132,8 @@ fn read(
     let (mut file, upgraded) = upgrade::parse::<File>(path, text)?;
     file.defined = defined;
     if let (Some(paths), None) = (&file.definitions, &file.defined) {
-        let read = Definitions::read(paths, path, &directory_of(path));
+        let with_data = file.with_data.as_deref() == Some(&true);
+        let read = Definitions::read(paths, with_data, path, &directory_of(path));
         file.defined = Some(Arc::new(
             read.map_err(|error| Diagnostic::of(path, text, error))?,
         ));
@@ -163,6 +166,9 @@ impl File {
         };
         if self.stream.is_empty() && self.definitions.is_none() && !is_unfinished {
             return Err(missing("a drill needs a stream: add a [[stream]] table"));
+        }
+        if let (Some(with_data), None) = (&self.with_data, &self.definitions) {
+            return Err(with_data.error("`with_data` needs `definitions` with a backup"));
         }
         if self.step.is_empty() && !is_unfinished {
             return Err(missing("a drill needs steps: add a [[step]] table"));

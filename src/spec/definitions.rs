@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::value::SeqAccessDeserializer;
@@ -13,6 +13,7 @@ use serde_json::{Map, Value, json};
 
 use super::at::{At, Result};
 use lifeboat_archive::model::Digest;
+use lifeboat_archive::offline::BackupFiles;
 use lifeboat_archive::{files, is_valid_name};
 use lifeboat_engine::config_files::read_all;
 
@@ -32,17 +33,27 @@ pub(crate) struct Definitions {
     /// Skipped files, and fields that needed an interpretation.
     #[serde(skip)]
     pub(crate) notes: Vec<String>,
+    /// The backups with which streams start. Artifacts do not contain them.
+    #[serde(skip)]
+    pub(crate) backups: BTreeMap<String, PathBuf>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct DefinedStream {
     pub(super) config: Map<String, Value>,
     pub(super) consumers: BTreeMap<String, Map<String, Value>>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) has_data: bool,
 }
 
 impl Definitions {
     /// Reads the definitions of a scenario file.
-    pub(crate) fn read(paths: &At<Paths>, scenario: &Path, directory: &Path) -> Result<Self> {
+    pub(crate) fn read(
+        paths: &At<Paths>,
+        with_data: bool,
+        scenario: &Path,
+        directory: &Path,
+    ) -> Result<Self> {
         // Artifacts can come from another person, whose paths mean nothing here.
         let is_in_artifacts = scenario.ends_with("scenario.toml")
             && [DEFINITIONS_COPY, "history.jsonl"]
@@ -50,7 +61,7 @@ impl Definitions {
                 .any(|name| directory.join(name).exists());
         let read = match is_in_artifacts {
             true => Self::read_copy(directory),
-            false => Self::read_files(paths, directory),
+            false => Self::read_files(paths, with_data, directory),
         };
         read.map_err(|reason| paths.error(format!("definitions: {reason}")))
     }
@@ -68,7 +79,7 @@ impl Definitions {
         Ok(copy)
     }
 
-    fn read_files(paths: &Paths, directory: &Path) -> Result<Self, String> {
+    fn read_files(paths: &Paths, with_data: bool, directory: &Path) -> Result<Self, String> {
         if paths.0.is_empty() || paths.0.iter().any(String::is_empty) {
             return Err(String::from("expected a path, such as \"streams/\""));
         }
@@ -76,7 +87,14 @@ impl Definitions {
         let saved = read_all(&paths).map_err(|error| error.to_string())?;
         let streams = saved.streams().map(|(name, config)| {
             let consumers = BTreeMap::new();
-            (name.to_owned(), DefinedStream { config, consumers })
+            (
+                name.to_owned(),
+                DefinedStream {
+                    config,
+                    consumers,
+                    has_data: false,
+                },
+            )
         });
         let mut streams: BTreeMap<_, _> = streams.collect();
         for (stream, name, config) in saved.consumers() {
@@ -91,13 +109,41 @@ impl Definitions {
                 defined.consumers.insert(name.to_owned(), config);
             }
         }
-        let data = saved.data_files.iter();
-        let data = data.map(|path| format!("the messages in {} are not used", path.display()));
-        Ok(Self {
+        let mut all = Self {
             streams,
-            notes: saved.notes.into_iter().chain(data).collect(),
+            notes: saved.notes,
             missing: saved.missing,
-        })
+            backups: BTreeMap::new(),
+        };
+        for path in saved.data_files {
+            match with_data {
+                true => all.add_backup(path)?,
+                false => all.notes.push(format!(
+                    "the messages in {} are not used without `with_data = true`",
+                    path.display()
+                )),
+            }
+        }
+        if with_data && all.backups.is_empty() {
+            return Err(String::from(
+                "`with_data` needs a backup, and the files have only configurations",
+            ));
+        }
+        Ok(all)
+    }
+
+    fn add_backup(&mut self, path: PathBuf) -> Result<(), String> {
+        let backup = BackupFiles::open(&path).map_err(|error| error.to_string())?;
+        let defined = (backup.stream()).and_then(|name| Some((name, self.streams.get_mut(name)?)));
+        let Some((name, defined)) = defined else {
+            let path = path.display();
+            return Err(format!(
+                "`with_data` needs a backup with a backup.json; create one from {path} with `lifeboat convert`"
+            ));
+        };
+        defined.has_data = true;
+        self.backups.insert(name.to_owned(), path);
+        Ok(())
     }
 
     /// The digest of the streams and consumers. The names and the layout of the files do not change it.

@@ -129,6 +129,7 @@ impl StreamTable {
             None => self.name.check_name("stream name")?,
         }
         details.is_defined = defined.is_some();
+        details.has_data = defined.is_some_and(|defined| defined.has_data);
         if earlier.iter().any(|stream| stream.name == *self.name) {
             return Err(self.name.error(format!("duplicate stream `{}`", self.name)));
         }

@@ -52,7 +52,7 @@ impl Action for CreateStream {
             let intent = context.intent();
             (stream.later_consumers).retain(|name| !intent.has_consumer(&self.stream, name));
         }
-        let created = create_stream(context, &connection, &stream, *self.within).await;
+        let created = create_stream(context, &connection, (&stream, false), *self.within).await;
         created.map_err(failed)?;
         match stream.nodes.first() {
             Some(leader) => context.make_leader(&stream.name, leader).await,

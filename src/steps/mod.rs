@@ -189,6 +189,7 @@ registry! {
     backup_account::BackupAccount,
     restore_account::RestoreAccount,
     extract::Extract,
+    salvage::Salvage,
     begin_backup::BeginBackup,
     end_backup::EndBackup,
     begin_restore::BeginRestore,

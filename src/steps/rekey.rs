@@ -1,7 +1,7 @@
 //! Changes the encryption key of stopped nodes.
 
 use super::prelude::*;
-use crate::environment::encryption_key;
+use crate::environment::{another_key, encryption_key};
 
 /// Change the encryption key with which stopped nodes start
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
@@ -44,7 +44,7 @@ impl Action for Rekey {
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
         let own = encryption_key(context.cluster_spec());
-        let another = format!("{own}-another");
+        let another = another_key(context.cluster_spec());
         let key = match self.key {
             Key::Own => Some(own.as_str()),
             Key::Another => Some(another.as_str()),

@@ -1,6 +1,16 @@
 //! Waits until the cluster is ready.
 
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use lifeboat_wait::{Probe, until};
+use serde_json::json;
+
 use super::prelude::*;
+use lifeboat_engine::jetstream::Connection;
+
+/// How long a new meta leader may need to hear from its peers. Nodes that were replaced stay offline for ever.
+const PLACES_WITHIN: Duration = Duration::from_secs(10);
 
 /// Wait until all running nodes are healthy, and current peers of a meta group with a leader
 ///
@@ -25,6 +35,34 @@ impl Action for WaitReady {
     }
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
-        Ok(context.cluster().wait_ready(*self.within).await?)
+        let cluster = context.cluster();
+        cluster.wait_ready(*self.within).await?;
+        let nodes = cluster.nodes().len();
+        if nodes > 1 && cluster.reachable().len() == nodes {
+            let connections = context.recorder.clients.publishing();
+            let waits = (connections.iter()).map(|one| until(PLACES_WITHIN, || can_place(one)));
+            if let Some(timed_out) = join_all(waits)
+                .await
+                .into_iter()
+                .find_map(|wait| wait.err())
+            {
+                context.note(format!(
+                    "the cluster may not place streams yet: {timed_out}"
+                ));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Requests a stream that no server can take. The rejection shows whether the leader knows all of its peers.
+async fn can_place(connection: &Connection) -> Probe<()> {
+    const NAME: &str = "lifeboat-no-such-place";
+    let config = json!({ "name": NAME, "placement": { "tags": [NAME] } });
+    match connection.create_stream(NAME, &config).await {
+        Err(error) if !error.is_rejection() || error.to_string().contains("offline") => {
+            Probe::Pending(error.to_string())
+        }
+        Ok(_) | Err(_) => Probe::Ready(()),
     }
 }

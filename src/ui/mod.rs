@@ -84,6 +84,11 @@ pub fn status(text: &str) {
 
 /// Prints an error with its causes, or an `error` event with the exit code with `--json`.
 pub fn report_error(error: &dyn Error, exit: Exit) {
+    report_error_with(error, exit, None);
+}
+
+/// Like [`report_error`], with the next step.
+pub(crate) fn report_error_with(error: &dyn Error, exit: Exit, hint: Option<&str>) {
     let mut text = error.to_string();
     let mut cause = error.source();
     while let Some(source) = cause {
@@ -94,6 +99,7 @@ pub fn report_error(error: &dyn Error, exit: Exit) {
         }
         cause = source.source();
     }
+    text.extend(hint.into_iter().flat_map(|hint| ["; ", hint]));
     if json_events_enabled() {
         return event("error", json!({ "text": text, "exit_code": exit as u8 }));
     }

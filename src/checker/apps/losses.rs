@@ -3,12 +3,11 @@
 //! They usually have no id. A stored message is theirs if it has the acknowledged sequence, the payload and the subject.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use crate::checker::app_index::{AppMessage, AppStream, Identity};
 use crate::checker::expectation::ExpectedState;
 use crate::checker::index::{AckedMessage, EventNumber, HistoryIndex};
-use crate::checker::message_loss::Absence;
+use crate::checker::message_loss::{Absence, has_outlived_ttl};
 use crate::checker::stream_check::StreamCheck;
 use crate::checker::{Rules, StreamRules};
 use crate::history::{ConsumerRules, Presence};
@@ -249,14 +248,8 @@ impl<'a> LossCheck<'a> {
     }
 
     fn has_outlived_ttl(&self, message: &AppMessage<'_>) -> bool {
-        let Some(ttl) = message.publish.ttl.as_deref().filter(|ttl| *ttl != "never") else {
-            return false;
-        };
-        let seconds = ttl.parse().ok().map(Duration::from_secs);
-        let ttl = seconds.or_else(|| humantime::parse_duration(ttl).ok());
-        let read_us = self.check.replicas.values().map(|one| one.read_at_us).max();
-        let age_us = read_us.map_or(0, |at| at.saturating_sub(message.publish.sent_at_us));
-        ttl.is_none_or(|ttl| ttl <= Duration::from_micros(age_us))
+        let age_us = (self.check.read_at_us()).saturating_sub(message.publish.sent_at_us);
+        has_outlived_ttl(message.publish.ttl.as_deref(), age_us)
     }
 
     fn is_consumed(&self, message: Identity<'_>) -> bool {

@@ -1,7 +1,7 @@
 //! Records the backups, deletions and restores of other programs: those that a command declares, and those that the
 //! servers announce. The checkers then judge a runbook like the steps of a drill.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
@@ -57,13 +57,25 @@ impl DrillContext<'_> {
         let is_own = self.outside().is_step_failing
             || self.intent().is_restoring(stream)
             || (is_deletion && self.intent().may_be_deleted(stream));
-        if self.stream(stream).is_err() || (is_own && !is_snapshot) {
+        if !self.followed_streams().contains(stream) || (is_own && !is_snapshot) {
             return;
         }
         let operation = self.outside().add(advisory, self.recorder.history.now_us());
         if let Some(operation) = operation {
             self.record_outside(stream, operation);
         }
+    }
+
+    /// The streams whose messages are checked: those of the scenario that were created, and those of applications.
+    fn followed_streams(&self) -> BTreeSet<String> {
+        let declared = self.setup.streams.iter().map(|stream| stream.name.clone());
+        let mut streams: BTreeSet<_> = declared
+            .filter(|name| self.intent().has_stream(name))
+            .collect();
+        for app in self.apps() {
+            streams.extend(app.activity(|activity| activity.streams.clone()));
+        }
+        streams
     }
 
     fn record_outside(&self, stream: &str, operation: OutsideOperation) {
@@ -86,14 +98,14 @@ impl DrillContext<'_> {
 
     /// Records that a command has backed up the account, as far as the scenario is concerned.
     pub(crate) fn record_command_backup(&self, backup: &str, began_us: u64) {
-        let streams = self.setup.streams.iter();
-        for stream in streams.filter(|stream| self.intent().exists(&stream.name)) {
+        let streams = self.followed_streams().into_iter();
+        for stream in streams.filter(|stream| !self.intent().may_be_deleted(stream)) {
             let operation = OutsideOperation::Backup {
                 backup: backup.to_owned(),
                 began_us,
                 last_sequence: None,
             };
-            self.record_outside(&stream.name, operation);
+            self.record_outside(&stream, operation);
         }
     }
 
@@ -106,7 +118,7 @@ impl DrillContext<'_> {
             return;
         };
         let now = self.recorder.history.now_us();
-        for stream in self.setup.streams.iter().map(|stream| &stream.name) {
+        for stream in &self.followed_streams() {
             if self.outside().created.remove(stream) && !changed.contains_key(stream) {
                 self.note(format!(
                     "another client had created {stream} again, and the command did not restore it"

@@ -76,6 +76,11 @@ impl Publisher {
         self.is_enabled.store(true, Ordering::Relaxed);
     }
 
+    /// Avoids the ids up to a number, which the stream has already.
+    pub(crate) fn continue_after(&self, number: u64) {
+        self.last_number.fetch_max(number, Ordering::Relaxed);
+    }
+
     pub(crate) fn stream(&self) -> &str {
         &self.stream.name
     }

@@ -207,7 +207,7 @@ impl StreamSpec {
     fn update_policy(&mut self) {
         let mut idle = self.idle_consumers.iter();
         let keeps_all = idle.any(|name| ConsumerRules(&self.consumer_fields(name)).delivers_all());
-        self.retention.policy = match keeps_all {
+        self.retention.policy = match keeps_all && !self.details.has_data {
             true => RetentionPolicy::Limits,
             false => self.policy(),
         };
@@ -216,7 +216,7 @@ impl StreamSpec {
     fn define_consumer(&mut self, name: &str, config: &Map<String, Value>) {
         let mut fields = config.clone();
         fields.retain(|_, value| !value.is_null());
-        if ConsumerRules(config).skipped_sequences() > 0 {
+        if ConsumerRules(config).skipped_sequences() > 0 && !self.details.has_data {
             fields.remove("opt_start_seq");
             fields.insert(String::from("deliver_policy"), json!("all"));
             self.details.notes.push(format!(

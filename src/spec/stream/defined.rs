@@ -25,6 +25,8 @@ const HEADER_BYTES: u64 = 256;
 #[derive(Debug, Clone, Default)]
 pub(crate) struct StreamDetails {
     pub(crate) is_defined: bool,
+    /// Whether it starts with the messages and consumer positions of its backup.
+    pub(crate) has_data: bool,
     /// Whether a step creates it.
     pub(crate) is_later: bool,
     /// The subjects that the workload publishes to in turn. Empty if the first subject of the stream is enough.
@@ -53,7 +55,12 @@ impl StreamSpec {
     /// Describes what the drill does not judge.
     pub(crate) fn out_of_scope(&self) -> Vec<String> {
         let unjudged = self.details.unjudged.iter();
-        let unjudged = unjudged.map(|reason| format!("its messages are not checked: {reason}"));
+        let which = if self.details.has_data {
+            "new messages"
+        } else {
+            "messages"
+        };
+        let unjudged = unjudged.map(|reason| format!("its {which} are not checked: {reason}"));
         let notes = unjudged.chain(self.details.notes.iter().cloned());
         (notes.map(|note| format!("stream {}: {note}", self.name))).collect()
     }
@@ -76,7 +83,12 @@ impl StreamSpec {
         ];
         let parts = parts.iter().filter(|(_, names)| !names.is_empty());
         let parts = parts.map(|(text, names)| format!("{text} {}", names.join(", ")));
-        let all: Vec<_> = [self.name.clone()].into_iter().chain(parts).collect();
+        let data = (self.details.has_data).then(|| String::from("it starts with its backup"));
+        let all: Vec<_> = [self.name.clone()]
+            .into_iter()
+            .chain(data)
+            .chain(parts)
+            .collect();
         all.join("; ")
     }
 
@@ -197,7 +209,9 @@ pub(super) fn adapt(config: &Config, cluster: &ClusterSpec, notes: &mut Vec<Stri
     let mut config = config.clone();
     config.retain(|_, value| !value.is_null());
     if config.remove("sealed") == Some(Value::Bool(true)) {
-        notes.push(String::from("it is not sealed, because it starts empty"));
+        notes.push(String::from(
+            "it is not sealed, so that the workload can publish",
+        ));
     }
     for upstream in upstream_entries(&mut config) {
         let starts = ["opt_start_seq", "opt_start_time"].map(|field| upstream.remove(field));
@@ -274,7 +288,7 @@ impl StreamTable {
             return Ok((copied_source(earlier, config, details), Subjects::default()));
         }
         if is_objects {
-            let note = "its content is checked only by the steps `put_objects` and `read_objects`";
+            let note = "new objects are checked only by the steps `put_objects` and `read_objects`";
             details.notes.push(note.to_owned());
             return Ok((StreamSource::Objects, Subjects::default()));
         }

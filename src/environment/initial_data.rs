@@ -1,0 +1,95 @@
+//! Restores the backup with which a stream of a drill starts, and records its content.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use serde_json::{Map, Value};
+use time::OffsetDateTime;
+
+use super::context::DrillContext;
+use crate::history::{AccountFact, Event, HistoryWriter};
+use crate::spec::StreamSpec;
+use lifeboat_archive::Level;
+use lifeboat_archive::model::count;
+use lifeboat_archive::offline::{BackupFiles, MessageFilter, assess, read_messages};
+use lifeboat_engine::backup::{Overrides, RestoreOptions, restore_stream};
+use lifeboat_engine::jetstream::Connection;
+
+/// The most messages of one backup. Checkers keep the whole history in memory.
+const MAX_MESSAGES: u64 = 1_000_000;
+
+/// Restores the messages and consumers of a stream's backup, with the configuration that it has in the drill.
+pub(super) async fn restore_initial(
+    context: &DrillContext<'_>,
+    connection: &Connection,
+    stream: &StreamSpec,
+    config: Map<String, Value>,
+) -> Result<(), String> {
+    let name = &stream.name;
+    let failed = |reason: String| format!("the backup of {name} was not restored: {reason}");
+    let definitions = context.setup.definitions.as_ref();
+    let Some(path) = definitions.and_then(|all| all.backups.get(name)) else {
+        let reason = "artifacts do not contain it; run the original scenario file";
+        return Err(failed(reason.to_owned()));
+    };
+    let listener = &context.recorder.listener;
+    listener.stage(&format!("restoring the backup of {name}"));
+    let (history, owned) = (Arc::clone(&context.recorder.history), name.clone());
+    let backup = PathBuf::from(path);
+    let recorded = tokio::task::spawn_blocking(move || record_content(&history, &owned, &backup));
+    let recorded = recorded.await.map_err(|error| error.to_string());
+    let last_number = recorded.flatten().map_err(failed)?;
+    if let Ok(publisher) = context.publisher(name) {
+        publisher.continue_after(last_number);
+    }
+    let replicas = config.get("num_replicas").and_then(Value::as_u64);
+    let options = RestoreOptions {
+        overrides: Overrides {
+            replicas: replicas.and_then(|replicas| usize::try_from(replicas).ok()),
+            config: Some(config),
+            ..Overrides::default()
+        },
+        ..RestoreOptions::default()
+    };
+    let restored = restore_stream(connection, path, &options, &(), std::future::pending()).await;
+    let restored = restored.map_err(|error| failed(error.to_string()))?;
+    let messages = count(restored.messages, "message");
+    context.note(format!("{name} starts with {messages} of its backup"));
+    Ok(())
+}
+
+/// Records what the backup contains. Returns the highest number in an id that the workload could have chosen.
+fn record_content(history: &HistoryWriter, stream: &str, path: &Path) -> Result<u64, String> {
+    let backup = BackupFiles::open(path).map_err(|error| error.to_string())?;
+    let assessment = assess(&backup, Level::Content, None);
+    let scan = assessment.and_then(|assessment| assessment.into_scan(&backup));
+    let scan = scan.map_err(|error| error.to_string())?;
+    if scan.live.len() > MAX_MESSAGES {
+        return Err(format!(
+            "a drill checks at most {MAX_MESSAGES} messages of a backup, and it has {}; use `lifeboat restore test`",
+            scan.live.len()
+        ));
+    }
+    let record = |fact| history.record(Event::Account { fact });
+    for consumer in &scan.consumers {
+        let (stream, position) = (stream.to_owned(), consumer.position());
+        record(AccountFact::InitialConsumer { stream, position });
+    }
+    let (prefix, mut last_number) = (format!("{stream}-"), 0);
+    let read = read_messages(&backup, &MessageFilter::default(), None, &mut |message| {
+        let now_ns = OffsetDateTime::now_utc().unix_timestamp_nanos();
+        let age_us = u64::try_from((now_ns - i128::from(message.time_ns)) / 1000).unwrap_or(0);
+        let ttl = message.header("Nats-TTL").map(str::to_owned);
+        let message = message.to_stored().fingerprint();
+        let number = message.id.strip_prefix(&prefix).map(str::parse::<u32>);
+        last_number = last_number.max(number.and_then(Result::ok).map_or(0, u64::from));
+        record(AccountFact::InitialMessage {
+            stream: stream.to_owned(),
+            message,
+            age_us,
+            ttl,
+        });
+        Ok(())
+    });
+    read.map(|_| last_number).map_err(|error| error.to_string())
+}

@@ -1,0 +1,91 @@
+//! The result of `salvage` as text.
+
+use std::collections::BTreeSet;
+
+use crate::model::quote_path;
+use lifeboat_archive::model::count;
+use lifeboat_archive::offline::{SalvageReport, SalvagedStream, SourceSummary};
+
+/// The defects of a source that are shown.
+const SHOWN_DEFECTS: usize = 3;
+
+pub(crate) fn salvage_text(report: &SalvageReport, is_dry_run: bool) -> String {
+    let mut lines: Vec<_> = report
+        .streams
+        .iter()
+        .flat_map(|stream| stream_lines(stream, is_dry_run))
+        .collect();
+    let is_complete = |one: &&SalvagedStream| one.error.is_none() && one.missing.is_empty();
+    let complete = report.streams.iter().filter(is_complete).count();
+    let streams = count(report.streams.len() as u64, "stream");
+    lines.push(format!("complete: {complete} of {streams}"));
+    let accounts = report
+        .streams
+        .iter()
+        .filter_map(|one| one.directory.as_ref()?.parent());
+    let accounts: BTreeSet<_> = accounts.collect();
+    if accounts.is_empty() {
+        lines.push(String::from("nothing was written"));
+    }
+    for account in accounts {
+        lines.push(format!(
+            "next: lifeboat restore account {}",
+            quote_path(account)
+        ));
+    }
+    lines.join("\n")
+}
+
+fn stream_lines(stream: &SalvagedStream, is_dry_run: bool) -> Vec<String> {
+    let outcome = match &stream.error {
+        Some(error) => format!("not saved: {error}"),
+        None => format!(
+            "{} and {} {}",
+            messages(stream.messages, stream.first_sequence, stream.last_sequence),
+            count(stream.consumers as u64, "consumer"),
+            if is_dry_run { "can be saved" } else { "saved" }
+        ),
+    };
+    let mut lines = vec![format!(
+        "{} of account {}: {outcome}",
+        stream.stream, stream.account
+    )];
+    lines.extend(
+        stream
+            .missing
+            .iter()
+            .map(|text| format!("  missing: {text}")),
+    );
+    lines.extend(stream.notes.iter().map(|text| format!("  note: {text}")));
+    lines.extend(stream.sources.iter().flat_map(source_lines));
+    lines
+}
+
+fn source_lines(source: &SourceSummary) -> Vec<String> {
+    let until = source
+        .last_time
+        .as_ref()
+        .map(|time| format!(" until {time}"));
+    let mut lines = vec![format!(
+        "  source {}: {}{}, {}{}",
+        source.path.display(),
+        messages(source.messages, source.first_sequence, source.last_sequence),
+        until.unwrap_or_default(),
+        count(source.consumers as u64, "consumer"),
+        if source.has_config {
+            ""
+        } else {
+            ", no configuration"
+        }
+    )];
+    let defects = source.defects.iter().take(SHOWN_DEFECTS);
+    lines.extend(defects.map(|defect| format!("    damage: {defect}")));
+    lines
+}
+
+fn messages(number: u64, first: u64, last: u64) -> String {
+    match number {
+        0 => String::from("no messages"),
+        _ => format!("{} (sequences {first} to {last})", count(number, "message")),
+    }
+}
