@@ -252,6 +252,14 @@ fn notes_are_read_from_both_versions_of_the_manifest() {
     assert!(notes(&samples, "block").contains("removed 3 messages"));
 }
 
+#[test]
+fn losses_of_an_earlier_salvage_are_read_from_its_manifest() {
+    let report = Samples::of("manifest-2").call("salvage salvaged --dry-run --json");
+    let stream = &report.expect_code(12).json()["streams"][0];
+    assert_eq!(stream["account"], "SHOP");
+    assert_eq!(stream["lost"][0]["first_sequence"], 1, "{stream}");
+}
+
 /// The archive has the consumer at 8.
 #[test]
 fn position_in_version_2_of_the_saved_consumers_counts() {

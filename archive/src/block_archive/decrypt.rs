@@ -12,8 +12,8 @@ use crate::files;
 const MAX_KEY_BYTES: u64 = 128;
 /// The number of key files that have to fail before a key counts as wrong.
 const KEY_FILES_TRIED: usize = 8;
-const NO_KEY: &str =
-    "it is encrypted at rest; pass the server's key with --key-file, or in LIFEBOAT_STORE_KEY";
+const NO_KEY: &str = "it is encrypted at rest; `salvage`, `convert` and the other offline commands take the server's key with \
+     --key-file, or in LIFEBOAT_STORE_KEY";
 
 pub(super) struct Decryptor {
     root: PathBuf,

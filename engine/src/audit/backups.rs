@@ -16,6 +16,8 @@ use lifeboat_archive::offline::{
 };
 use lifeboat_archive::{BackupLayout, Level, ReadCallback, files};
 
+const SALVAGE: &str = "`lifeboat salvage` saves its intact messages";
+
 /// The maximum depth of the search: a directory contains accounts, and these contain streams. Users may add a
 /// level, for example one directory per day.
 const MAX_DEPTH: usize = 4;
@@ -104,7 +106,7 @@ pub fn find_backups(
                 }
             };
             if let Some(damage) = assessment.defects.first_damage() {
-                reject(damage);
+                reject(&format!("{damage}; {SALVAGE}"));
                 continue;
             }
             backup.missing = assessment.missing();
@@ -203,7 +205,8 @@ impl Search {
             return self.reject(path, stream, Kind::BackupReplaced, &reason);
         }
         if let Some(defect) = files.defects.iter().find(|defect| defect.is_damage()) {
-            return self.reject(path, stream, Kind::BackupUnusable, defect);
+            let reason = format!("{defect}; {SALVAGE}");
+            return self.reject(path, stream, Kind::BackupUnusable, &reason);
         }
         if let Some(reason) = check_archive_size(layout, manifest) {
             return self.reject(path, stream, Kind::BackupUnusable, &reason);

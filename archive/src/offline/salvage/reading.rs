@@ -295,7 +295,7 @@ impl Reading {
             survey.first = survey.first.max(first);
         }
         survey.gaps_are_deletions = is_message_archive;
-        survey.is_exact |= is_message_archive;
+        survey.is_exact |= is_message_archive && !survey.present.is_empty();
     }
 
     fn apply_earlier_salvage(&mut self, earlier: SalvageRecord) {
