@@ -37,7 +37,7 @@ fn save(
     if report[0]
         .error
         .as_ref()
-        .is_some_and(|error| error.contains("--config"))
+        .is_some_and(|error| error.contains("--config") || error.contains("no archive"))
     {
         options.configs.push(fixture.config.clone());
         report = salvage(&options, None).unwrap().streams;

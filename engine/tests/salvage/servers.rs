@@ -22,8 +22,41 @@ async fn kept_by_server(fixture: &Fixture, store: &std::path::Path) -> usize {
         .filter(|message| std::future::ready(message.is_ok()))
         .count()
         .await;
-    node.kill().await.unwrap();
+    node.stop().await.unwrap();
     kept
+}
+
+#[tokio::test]
+async fn what_a_server_has_dropped_is_reported_and_taken_from_a_backup() {
+    let fixture = Fixture::create("2.15.1", Kind::Plain, Shape::Small).await;
+    fs::remove_file(fixture.store().join("msgs/index.db")).unwrap();
+    let damage = Damage {
+        file: "msgs/2.blk".into(),
+        how: How::Flip,
+        bytes: 20_000..20_001,
+    };
+    damage.apply(&fixture.store(), &mut fastrand::Rng::with_seed(1));
+    let kept = kept_by_server(&fixture, &fixture.store()).await;
+    let path = |name: &str| fixture.directory.path().join(name);
+    let node = fixture.cluster.node("n1");
+    assert!(
+        node.copy_store(&fixture.area(), &path("after"))
+            .await
+            .unwrap()
+    );
+    let (report, saved) = crate::save(
+        &fixture,
+        SalvageOptions::new([path("after")]),
+        &path("alone"),
+    );
+    let ranges = report.lost.iter();
+    let lost: u64 = ranges
+        .map(|one| one.last_sequence.unwrap() + 1 - one.first_sequence)
+        .sum();
+    assert!(kept == saved.len() && lost > 10, "{report:#?}");
+    assert_eq!(kept as u64 + lost, 296);
+    let options = SalvageOptions::new([path("after"), fixture.backup()]);
+    assert_eq!(crate::save(&fixture, options, &path("both")).1.len(), 296);
 }
 
 #[tokio::test]

@@ -3,11 +3,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use serde_json::{Map, Value};
+
 use super::super::manifest::SalvageRecord;
+use super::super::rewrite_source::is_mirror;
 use super::ranges::Ranges;
 use super::source::Source;
 use super::subjects::Subjects;
 use super::survey::Survey;
+use crate::model::{Retention, RetentionPolicy};
 use crate::resync::Resync;
 use crate::sequences::SequenceCollector;
 use crate::stream_index::Index;
@@ -61,6 +65,18 @@ fn read(source: Source, format: ArchiveFormat, on_read: Option<&ReadCallback>) -
         }
     }
     Ok(reading.finish())
+}
+
+/// Whether a stream has gaps only where clients deleted messages.
+fn removes_only_oldest(config: &Map<String, Value>) -> bool {
+    let retention = Retention::from_config(config);
+    let fields = ["allow_msg_ttl", "allow_msg_schedules", "allow_rollup_hdrs"];
+    retention.policy == RetentionPolicy::Limits
+        && retention.per_subject.is_none()
+        && !is_mirror(config)
+        && !fields
+            .iter()
+            .any(|field| config.get(*field) == Some(&Value::Bool(true)))
 }
 
 /// What lies between the last record and the next one.
@@ -246,7 +262,13 @@ impl Reading {
         let listed: Ranges = blocks
             .map(|block| (block.first.max(index.first_sequence), block.last))
             .collect();
-        survey.suspect = (survey.suspect).intersection(&listed.with_all_after(index.last_sequence));
+        // A server that starts on a damaged block drops its rest, and writes an index without it.
+        let meta = survey.meta.as_ref().filter(|_| survey.source.is_store);
+        let expected = match meta.is_some_and(|meta| removes_only_oldest(&meta.config)) {
+            true => Ranges::of(index.first_sequence, u64::MAX),
+            false => listed.with_all_after(index.last_sequence),
+        };
+        survey.suspect = survey.suspect.intersection(&expected);
         // The stream can have removed blocks since an older index, but not its last one.
         let newest = self.blocks.keys().next_back().copied().unwrap_or(0);
         if is_accepted || !survey.source.is_store || index.last_block >= newest {

@@ -25,6 +25,7 @@ use crate::{ArchiveFormat, BackupLayout, Consumer, ReadCallback, Scan, StreamMet
 
 /// The lost ranges that get a sentence of their own.
 const DESCRIBED_RANGES: usize = 100;
+const AMBIGUOUS: &str = "has different lengths in the sources, so the saved one may be wrong";
 const NO_FILES: &str = "its backup has no archive, or was interrupted before it";
 const NO_CONFIG: &str = "no source has its intact configuration; pass one with --config";
 
@@ -72,9 +73,11 @@ pub(super) fn salvage_stream(
         consumer.reset_to_end(plan.last_sequence);
     }
     report.missing = describe(&plan.lost);
-    report.missing.extend((agreement.ambiguous & &plan.live).iter().take(DESCRIBED_RANGES).map(|sequence| {
-        format!("the subject of sequence {sequence} has different lengths in the sources, so the saved one may be wrong")
-    }));
+    let ambiguous = agreement.ambiguous & &plan.live;
+    for sequence in ambiguous.iter().take(DESCRIBED_RANGES) {
+        let text = format!("the subject of sequence {sequence} {AMBIGUOUS}");
+        report.missing.push(text);
+    }
     report.missing.append(&mut consumers.missing);
     report.notes = agreement.notes;
     report.notes.append(&mut consumers.notes);
