@@ -177,9 +177,26 @@ impl<'a, 'p> IntactRecords<'a, 'p> {
             .find(|length| self.holds(start, *length, true))
     }
 
+    /// Returns the right length field of a record if one of its bits has flipped. That needs no search, which could end in the
+    /// payload.
+    fn unflipped_length(&mut self, start: usize) -> Option<(usize, bool)> {
+        let length = self.head(start)?.length;
+        (0..=MAX_RECORD_BYTES.ilog2()).find_map(|bit| {
+            let end = start + (length ^ (1 << bit));
+            let next = self.head(end).filter(|next| next.has_valid_length());
+            let is_boundary =
+                end == self.block.len() || next.is_some_and(|next| next.can_follow(self.last));
+            is_boundary.then(|| self.repaired_length(start, end))?
+        })
+    }
+
     /// Moves past the damaged record at the position, or finds its real length.
     fn resync(&mut self) {
         let start = self.position;
+        self.length = self.unflipped_length(start);
+        if self.length.is_some() {
+            return;
+        }
         let head = self.head(start).filter(|head| head.has_valid_length());
         // A flipped bit in the sequence or the time leaves the length as it was.
         let declared = head.map(|head| start + head.length);
