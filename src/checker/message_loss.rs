@@ -327,11 +327,16 @@ pub(super) fn loss_kinds(
 ) -> impl Fn(&AckedMessage<'_>) -> FindingKind + use<> {
     let acknowledged = stream.acknowledged.iter();
     let mut stored = acknowledged.filter(|message| stored.contains(message.id));
+    let lowest = stored.clone().map(|message| message.sequence).min();
     let first = stored.next().map(|message| message.acked_event);
     let last = stored.next_back().map(|message| message.acked_event);
     let last = last.or(first);
     move |message| match (first, last) {
         (Some(first), _) if message.acked_event < first => FindingKind::LostPrefix,
+        // Acknowledgements of concurrent publishes arrive in any order.
+        (Some(first), _) if message.sent_event < first && Some(message.sequence) < lowest => {
+            FindingKind::LostPrefix
+        }
         (_, Some(last)) if message.acked_event < last => FindingKind::LostMiddle,
         _ => FindingKind::LostSuffix,
     }
