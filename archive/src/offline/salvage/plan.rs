@@ -131,9 +131,13 @@ impl Plan {
             evicted,
         };
         plan.measure()?;
-        if plan.has_evicted_all_before(&Retention::from_config(&meta.config), last_time_ns) {
+        let retention = Retention::from_config(&meta.config);
+        if plan.has_evicted_all_before(&retention, last_time_ns) {
             let first = plan.live.min();
-            plan.lost.retain(|range| Some(range.first_sequence) > first);
+            // A size limit allows only an estimate, which must not excuse visible damage.
+            let is_damage = |range: &LostRange| retention.bytes.is_some() && !range.may_be_deleted;
+            plan.lost
+                .retain(|range| Some(range.first_sequence) > first || is_damage(range));
         }
         // A lost message no longer evicts an older one.
         let lost = plan
@@ -183,7 +187,7 @@ impl Plan {
         let age_ns = last_time_ns
             .zip(self.totals.first_time_ns)
             .map(|(last, first)| last.abs_diff(first));
-        // The previous message is assumed to be as large as the others, and as far from its successor.
+        // The previous message is assumed to be as large as the others.
         let with_previous = |amount: u64| amount.saturating_add(amount / self.live.len().max(1));
         retention
             .messages
