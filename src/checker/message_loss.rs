@@ -328,6 +328,7 @@ pub(super) fn loss_kinds(
     let acknowledged = stream.acknowledged.iter();
     let mut stored = acknowledged.filter(|message| stored.contains(message.id));
     let lowest = stored.clone().map(|message| message.sequence).min();
+    let highest = stored.clone().map(|message| message.sequence).max();
     let first = stored.next().map(|message| message.acked_event);
     let last = stored.next_back().map(|message| message.acked_event);
     let last = last.or(first);
@@ -338,6 +339,9 @@ pub(super) fn loss_kinds(
             FindingKind::LostPrefix
         }
         (_, Some(last)) if message.acked_event < last => FindingKind::LostMiddle,
+        (_, Some(last)) if message.sent_event < last && Some(message.sequence) < highest => {
+            FindingKind::LostMiddle
+        }
         _ => FindingKind::LostSuffix,
     }
 }

@@ -24,6 +24,17 @@ impl<'a> HistoryIndex<'a> {
         self.event_at(self.events[event].at_us.saturating_sub(LAG_US))
     }
 
+    /// Without a fault, the deletion of a stream is the disaster.
+    fn add_first_disaster(&mut self, event: EventNumber) {
+        if self.faults.is_empty() {
+            self.faults.push(Fault {
+                start_event: event,
+                start_us: self.events[event].at_us,
+                end_event: Some(event),
+            });
+        }
+    }
+
     pub(super) fn add_outside(
         &mut self,
         number: EventNumber,
@@ -48,14 +59,7 @@ impl<'a> HistoryIndex<'a> {
             }
             OutsideOperation::Deletion => {
                 self.stream(name).outside_deletion = Some(number);
-                // Without a fault, the deletion is the disaster.
-                if self.faults.is_empty() {
-                    self.faults.push(Fault {
-                        start_event: number,
-                        start_us: self.events[number].at_us,
-                        end_event: Some(number),
-                    });
-                }
+                self.add_first_disaster(number);
             }
             OutsideOperation::Restore {
                 backup,
@@ -63,6 +67,8 @@ impl<'a> HistoryIndex<'a> {
                 ended_us,
             } => {
                 let start = self.event_at(*began_us);
+                // A server can stop the stream before it has sent the advisory of its deletion.
+                self.add_first_disaster(start);
                 // The backup of an account can save consumers before its first stream.
                 let backups = (self.streams.values()).filter_map(|one| one.backups.get(&**backup));
                 let saved = backups.map(|backup| backup.event).min();
