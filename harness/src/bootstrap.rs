@@ -76,17 +76,18 @@ async fn prepare(builder: ClusterBuilder) -> Result<Cluster> {
     let binary = find_server(&builder, runtime).await?;
     let file = builder.check_config(&binary).await?;
     let has_key = (builder.server_config.as_ref()).is_some_and(ServerConfig::is_encrypted);
-    let temp_dir = TempDir::create(&builder.temp_dir.unwrap_or_else(temp_dir))?;
+    let temp_dir = TempDir::create(&builder.temp_dir.clone().unwrap_or_else(temp_dir))?;
     let thread = RuntimeThread::start().map_err(io_error("starting a thread"))?;
+    let disks = builder.disk_settings();
     let host: Box<dyn Host> = match runtime {
         Runtime::Process => {
             let (program, root) = (binary.path.clone(), temp_dir.path().to_owned());
             let thread = thread.handle().clone();
-            Box::new(ProcessHost::new(program, root, thread, builder.disk_bytes))
+            Box::new(ProcessHost::new(program, root, thread, disks))
         }
         #[cfg(feature = "containers")]
         Runtime::Container => {
-            Box::new(ContainerHost::start(&binary, &random_hex(), builder.disk_bytes).await?)
+            Box::new(ContainerHost::start(&binary, &random_hex(), temp_dir.path(), disks).await?)
         }
     };
     let client_thread = thread.handle().clone();

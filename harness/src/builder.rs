@@ -11,6 +11,7 @@ use crate::capability::Capability;
 use crate::config::{Credentials, Hub, SYSTEM_ACCOUNT};
 use crate::error::{Error, Result};
 use crate::runtime::Runtime;
+use crate::runtime::block_disk::DiskSettings;
 use crate::server_config::ServerConfig;
 
 /// The maximum number of nodes in a new cluster. With more nodes on one machine, the machine becomes the
@@ -201,7 +202,7 @@ impl ClusterBuilder {
     }
 
     /// Gives every node its own disk of this size, which can be [filled up](crate::Node::fill_disk). The disk is
-    /// in memory.
+    /// in memory, unless it [can fail](Capability::DiskFailure).
     ///
     /// Streams can use three quarters of it, which is the default of the server.
     #[must_use]
@@ -297,6 +298,13 @@ impl ClusterBuilder {
     pub fn start_timeout(mut self, timeout: Duration) -> Self {
         self.start_timeout = timeout;
         self
+    }
+
+    pub(crate) fn disk_settings(&self) -> DiskSettings {
+        DiskSettings {
+            bytes: self.disk_bytes,
+            can_fail: self.capabilities.iter().any(|one| one.needs_block_disks()),
+        }
     }
 
     /// Checks the settings for contradictions.

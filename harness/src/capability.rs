@@ -10,7 +10,7 @@ use std::fmt;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum Capability {
-    /// Partitions and latency between nodes.
+    /// Partitions, latency and bandwidth limits between nodes.
     Network,
     /// Filling up a node's disk. The disk needs a size, see
     /// [`ClusterBuilder::disk_size`](crate::ClusterBuilder::disk_size).
@@ -21,6 +21,16 @@ pub enum Capability {
     MemoryLimit,
     /// Running different server binaries in one cluster.
     MixedVersions,
+    /// Power failures and I/O errors. Requiring it gives every node a file system of its own, on a loop device.
+    DiskFailure,
+    /// Slow and stalled disks. Requiring it gives the nodes the same disks as [`Capability::DiskFailure`].
+    SlowDisk,
+}
+
+impl Capability {
+    pub(crate) fn needs_block_disks(self) -> bool {
+        matches!(self, Self::DiskFailure | Self::SlowDisk)
+    }
 }
 
 impl fmt::Display for Capability {
@@ -31,6 +41,8 @@ impl fmt::Display for Capability {
             Self::ReadOnlyStore => "read-only stores",
             Self::MemoryLimit => "memory limits",
             Self::MixedVersions => "mixed server versions",
+            Self::DiskFailure => "power and disk failures",
+            Self::SlowDisk => "slow disks",
         })
     }
 }

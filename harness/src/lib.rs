@@ -26,8 +26,8 @@
 //! - **No waiting in tests.** When [`ClusterBuilder::start`] returns, all nodes are healthy, agree on a meta
 //!   leader, and accept requests.
 //! - **Stable addresses.** Client URLs stay the same when nodes restart.
-//! - **Many faults.** Kill, pause, upgrade or wipe a [`Node`]; fill up its disk, corrupt its store or limit its
-//!   memory. Partition the network or add latency with [`Cluster::between`].
+//! - **Many faults.** Kill, pause, upgrade or wipe a [`Node`]; cut its power, fail, slow down or fill up its disk,
+//!   corrupt its store or limit its memory. Partition the network, or limit it, with [`Cluster::between`].
 //! - **Regions.** [`ClusterBuilder::region`] starts a supercluster, and a [`Region`] is lost in one step.
 //! - **Your configuration.** [`ClusterBuilder::server_config`] takes limits and timing from a production file.
 //! - **Processes or containers.** Both [runtimes](Runtime) have the same API. Containers need the Cargo feature
@@ -60,6 +60,7 @@ mod compat;
 mod config;
 mod config_check;
 mod config_usage;
+mod disk_faults;
 mod error;
 mod leaf_nodes;
 mod meta_group;
@@ -81,6 +82,7 @@ mod tap;
 mod tapped_proxies;
 mod temp_dir;
 mod topology;
+mod traffic_rule;
 
 /// Compiles the code in the README.
 #[cfg(doctest)]

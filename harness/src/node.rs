@@ -118,6 +118,25 @@ impl<'a> Node<'a> {
         self.signal_and_wait(key, Signal::LameDuck, limit).await
     }
 
+    /// Like [`Node::stop`], but kills the server if it still runs after a time, as Kubernetes does at the end of its
+    /// grace period. Returns whether the server exited in time.
+    ///
+    /// # Errors
+    /// [`Error::IllegalTransition`] unless the node is running.
+    pub async fn lame_duck(&self, kill_after: Duration) -> Result<bool> {
+        let _guard = self.topology.lock_operations().await;
+        let key = self.expect("stop", &[NodeState::Running])?;
+        match self
+            .signal_and_wait(key, Signal::LameDuck, kill_after)
+            .await
+        {
+            Err(Error::Timeout { .. }) if self.state()? == NodeState::Running => {
+                self.kill_any_state().await.map(|()| false)
+            }
+            stopped => stopped.map(|()| true),
+        }
+    }
+
     /// Shuts the server down without lame duck mode (SIGTERM).
     ///
     /// # Errors
@@ -173,7 +192,7 @@ impl<'a> Node<'a> {
     pub async fn pause(&self) -> Result<()> {
         let _guard = self.topology.lock_operations().await;
         let key = self.expect("pause", &[NodeState::Running])?;
-        self.topology.host().signal(key, Signal::Pause).await?;
+        self.topology.host().deliver(key, Signal::Pause).await?;
         self.topology.set_state(key, NodeState::Paused);
         Ok(())
     }
@@ -185,7 +204,7 @@ impl<'a> Node<'a> {
     pub async fn resume(&self) -> Result<()> {
         let _guard = self.topology.lock_operations().await;
         let key = self.expect("resume", &[NodeState::Paused])?;
-        self.topology.host().signal(key, Signal::Resume).await?;
+        self.topology.host().deliver(key, Signal::Resume).await?;
         self.topology.set_state(key, NodeState::Running);
         Ok(())
     }
@@ -307,39 +326,6 @@ impl<'a> Node<'a> {
             .node(&self.name, |node| node.encryption_key = Some(key))
     }
 
-    /// Fills up the disk with a file next to the store. The disk needs a size, see
-    /// [`ClusterBuilder::disk_size`](crate::ClusterBuilder::disk_size).
-    ///
-    /// # Errors
-    /// [`Error::Unsupported`] without [`Capability::FullDisk`].
-    pub async fn fill_disk(&self) -> Result<()> {
-        let key = self.require(Capability::FullDisk)?;
-        let _guard = self.topology.lock_operations().await;
-        self.topology.host().fill_disk(key).await
-    }
-
-    /// Frees the space that [`Node::fill_disk`] filled.
-    ///
-    /// # Errors
-    /// [`Error::Unsupported`] without [`Capability::FullDisk`].
-    pub async fn free_disk(&self) -> Result<()> {
-        let key = self.require(Capability::FullDisk)?;
-        let _guard = self.topology.lock_operations().await;
-        self.topology.host().free_disk(key).await
-    }
-
-    /// Makes the store of a stopped node read-only or writable.
-    ///
-    /// # Errors
-    /// [`Error::Unsupported`] without [`Capability::ReadOnlyStore`]; [`Error::IllegalTransition`] unless the node
-    /// is stopped, because the system cannot revoke write access to open files.
-    pub async fn set_read_only(&self, read_only: bool) -> Result<()> {
-        self.require(Capability::ReadOnlyStore)?;
-        let _guard = self.topology.lock_operations().await;
-        let key = self.expect("change the store of", &[NodeState::Stopped])?;
-        self.topology.host().set_read_only(key, read_only).await
-    }
-
     /// Sets or removes a memory limit, which also applies after restarts. The kernel kills a server that exceeds
     /// it.
     ///
@@ -353,13 +339,13 @@ impl<'a> Node<'a> {
     }
 
     /// Returns the key of the node if the runtime has a capability.
-    fn require(&self, capability: Capability) -> Result<NodeKey> {
+    pub(crate) fn require(&self, capability: Capability) -> Result<NodeKey> {
         self.topology.check_capability(capability)?;
         self.topology.node(&self.name, |node| node.key)
     }
 
     /// Returns the key of the node if it is in one of the states in which the operation is possible.
-    fn expect(&self, operation: &'static str, states: &[NodeState]) -> Result<NodeKey> {
+    pub(crate) fn expect(&self, operation: &'static str, states: &[NodeState]) -> Result<NodeKey> {
         let (key, state) = self
             .topology
             .node(&self.name, |node| (node.key, node.state))?;
@@ -375,7 +361,7 @@ impl<'a> Node<'a> {
     }
 
     async fn signal_and_wait(&self, key: NodeKey, signal: Signal, within: Duration) -> Result<()> {
-        self.topology.host().signal(key, signal).await?;
+        self.topology.host().deliver(key, signal).await?;
         self.wait_stopped(key, within).await.map(drop)
     }
 
@@ -395,6 +381,8 @@ impl<'a> Node<'a> {
             Error::timed_out(what, timed_out)
         })??;
         self.topology.mark_stopped(key);
+        host.speed_up_disk(key).await?;
+        host.remount_failed_disk(key).await?;
         Ok(status)
     }
 }

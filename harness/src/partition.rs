@@ -1,13 +1,13 @@
-//! Network faults between nodes: partitions and latency.
+//! Network faults between nodes: partitions, latency and bandwidth limits.
 
 use std::time::Duration;
 
 use crate::capability::Capability;
 use crate::cluster::Cluster;
 use crate::error::{Error, Result};
-use crate::proxy::{TrafficPolicy, TrafficRule};
 use crate::runtime::host::NodeKey;
 use crate::topology::Topology;
+use crate::traffic_rule::{Bandwidth, TrafficPolicy, TrafficRule};
 
 /// The network between two sets of nodes, into which faults can be injected. Create it with [`Cluster::between`]
 /// or [`Cluster::around`].
@@ -87,7 +87,7 @@ impl Cluster {
         }
     }
 
-    /// Heals the entire network: removes all partitions and latency.
+    /// Heals the entire network: removes all partitions, latency and limits.
     pub async fn heal(&self) {
         let _guard = self.topology.lock_operations().await;
         self.topology.rules().clear();
@@ -139,7 +139,17 @@ impl NetworkPath<'_> {
         self.change(true, |rule| rule.delay = latency).await
     }
 
-    /// Heals this part of the network: removes partitions and latency.
+    /// Limits the bytes per second from each node to each other one, over all their connections. `None` removes the
+    /// limit. The clients of a node share one limit for both directions.
+    ///
+    /// # Errors
+    /// [`Error::Unsupported`] without [`Capability::Network`].
+    pub async fn set_bandwidth(&self, bytes_per_second: Option<u64>) -> Result<()> {
+        let limit = |rule: &mut TrafficRule| rule.bandwidth = bytes_per_second.map(Bandwidth::new);
+        self.change(true, limit).await
+    }
+
+    /// Heals this part of the network: removes partitions, latency and limits.
     ///
     /// # Errors
     /// [`Error::Unsupported`] without [`Capability::Network`].

@@ -3,8 +3,8 @@
 //! Servers choose new ports at every start. Clients and other servers therefore connect through proxies, whose
 //! addresses stay valid, and reserved, for the lifetime of the cluster.
 //!
-//! Proxies also inject network faults. Each of the two directions can be blocked or delayed. A blocked direction
-//! behaves like a network that drops packets: bytes wait, neither side sees that the other closed its connection,
+//! Proxies also inject network faults. Each of the two directions can be blocked, delayed or limited. A blocked
+//! direction behaves like a network that drops packets: bytes wait, neither side sees that the other closed its connection,
 //! and new connections get no response until the direction is open again. A rejected direction behaves like a firewall
 //! that resets connections.
 
@@ -21,6 +21,7 @@ use tokio::sync::{Semaphore, mpsc, watch};
 
 use crate::runtime_thread::RuntimeThread;
 use crate::tap::Tap;
+use crate::traffic_rule::{TrafficPolicy, TrafficRule};
 use crate::wait::pause_for;
 
 /// The delay after a failed `accept`.
@@ -49,39 +50,8 @@ pub(crate) enum ProxyTarget {
     Forward(SocketAddr),
 }
 
-/// What a proxy does with the bytes in one direction.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum TrafficPolicy {
-    Forward,
-    /// They wait, like packets that the network drops and the sender repeats.
-    Block,
-    /// Connections are closed, and new ones are refused.
-    Reject,
-}
-
-/// How a proxy treats bytes in one direction.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct TrafficRule {
-    pub(crate) policy: TrafficPolicy,
-    /// The added latency.
-    pub(crate) delay: Duration,
-}
-
-impl TrafficRule {
-    /// No fault.
-    pub(crate) const HEALTHY: Self = Self {
-        policy: TrafficPolicy::Forward,
-        delay: Duration::ZERO,
-    };
-
-    /// Whether bytes arrive.
-    pub(crate) fn forwards(&self) -> bool {
-        self.policy == TrafficPolicy::Forward
-    }
-}
-
 /// The settings of a proxy.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 struct Settings {
     target: ProxyTarget,
     /// The rule for bytes to the target.
@@ -95,13 +65,13 @@ struct Settings {
 impl Settings {
     /// Whether neither direction is blocked.
     fn is_open(&self) -> bool {
-        let mut rules = [self.forward, self.backward].into_iter();
+        let mut rules = [&self.forward, &self.backward].into_iter();
         !rules.any(|rule| rule.policy == TrafficPolicy::Block)
     }
 
     /// The target for new connections.
     fn current_target(&self) -> ProxyTarget {
-        let mut rules = [self.forward, self.backward].into_iter();
+        let mut rules = [&self.forward, &self.backward].into_iter();
         match rules.any(|rule| rule.policy == TrafficPolicy::Reject) {
             true => ProxyTarget::Refuse,
             false => self.target,
@@ -126,10 +96,10 @@ enum Direction {
 }
 
 impl Direction {
-    fn rule(self, settings: &Settings) -> TrafficRule {
+    fn rule(self, settings: &Settings) -> &TrafficRule {
         match self {
-            Self::Forward => settings.forward,
-            Self::Backward => settings.backward,
+            Self::Forward => &settings.forward,
+            Self::Backward => &settings.backward,
         }
     }
 }
@@ -207,7 +177,7 @@ impl Proxy {
 
     fn update(&self, change: impl FnOnce(&mut Settings)) {
         self.settings.send_if_modified(|settings| {
-            let before = *settings;
+            let before = settings.clone();
             change(settings);
             *settings != before
         });
@@ -359,17 +329,24 @@ async fn copy(
         }
     };
     let write = async {
-        while let Some((arrives, bytes)) = queued.recv().await {
+        while let Some((arrives, mut bytes)) = queued.recv().await {
             let remaining = arrives.saturating_duration_since(Instant::now());
             if !remaining.is_zero() {
                 pause_for(remaining).await;
             }
-            wait_until_open(&mut settings, direction, losses).await?;
-            if let (Direction::Backward, Some(mut tap)) = (direction, tap()) {
-                tap.client_receives(&bytes);
+            while !bytes.is_empty() {
+                let bandwidth = direction.rule(&settings.borrow()).bandwidth.clone();
+                let part = match bandwidth {
+                    Some(bandwidth) => bytes.split_to(bandwidth.send(bytes.len()).await),
+                    None => std::mem::take(&mut bytes),
+                };
+                wait_until_open(&mut settings, direction, losses).await?;
+                if let (Direction::Backward, Some(mut tap)) = (direction, tap()) {
+                    tap.client_receives(&part);
+                }
+                to.write_all(&part).await?;
+                free_space.add_permits(part.len());
             }
-            to.write_all(&bytes).await?;
-            free_space.add_permits(bytes.len());
         }
         wait_until_open(&mut settings, direction, losses).await?;
         to.shutdown().await

@@ -92,12 +92,7 @@ impl<'a> Region<'a> {
         let _guard = topology.lock_operations().await;
         let nodes = self.nodes();
         try_join_all(nodes.iter().map(Node::kill_any_state)).await?;
-        let keys = self.map_nodes(|node| node.key);
-        for ((from, to), proxy) in topology.proxies().iter() {
-            if keys.contains(from) || keys.contains(to) {
-                proxy.lose_traffic();
-            }
-        }
+        topology.lose_traffic(&self.map_nodes(|node| node.key));
         Ok(())
     }
 

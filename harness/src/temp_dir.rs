@@ -27,11 +27,30 @@ const KEPT_FILE: &str = "KEPT";
 /// A directory without a lock file counts as new, and not as abandoned, until it is this old.
 const LOCK_GRACE_PERIOD: Duration = Duration::from_secs(60);
 
-/// Waits until the owner is gone, then removes the directory unless it has the marker file. It retries, because
-/// dying servers may still write.
+/// The name of a link to the control group that slows down a device is this prefix and the number of the device.
+pub(crate) const THROTTLE_LINK: &str = "throttle-";
+
+/// Waits until the owner is gone. Then it ends the limits of slow disks, and removes the directory unless it has the marker
+/// file. It retries, because dying servers may still write.
 const WATCHDOG: &str = r#"
 trap '' HUP INT TERM QUIT
 while read -r _; do :; done
+for link in "$1"/throttle-*; do
+    [ -d "$link" ] || continue
+    device=${link##*/throttle-}
+    echo "$device 0" >"$link/blkio.throttle.write_bps_device"
+    echo "$device wbps=max" >"$link/io.max"
+done
+for link in "$1"/throttle-*; do
+    [ -d "$link" ] || continue
+    group=$(readlink "$link")
+    case $group in /sys/fs/cgroup*/lifeboat-cluster-*) ;; *) continue ;; esac
+    tries=0
+    while ! rmdir "$group" && [ "$tries" -lt 50 ]; do
+        tries=$((tries + 1))
+        sleep 0.1
+    done
+done
 [ -e "$1/KEPT" ] && exit 0
 tries=0
 while [ -e "$1" ] && [ "$tries" -lt 50 ]; do
@@ -117,7 +136,7 @@ impl TempDir {
 
 impl Drop for TempDir {
     fn drop(&mut self) {
-        if !self.keep {
+        if !self.keep && !has_throttle(&self.path) {
             // If this fails, the watchdog retries.
             let _removed = fs::remove_dir_all(&self.path);
         }
@@ -178,9 +197,19 @@ fn remove_abandoned(root: &Path) {
             && entry.metadata().is_ok_and(|meta| meta.is_dir() && meta.uid() == user);
         let path = entry.path();
         if is_ours && !path.join(KEPT_FILE).exists() && is_abandoned(&path) {
+            if has_throttle(&path) {
+                // Waiting closes its input.
+                let _ended = start_watchdog(&path).and_then(|mut watchdog| watchdog.wait());
+            }
             let _removed = fs::remove_dir_all(&path);
         }
     }
+}
+
+/// Whether the watchdog has to remove the control group of a slow disk.
+fn has_throttle(path: &Path) -> bool {
+    let mut entries = fs::read_dir(path).into_iter().flatten().flatten();
+    entries.any(|entry| (entry.file_name().to_string_lossy()).starts_with(THROTTLE_LINK))
 }
 
 /// Whether no process holds the directory's lock.

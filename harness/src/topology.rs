@@ -14,9 +14,10 @@ use crate::config::ClusterSettings;
 use crate::error::{Error, Result, io_error};
 use crate::monitor::{Monitor, http_client};
 use crate::node_state::NodeState;
-use crate::proxy::{Proxy, ProxyTarget, TrafficRule};
+use crate::proxy::{Proxy, ProxyTarget};
 use crate::runtime::host::{Addresses, Host, NodeKey, Routing};
 use crate::runtime_thread::RuntimeThread;
+use crate::traffic_rule::TrafficRule;
 
 /// The state of one node.
 #[derive(Debug)]
@@ -293,24 +294,34 @@ impl Topology {
         Ok(())
     }
 
+    /// Drops the bytes that are under way between these nodes and any server.
+    pub(crate) fn lose_traffic(&self, keys: &[NodeKey]) {
+        for ((from, to), proxy) in self.proxies().iter() {
+            if keys.contains(from) || keys.contains(to) {
+                proxy.lose_traffic();
+            }
+        }
+    }
+
     /// Applies the current traffic rules to all proxies.
     pub(crate) fn apply_rules(&self) {
         let rules = self.rules();
         let rule = |from: NodeKey, to: NodeKey| {
             let rule = rules.get(&(from, to));
-            rule.copied().unwrap_or(TrafficRule::HEALTHY)
+            rule.cloned().unwrap_or(TrafficRule::HEALTHY)
         };
         for ((from, to), proxy) in self.proxies().iter() {
             proxy.set_rules(rule(*from, *to), rule(*to, *from));
         }
         for node in self.nodes().iter() {
             let client_rule = rule(node.key, node.key);
-            node.client_proxy.set_rules(client_rule, client_rule);
+            node.client_proxy
+                .set_rules(client_rule.clone(), client_rule.clone());
             if let Some(proxy) = &node.leaf_proxy {
                 // A node without clients has no leaf nodes either.
-                let leaf_rule = |from, to| match client_rule {
-                    TrafficRule::HEALTHY => rule(from, to),
-                    faulty => faulty,
+                let leaf_rule = |from, to| match client_rule == TrafficRule::HEALTHY {
+                    true => rule(from, to),
+                    false => client_rule.clone(),
                 };
                 let leaf_nodes = NodeKey::LEAF_NODES;
                 proxy.set_rules(

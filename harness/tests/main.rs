@@ -17,6 +17,8 @@ mod leaks;
 mod lifecycle;
 mod network;
 mod operator;
+#[cfg(target_os = "linux")]
+mod power;
 mod regions;
 mod server_config;
 mod start_failures;

@@ -117,6 +117,36 @@ async fn latency_delays_acknowledgements_of_replicated_streams() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn bandwidth_limit_holds_back_large_messages_until_it_is_removed() {
+    let cluster = start(Cluster::builder().nodes(2)).await;
+    let (sender, receiver) = (connect(&cluster, "n1").await, connect(&cluster, "n2").await);
+    let mut messages = receiver.subscribe("large").await.unwrap();
+    let network = cluster.around(&["n1"]).unwrap();
+    network.set_bandwidth(Some(10_000)).await.unwrap();
+    // Small messages pass, as soon as the other server knows of the subscription.
+    let mut arrives = async |bytes: Option<usize>, within| {
+        if let Some(bytes) = bytes {
+            sender
+                .publish("large", vec![0; bytes].into())
+                .await
+                .unwrap();
+        }
+        let matching = async {
+            while messages.next().await.unwrap().payload.is_empty() != (bytes == Some(0)) {}
+        };
+        tokio::time::timeout(within, matching).await.is_ok()
+    };
+    let mut attempts = 0..300;
+    while !arrives(Some(0), Duration::from_millis(100)).await {
+        attempts.next().unwrap();
+    }
+    // It needs 90 seconds.
+    assert!(!arrives(Some(900_000), Duration::from_secs(1)).await);
+    network.set_bandwidth(None).await.unwrap();
+    assert!(arrives(None, TIMEOUT).await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn partition_affects_clients_only_on_request() {
     let cluster = start(Cluster::builder().nodes(3)).await;
     let client = connect(&cluster, "n1").await;

@@ -3,21 +3,20 @@
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
 
+use super::block_disk::{BlockDisk, ServerProcess};
 use super::store_area::StoreArea;
 use crate::capability::Capability;
 use crate::config::{ClusterSettings, NodeSettings};
-use crate::error::Result;
+use crate::error::{Result, io_error};
 
 /// How long a server may take until it listens. It usually takes 50 ms, but first reads its streams, which can take
 /// minutes. If it exits, the wait ends at once.
 pub(super) const LISTEN_TIMEOUT: Duration = Duration::from_secs(300);
-/// Why [`Capability::FullDisk`] is missing if the disks have no size.
-pub(super) const NO_DISK_SIZE: &str =
-    "the disks of the nodes have no size; set one with `ClusterBuilder::disk_size`";
 
 /// Identifies a node for the lifetime of the cluster. Its server name can change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -110,6 +109,27 @@ pub(crate) trait Host: fmt::Debug + Send + Sync {
     /// Signals a running server. [`Signal::Pause`] has taken effect when this returns; for an exit, poll
     /// [`Host::exit_status`].
     async fn signal(&self, key: NodeKey, signal: Signal) -> Result<()>;
+
+    /// Like [`Host::signal`], also for a server that waits for its slow disk.
+    async fn deliver(&self, key: NodeKey, signal: Signal) -> Result<()> {
+        self.speed_up_disk(key).await?;
+        self.signal(key, signal).await
+    }
+
+    /// Returns the process of a running server on this machine.
+    async fn server_process(&self, key: NodeKey) -> Result<ServerProcess>;
+
+    /// Returns the disk of a node, unless it can't fail or was wiped.
+    async fn block_disk(&self, key: NodeKey) -> Option<Arc<BlockDisk>>;
+
+    /// Ends the limit of a node's disk, if it has one.
+    async fn speed_up_disk(&self, key: NodeKey) -> Result<()> {
+        let ended = self.block_disk(key).await.map(|disk| disk.speed_up());
+        (ended.unwrap_or(Ok(()))).map_err(io_error(format!("speeding up the disk of {key}")))
+    }
+
+    /// Mounts the disk of a stopped node again if it has failed.
+    async fn remount_failed_disk(&self, key: NodeKey) -> Result<()>;
 
     /// Returns the exit status of a node's server, or `None` while it runs.
     async fn exit_status(&self, key: NodeKey) -> Result<Option<String>>;

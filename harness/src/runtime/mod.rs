@@ -1,5 +1,6 @@
 //! The runtimes that nodes can run in: local processes or containers.
 
+pub(crate) mod block_disk;
 #[cfg(feature = "containers")]
 pub(crate) mod container;
 pub(crate) mod host;
@@ -43,8 +44,8 @@ impl Runtime {
     /// Checks whether this runtime supports a fault, without starting a cluster.
     ///
     /// Some requirements are only known once a cluster exists: a full disk also needs
-    /// [`ClusterBuilder::disk_size`](crate::ClusterBuilder::disk_size), and network faults between containers need
-    /// a container engine on this machine.
+    /// [`ClusterBuilder::disk_size`](crate::ClusterBuilder::disk_size), and network and disk faults of containers
+    /// need a container engine on this machine.
     ///
     /// # Errors
     /// [`Error::Unsupported`] with the reason.

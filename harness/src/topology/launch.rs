@@ -45,6 +45,7 @@ impl Topology {
         is_open: impl Fn(NodeKey, NodeKey) -> bool,
     ) -> Result<()> {
         let settings = self.node_settings(key);
+        self.host.remount_failed_disk(key).await?;
         let addresses = self.host.launch(key, &self.settings, &settings).await?;
         // Set before the next await, so that a cancelled start leaves no running server of a stopped node.
         self.change_node(key, |node| {

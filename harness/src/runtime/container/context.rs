@@ -1,7 +1,10 @@
 //! The resources and settings that all containers of a cluster share.
 
+use std::path::PathBuf;
+
 use super::engine::Engine;
 use super::network::Network;
+use crate::runtime::block_disk::DiskSettings;
 use crate::runtime::host::NodeKey;
 
 /// The resources and settings that all containers of a cluster share.
@@ -14,8 +17,9 @@ pub(super) struct ClusterContext {
     pub(super) prefix: String,
     pub(super) labels: [(String, String); 2],
     pub(super) network: Network,
-    /// The size of each volume, if it is limited.
-    pub(super) disk_bytes: Option<u64>,
+    /// The directory of the cluster on this machine.
+    pub(super) directory: PathBuf,
+    pub(super) disks: DiskSettings,
 }
 
 impl ClusterContext {

@@ -19,7 +19,8 @@ use crate::binary::ServerBinary;
 use crate::capability::Capability;
 use crate::config::{ClusterSettings, NodeSettings};
 use crate::error::Result;
-use crate::runtime::host::{Addresses, Host, NO_DISK_SIZE, NodeKey, Routing, Signal};
+use crate::runtime::block_disk::{self, BlockDisk, DiskSettings, ServerProcess};
+use crate::runtime::host::{Addresses, Host, NodeKey, Routing, Signal};
 use crate::runtime::store_area::StoreArea;
 
 /// Runs nodes as containers.
@@ -37,7 +38,8 @@ impl ContainerHost {
     pub(crate) async fn start(
         server: &ServerBinary,
         cluster: &str,
-        disk_bytes: Option<u64>,
+        directory: &Path,
+        disks: DiskSettings,
     ) -> Result<Self> {
         let engine = Engine::connect().await?;
         let owner = Owner::current();
@@ -64,7 +66,8 @@ impl ContainerHost {
                 prefix,
                 labels,
                 network,
-                disk_bytes,
+                directory: directory.to_owned(),
+                disks,
             }),
             cleanup,
             nodes: Mutex::default(),
@@ -101,6 +104,7 @@ pub(in crate::runtime) fn check_capability(
         | Capability::FullDisk
         | Capability::ReadOnlyStore
         | Capability::MemoryLimit => Ok(()),
+        Capability::DiskFailure | Capability::SlowDisk => block_disk::check_permission(capability),
         Capability::MixedVersions => Err(String::from(
             "all containers of a cluster use the same image; use the runtime `process`",
         )),
@@ -127,9 +131,12 @@ impl Host for ContainerHost {
                  of this process",
             ));
         }
-        if capability == Capability::FullDisk && self.context.disk_bytes.is_none() {
-            return Err(NO_DISK_SIZE.to_owned());
+        if capability.needs_block_disks() && self.context.network.gateway().is_none() {
+            return Err(String::from(
+                "the container engine runs on another machine, and can't mount the devices of this one",
+            ));
         }
+        self.context.disks.allow(capability)?;
         check_capability(capability)
     }
 
@@ -168,6 +175,21 @@ impl Host for ContainerHost {
     async fn signal(&self, key: NodeKey, signal: Signal) -> Result<()> {
         let node = self.node(key);
         self.run(async move { node.signal(signal).await }).await
+    }
+
+    async fn server_process(&self, key: NodeKey) -> Result<ServerProcess> {
+        let node = self.node(key);
+        self.run(async move { node.server_process().await }).await
+    }
+
+    async fn block_disk(&self, key: NodeKey) -> Option<Arc<BlockDisk>> {
+        self.node(key).block_disk().await
+    }
+
+    async fn remount_failed_disk(&self, key: NodeKey) -> Result<()> {
+        let node = self.node(key);
+        self.run(async move { node.remount_failed_disk().await })
+            .await
     }
 
     async fn exit_status(&self, key: NodeKey) -> Result<Option<String>> {
@@ -241,6 +263,7 @@ impl Drop for ContainerHost {
         let artifacts = artifacts.unwrap_or_else(PoisonError::into_inner).take();
         self.cleanup.run(async move {
             for (key, node) in nodes {
+                let _ended = node.block_disk().await.map(|disk| disk.speed_up());
                 if let Some(artifacts) = &artifacts {
                     node.save(&artifacts.join(key.to_string())).await;
                 }

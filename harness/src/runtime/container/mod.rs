@@ -7,6 +7,7 @@
 mod archive;
 mod client;
 mod context;
+mod disk;
 mod engine;
 mod host;
 mod image;

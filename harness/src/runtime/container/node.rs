@@ -201,6 +201,9 @@ impl NodeContainer {
         state: &mut ContainerState,
         volume: Option<Volume>,
     ) -> Result<()> {
+        if let Some(disk) = volume.as_ref().and_then(Volume::block_disk) {
+            disk.sync().await?;
+        }
         self.discard_container(state).await?;
         // Remove the old volume last, so that an earlier failure loses no data.
         match std::mem::replace(&mut state.volume, volume) {
@@ -233,29 +236,6 @@ impl NodeContainer {
             state.earlier_log.extend(log);
             container.rm().await.map_err(self.failed("removing"))?;
         }
-        Ok(())
-    }
-
-    pub(super) async fn fill_disk(&self) -> Result<()> {
-        let state = self.state.lock().await;
-        match (&state.volume, self.context.disk_bytes) {
-            (Some(volume), Some(bytes)) => volume.fill(&self.context, bytes).await,
-            _ => Err(self.failed("filling up the disk of")("the disk was wiped")),
-        }
-    }
-
-    pub(super) async fn free_disk(&self) -> Result<()> {
-        let state = self.state.lock().await;
-        match &state.volume {
-            Some(volume) => volume.free(&self.context).await,
-            None => Ok(()),
-        }
-    }
-
-    pub(super) async fn set_read_only(&self, read_only: bool) -> Result<()> {
-        let mut state = self.state.lock().await;
-        state.outdated |= state.read_only != read_only;
-        state.read_only = read_only;
         Ok(())
     }
 

@@ -1,11 +1,13 @@
 //! The volume of a node, which is its disk.
 //!
 //! A volume with a size is a file system in memory (tmpfs). Its content is lost when no running container uses it.
-//! A second container, the holder, therefore keeps it mounted while the node is stopped.
+//! A second container, the holder, therefore keeps it mounted while the node is stopped. A volume that can fail
+//! is the device of a [`BlockDisk`].
 
 use std::collections::HashMap;
 use std::io::{Seek as _, Write as _};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::TryStreamExt as _;
@@ -24,6 +26,7 @@ use super::archive::{self, ArchiveBuilder, file_header};
 use super::context::ClusterContext;
 use super::engine::{failed, is_not_found};
 use crate::error::{Error, Result, io_error};
+use crate::runtime::block_disk::BlockDisk;
 
 /// Where the volume is mounted in a container.
 pub(super) const MOUNT_POINT: &str = "/data";
@@ -40,21 +43,37 @@ pub(super) struct Volume {
     name: String,
     /// The container that keeps a volume with a size mounted.
     holder: Option<String>,
+    disk: Option<Arc<BlockDisk>>,
 }
 
 impl Volume {
     pub(super) async fn create(context: &ClusterContext, name: &str) -> Result<Self> {
-        let size = |bytes: u64| {
-            let options = [
-                ("type", String::from("tmpfs")),
-                ("device", String::from("tmpfs")),
-                ("o", format!("size={bytes}")),
-            ];
-            options.map(|(key, value)| (key.to_owned(), value)).into()
+        let disk = match context.disks.can_fail {
+            true => Some(BlockDisk::create(&context.directory, context.disks.bytes).await?),
+            false => None,
         };
+        Self::create_on(context, name, disk).await
+    }
+
+    /// Creates a volume, with the content of the disk if there is one.
+    pub(super) async fn create_on(
+        context: &ClusterContext,
+        name: &str,
+        disk: Option<Arc<BlockDisk>>,
+    ) -> Result<Self> {
+        let mount = match (&disk, context.disks.bytes) {
+            (Some(disk), _) => {
+                Some(["ext4", &disk.path().to_string_lossy(), "rw"].map(str::to_owned))
+            }
+            (None, Some(bytes)) => {
+                Some(["tmpfs", "tmpfs", &format!("size={bytes}")].map(str::to_owned))
+            }
+            (None, None) => None,
+        };
+        let keys = ["type", "device", "o"].map(str::to_owned);
         let request = VolumeCreateRequest {
             name: Some(name.to_owned()),
-            driver_opts: context.disk_bytes.map(size),
+            driver_opts: mount.map(|values| keys.into_iter().zip(values).collect()),
             labels: Some(context.labels.iter().cloned().collect()),
             ..VolumeCreateRequest::default()
         };
@@ -63,8 +82,9 @@ impl Volume {
         let mut volume = Self {
             name: name.to_owned(),
             holder: None,
+            disk,
         };
-        if context.disk_bytes.is_some() {
+        if context.disks.bytes.is_some() {
             let holder = volume.create_container(context).await?;
             let docker = context.engine.docker();
             let started = docker.start_container(&holder, None::<StartContainerOptions>);
@@ -78,6 +98,10 @@ impl Volume {
 
     pub(super) fn name(&self) -> &str {
         &self.name
+    }
+
+    pub(super) fn block_disk(&self) -> Option<Arc<BlockDisk>> {
+        self.disk.clone()
     }
 
     /// Creates a container with the volume. If it is started, it runs an idle server without a network.
@@ -215,7 +239,7 @@ impl Volume {
         freed.map_err(failed(format!("freeing space on the volume {}", self.name)))
     }
 
-    pub(super) async fn remove(self, context: &ClusterContext) -> Result<()> {
+    pub(super) async fn remove(&self, context: &ClusterContext) -> Result<()> {
         let docker = context.engine.docker();
         if let Some(holder) = &self.holder {
             remove_container(docker, holder).await?;

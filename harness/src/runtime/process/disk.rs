@@ -1,18 +1,19 @@
-//! Disks for local processes that can fill up or become read-only.
+//! Disks for local processes that can fill up, fail or become read-only.
 //!
 //! They are file systems in a private mount namespace. The thread that forks the servers creates the namespace,
 //! and only the servers inherit it, so that nothing changes for the rest of the machine. The kernel removes the
 //! mounts when the thread and the servers are gone. Mounting requires the permissions that root has on Linux.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::runtime::Handle;
 
 use crate::error::{Result, io_error};
+use crate::runtime::block_disk::{BlockDisk, DiskSettings};
 
 /// The name of the file that fills up a disk. It is next to the store.
 const BALLAST: &str = "ballast";
@@ -24,8 +25,9 @@ const BALLAST_CHUNK: usize = 1 << 16;
 pub(super) struct Disks {
     /// Runs tasks on the thread that forks the servers.
     thread: Handle,
-    /// The size of each disk. Without one, nodes use the disk of the machine.
-    bytes: Option<u64>,
+    /// The directory of the cluster.
+    directory: PathBuf,
+    pub(super) settings: DiskSettings,
     state: Mutex<State>,
 }
 
@@ -33,7 +35,8 @@ pub(super) struct Disks {
 struct State {
     /// The root directory of the mount namespace, as a path for other threads. `None` until the namespace exists.
     root: Option<PathBuf>,
-    disks: BTreeSet<PathBuf>,
+    /// The mounted disks. Those that can't fail are in memory.
+    disks: BTreeMap<PathBuf, Option<Arc<BlockDisk>>>,
     read_only: BTreeSet<PathBuf>,
 }
 
@@ -52,17 +55,22 @@ pub(super) fn check_mount_permission() -> std::result::Result<(), String> {
 }
 
 impl Disks {
-    pub(super) fn new(thread: Handle, bytes: Option<u64>) -> Self {
+    pub(super) fn new(thread: Handle, directory: PathBuf, settings: DiskSettings) -> Self {
         Self {
             thread,
-            bytes,
+            directory,
+            settings,
             state: Mutex::default(),
         }
     }
 
-    /// Whether the disks have a size.
-    pub(super) fn have_size(&self) -> bool {
-        self.bytes.is_some()
+    /// Whether nodes have disks of their own, instead of directories on that of the machine.
+    pub(super) fn exist(&self) -> bool {
+        self.settings.bytes.is_some() || self.settings.can_fail
+    }
+
+    pub(super) fn block_disk(&self, at: &Path) -> Option<Arc<BlockDisk>> {
+        self.state().disks.get(at).cloned().flatten()
     }
 
     /// Converts a path in the namespace of the servers to one that this process can use.
@@ -73,33 +81,63 @@ impl Disks {
         }
     }
 
-    /// Mounts a disk at a directory, unless it is mounted or disks have no size.
+    /// Mounts a new disk at a directory, unless it has one or nodes have none.
     pub(super) async fn mount(&self, at: &Path) -> Result<()> {
-        let Some(bytes) = self.bytes else {
-            return Ok(());
-        };
-        if self.state().disks.contains(at) {
+        if !self.exist() || self.state().disks.contains_key(at) {
             return Ok(());
         }
         fs::create_dir_all(at).map_err(io_error(format!("creating {}", at.display())))?;
-        let path = at.to_owned();
-        let mount = move || mounts::mount_disk(&path, bytes);
-        self.run_mount("mounting a disk at", at, mount).await?;
-        self.state().disks.insert(at.to_owned());
+        let disk = match self.settings.bytes {
+            Some(bytes) if !self.settings.can_fail => {
+                let path = at.to_owned();
+                let mount = move || mounts::mount_disk(&path, bytes);
+                self.run_mount("mounting a disk at", at, mount).await?;
+                None
+            }
+            bytes => {
+                let disk = BlockDisk::create(&self.directory, bytes).await?;
+                self.mount_device(&disk, at).await?;
+                Some(disk)
+            }
+        };
+        self.state().disks.insert(at.to_owned(), disk);
         Ok(())
+    }
+
+    async fn mount_device(&self, disk: &BlockDisk, at: &Path) -> Result<()> {
+        let (device, path) = (disk.path().to_owned(), at.to_owned());
+        let mount = move || mounts::mount_device(&device, &path);
+        self.run_mount("mounting a disk at", at, mount).await
+    }
+
+    /// Mounts the disk of a stopped server again if it has failed. `store` is on it.
+    pub(super) async fn remount_failed(&self, at: &Path, store: &Path) -> Result<()> {
+        let Some(disk) = self.block_disk(at).filter(|disk| disk.has_failed()) else {
+            return Ok(());
+        };
+        let is_read_only = self.state().read_only.contains(store);
+        self.set_read_only(store, false).await?;
+        // The disk stays in the list, so that no empty one takes its place after an error.
+        self.unmount_path(at).await?;
+        Arc::clone(&disk).mount_again().await?;
+        self.mount_device(&disk, at).await?;
+        self.set_read_only(store, is_read_only).await
     }
 
     /// Unmounts a disk, which deletes its content.
     pub(super) async fn unmount(&self, at: &Path) -> Result<()> {
-        if !self.state().disks.contains(at) {
+        if !self.state().disks.contains_key(at) {
             return Ok(());
         }
-        let path = at.to_owned();
-        let unmount = move || mounts::unmount_path(&path);
-        self.run_mount("unmounting the disk at", at, unmount)
-            .await?;
+        self.unmount_path(at).await?;
         self.state().disks.remove(at);
         Ok(())
+    }
+
+    async fn unmount_path(&self, at: &Path) -> Result<()> {
+        let path = at.to_owned();
+        let unmount = move || mounts::unmount_path(&path);
+        self.run_mount("unmounting the disk at", at, unmount).await
     }
 
     /// Makes a store read-only or writable for servers that are started later.
@@ -128,7 +166,7 @@ impl Disks {
 
     /// Fills up a disk with a file.
     pub(super) fn fill(&self, disk: &Path) -> Result<()> {
-        if !self.state().disks.contains(disk) {
+        if !self.state().disks.contains_key(disk) {
             // Without the mount, this would fill up the disk of the machine.
             let wiped = io::Error::new(io::ErrorKind::NotFound, "the disk was wiped");
             return Err(io_error(format!("filling {}", disk.display()))(wiped));
@@ -224,6 +262,10 @@ mod mounts {
         Ok(mount("tmpfs", at, "tmpfs", MountFlags::empty(), options)?)
     }
 
+    pub(super) fn mount_device(device: &Path, at: &Path) -> io::Result<()> {
+        Ok(mount(device, at, "ext4", MountFlags::empty(), None)?)
+    }
+
     pub(super) fn mount_read_only(path: &Path) -> io::Result<()> {
         mount_bind(path, path)?;
         Ok(mount_remount(
@@ -234,7 +276,8 @@ mod mounts {
     }
 
     pub(super) fn unmount_path(path: &Path) -> io::Result<()> {
-        Ok(unmount(path, UnmountFlags::empty())?)
+        // A process that another thread is starting can have a file of the disk open for a moment.
+        Ok(unmount(path, UnmountFlags::DETACH)?)
     }
 }
 
@@ -253,6 +296,10 @@ mod mounts {
     }
 
     pub(super) fn mount_disk(_at: &Path, _bytes: u64) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
+    pub(super) fn mount_device(_device: &Path, _at: &Path) -> io::Result<()> {
         Err(io::ErrorKind::Unsupported.into())
     }
 

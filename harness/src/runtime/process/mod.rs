@@ -19,7 +19,8 @@ use rustix::process::{Pid, Signal as OsSignal, WaitId, WaitIdOptions, kill_proce
 use tokio::runtime::Handle;
 
 use self::disk::{Disks, check_mount_permission};
-use super::host::{Addresses, Host, NO_DISK_SIZE, NodeKey, Routing, Signal};
+use super::block_disk::{self, BlockDisk, DiskSettings, ServerProcess};
+use super::host::{Addresses, Host, NodeKey, Routing, Signal};
 use super::store_area::StoreArea;
 use crate::capability::Capability;
 use crate::config::{ClusterSettings, NodeSettings};
@@ -45,16 +46,11 @@ pub(crate) struct ProcessHost {
 }
 
 impl ProcessHost {
-    pub(crate) fn new(
-        binary: PathBuf,
-        root: PathBuf,
-        thread: Handle,
-        disk_bytes: Option<u64>,
-    ) -> Self {
+    pub(crate) fn new(binary: PathBuf, root: PathBuf, thread: Handle, disks: DiskSettings) -> Self {
         Self {
             binary,
+            disks: Disks::new(thread.clone(), root.clone(), disks),
             root,
-            disks: Disks::new(thread.clone(), disk_bytes),
             thread,
             keep: AtomicBool::new(false),
             children: Arc::default(),
@@ -66,14 +62,14 @@ impl ProcessHost {
         self.root.join(key.to_string())
     }
 
-    /// Returns the mount point of a node's disk, which is only used if disks have a size.
+    /// Returns the mount point of a node's disk, which is only used if nodes have their own disks.
     fn disk(&self, key: NodeKey) -> PathBuf {
         self.directory(key).join("disk")
     }
 
     /// Returns the store directory of a node, as a path for its server.
     fn store(&self, key: NodeKey) -> PathBuf {
-        let parent = if self.disks.have_size() {
+        let parent = if self.disks.exist() {
             self.disk(key)
         } else {
             self.directory(key)
@@ -163,9 +159,7 @@ impl Host for ProcessHost {
     }
 
     fn check_capability(&self, capability: Capability) -> std::result::Result<(), String> {
-        if capability == Capability::FullDisk && !self.disks.have_size() {
-            return Err(NO_DISK_SIZE.to_owned());
-        }
+        self.disks.settings.allow(capability)?;
         check_capability(capability)
     }
 
@@ -181,6 +175,25 @@ impl Host for ProcessHost {
             Some(pid) if signal == Signal::Pause => self.wait_frozen(key, pid).await,
             Some(_) | None => Ok(()),
         }
+    }
+
+    async fn server_process(&self, key: NodeKey) -> Result<ServerProcess> {
+        let is_running = self.exit_status(key).await?.is_none();
+        let pid = self.children().get(&key).map(Child::id);
+        let missing = io_error(format!("finding the server of {key}"));
+        Ok(ServerProcess {
+            pid: (pid.filter(|_| is_running))
+                .ok_or_else(|| missing(io::ErrorKind::NotFound.into()))?,
+            has_own_group: false,
+        })
+    }
+
+    async fn block_disk(&self, key: NodeKey) -> Option<Arc<BlockDisk>> {
+        self.disks.block_disk(&self.disk(key))
+    }
+
+    async fn remount_failed_disk(&self, key: NodeKey) -> Result<()> {
+        (self.disks.remount_failed(&self.disk(key), &self.store(key))).await
     }
 
     async fn exit_status(&self, key: NodeKey) -> Result<Option<String>> {
@@ -245,7 +258,11 @@ impl Host for ProcessHost {
         })
         .await
         .map_err(io::Error::other)
-        .map_err(io_error(format!("replacing the store of {key}")))?
+        .map_err(io_error(format!("replacing the store of {key}")))??;
+        match self.block_disk(key).await {
+            Some(disk) => disk.sync().await,
+            None => Ok(()),
+        }
     }
 
     async fn copy_artifacts(&self, key: NodeKey, to: &Path) -> Result<()> {
@@ -261,7 +278,7 @@ impl Host for ProcessHost {
     }
 
     fn keep_artifacts(&self, _directory: &Path) {
-        // Everything is in the directory of the cluster already, except the content of disks with a size.
+        // Everything is in the directory of the cluster already, except the content of the nodes' own disks.
         self.keep.store(true, Ordering::Relaxed);
     }
 
@@ -276,6 +293,9 @@ pub(super) fn check_capability(capability: Capability) -> std::result::Result<()
     match capability {
         Capability::Network | Capability::MixedVersions => Ok(()),
         Capability::FullDisk | Capability::ReadOnlyStore => check_mount_permission(),
+        Capability::DiskFailure | Capability::SlowDisk => {
+            block_disk::check_permission(capability).and_then(|()| check_mount_permission())
+        }
         Capability::MemoryLimit => Err(String::from(
             "nodes are local processes; use the runtime `container`",
         )),
@@ -285,14 +305,15 @@ pub(super) fn check_capability(capability: Capability) -> std::result::Result<()
 impl Drop for ProcessHost {
     fn drop(&mut self) {
         let mut children = std::mem::take(&mut *self.children());
-        for child in children.values_mut() {
+        for (key, child) in &mut children {
+            let _ended = (self.disks.block_disk(&self.disk(*key))).map(|disk| disk.speed_up());
             // An error means that the server has exited already.
             let _killed = child.kill();
         }
         for child in children.values_mut() {
             let _reaped = child.wait();
         }
-        if self.keep.load(Ordering::Relaxed) && self.disks.have_size() {
+        if self.keep.load(Ordering::Relaxed) && self.disks.exist() {
             for key in children.keys() {
                 // The disks disappear with the thread. Save as much as possible.
                 let store = self.area(*key, &StoreArea::All);
