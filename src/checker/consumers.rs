@@ -59,10 +59,9 @@ impl StreamCheck<'_> {
     }
 
     /// Checks that no message was delivered again after the consumer's acknowledgement had been confirmed. A
-    /// restore or a disk rollback can undo acknowledgements, and the redeliveries that follow from it are correct.
+    /// restore, a disk rollback or a power failure can undo acknowledgements, and the redeliveries that follow are correct.
     fn check_redeliveries(&self, consumer: &str, report: &mut CheckReport) {
         let (stream, restores) = (self.stream, self.restores_of(consumer));
-        let rollback = self.expected_rollback();
         let mut redelivered = Vec::new();
         let deliveries = stream.deliveries.iter();
         for delivery in deliveries.filter(|delivery| delivery.consumer == consumer) {
@@ -82,9 +81,7 @@ impl StreamCheck<'_> {
                     && restore.start < delivery.event
                     && restore.position.must_deliver(message.sequence)
             });
-            let is_undone_by_rollback = rollback
-                .is_some_and(|rollback| rollback.undoes(*acked) && rollback.start < delivery.event);
-            if !is_undone_by_restore && !is_undone_by_rollback {
+            if !is_undone_by_restore && !self.may_be_undone((*acked, *acked), delivery.event) {
                 redelivered.push(message);
             }
         }

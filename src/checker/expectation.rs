@@ -28,16 +28,25 @@ pub(super) struct Rollback {
 
 impl Rollback {
     /// Whether the disk no longer has what it stored at this event.
-    pub(super) fn undoes(self, event: EventNumber) -> bool {
+    fn undoes(self, event: EventNumber) -> bool {
         (self.snapshot_start..self.start).contains(&event)
     }
 }
 
 impl StreamCheck<'_> {
-    /// Returns the last disk rollback, if the scenario expects losses from it.
-    pub(super) fn expected_rollback(&self) -> Option<Rollback> {
-        let rollback = self.index.last_rollback();
-        rollback.filter(|_| self.rules.lost == LossScope::AfterCopy)
+    /// Whether a loss that the scenario expects, and that began before `until`, may have undone what a client requested and
+    /// had confirmed at these events.
+    pub(super) fn may_be_undone(
+        &self,
+        (sent, confirmed): (EventNumber, EventNumber),
+        until: EventNumber,
+    ) -> bool {
+        match self.rules.lost {
+            LossScope::AfterCopy => (self.index.last_rollback())
+                .is_some_and(|rollback| rollback.undoes(confirmed) && rollback.start < until),
+            LossScope::Unsynced => self.index.power.may_lose((sent, confirmed), until),
+            LossScope::Nothing | LossScope::AfterBackup | LossScope::BeforeFault => false,
+        }
     }
 
     /// Returns the expected state of an acknowledged message.
@@ -57,12 +66,14 @@ impl StreamCheck<'_> {
         }
     }
 
-    /// Whether a later restore or disk rollback can bring deleted messages back.
+    /// Whether a later restore, disk rollback or power failure can bring deleted messages back.
     fn can_undo_deletion(&self, deletion: EventNumber) -> bool {
         let rollback = self.index.rollback.map(|(event, _)| event);
         let undone_by = [self.stream.restore_start(), rollback];
         let mut events = undone_by.into_iter().flatten();
+        // A deletion is recorded after its confirmation.
         events.any(|event| event > deletion)
+            || self.may_be_undone((deletion, deletion), EventNumber::MAX)
     }
 
     /// Returns the expected state of a message without the deletions of steps.
@@ -76,6 +87,13 @@ impl StreamCheck<'_> {
                     ExpectedState::Any
                 } else {
                     ExpectedState::Stored
+                }
+            }
+            (LossScope::Unsynced, _) => {
+                let events = (message.sent_event, message.acked_event);
+                match self.may_be_undone(events, EventNumber::MAX) {
+                    true => ExpectedState::Any,
+                    false => ExpectedState::Stored,
                 }
             }
             (LossScope::AfterBackup, _) => self.state_after_restore(message),

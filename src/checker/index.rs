@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::app_index::AppIndex;
+use super::power::PowerIndex;
 pub(crate) use super::stream_events::{
     AckedMessage, Backup, Delivery, EventNumber, FinalPosition, Promotion, Replica, ReplicaState,
     Restore, SentMessage,
@@ -36,6 +37,7 @@ pub(crate) struct HistoryIndex<'a> {
     /// The ids of the messages with which the streams start.
     pub(super) initial_ids: BTreeSet<&'a str>,
     pub(super) apps: AppIndex<'a>,
+    pub(super) power: PowerIndex<'a>,
 }
 
 /// A fault that was injected.
@@ -102,6 +104,7 @@ impl<'a> HistoryIndex<'a> {
                 }
             }
             Event::DiskRollbackStarted { copy, .. } => self.rollback = Some((number, copy)),
+            Event::Disk { nodes, what } => self.add_disk_event(number, nodes, *what),
             Event::App { app, what } => self.apps.add(number, at_us, app, what),
             Event::Account { fact } => self.add_account_fact(number, fact),
             other => self.add_message_event(number, at_us, other),

@@ -130,7 +130,7 @@ impl<'a> BucketRead<'a> {
     fn is_after_loss(&self) -> bool {
         let (index, stream) = (self.check.index, self.check.stream);
         let loss = match self.check.rules.lost {
-            LossScope::Nothing => None,
+            LossScope::Nothing | LossScope::Unsynced => None,
             LossScope::AfterBackup => stream.restore_start(),
             LossScope::AfterCopy => index.rollback.map(|(event, _)| event),
             LossScope::BeforeFault => index.faults.last().map(|fault| fault.start_event),

@@ -180,15 +180,14 @@ impl<'a> StreamCheck<'a> {
     }
 
     /// Checks that the stream still stores all messages that its consumers received. This does not apply to a
-    /// stream that was deleted or restored, or to what a disk rollback is expected to undo.
+    /// stream that was deleted or restored, or to what a disk rollback or a power failure may undo.
     fn check_delivered_are_stored(&self, stored: &BTreeSet<&str>, report: &mut CheckReport) {
         let stream = self.stream;
         let is_recreated = stream.delete_event.is_some() || !stream.restores.is_empty();
         if stream.is_missing || is_recreated {
             return;
         }
-        let rollback = self.expected_rollback();
-        let is_undone = |event| rollback.is_some_and(|rollback| rollback.undoes(event));
+        let is_undone = |event| self.may_be_undone((event, event), usize::MAX);
         let deliveries = stream.deliveries.iter();
         let deliveries = deliveries.filter(|delivery| !is_undone(delivery.event));
         let delivered: BTreeMap<&str, u64> = deliveries

@@ -21,6 +21,7 @@ mod message_loss;
 mod mirrors;
 mod object_store;
 mod outside;
+mod power;
 mod record;
 mod recovery;
 mod recovery_point;

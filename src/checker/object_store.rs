@@ -55,6 +55,8 @@ fn expected_state(
     };
     match lost {
         LossScope::Nothing => ExpectedState::Stored,
+        LossScope::Unsynced if index.power.may_lose((put, put), read) => ExpectedState::Any,
+        LossScope::Unsynced => ExpectedState::Stored,
         LossScope::AfterCopy => {
             let rollback = index.last_rollback();
             match rollback.filter(|rollback| rollback.start < read) {

@@ -9,6 +9,7 @@ use super::Rules;
 use super::apps::lost_messages;
 use super::index::{Fault, HistoryIndex, StreamIndex};
 use super::losses::losses;
+use crate::history::LossScope;
 
 /// More metrics of a drill. They are stored beside its [`RunRecord`](super::RunRecord), which can get no more fields.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -42,7 +43,9 @@ impl RecoveryMetrics {
             messages.map(|message| (stream.name, message.sent_event, message.acked_at_us))
         });
         for (stream, sent_event, acked_at_us) in own.chain(lost_messages(rules, index)) {
-            let Some(fault) = disaster(index, &index.streams[stream]) else {
+            let power = index.power_failure_after(sent_event);
+            let power = power.filter(|_| rules.lost != LossScope::AfterBackup);
+            let Some(fault) = power.or_else(|| disaster(index, &index.streams[stream])) else {
                 continue;
             };
             if fault.end_event.is_some_and(|end| sent_event > end) {

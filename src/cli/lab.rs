@@ -114,8 +114,14 @@ pub(crate) struct LabUp {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(0..=100_000), conflicts_with = "scenario")]
     pub rate: Option<u32>,
     /// Messages whose loss is expected [default: nothing]
-    #[arg(long, value_parser = ["nothing", "after-backup", "after-copy", "before-fault"], conflicts_with = "scenario")]
+    #[arg(long, value_parser = ["nothing", "after-backup", "after-copy", "before-fault", "unsynced"], conflicts_with = "scenario")]
     pub lost: Option<String>,
+    /// Give the nodes disks for `lab power-off`, `lab fail-disk` and `lab slow-disk`; needs root
+    #[arg(long, conflicts_with = "scenario")]
+    pub disk_faults: bool,
+    /// How often servers sync to disk, such as always or 10s [default: 2m]
+    #[arg(long, value_name = "DURATION", conflicts_with = "scenario")]
+    pub sync_interval: Option<String>,
     /// Use the limits and timing of this nats-server configuration
     ///
     /// Its addresses, paths and logins are replaced.

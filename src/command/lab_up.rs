@@ -151,13 +151,19 @@ fn scenario(options: &LabUp) -> Result<(PathBuf, String), Failure> {
     Ok((Path::new("lab up").to_owned(), text))
 }
 
-/// The fields of `[cluster]` for a server configuration. The path is absolute, because the recorded scenario can be
+/// The fields of `[cluster]` for disks and a server configuration. Its path is absolute, because the recorded scenario can be
 /// saved anywhere.
 fn config_fields(options: &LabUp) -> Result<String, Failure> {
     let mut fields = String::new();
     if let Some(path) = &options.server_config {
         let path = std::path::absolute(path)?.display().to_string();
         writeln!(fields, "config = {}", toml::Value::from(path))?;
+    }
+    if options.disk_faults {
+        fields.push_str("disk_faults = true\n");
+    }
+    if let Some(interval) = &options.sync_interval {
+        writeln!(fields, "sync_interval = {}", toml::Value::from(&**interval))?;
     }
     if let Some(account) = &options.server_account {
         writeln!(fields, "account = {}", toml::Value::from(&**account))?;

@@ -300,7 +300,8 @@ async fn prepare_streams(context: &DrillContext<'_>) -> Result<(), String> {
             elected.map_err(|error| error.reason().to_owned())?;
         }
     }
-    context.start_apps().await
+    context.start_apps().await?;
+    (context.prepare_disks().await).map_err(|error| error.reason().to_owned())
 }
 
 /// Runs the script under the workload, and waits until the streams have settled.

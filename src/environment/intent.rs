@@ -223,15 +223,18 @@ impl Intent {
                 self.stream(stream).is_replaced = false;
                 self.set_presence(stream, Presence::Present);
             }
-            Event::DiskRollbackStarted { .. } => {
-                for stream in self.streams.values_mut() {
-                    stream.allow_former();
-                    if stream.presence == Some(Presence::Deleted) {
-                        stream.presence = Some(Presence::Either);
-                    }
-                }
-            }
+            Event::DiskRollbackStarted { .. } => self.allow_lost_changes(),
             _ => {}
+        }
+    }
+
+    /// Accepts that the disks have lost updates and deletions of streams.
+    pub(crate) fn allow_lost_changes(&mut self) {
+        for stream in self.streams.values_mut() {
+            stream.allow_former();
+            if stream.presence == Some(Presence::Deleted) {
+                stream.presence = Some(Presence::Either);
+            }
         }
     }
 

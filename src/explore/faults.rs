@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::steps::Step;
 
 /// Steps that don't cause a defect, but let it show.
-pub(super) const SUPPORTING_STEPS: [&str; 16] = [
+pub(super) const SUPPORTING_STEPS: [&str; 18] = [
     "publish",
     "run",
     "wait_replicas",
@@ -16,6 +16,8 @@ pub(super) const SUPPORTING_STEPS: [&str; 16] = [
     "resume",
     "heal",
     "free_disk",
+    "repair_disk",
+    "sync_disk",
     "name_node",
     "name_replicas",
     "copy_disk",
@@ -30,9 +32,11 @@ const KILL: &str = "kill";
 pub(super) fn faults(steps: &[Step]) -> Vec<String> {
     let steps = steps.iter();
     let faults = steps.filter(|step| !SUPPORTING_STEPS.contains(&step.name()));
-    let faults = faults.map(|step| match step.name() {
-        "kill_all" | "stop" => String::from(KILL),
-        _ => step.fault(),
+    let faults = faults.flat_map(|step| match step.name() {
+        "kill_all" | "stop" | "lame_duck" => vec![String::from(KILL)],
+        // They cause the defects of a kill, too.
+        "power_off" | "fail_disk" => vec![step.fault(), String::from(KILL)],
+        _ => vec![step.fault()],
     });
     faults.collect()
 }

@@ -9,6 +9,7 @@ const BUCKET: &str =
 
 /// A rate at which most steps meet a message in flight.
 pub(super) const BUSY_WORKLOAD: &str = "rate = 100";
+pub(super) const SYNC_ALWAYS: &str = "sync_interval = \"always\"";
 const LARGE_MESSAGES: &str = "size = \"16KiB\"";
 
 /// A line in a table of a scenario file.
@@ -43,7 +44,7 @@ pub(super) fn draw_settings(
     };
     // Some defects need two of these settings, so none of them is rare.
     for (table, line, one_in) in [
-        (Table::Cluster, "sync_interval = \"always\"", 3),
+        (Table::Cluster, SYNC_ALWAYS, 3),
         (Table::Cluster, "encrypted = true", 5),
         (Table::Config, "compression = \"s2\"", 3),
     ] {

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::account::AccountFact;
 use super::app::AppEvent;
 use super::bucket::{BucketObject, BucketValue};
+use super::disk::DiskEvent;
 use super::observation::Observation;
 use super::outcome::{AckOutcome, PublishOutcome, StepResult};
 use super::outside::OutsideOperation;
@@ -12,16 +13,6 @@ use lifeboat_archive::model::{ConsumerPosition, Digest, Fingerprint};
 
 /// The name of the backup that stands for the standby of a stream. Scenarios can't use it.
 pub const STANDBY: &str = "(standby)";
-
-/// An event with its time.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct TimedEvent {
-    /// Time in microseconds since the drill started.
-    pub at_us: u64,
-    /// The event.
-    #[serde(flatten)]
-    pub event: Event,
-}
 
 /// An event of a drill.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -183,6 +174,13 @@ pub enum Event {
         copy: String,
         /// Names of the nodes.
         nodes: Vec<String>,
+    },
+    /// An event of disks that can lose their power.
+    Disk {
+        /// Names of the nodes.
+        nodes: Vec<String>,
+        /// The event.
+        what: DiskEvent,
     },
     /// A stream was purged.
     StreamPurged {

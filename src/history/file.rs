@@ -9,7 +9,8 @@ use std::time::Instant;
 use serde::Serialize;
 
 use super::account::AccountFact;
-use super::event::{Event, TimedEvent};
+use super::event::Event;
+use super::timed_event::TimedEvent;
 use crate::compat::drill_data::format::{NEWEST, check_format};
 use crate::compat::drill_data::history::parse_event;
 use lifeboat_archive::files;

@@ -15,4 +15,6 @@ pub enum LossScope {
     AfterCopy,
     /// Messages that were acknowledged before the fault.
     BeforeFault,
+    /// Messages that were not synced when the power failed. They may be lost: those of the last `sync_interval`, or since `sync_disk`.
+    Unsynced,
 }

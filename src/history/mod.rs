@@ -3,12 +3,14 @@
 mod account;
 mod app;
 mod bucket;
+mod disk;
 mod event;
 mod file;
 mod loss_scope;
 mod observation;
 mod outcome;
 mod outside;
+mod timed_event;
 
 pub use account::{
     AccountFact, ConsumerState, IntendedConsumer, IntendedStream, Lookup, Presence, ProbeOutcome,
@@ -18,7 +20,8 @@ pub use app::{
     Roles,
 };
 pub use bucket::{BucketObject, BucketValue};
-pub use event::{Event, STANDBY, TimedEvent};
+pub use disk::DiskEvent;
+pub use event::{Event, STANDBY};
 pub use file::{HistoryError, HistoryWriter, read_history, read_partial_history};
 pub use loss_scope::LossScope;
 pub use observation::{
@@ -27,3 +30,4 @@ pub use observation::{
 pub use outcome::{AckOutcome, PubAck, PublishOutcome, StepResult};
 pub(crate) use outside::OBSERVED;
 pub use outside::OutsideOperation;
+pub use timed_event::TimedEvent;

@@ -44,6 +44,9 @@ pub(crate) struct ClusterTable {
     sync_interval: Option<String>,
     /// Disk size of each node, for steps that fill it
     disk: Option<Size>,
+    /// Give the nodes disks that can fail and lose their power, also if no step needs them, such as for a lab
+    #[serde(default)]
+    disk_faults: bool,
     /// Encrypt the stores [default: if `config` has a key]
     encrypted: Option<bool>,
     /// Lists of server tags, one for each node, such as `[["zone:a"], ["zone:b"]]`
@@ -124,7 +127,7 @@ impl ClusterTable {
             config: self.config.as_deref().map(ConfigFile::new),
             tags: self.tags.iter().map(|tags| (**tags).clone()).collect(),
             unique_tag: self.unique_tag.as_ref().map(|prefix| (**prefix).clone()),
-            requires: BTreeSet::new(),
+            requires: BTreeSet::from_iter(self.disk_faults.then_some(Capability::DiskFailure)),
         };
         if let Some(extra) = self.tags.get(spec.nodes) {
             return Err(extra.error(format!("the cluster has only {nodes} nodes")));

@@ -113,10 +113,12 @@ impl ExpectTable {
             LossScope::BeforeFault if !effects.injects_faults => "injects a fault",
             LossScope::AfterBackup if !effects.restores => "restores a backup",
             LossScope::AfterCopy if !effects.rolls_back => "rolls back a disk",
+            LossScope::Unsynced if !effects.cuts_power => "cuts the power",
             LossScope::Nothing
             | LossScope::BeforeFault
             | LossScope::AfterBackup
-            | LossScope::AfterCopy => "",
+            | LossScope::AfterCopy
+            | LossScope::Unsynced => "",
         };
         if !needs.is_empty() && !is_unfinished {
             return Err(self

@@ -29,6 +29,7 @@ pub(crate) struct Effects {
     pub restores: bool,
     pub runs_commands: bool,
     pub rolls_back: bool,
+    pub cuts_power: bool,
     pub deletes_messages: bool,
     pub added_nodes: usize,
     pub servers: BTreeSet<Version>,

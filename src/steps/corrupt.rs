@@ -63,6 +63,10 @@ enum Corruption {
     Flip,
     /// Remove the last third
     Truncate,
+    /// Cut it inside its last message, or its last bytes, as a torn write does
+    Tear,
+    /// Remove its content, as a power failure does to a new file
+    Empty,
     /// Flip a bit of a length, so that it exceeds the message
     Overflow,
     /// Delete it
@@ -149,6 +153,10 @@ impl Action for Corrupt {
             (&*stream, "first block", "remove"),
             (&*stream, "last block", "flip"),
             (&*stream, "last block", "truncate"),
+            (&*stream, "last block", "tear"),
+            (&*stream, "last block", "empty"),
+            (&*stream, "index", "tear"),
+            (&*stream, "consumers", "empty"),
             (&*stream, "header length", "flip"),
             (&*stream, "header length", "overflow"),
             (&*stream, "index", "flip"),
@@ -170,6 +178,8 @@ impl Corrupt {
         let how = match *self.how {
             Corruption::Flip => "flip a bit in",
             Corruption::Truncate => "truncate",
+            Corruption::Tear => "tear",
+            Corruption::Empty => "empty",
             Corruption::Overflow => "flip a high bit in",
             Corruption::Remove => "delete",
             Corruption::Create => "create an empty file for",
@@ -249,8 +259,8 @@ impl Corrupt {
                     context.note(format!("{name} is created"));
                     Some(Vec::new())
                 }
-                Corruption::Truncate => {
-                    let length = content.len() / 3 * 2;
+                Corruption::Truncate | Corruption::Tear | Corruption::Empty => {
+                    let length = shortened(&content, *self.how, random);
                     context.note(format!(
                         "{name} is truncated from {} to {length} bytes",
                         content.len()
@@ -281,6 +291,20 @@ impl Corrupt {
         }
         Ok(changes)
     }
+}
+
+/// Chooses how many bytes of a file remain.
+fn shortened(content: &[u8], how: Corruption, random: &mut fastrand::Rng) -> usize {
+    if how == Corruption::Truncate {
+        return content.len() / 3 * 2;
+    } else if how == Corruption::Empty || content.len() < 2 {
+        return 0;
+    }
+    // A checksum of 8 bytes follows the payload of a message.
+    let payloads = payload_ranges(content);
+    let last_record = payloads.iter().nth_back(1).map(|before| before.end + 8);
+    let start = last_record.unwrap_or(content.len().saturating_sub(64));
+    random.usize(start + 1..content.len())
 }
 
 /// Chooses a bit of the payload in the middle of a block, or in the middle of any other file.
@@ -443,6 +467,22 @@ mod tests {
         assert_eq!(chosen(12, 10, Corruption::Overflow), Some((23, 4)));
         assert_eq!(chosen(12, 1000, Corruption::Overflow), Some((24, 2)));
         assert_eq!(length_bit(b"no block", Corruption::Flip), None);
+    }
+
+    #[test]
+    fn a_torn_block_ends_inside_its_last_message() {
+        let block = [record(12, 10), record(12, 10)].concat();
+        for seed in 0..200 {
+            let length = shortened(
+                &block,
+                Corruption::Tear,
+                &mut fastrand::Rng::with_seed(seed),
+            );
+            assert!(
+                (block.len() / 2 + 1..block.len()).contains(&length),
+                "{length}"
+            );
+        }
     }
 
     #[test]

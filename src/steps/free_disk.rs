@@ -31,7 +31,7 @@ impl Action for FreeDisk {
     }
 
     fn draw(plan: &mut ClusterPlan) -> Option<String> {
-        let node = plan.fill_disk()?;
+        let node = plan.break_disk("fill_disk")?;
         Some(format!(r#"{{ node = "{node}" }}"#))
     }
 }

@@ -5,7 +5,7 @@ use lifeboat_harness::Capability;
 use super::partition::write_sides;
 use super::prelude::*;
 
-/// Remove partitions and latency
+/// Remove partitions, latency and bandwidth limits
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Heal {

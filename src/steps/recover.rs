@@ -3,8 +3,9 @@
 use lifeboat_harness::NodeState;
 
 use super::prelude::*;
+use super::repair_disk::repair;
 
-/// Heal the network, and resume and start all nodes that belong to the cluster
+/// Heal the network, repair slow and failed disks, and resume and start all nodes that belong to the cluster
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Recover {}
@@ -23,6 +24,7 @@ impl Action for Recover {
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
         context.cluster().heal().await;
         for node in context.cluster().nodes() {
+            repair(context, &node).await?;
             let state = node.state().map_err(not_run)?;
             if state == NodeState::Paused {
                 node.resume().await.map_err(not_run)?;

@@ -1,5 +1,6 @@
 //! Injects faults into nodes and into the network between them, and records them.
 
+mod disks;
 mod network;
 mod node_faults;
 

@@ -61,8 +61,9 @@ impl ClusterPlan {
         Some(())
     }
 
-    /// Fills the disk of a node while messages are published. The next step has to free it. Returns the name of the node.
-    pub(crate) fn fill_disk(&mut self) -> Option<String> {
+    /// Adds a step that keeps a node from writing to its disk, while messages are published. The next step has to end it.
+    /// Returns the name of the node.
+    pub(crate) fn break_disk(&mut self, step: &str) -> Option<String> {
         self.require_durable()?;
         let name = self.pick_reachable()?;
         // Its server stops storing messages, so the others need a quorum.
@@ -73,10 +74,15 @@ impl ClusterPlan {
             return None;
         }
         self.needs.extend(self.settled);
-        let filled = self.add("fill_disk", format!(r#"{{ node = "{name}" }}"#));
-        let messages = format!(r#"{{ stream = "{}", messages = 500 }}"#, Self::STREAM);
-        self.add("publish", messages);
-        self.need_each_other(filled);
+        let broken = self.add(step, format!(r#"{{ node = "{name}" }}"#));
+        if step == "slow_disk" {
+            // A leader with a stalled disk can stay the leader, so that a publish would only time out.
+            self.add("run", String::from(r#""6s""#));
+        } else {
+            let messages = format!(r#"{{ stream = "{}", messages = 500 }}"#, Self::STREAM);
+            self.add("publish", messages);
+        }
+        self.need_each_other(broken);
         self.node(&name)?.is_damaged = true;
         Some(name)
     }

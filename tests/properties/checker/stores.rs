@@ -309,7 +309,7 @@ fn is_undone(case: &Case<'_>, started: usize, finished: usize) -> bool {
             positions(&|event| matches!(event, Event::DiskSnapshotFinished { .. })),
             positions(&|event| matches!(event, Event::DiskRollbackStarted { .. })),
         ),
-        LossScope::Nothing | LossScope::BeforeFault => return false,
+        LossScope::Nothing | LossScope::BeforeFault | LossScope::Unsynced => return false,
     };
     matches!((&copies[..], &returns[..]), ([copy], [back] | [back, _]) if *copy < started && finished < *back)
 }

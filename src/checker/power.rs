@@ -1,0 +1,92 @@
+//! What a power failure may lose: whatever was written since the servers last had to sync.
+
+use std::collections::BTreeMap;
+
+use super::index::{EventNumber, Fault, HistoryIndex};
+use crate::history::{DiskEvent, Event};
+
+/// The default `sync_interval` of servers.
+const DEFAULT_INTERVAL_US: u64 = 120_000_000;
+/// How long a sync may take. The next interval begins after it.
+const SYNC_TAKES_US: u64 = 5_000_000;
+
+#[derive(Debug, Default)]
+pub(crate) struct PowerIndex<'a> {
+    /// The `sync_interval` of each node.
+    intervals: BTreeMap<&'a str, u64>,
+    /// When the disk of each node was last synced.
+    synced_us: BTreeMap<&'a str, u64>,
+    failures: Vec<PowerFailure>,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct PowerFailure {
+    /// The first event whose writes may be unsynced. Not set if the servers sync every write.
+    unsynced_from: Option<EventNumber>,
+    start: EventNumber,
+    /// When the servers had stopped.
+    end: EventNumber,
+}
+
+impl<'a> HistoryIndex<'a> {
+    pub(super) fn add_disk_event(
+        &mut self,
+        number: EventNumber,
+        nodes: &'a [String],
+        what: DiskEvent,
+    ) {
+        let with = |time: u64| nodes.iter().map(move |node| (node.as_str(), time));
+        match what {
+            DiskEvent::SyncInterval(interval) => self.power.intervals.extend(with(interval)),
+            DiskEvent::Synced(at_us) => self.power.synced_us.extend(with(at_us)),
+            DiskEvent::PowerOff => {
+                let now = self.events[number].at_us;
+                let since = nodes.iter();
+                let since = since.filter_map(|node| self.power.unsynced_since(node, now));
+                let mut later = self.events[number..].iter();
+                let end = later.position(|timed| {
+                    matches!(
+                        timed.event,
+                        Event::FaultInjected { .. } | Event::StepFinished { .. }
+                    )
+                });
+                self.power.failures.push(PowerFailure {
+                    unsynced_from: since.min().map(|at_us| self.event_at(at_us)),
+                    start: number,
+                    end: end.map_or(EventNumber::MAX, |end| number + end),
+                });
+            }
+        }
+    }
+
+    /// Returns the first power failure that can have lost a message.
+    pub(super) fn power_failure_after(&self, sent: EventNumber) -> Option<&Fault> {
+        let failure = self.power.failures.iter().find(|one| sent < one.end)?;
+        self.faults
+            .iter()
+            .rfind(|one| one.start_event < failure.start)
+    }
+}
+
+impl PowerIndex<'_> {
+    /// Returns the time from which on the writes of a node may be unsynced.
+    fn unsynced_since(&self, node: &str, now_us: u64) -> Option<u64> {
+        // A node that was added later has the configuration of the others.
+        let interval = (self.intervals.get(node)).or_else(|| self.intervals.values().max());
+        let interval = interval.copied().unwrap_or(DEFAULT_INTERVAL_US);
+        let due = now_us.saturating_sub(interval.saturating_add(SYNC_TAKES_US));
+        (interval > 0).then(|| due.max(self.synced_us.get(node).copied().unwrap_or(0)))
+    }
+
+    /// Whether a power failure that began before `until` may have lost what was requested and confirmed at these events.
+    pub(super) fn may_lose(
+        &self,
+        (sent, confirmed): (EventNumber, EventNumber),
+        until: EventNumber,
+    ) -> bool {
+        self.failures.iter().any(|failure| {
+            let is_unsynced = failure.unsynced_from.is_some_and(|from| from <= confirmed);
+            is_unsynced && sent < failure.end && failure.start < until
+        })
+    }
+}
