@@ -13,7 +13,7 @@ use lifeboat_archive::model::{Fingerprint, RetentionPolicy, count};
 impl<'a> StreamCheck<'a> {
     /// Counts the deliveries that the server made and the client did not receive. A message that the server skips leaves no
     /// gap in the consumer sequences.
-    fn missed_deliveries(&self, consumer: &str) -> u64 {
+    pub(super) fn missed_deliveries(&self, consumer: &str) -> u64 {
         let end = self.stream.positions.get(consumer);
         let end = end.map_or(0, |end| end.position.delivered.consumer.saturating_add(1));
         let restores = self.restores_of(consumer);

@@ -217,7 +217,7 @@ impl<'a> StreamIndex<'a> {
     }
 
     /// Whether a purge or deletion without a response includes a message.
-    fn may_be_deleted(&self, message: &AckedMessage<'_>) -> bool {
+    pub(super) fn may_be_deleted(&self, message: &AckedMessage<'_>) -> bool {
         let mut deletions = self.uncertain_deletions.iter();
         deletions.any(|(event, sequences)| {
             message.sent_event < *event && sequences.contains(&message.sequence)

@@ -105,6 +105,7 @@ impl<'a> HistoryIndex<'a> {
             }
             Event::DiskRollbackStarted { copy, .. } => self.rollback = Some((number, copy)),
             Event::Disk { nodes, what } => self.add_disk_event(number, nodes, *what),
+            Event::Client { stream, what } => self.stream(stream).clients.add(number, what),
             Event::App { app, what } => self.apps.add(number, at_us, app, what),
             Event::Account { fact } => self.add_account_fact(number, fact),
             other => self.add_message_event(number, at_us, other),

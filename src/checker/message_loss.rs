@@ -150,7 +150,7 @@ impl<'a> StreamCheck<'a> {
     }
 
     /// Whether the configuration of the stream explains why a message is not stored.
-    fn may_be_evicted(&self, message: &AckedMessage<'_>) -> bool {
+    pub(super) fn may_be_evicted(&self, message: &AckedMessage<'_>) -> bool {
         let sent = self.stream.sent.get(message.id);
         self.exceeds_limits(message)
             || self.exceeds_subject_limit(message)
@@ -241,7 +241,7 @@ impl<'a> StreamCheck<'a> {
     }
 
     /// Whether the limit per subject evicted the message, because the stream stored that many newer ones of its subject.
-    fn exceeds_subject_limit(&self, message: &AckedMessage<'_>) -> bool {
+    pub(super) fn exceeds_subject_limit(&self, message: &AckedMessage<'_>) -> bool {
         let Some(limit) = self.stream_rules.retention.per_subject else {
             return false;
         };

@@ -69,6 +69,7 @@ impl<'a> StreamCheck<'a> {
             })
         };
         let has_wrong_headers = sent.headers != message.headers
+            && !upstream.clients.has_mirrored_headers(message)
             && !matches!(self.stream_rules.source, StreamSource::Sources(_))
             && (!self.stream.may_be_copied(message.sequence) || is_acknowledged_here());
         let subjects = self.subjects_here(upstream.name, sent.subject);

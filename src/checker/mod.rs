@@ -5,6 +5,9 @@ mod account;
 mod account_index;
 mod app_index;
 mod apps;
+mod batches;
+mod client_index;
+mod conditions;
 mod configuration;
 mod consumer_settings;
 mod consumers;
@@ -32,6 +35,7 @@ mod stored_messages;
 mod stream_check;
 mod stream_events;
 mod stream_index;
+mod workers;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -165,10 +169,13 @@ fn check_stream(stream: &StreamCheck<'_>, report: &mut CheckReport) {
         StreamSource::Objects => {}
     }
     stream.check_sequences(report);
+    stream.check_conditions(report);
+    stream.check_batches(report);
     stream.compare_replicas(report);
     stream.compare_reported_states(report);
     for consumer in &stream.stream_rules.consumers {
         stream.check_consumer(consumer, report);
+        stream.check_returned_jobs(consumer, report);
     }
     stream.check_partial_backlogs(report);
 }

@@ -66,7 +66,7 @@ impl<'a> StreamCheck<'a> {
     }
 
     /// Whether a step restored the stream or created it again between two events.
-    fn may_renumber(&self, from: EventNumber, to: EventNumber) -> bool {
+    pub(super) fn may_renumber(&self, from: EventNumber, to: EventNumber) -> bool {
         let stream = self.stream;
         let mut restores = stream.restores.iter();
         let mut recreations = stream.delete_event.into_iter().chain(stream.failed_back);

@@ -30,7 +30,7 @@ impl StreamCheck<'_> {
         let stream = self.stream;
         let change_on_delivery = |message: &Fingerprint| match stream.sent.get(message.id.as_str())
         {
-            Some(sent) => change_of(sent, message, !self.is_from_tail(message)).map(str::to_owned),
+            Some(sent) => change_of(sent, message, self.keeps_headers(message)).map(str::to_owned),
             None => Some(String::from("never published")),
         };
         self.check_deliveries(change_on_delivery, report);
@@ -53,8 +53,9 @@ impl StreamCheck<'_> {
             let has_other_time = delivered.is_some_and(|time| *time != message.time_ns);
             let other_time =
                 (has_other_time && !is_from_tail).then_some("different timestamp than on delivery");
-            let change =
-                sent.and_then(|sent| change_of(sent, message, !is_from_tail).or(other_time));
+            let change = sent.and_then(|sent| {
+                change_of(sent, message, self.keeps_headers(message)).or(other_time)
+            });
             let unexpected = match sent {
                 Some(_) => stream
                     .rejected
@@ -100,6 +101,13 @@ impl StreamCheck<'_> {
         let domain = message.ack.domain.as_ref()?;
         let is_first = first.acked_event < promotion && first.ack.domain.as_ref() == Some(domain);
         (is_first && message.sent_event > promotion).then(|| format!("the domain {domain}"))
+    }
+
+    /// Whether a message must have the headers with which it was sent. One that has passed a mirror has others.
+    fn keeps_headers(&self, message: &Fingerprint) -> bool {
+        let was_mirror = self.stream.failed_back.is_some() || self.standby_promotion().is_some();
+        !(self.is_from_tail(message)
+            || was_mirror && self.stream.clients.has_mirrored_headers(message))
     }
 
     /// Returns when the standby of the stream was promoted.

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 use super::account_index::AccountIndex;
+use super::client_index::ClientIndex;
 use super::settings_index::SettingsIndex;
 use super::stream_events::{
     AckedMessage, Backup, Delivery, EventNumber, FinalPosition, Promotion, RegionalPublish,
@@ -70,6 +71,7 @@ pub(crate) struct StreamIndex<'a> {
     pub(crate) successor: Option<&'a str>,
     pub(super) account: AccountIndex<'a>,
     pub(super) settings: SettingsIndex<'a>,
+    pub(super) clients: ClientIndex<'a>,
     /// Whether a step put or read objects.
     pub(super) has_object_steps: bool,
 }

@@ -293,6 +293,11 @@ impl Stage<'_> {
 
 /// Creates the streams. The first node of each becomes its leader, where the scenario names the nodes.
 async fn prepare_streams(context: &DrillContext<'_>) -> Result<(), String> {
+    let mut batching = context
+        .publishers
+        .iter()
+        .filter(|one| one.mode().messages() > 1);
+    batching.try_for_each(Publisher::check_batch_support)?;
     create_streams(context).await?;
     for stream in &context.setup.streams {
         if let Some(leader) = stream.nodes.first().filter(|_| !stream.details.is_later) {

@@ -1,6 +1,7 @@
 //! Records backups and restores, by which the checkers know what may be lost.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 use std::time::Duration;
 
 use serde_json::{Map, Value};
@@ -8,10 +9,12 @@ use serde_json::{Map, Value};
 use super::background_transfers::TransferResult;
 use super::context::DrillContext;
 use super::progress_checker::ProgressChecker;
-use super::step_error::{Outcome, failed};
-use crate::history::Event;
+use super::step_error::{Outcome, failed, not_run};
+use super::workload::Publisher;
+use crate::history::{ClientEvent, Event};
 use crate::spec::ExistingStream;
 use lifeboat_archive::Consumer;
+use lifeboat_archive::offline::{BackupFiles, MessageFilter, read_messages};
 use lifeboat_engine::backup::{BackupSummary, Overrides, RestoreOptions, RestoreSummary};
 
 impl DrillContext<'_> {
@@ -23,7 +26,7 @@ impl DrillContext<'_> {
                 if summary.attempts > 1 {
                     self.note(format!("the backup needed {} attempts", summary.attempts));
                 }
-                self.record_backup(backup, &BTreeSet::new(), &summary)
+                self.record_backup(backup, &BTreeSet::new(), &summary).await
             }
             TransferResult::Restored(summary) => {
                 self.record_restore(backup, &summary);
@@ -33,7 +36,7 @@ impl DrillContext<'_> {
     }
 
     /// Records a backup. `missing` are the consumers that it is known to lack.
-    pub(crate) fn record_backup(
+    pub(crate) async fn record_backup(
         &self,
         name: &str,
         missing: &BTreeSet<&str>,
@@ -67,6 +70,14 @@ impl DrillContext<'_> {
             last_sequence: manifest.last_sequence,
             consumers: summary.consumers.iter().map(Consumer::position).collect(),
         });
+        let stream = manifest.stream.clone();
+        if self.publisher(&stream).is_ok_and(Publisher::has_batches) {
+            let directory = summary.directory.clone();
+            let read = tokio::task::spawn_blocking(move || batched_messages(&directory));
+            let (backup, messages) = (name.to_owned(), read.await.map_err(not_run)??);
+            let what = ClientEvent::BackupRead { backup, messages };
+            self.record(Event::Client { stream, what });
+        }
         Ok(())
     }
 
@@ -114,6 +125,19 @@ impl DrillContext<'_> {
         });
         self.record(Event::Recovered { stream });
     }
+}
+
+/// Returns the ids and sequences of the messages of atomic batches in a backup.
+fn batched_messages(directory: &Path) -> Outcome<Vec<(String, u64)>> {
+    let (backup, mut found) = (BackupFiles::open(directory).map_err(failed)?, Vec::new());
+    let read = read_messages(&backup, &MessageFilter::default(), None, &mut |message| {
+        let id = message
+            .header("Nats-Batch-Id")
+            .and(message.header("Nats-Msg-Id"));
+        found.extend(id.map(|id| (id.to_owned(), message.sequence)));
+        Ok(())
+    });
+    read.map(|_| found).map_err(failed)
 }
 
 fn consumer_names(names: &BTreeSet<&str>) -> String {

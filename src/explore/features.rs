@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::spec::{Setup, StreamSpec};
+use crate::spec::{PublishMode, Setup, StreamSpec};
 
 /// Fields of a stream configuration that do not influence which defects it shows.
 const IRRELEVANT_FIELDS: [&str; 6] = [
@@ -26,6 +26,10 @@ pub(super) fn features(setup: &Setup) -> BTreeSet<String> {
     }
     let interval = setup.cluster.sync_interval.as_ref();
     features.extend(interval.map(|interval| format!("sync_interval = {interval}")));
+    let mut modes = setup.streams.iter().map(|one| setup.workload.mode_of(one));
+    if modes.any(|mode| mode == PublishMode::CompareAndSet) {
+        features.insert(String::from("compare_and_set"));
+    }
     features
 }
 

@@ -457,6 +457,8 @@ mod tests {
             "rename_node",
             "upgrade",
             "heal",
+            "lame_duck",
+            "bandwidth",
         ] {
             assert!(drawn.contains(name), "{name} is missing: {drawn:?}");
         }

@@ -95,6 +95,9 @@ pub(super) fn draw_settings(
         };
         add(Table::Copy, random.choice(possible).unwrap_or(&copies[0]));
     }
+    if random.u8(..5) == 0 {
+        add(Table::Workload, "compare_and_set = true");
+    }
     let sizes = ["size = \"64B\"", LARGE_MESSAGES];
     if let Some(size) = random.choice(sizes).filter(|_| random.u8(..3) == 0) {
         add(Table::Workload, size);

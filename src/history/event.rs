@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::account::AccountFact;
 use super::app::AppEvent;
 use super::bucket::{BucketObject, BucketValue};
+use super::client::ClientEvent;
 use super::disk::DiskEvent;
 use super::observation::Observation;
 use super::outcome::{AckOutcome, PublishOutcome, StepResult};
@@ -116,6 +117,13 @@ pub enum Event {
         id: String,
         /// Outcome of the acknowledgement.
         outcome: AckOutcome,
+    },
+    /// An event of conditional publishes, atomic batches or workers.
+    Client {
+        /// Name of the stream.
+        stream: String,
+        /// The event.
+        what: ClientEvent,
     },
     /// A stream was backed up.
     BackupFinished {

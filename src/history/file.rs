@@ -35,6 +35,7 @@ impl Event {
                 | Self::PublishFinished { .. }
                 | Self::MessageDelivered { .. }
                 | Self::MessageAcked { .. }
+                | Self::Client { .. }
                 | Self::ReplicaMessage { .. }
                 | Self::Account {
                     fact: AccountFact::InitialMessage { .. }

@@ -3,6 +3,7 @@
 mod account;
 mod app;
 mod bucket;
+mod client;
 mod disk;
 mod event;
 mod file;
@@ -20,6 +21,7 @@ pub use app::{
     Roles,
 };
 pub use bucket::{BucketObject, BucketValue};
+pub use client::ClientEvent;
 pub use disk::DiskEvent;
 pub use event::{Event, STANDBY};
 pub use file::{HistoryError, HistoryWriter, read_history, read_partial_history};

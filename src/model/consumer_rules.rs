@@ -89,6 +89,11 @@ impl<'a> ConsumerRules<'a> {
         (self.redelivery_delays()).any(|delay| delay > LONGEST_REDELIVERY)
     }
 
+    /// Whether a job that a worker gives up comes again while a drill waits.
+    pub(crate) fn can_return_jobs(self) -> bool {
+        self.ack_policy() == "explicit" && !self.redelivers_late()
+    }
+
     /// Why the workload cannot read it.
     pub(crate) fn obstacle(self) -> Option<&'static str> {
         let groups = self.0.get("priority_groups").and_then(Value::as_array);

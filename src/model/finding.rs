@@ -113,6 +113,10 @@ findings! {
         "An application did not reconnect, publish or consume in time after the last step.";
     AppExited, "app-exited", No,
         "The command of an application ended, although the drill did not stop it.";
+    LostUpdate, "lost-update", Always,
+        "A stream accepted a conditional publish although the expected revision was not the last one. Two clients won the same revision, or one replaced a value that it had not read.";
+    TornBatch, "torn-batch", Always,
+        "A replica or a backup has only a part of an atomic batch, or other messages between its messages.";
 }
 
 #[cfg(test)]

@@ -64,4 +64,20 @@ pub const GUARANTEES: &[Guarantee] = &[
         "restore-conflict",
         "Restoring a stream that exists is an error.",
     ),
+    guarantee(
+        "sync-interval",
+        "Servers sync their files every `sync_interval`. A power failure loses at most what was acknowledged since then, and nothing with `always`.",
+    ),
+    guarantee(
+        "compare-and-set",
+        "A stream accepts a message with an expected sequence only if that is the last one of the stream or the subject.",
+    ),
+    guarantee(
+        "atomic-batch",
+        "A stream stores all messages of an atomic batch in a row, or none.",
+    ),
+    guarantee(
+        "redelivery",
+        "A consumer delivers a message again until it is acknowledged or terminated, or `max_deliver` is reached.",
+    ),
 ];

@@ -215,12 +215,12 @@ impl File {
             replicas,
         )?;
         Ok(Setup {
+            workload: self.workload.resolve(&streams)?,
             cluster,
             contexts: resolve_contexts(&self.contexts, recovery.is_some())?,
             recovery_cluster: recovery,
             streams,
             definitions: self.defined.clone(),
-            workload: self.workload.resolve()?,
             apps: AppTable::resolve_all(&self.app)?,
             directory,
         })

@@ -17,6 +17,7 @@ mod stream;
 mod stream_config;
 mod stream_expect;
 mod values;
+mod workers;
 mod workload;
 
 pub(crate) use app::{AppSpec, AppTable};
@@ -35,7 +36,8 @@ pub(crate) use scope::{Effects, Scope};
 pub(crate) use stream::{StreamSpec, StreamTable, resolve_streams};
 pub(crate) use stream_config::{Config, Place, config_fields, fields_of};
 pub(crate) use values::{ServerVersion, Size, Time, Within};
-pub(crate) use workload::{Workload, WorkloadTable};
+pub(crate) use workers::{Reaction, Workers};
+pub(crate) use workload::{PublishMode, Workload, WorkloadTable};
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -69,7 +71,11 @@ impl Setup {
     pub(crate) fn out_of_scope(&self) -> Vec<String> {
         let missing = self.definitions.iter().flat_map(|all| &all.missing);
         let missing = missing.map(|text| format!("missing in the definitions: {text}"));
-        (missing.chain(self.streams.iter().flat_map(StreamSpec::out_of_scope))).collect()
+        let of_streams = self.streams.iter().flat_map(|stream| {
+            let workers = self.workload.workers.out_of_scope(stream);
+            StreamSpec::out_of_scope(stream).into_iter().chain(workers)
+        });
+        missing.chain(of_streams).collect()
     }
 
     /// Whether a cluster has a server configuration of the user.

@@ -5,6 +5,7 @@ mod commands;
 mod creation;
 mod failover;
 mod nodes;
+mod publishing;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};

@@ -51,7 +51,9 @@ impl Action for Backup {
             return Ok(());
         }
         let missing = self.missing.iter().map(|consumer| consumer.as_str());
-        context.record_backup(&self.name, &missing.collect(), &summary)?;
+        context
+            .record_backup(&self.name, &missing.collect(), &summary)
+            .await?;
         context.check_progress(self.reports_progress, &progress)
     }
 

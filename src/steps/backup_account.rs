@@ -40,7 +40,9 @@ impl Action for BackupAccount {
         };
         let summary = back_up_account(&connection, &target, &options, &()).await?;
         for stream in summary.streams.values() {
-            context.record_backup(&self.name, &BTreeSet::new(), stream)?;
+            context
+                .record_backup(&self.name, &BTreeSet::new(), stream)
+                .await?;
         }
         // Every stream of the scenario has to be in the backup, whatever the account's record says.
         let streams = context.setup.streams.iter();

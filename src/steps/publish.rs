@@ -9,6 +9,7 @@ use tokio::time::timeout;
 
 use super::prelude::*;
 use crate::environment::{ANSWER_WITHIN, BULK_IN_FLIGHT, MAX_REPUBLISHED, Publisher, RETRY_DELAY};
+use crate::spec::PublishMode;
 use lifeboat_engine::jetstream::OutgoingMessage;
 
 const MAX_MESSAGES: u64 = 10_000_000;
@@ -28,6 +29,12 @@ pub(crate) struct Publish {
     /// Publish the first acknowledged messages again, at most 10,000; the stream has to detect them as duplicates
     #[serde(default)]
     again: bool,
+    /// Let clients compete with compare-and-set [default: as in `[workload]`]
+    #[serde(default)]
+    compare_and_set: bool,
+    /// Publish whole atomic batches of this many messages [default: as in `[workload]`]
+    #[schemars(range(min = 2, max = 1000))]
+    batch: Option<At<u64>>,
 }
 
 impl fmt::Display for Publish {
@@ -36,7 +43,12 @@ impl fmt::Display for Publish {
         if self.again {
             write!(f, "publish the first {messages} messages to {stream} again")
         } else {
-            write!(f, "publish {messages} messages to {stream}")
+            write!(f, "publish {messages} messages to {stream}")?;
+            match &self.batch {
+                Some(batch) => write!(f, " in batches of {batch}"),
+                None if self.compare_and_set => f.write_str(" with compare-and-set"),
+                None => Ok(()),
+            }
         }
     }
 }
@@ -51,7 +63,12 @@ impl Action for Publish {
             MAX_MESSAGES
         };
         self.messages.in_range(1..=max, "messages")?;
-        scope.published_stream(&self.stream)
+        if self.again && (self.compare_and_set || self.batch.is_some()) {
+            let message = "`again` repeats ordinary messages: remove `compare_and_set` and `batch`";
+            return Err(self.messages.error(message));
+        }
+        scope.published_stream(&self.stream)?;
+        scope.publish_mode(&self.stream, self.compare_and_set, self.batch.as_ref())
     }
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
@@ -61,12 +78,20 @@ impl Action for Publish {
             let messages = usize::try_from(messages).unwrap_or(MAX_REPUBLISHED);
             return publish_again(context, publisher, messages).await;
         }
-        let acknowledged = publisher.publish_many(messages, WITHIN).await;
-        if acknowledged == messages {
+        let mode = PublishMode::resolve(self.compare_and_set, self.batch.as_ref(), 0);
+        let mode = mode.ok().filter(|mode| *mode != PublishMode::Append);
+        let mode = mode.unwrap_or_else(|| publisher.mode());
+        if matches!(mode, PublishMode::Batch(_)) {
+            publisher.check_batch_support().map_err(not_run)?;
+        }
+        // Large numbers get a second for each thousand.
+        let within = WITHIN.max(Duration::from_millis(messages));
+        let acknowledged = publisher.publish_many(mode, messages, within).await;
+        if acknowledged >= messages {
             return Ok(());
         }
         Err(not_run(format!(
-            "{acknowledged} of {messages} messages were acknowledged within {WITHIN:?}"
+            "{acknowledged} of {messages} messages were acknowledged within {within:?}"
         )))
     }
 

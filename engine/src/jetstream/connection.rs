@@ -361,6 +361,18 @@ impl Connection {
         payload: Bytes,
         within: Duration,
     ) -> Result<Bytes> {
+        let response = self.exchange(subject, headers, payload, within).await;
+        response.map(|response| response.payload)
+    }
+
+    /// Sends a request and returns the response.
+    pub(super) async fn exchange(
+        &self,
+        subject: &str,
+        headers: Option<HeaderMap>,
+        payload: Bytes,
+        within: Duration,
+    ) -> Result<async_nats::Message> {
         let mut request = Request::new().payload(payload).timeout(None);
         if let Some(headers) = headers {
             request = request.headers(headers);
@@ -372,7 +384,6 @@ impl Connection {
             error = violation => return Err(error),
         };
         (response.ok_or_else(|| RequestError::timed_out(subject, within))?)
-            .map(|response| response.payload)
             .map_err(|error| RequestError::from_request(subject, within, &error))
     }
 }

@@ -1,6 +1,7 @@
 //! Reads single messages exactly as the stream's leader stores them.
 
 use std::task::Poll;
+use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -119,6 +120,29 @@ impl Connection {
     pub async fn last_message(&self, stream: &str, subject: &str) -> Result<Option<StoredMessage>> {
         self.get_message(stream, &json!({ "last_by_subj": subject }))
             .await
+    }
+
+    /// Returns the last sequence of a subject, or 0 if it has no message. The stream needs `allow_direct`. Any replica
+    /// can respond, so the result can be outdated.
+    ///
+    /// # Errors
+    /// If no replica responds with a message, or that there is none.
+    pub async fn last_sequence_of_any_replica(
+        &self,
+        stream: &str,
+        subject: &str,
+        within: Duration,
+    ) -> Result<u64> {
+        let call = self.api_subject(&format!("DIRECT.GET.{stream}.{subject}"));
+        let response = self.exchange(&call, None, Bytes::new(), within).await?;
+        if response.status == Some(async_nats::StatusCode::NOT_FOUND) {
+            return Ok(0);
+        }
+        let headers = response.headers.unwrap_or_default();
+        let sequence = headers
+            .get_last("Nats-Sequence")
+            .map_or("", |one| one.as_str());
+        sequence.parse().map_err(RequestError::unreadable(&call))
     }
 
     /// Returns the message of a stream at a sequence, if there is one.

@@ -47,23 +47,61 @@ impl Connection {
         message: &OutgoingMessage,
         within: Duration,
     ) -> Result<Acknowledgement> {
-        let mut headers = HeaderMap::new();
-        for (name, value) in &message.headers {
-            let name = name.parse::<HeaderName>();
-            let name = name.map_err(RequestError::unreadable(&message.subject))?;
-            let value = value.parse::<HeaderValue>();
-            let value = value.map_err(RequestError::unreadable(&message.subject))?;
-            headers.append(name, value);
-        }
+        let headers = message.header_map()?;
         let payload = message.payload.clone();
         let response = self
             .request(&message.subject, Some(headers), payload, within)
             .await?;
         decode(&message.subject, &response)
     }
+
+    /// Sends the messages of an atomic batch that precede its commit. They need the headers of the batch.
+    /// [`Connection::publish`] then sends the last one.
+    ///
+    /// # Errors
+    /// If the stream does not confirm the start of the batch. After `Unreadable`, it may have stored the first message
+    /// as an ordinary one.
+    pub async fn stage_batch(&self, messages: &[OutgoingMessage], within: Duration) -> Result<()> {
+        let Some((first, others)) = messages.split_first() else {
+            return Ok(());
+        };
+        let (subject, headers) = (&first.subject, Some(first.header_map()?));
+        let response = self
+            .request(subject, headers, first.payload.clone(), within)
+            .await?;
+        if !response.is_empty() {
+            decode::<Acknowledgement>(subject, &response)?;
+            return Err(RequestError::unreadable(subject)(
+                "the server has no atomic batches",
+            ));
+        }
+        let sending = async {
+            for message in others {
+                let (headers, payload) = (message.header_map()?, message.payload.clone());
+                let sent =
+                    (self.client()).publish_with_headers(message.subject.clone(), headers, payload);
+                sent.await.map_err(RequestError::disconnected(subject))?;
+            }
+            Ok(())
+        };
+        let sent = tokio::time::timeout(within, sending).await;
+        sent.map_err(|_| RequestError::timed_out(subject, within))?
+    }
 }
 
 impl OutgoingMessage {
+    fn header_map(&self) -> Result<HeaderMap> {
+        let mut headers = HeaderMap::new();
+        for (name, value) in &self.headers {
+            let name = name.parse::<HeaderName>();
+            let name = name.map_err(RequestError::unreadable(&self.subject))?;
+            let value = value.parse::<HeaderValue>();
+            let value = value.map_err(RequestError::unreadable(&self.subject))?;
+            headers.append(name, value);
+        }
+        Ok(headers)
+    }
+
     /// Returns the header block as the stream stores it. The order of the lines may differ.
     pub fn header_block(&self) -> Bytes {
         let headers = self.headers.iter();

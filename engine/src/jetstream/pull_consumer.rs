@@ -158,7 +158,37 @@ impl PullConsumer {
     /// # Errors
     /// When there is no confirmation. The server may have processed the acknowledgement.
     pub async fn acknowledge(&self, delivery: &Delivery, within: Duration) -> Result<()> {
-        let body = Bytes::from_static(b"+ACK");
+        self.respond(delivery, Bytes::from_static(b"+ACK"), within)
+            .await
+    }
+
+    /// Gives a message up for good, so that it is not delivered again.
+    ///
+    /// # Errors
+    /// See [`PullConsumer::acknowledge`].
+    pub async fn terminate(&self, delivery: &Delivery, within: Duration) -> Result<()> {
+        self.respond(delivery, Bytes::from_static(b"+TERM"), within)
+            .await
+    }
+
+    /// Asks for another delivery of a message, after a delay.
+    ///
+    /// # Errors
+    /// See [`PullConsumer::acknowledge`].
+    pub async fn reject(
+        &self,
+        delivery: &Delivery,
+        delay: Duration,
+        within: Duration,
+    ) -> Result<()> {
+        let body = match delay.as_nanos() {
+            0 => String::from("-NAK"),
+            delay_ns => format!(r#"-NAK {{"delay":{delay_ns}}}"#),
+        };
+        self.respond(delivery, body.into(), within).await
+    }
+
+    async fn respond(&self, delivery: &Delivery, body: Bytes, within: Duration) -> Result<()> {
         let request = self.connection.request(&delivery.reply, None, body, within);
         request.await.map(drop)
     }

@@ -1,5 +1,7 @@
 //! A consumer of the workload, which records every delivery and acknowledgement.
 
+use std::time::Duration;
+
 use futures_util::future::join_all;
 use lifeboat_wait::pause_for;
 use serde_json::{Map, Value};
@@ -7,28 +9,42 @@ use tokio::sync::watch;
 
 use super::reader::ConsumerReader;
 use super::recorder::{ANSWER_WITHIN, RETRY_DELAY, Recorder};
-use crate::history::{AccountFact, AckOutcome, Event};
+use crate::history::{AccountFact, AckOutcome, ClientEvent, Event};
 use crate::model::ConsumerRules;
-use crate::spec::{StreamSpec, Workload};
-use lifeboat_engine::jetstream::Delivery;
+use crate::spec::{Reaction, StreamSpec, Workers, Workload};
+use lifeboat_engine::jetstream::{Delivery, PullConsumer};
 
 const PULL_BATCH: usize = 100;
+/// The delay that a worker asks for.
+const JOB_DELAY: Duration = Duration::from_secs(1);
 
 pub(super) struct Consumer {
     recorder: Recorder,
     stream: String,
     name: String,
     config: Map<String, Value>,
+    workers: Workers,
     /// The consumer sequence of the last delivery. Set only if deliveries that do not arrive can explain missing messages.
     last_delivery: Option<u64>,
 }
 
 impl Consumer {
-    pub(super) fn new(recorder: Recorder, stream: &StreamSpec, name: &str) -> Self {
+    pub(super) fn new(
+        recorder: Recorder,
+        stream: &StreamSpec,
+        name: &str,
+        workers: Workers,
+    ) -> Self {
         let config = stream.consumer_fields(name);
         let rules = ConsumerRules(&config);
         let can_miss = rules.gives_up_after().is_some() || rules.redelivers_late();
+        let can_return = rules.can_return_jobs();
         Self {
+            workers: if can_return {
+                workers
+            } else {
+                Workers::default()
+            },
             recorder,
             stream: stream.name.clone(),
             name: name.to_owned(),
@@ -113,6 +129,41 @@ impl Consumer {
         }
     }
 
+    /// Reacts to a job. Returns the outcome of its acknowledgement, unless the job has to come again.
+    async fn work(&self, consumer: &PullConsumer, job: &Delivery) -> Option<AckOutcome> {
+        // The checkers identify a job by its id, which those of other clients can lack.
+        let reaction = match job.message.header("Lifeboat-Payload") {
+            Some(_) => (self.workers).react(self.recorder.seed, job.message.sequence, job.attempt),
+            None => Reaction::Acknowledge,
+        };
+        let outcome = |response: Result<(), _>| match response {
+            Ok(()) => AckOutcome::Confirmed,
+            Err(_) => AckOutcome::Unknown,
+        };
+        let delay = match reaction {
+            Reaction::Acknowledge => {
+                return Some(outcome(consumer.acknowledge(job, ANSWER_WITHIN).await));
+            }
+            Reaction::Terminate => {
+                return Some(outcome(consumer.terminate(job, ANSWER_WITHIN).await));
+            }
+            Reaction::Reject => Some(Duration::ZERO),
+            Reaction::Delay => Some(JOB_DELAY),
+            Reaction::Abandon => None,
+        };
+        let what = ClientEvent::JobReturned {
+            consumer: self.name.clone(),
+            id: job.message.id().to_owned(),
+            attempt: job.attempt,
+            delay_us: delay.and_then(|delay| delay.as_micros().try_into().ok()),
+        };
+        let stream = self.stream.clone();
+        self.recorder.history.record(Event::Client { stream, what });
+        // Without a response, the job comes again after `ack_wait`.
+        let _confirmed = consumer.reject(job, delay?, ANSWER_WITHIN).await;
+        None
+    }
+
     /// Returns the messages that were pushed meanwhile. They are recorded before the confirmations, because the server may have
     /// sent them again before it received the acknowledgements.
     async fn acknowledge(
@@ -129,13 +180,10 @@ impl Consumer {
         let (this, consumer) = (&*self, &reader.consumer);
         let acks = deliveries.iter().map(|delivery| async move {
             let event = Event::MessageAcked {
+                outcome: this.work(consumer, delivery).await?,
                 stream: this.stream.clone(),
                 consumer: this.name.clone(),
                 id: delivery.message.id().to_owned(),
-                outcome: match consumer.acknowledge(delivery, ANSWER_WITHIN).await {
-                    Ok(()) => AckOutcome::Confirmed,
-                    Err(_) => AckOutcome::Unknown,
-                },
             };
             if is_push {
                 return Some(event);

@@ -1,16 +1,20 @@
 //! The workload: the clients that publish and consume while the steps run, and record everything.
 
+mod batches;
 mod clients;
+mod conditional;
 mod consumer;
 mod progress;
 mod publisher;
 mod reader;
 mod recorder;
+mod running;
 mod switches;
 
 pub(crate) use clients::{ClientSet, Clients, connect};
 pub(crate) use progress::{LoadCounters, ProgressListener, Silent, Throughput};
-pub(crate) use publisher::{BULK_IN_FLIGHT, MAX_REPUBLISHED, Publisher, RunningWorkload};
+pub(crate) use publisher::{BULK_IN_FLIGHT, MAX_REPUBLISHED, Publisher};
 pub(crate) use reader::ConsumerReader;
 pub(crate) use recorder::{ANSWER_WITHIN, RETRY_DELAY, Recorder};
+pub(crate) use running::RunningWorkload;
 pub(crate) use switches::ClientKind;

@@ -1,4 +1,4 @@
-//! The publishers of the workload, and the tasks that run them and the consumers.
+//! The publishers of the workload.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -12,11 +12,10 @@ use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval};
 
 use super::clients::Clients;
-use super::consumer::Consumer;
 use super::progress::LoadCounters;
 use super::recorder::{ANSWER_WITHIN, RETRY_DELAY, Recorder};
-use crate::history::{Event, HistoryWriter, PubAck, PublishOutcome};
-use crate::spec::{Setup, StreamSpec, Workload};
+use crate::history::{ClientEvent, Event, PubAck, PublishOutcome};
+use crate::spec::{PublishMode, StreamSpec, Workload};
 use lifeboat_archive::model::Digest;
 use lifeboat_engine::jetstream::{Acknowledgement, Connection, OutgoingMessage, RequestError};
 
@@ -24,16 +23,21 @@ use lifeboat_engine::jetstream::{Acknowledgement, Connection, OutgoingMessage, R
 const MAX_IN_FLIGHT: usize = 256;
 /// The most concurrent publishes of a step.
 pub(crate) const BULK_IN_FLIGHT: usize = 64;
+/// The most concurrent batches and competitions of a step. More clients would mostly be rejected.
+const ROUNDS_IN_FLIGHT: usize = 2;
 /// The most messages that a step can publish again.
 pub(crate) const MAX_REPUBLISHED: usize = 10_000;
 
 /// Publishes to one stream. Each message is different, and follows from the seed.
 #[derive(Clone)]
 pub(crate) struct Publisher {
-    recorder: Recorder,
-    stream: StreamSpec,
+    pub(super) recorder: Recorder,
+    pub(super) stream: Arc<StreamSpec>,
     workload: Workload,
     last_number: Arc<AtomicU64>,
+    /// The number of batches and competitions so far.
+    rounds: Arc<AtomicU64>,
+    has_batches: Arc<AtomicBool>,
     /// Whether the stream was created.
     is_enabled: Arc<AtomicBool>,
     /// Counters of this stream only.
@@ -49,21 +53,14 @@ struct FirstMessages {
     since: Option<Instant>,
 }
 
-/// The tasks of the workload. Dropping it stops them.
-pub(crate) struct RunningWorkload {
-    stop_publishing: watch::Sender<bool>,
-    stop_consuming: watch::Sender<bool>,
-    publishers: JoinSet<()>,
-    consumers: JoinSet<()>,
-    is_continuous: bool,
-}
-
 impl Publisher {
     pub(crate) fn new(recorder: Recorder, stream: &StreamSpec, workload: Workload) -> Self {
         Self {
             recorder,
-            stream: stream.clone(),
+            stream: Arc::new(stream.clone()),
             workload,
+            rounds: Arc::default(),
+            has_batches: Arc::default(),
             last_number: Arc::default(),
             is_enabled: Arc::default(),
             counters: Arc::default(),
@@ -93,22 +90,44 @@ impl Publisher {
         &self.recorder.clients
     }
 
+    /// Whether it has published an atomic batch.
+    pub(crate) fn has_batches(&self) -> bool {
+        self.has_batches.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn set_batched(&self) {
+        self.has_batches.store(true, Ordering::Relaxed);
+    }
+
+    /// How the workload publishes to this stream.
+    pub(crate) fn mode(&self) -> PublishMode {
+        self.workload.mode_of(&self.stream)
+    }
+
+    pub(super) fn next_number(&self) -> u64 {
+        self.last_number.fetch_add(1, Ordering::Relaxed) + 1
+    }
+
+    pub(super) fn next_round(&self) -> u64 {
+        self.rounds.fetch_add(1, Ordering::Relaxed) + 1
+    }
+
+    /// Publishes a message, a batch, or the messages of a competition. Returns how many were acknowledged.
+    async fn publish_as(&self, mode: PublishMode, client: &Connection) -> u64 {
+        match mode {
+            PublishMode::Append => u64::from(self.publish(client).await),
+            PublishMode::CompareAndSet => Box::pin(self.compete(client)).await,
+            PublishMode::Batch(size) => Box::pin(self.publish_batch(client, size.into())).await,
+        }
+    }
+
     /// Publishes one message and records the outcome. Returns whether it was acknowledged.
     pub(crate) async fn publish(&self, client: &Connection) -> bool {
-        let number = self.last_number.fetch_add(1, Ordering::Relaxed) + 1;
+        let number = self.next_number();
         let (id, payload, message) = self.message(number);
-        let stream = self.stream.name.clone();
-        self.recorder.history.record(Event::PublishStarted {
-            stream: stream.clone(),
-            id: id.clone(),
-            subject: self.stream.details.routing.stored(&message.subject),
-            headers: Digest::of_headers(&message.header_block()),
-            payload,
-        });
-        let region = self.recorder.region_of(client);
+        let region = self.begin(client, &id, payload, &message);
         let response = client.publish(&message, ANSWER_WITHIN).await;
-        let outcome = publish_outcome(response, &stream);
-        let is_acknowledged = matches!(outcome, PublishOutcome::Acknowledged { .. });
+        let is_acknowledged = self.finish(id, region, publish_outcome(response, self.stream()));
         if is_acknowledged {
             let mut first = self.first.lock().unwrap_or_else(PoisonError::into_inner);
             if first.numbers.len() < MAX_REPUBLISHED {
@@ -116,6 +135,56 @@ impl Publisher {
                 first.since.get_or_insert_with(Instant::now);
             }
         }
+        is_acknowledged
+    }
+
+    pub(super) fn record(&self, what: ClientEvent) {
+        let stream = self.stream.name.clone();
+        self.recorder.history.record(Event::Client { stream, what });
+    }
+
+    /// Adds the headers of a condition or a batch, which mirrors do not copy.
+    pub(super) fn add_headers<'a>(
+        &self,
+        id: &str,
+        message: &mut OutgoingMessage,
+        headers: impl IntoIterator<Item = (&'a str, String)>,
+    ) {
+        self.record(ClientEvent::MirroredHeaders {
+            id: id.to_owned(),
+            headers: Digest::of_headers(&message.header_block()),
+        });
+        let headers = headers.into_iter();
+        (message.headers).extend(headers.map(|(name, value)| (name.to_owned(), value)));
+    }
+
+    /// Records that a message is about to be sent. Returns the region of the client.
+    pub(super) fn begin(
+        &self,
+        client: &Connection,
+        id: &str,
+        payload: Digest,
+        message: &OutgoingMessage,
+    ) -> Option<String> {
+        self.recorder.history.record(Event::PublishStarted {
+            stream: self.stream.name.clone(),
+            id: id.to_owned(),
+            subject: self.stream.details.routing.stored(&message.subject),
+            headers: Digest::of_headers(&message.header_block()),
+            payload,
+        });
+        self.recorder.region_of(client)
+    }
+
+    /// Records the outcome of a message. Returns whether it was acknowledged.
+    pub(super) fn finish(
+        &self,
+        id: String,
+        region: Option<String>,
+        outcome: PublishOutcome,
+    ) -> bool {
+        let stream = self.stream.name.clone();
+        let is_acknowledged = matches!(outcome, PublishOutcome::Acknowledged { .. });
         for counters in [&self.counters, &self.recorder.counters] {
             match &outcome {
                 PublishOutcome::Acknowledged { .. } => counters.acknowledged.add(1),
@@ -142,7 +211,7 @@ impl Publisher {
     }
 
     /// Returns a message with its id and the digest of its payload.
-    fn message(&self, number: u64) -> (String, Digest, OutgoingMessage) {
+    pub(super) fn message(&self, number: u64) -> (String, Digest, OutgoingMessage) {
         let mut random = fastrand::Rng::with_seed(self.recorder.seed ^ number.rotate_left(32));
         let most = self.stream.details.max_payload.unwrap_or(usize::MAX);
         let mut payload = vec![0; self.workload.payload_bytes.min(most)];
@@ -161,8 +230,17 @@ impl Publisher {
     }
 
     /// Publishes until `count` messages are acknowledged. Returns how many were when the time was over.
-    pub(crate) async fn publish_many(&self, count: u64, within: Duration) -> u64 {
+    pub(crate) async fn publish_many(
+        &self,
+        mode: PublishMode,
+        count: u64,
+        within: Duration,
+    ) -> u64 {
         let mut acknowledged = 0;
+        let in_flight = match mode {
+            PublishMode::Append => BULK_IN_FLIGHT,
+            PublishMode::CompareAndSet | PublishMode::Batch(_) => ROUNDS_IN_FLIGHT,
+        };
         // The clients take turns across batches, so that another one sends what the last one could not.
         let clients = self.recorder.clients.publishing();
         let one_of_each = clients.len();
@@ -171,18 +249,19 @@ impl Publisher {
         let started = Instant::now();
         let has_time = || started.elapsed() < within;
         while acknowledged < count && has_time() {
-            let missing = usize::try_from(count - acknowledged).unwrap_or(usize::MAX);
+            let missing = (count - acknowledged).div_ceil(mode.messages().into());
+            let missing = usize::try_from(missing).unwrap_or(usize::MAX);
             // Publishes that have begun are completed, so that their outcome is recorded.
             let turns = clients
                 .by_ref()
                 .take(missing.min(max_batch))
                 .take_while(|_| has_time());
             let mut batch = futures_util::stream::iter(turns)
-                .map(|client| self.publish(client))
-                .buffer_unordered(self.workload.at_once(BULK_IN_FLIGHT));
+                .map(|client| self.publish_as(mode, client))
+                .buffer_unordered(self.workload.at_once(in_flight));
             let before = acknowledged;
-            while let Some(is_acknowledged) = batch.next().await {
-                acknowledged += u64::from(is_acknowledged);
+            while let Some(messages) = batch.next().await {
+                acknowledged += messages;
             }
             max_batch = usize::MAX;
             if acknowledged == before {
@@ -195,11 +274,12 @@ impl Publisher {
     }
 
     /// Publishes at a rate until it is stopped, then waits for the outstanding responses.
-    async fn publish_at(self, rate: u32, mut stop: watch::Receiver<bool>) {
-        let mut ticks = interval(Duration::from_secs(1) / rate);
+    pub(super) async fn publish_at(self, rate: u32, mut stop: watch::Receiver<bool>) {
+        let mode = self.mode();
+        let mut ticks = interval(Duration::from_secs(mode.messages().into()) / rate);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut failovers = self.recorder.clients.subscribe();
-        let limit = self.workload.at_once(MAX_IN_FLIGHT);
+        let limit = self.workload.at_once(MAX_IN_FLIGHT) / mode.messages() as usize;
         let mut turns = Turns::of(&failovers.borrow_and_update().publishing, limit);
         let mut in_flight = JoinSet::new();
         loop {
@@ -223,7 +303,7 @@ impl Publisher {
             };
             let publisher = self.clone();
             in_flight.spawn(async move {
-                publisher.publish(&client).await;
+                publisher.publish_as(mode, &client).await;
                 drop((permit, running));
             });
         }
@@ -260,7 +340,7 @@ impl Turns {
     }
 }
 
-fn publish_outcome(
+pub(super) fn publish_outcome(
     response: Result<Acknowledgement, RequestError>,
     own_stream: &str,
 ) -> PublishOutcome {
@@ -283,52 +363,5 @@ fn publish_outcome(
         Err(error) => PublishOutcome::Unknown {
             reason: error.to_string(),
         },
-    }
-}
-
-impl RunningWorkload {
-    /// Starts a publisher for each stream and a client for each consumer.
-    pub(crate) fn start(recorder: &Recorder, setup: &Setup, publishers: &[Publisher]) -> Self {
-        let rate = setup.workload.rate;
-        let (stop_publishing, publishing) = watch::channel(false);
-        let (stop_consuming, consuming) = watch::channel(false);
-        let mut running = Self {
-            stop_publishing,
-            stop_consuming,
-            publishers: JoinSet::new(),
-            consumers: JoinSet::new(),
-            is_continuous: rate > 0,
-        };
-        if running.is_continuous {
-            recorder.history.record(Event::WorkloadStarted);
-            for publisher in publishers {
-                let publisher = publisher.clone();
-                let task = publisher.publish_at(rate, publishing.clone());
-                running.publishers.spawn(task);
-            }
-        }
-        for stream in &setup.streams {
-            for name in &stream.consumers {
-                let consumer = Consumer::new(recorder.clone(), stream, name);
-                let task = consumer.consume(setup.workload, consuming.clone());
-                running.consumers.spawn(task);
-            }
-        }
-        running
-    }
-
-    /// Stops publishing, and waits until the outcome of every message is recorded.
-    pub(crate) async fn stop_publishing(&mut self, history: &HistoryWriter) {
-        self.stop_publishing.send_replace(true);
-        // Recorded before the outstanding responses, because nothing is published any more.
-        if self.is_continuous {
-            history.record(Event::WorkloadStopped);
-        }
-        while self.publishers.join_next().await.is_some() {}
-    }
-
-    pub(crate) async fn stop_consuming(&mut self) {
-        self.stop_consuming.send_replace(true);
-        while self.consumers.join_next().await.is_some() {}
     }
 }

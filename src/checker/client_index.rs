@@ -1,0 +1,77 @@
+//! The conditional publishes, atomic batches and returned jobs of one stream.
+
+use std::collections::BTreeMap;
+
+use super::stream_events::EventNumber;
+use crate::history::ClientEvent;
+use lifeboat_archive::model::{Digest, Fingerprint};
+
+#[derive(Debug, Default)]
+pub(crate) struct ClientIndex<'a> {
+    /// By message id.
+    pub(super) conditions: BTreeMap<&'a str, Condition>,
+    /// The ids of each batch.
+    pub(super) batches: Vec<&'a [String]>,
+    /// The ids and sequences of the batched messages in each backup.
+    pub(super) backups: Vec<(&'a str, &'a [(String, u64)])>,
+    /// By consumer.
+    pub(super) returned: BTreeMap<&'a str, Vec<ReturnedJob<'a>>>,
+    mirrored_headers: BTreeMap<&'a str, Digest>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Condition {
+    pub(super) revision: u64,
+    pub(super) per_subject: bool,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) struct ReturnedJob<'a> {
+    pub(super) event: EventNumber,
+    pub(super) id: &'a str,
+    pub(super) attempt: u64,
+    pub(super) delay_us: Option<u64>,
+}
+
+impl<'a> ClientIndex<'a> {
+    pub(super) fn add(&mut self, event: EventNumber, what: &'a ClientEvent) {
+        match what {
+            ClientEvent::Condition {
+                id,
+                revision,
+                per_subject,
+            } => {
+                let condition = Condition {
+                    revision: *revision,
+                    per_subject: *per_subject,
+                };
+                self.conditions.insert(id, condition);
+            }
+            ClientEvent::Batch { ids } => self.batches.push(ids),
+            ClientEvent::MirroredHeaders { id, headers } => {
+                self.mirrored_headers.insert(id, *headers);
+            }
+            ClientEvent::BackupRead { backup, messages } => self.backups.push((backup, messages)),
+            ClientEvent::JobReturned {
+                consumer,
+                id,
+                attempt,
+                delay_us,
+            } => self
+                .returned
+                .entry(consumer)
+                .or_default()
+                .push(ReturnedJob {
+                    event,
+                    id,
+                    attempt: *attempt,
+                    delay_us: *delay_us,
+                }),
+        }
+    }
+
+    /// Whether a message has the headers that a mirror keeps of it.
+    pub(super) fn has_mirrored_headers(&self, message: &Fingerprint) -> bool {
+        self.mirrored_headers.get(message.id.as_str()) == Some(&message.headers)
+    }
+}
