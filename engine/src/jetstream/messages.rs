@@ -153,6 +153,16 @@ impl Connection {
         self.get_message(stream, &json!({ "seq": sequence })).await
     }
 
+    /// Returns the first message of a stream from a sequence on, if there is one.
+    pub(crate) async fn next_message(
+        &self,
+        stream: &str,
+        from: u64,
+    ) -> Result<Option<StoredMessage>> {
+        let body = json!({ "seq": from, "next_by_subj": ">" });
+        self.read_message(stream, &body).await
+    }
+
     /// Returns the message that a request selects, if there is one. The request is repeated during an election.
     pub(super) async fn read_message(
         &self,

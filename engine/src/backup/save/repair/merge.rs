@@ -110,7 +110,7 @@ impl<'a> Repair<'a> {
         Ok(excess)
     }
 
-    async fn excess_per_subject(&self, limit: u64) -> Result<Sequences> {
+    pub(super) async fn excess_per_subject(&self, limit: u64) -> Result<Sequences> {
         let hasher = SubjectHasher::default();
         let subjects = self.fold(HashMap::<u64, Vec<u64>>::new(), move |subjects, message| {
             let sequences = subjects.entry(hasher.hash(message.subject)).or_default();
@@ -172,6 +172,7 @@ impl<'a> Repair<'a> {
         mut self,
         directory: &Path,
     ) -> Result<(Option<ReceivedArchive>, Remarks)> {
+        Box::pin(self.complete_batches()).await?;
         let original = &self.received.scan;
         let added = (&self.kept & &self.additions.saved.sequences).len();
         if added > 0 {

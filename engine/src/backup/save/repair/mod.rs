@@ -4,6 +4,7 @@
 //! read it, or a job that a worker publishes again, is then in the archive neither with its old nor with its new message.
 
 mod additions;
+mod batches;
 mod consumers;
 mod keys;
 mod lacking_subjects;
@@ -76,7 +77,7 @@ pub(super) async fn repair(
         ArchiveFormat::Message => removed == 0,
     };
     if is_instant && !is_queue(&config) {
-        return Ok(Remarks::default());
+        return Box::pin(repair_batches(connection, before, received, directory)).await;
     }
     let (earlier, now) = (
         &received.decoded_state,
@@ -88,7 +89,7 @@ pub(super) async fn repair(
     };
     // Without newer messages, the archive has everything that the stream has now.
     if !has_removed || now.state.last_seq <= scan.last_sequence {
-        return Ok(Remarks::default());
+        return Box::pin(repair_batches(connection, before, received, directory)).await;
     }
     let additions = Additions::new(connection, stream, directory);
     let mut repair = Repair::new(received, additions)?;
@@ -112,13 +113,43 @@ pub(super) async fn repair(
         }
         completed => completed?,
     }
-    // Sequences of another stream with the same name must not be mixed in.
-    if fetch_info(connection, stream).await?.created != before.info.created {
-        return Err(BackupError::StreamDeleted(stream.to_owned()));
-    }
     let (repaired, remarks) = repair.write(directory).await?;
+    check_identity(connection, before).await?;
     received.replace_with(repaired)?;
     Ok(remarks)
+}
+
+/// Repairs an archive that lacks nothing else than the rest of an atomic batch, which every [`Repair`] adds.
+async fn repair_batches(
+    connection: &Connection,
+    before: &SourceState,
+    received: &mut ReceivedArchive,
+    directory: &Path,
+) -> Result<Remarks> {
+    if !received
+        .config
+        .as_object()
+        .is_some_and(batches::has_batches)
+    {
+        return Ok(Remarks::default());
+    }
+    let stream = before.info.name();
+    let repair = Repair::new(received, Additions::new(connection, stream, directory))?;
+    let (repaired, remarks) = repair.write(directory).await?;
+    if repaired.is_some() {
+        check_identity(connection, before).await?;
+    }
+    received.replace_with(repaired)?;
+    Ok(remarks)
+}
+
+/// Sequences of another stream with the same name must not be mixed in.
+async fn check_identity(connection: &Connection, before: &SourceState) -> Result<()> {
+    let stream = before.info.name();
+    match fetch_info(connection, stream).await?.created == before.info.created {
+        true => Ok(()),
+        false => Err(BackupError::StreamDeleted(stream.to_owned())),
+    }
 }
 
 /// Whether a stream has lost only its oldest messages between two states, as its limits demand.
