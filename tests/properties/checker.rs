@@ -7,6 +7,7 @@ mod case;
 mod clients;
 mod sample;
 mod stores;
+mod workloads;
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
@@ -21,6 +22,8 @@ use sample::{Sample, samples};
 
 /// Each mutation is applied to each stream of each history, so it gets only this fraction of the cases.
 const CASES_DIVISOR: u32 = 50;
+/// The same for those that concern only one history.
+const WORKLOAD_CASES_DIVISOR: u32 = 4;
 
 #[test]
 fn recorded_histories_pass() {
@@ -46,9 +49,20 @@ fn mutations_of_the_account_are_judged_rightly() {
     run(account::MUTATIONS);
 }
 
+#[test]
+fn mutations_of_workloads_and_power_failures_are_judged_rightly() {
+    let names = ["batches", "compare-and-set", "power", "workers"];
+    let own = samples().filter(|sample| names.contains(&&*sample.name));
+    run_on(own, workloads::MUTATIONS, WORKLOAD_CASES_DIVISOR);
+}
+
 fn run(mutations: &[(&str, Mutation)]) {
+    run_on(samples(), mutations, CASES_DIVISOR);
+}
+
+fn run_on(samples: impl Iterator<Item = Sample>, mutations: &[(&str, Mutation)], divisor: u32) {
     let mut config = super::config();
-    config.cases = config.cases.div_ceil(CASES_DIVISOR);
+    config.cases = config.cases.div_ceil(divisor);
     if config.rng_seed == RngSeed::Random {
         config.rng_seed = RngSeed::Fixed(40);
     }
@@ -59,7 +73,7 @@ fn run(mutations: &[(&str, Mutation)]) {
     let mut seeds = TestRunner::new(config.clone());
     let mut failures = Vec::new();
     let judged = RefCell::new(BTreeSet::new());
-    for sample in samples() {
+    for sample in samples {
         let is_harmed = Cell::new(false);
         for stream in sample.streams.keys() {
             for &(name, mutation) in mutations {

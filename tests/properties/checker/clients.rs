@@ -4,7 +4,7 @@ use lifeboat::checker::FindingKind::{
     Altered, LostMiddle, LostPrefix, LostSuffix, Position, Redelivered, Reordered, SequenceReused,
     Undelivered, Unexpected, WrongRead,
 };
-use lifeboat::history::{AckOutcome, BucketObject, Event, PublishOutcome};
+use lifeboat::history::{AccountFact, AckOutcome, BucketObject, Event, PublishOutcome};
 use lifeboat_archive::model::{Digest, RetentionPolicy};
 
 use super::case::{Case, LOST, Mutation, Verdict, harmful};
@@ -50,8 +50,8 @@ fn reuse_sequence(case: &mut Case<'_>) -> Option<Verdict> {
     respond(case, later, PublishOutcome::Acknowledged(ack.clone()));
     let is_same_stream = (&ack.stream, &ack.domain) == (&own.stream, &own.domain)
         && (case.stream.rebuilt < earlier.started || case.stream.rebuilt == 0);
-    // The message is not at the acknowledged sequence. If that was deleted, it should be missing, and the reverse.
-    let verdict = match case.stream.removed.is_empty() {
+    // The message is not at the acknowledged sequence. If that was removed, it should be missing, and the reverse.
+    let verdict = match case.stream.removed.is_empty() && !case.rules.retention.removes_messages() {
         true => harmful(&[SequenceReused, Reordered]),
         false => harmful(&[
             SequenceReused,
@@ -172,7 +172,13 @@ fn move_consumer(case: &mut Case<'_>) -> Option<Verdict> {
     if !only_floor {
         position.delivered.stream = position.ack_floor.stream;
     }
-    harmful(&[Position])
+    // The ack floor can stay below a job that has used up `max_deliver`.
+    let consumer = position.name.clone();
+    let has_limit = case.sample.events.iter().any(|timed| {
+        matches!(&timed.event, Event::Account { fact: AccountFact::ConsumerCreated { consumer: name, config, .. } }
+            if *name == consumer && config.contains_key("max_deliver"))
+    });
+    harmful(&[Position]).filter(|_| !(is_back && only_floor && has_limit))
 }
 
 fn alter_values(case: &mut Case<'_>) -> Option<Verdict> {

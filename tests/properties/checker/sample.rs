@@ -8,7 +8,9 @@ use std::path::{Path, PathBuf};
 
 use flate2::read::GzDecoder;
 use lifeboat::checker::{Rules, StreamRules};
-use lifeboat::history::{Event, LossScope, PubAck, PublishOutcome, TimedEvent, read_history};
+use lifeboat::history::{
+    DiskEvent, Event, LossScope, PubAck, PublishOutcome, TimedEvent, read_history,
+};
 use lifeboat::model::StreamSource;
 use lifeboat_archive::model::Fingerprint;
 use serde_json::Value;
@@ -230,6 +232,10 @@ impl Sample {
             Event::BackupFinished { .. }
             | Event::DiskSnapshotStarted { .. }
             | Event::FaultStarted { .. } => {}
+            Event::Disk {
+                what: DiskEvent::Synced(_),
+                ..
+            } => self.at_risk = None,
             _ => return,
         }
         if expects_loss {
