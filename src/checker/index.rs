@@ -104,7 +104,7 @@ impl<'a> HistoryIndex<'a> {
                 }
             }
             Event::DiskRollbackStarted { copy, .. } => self.rollback = Some((number, copy)),
-            Event::Disk { nodes, what } => self.add_disk_event(number, nodes, *what),
+            Event::Disk { nodes, what } => self.power.add(self.events, number, nodes, *what),
             Event::Client { stream, what } => self.stream(stream).clients.add(number, what),
             Event::App { app, what } => self.apps.add(number, at_us, app, what),
             Event::Account { fact } => self.add_account_fact(number, fact),

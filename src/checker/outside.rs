@@ -15,7 +15,7 @@ const LAG_US: u64 = 2_000_000;
 
 impl<'a> HistoryIndex<'a> {
     /// Returns the first event at or after a time.
-    pub(super) fn event_at(&self, at_us: u64) -> EventNumber {
+    fn event_at(&self, at_us: u64) -> EventNumber {
         let later = self.events.partition_point(|timed| timed.at_us < at_us);
         later.min(self.events.len().saturating_sub(1))
     }

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use super::index::{EventNumber, Fault, HistoryIndex};
-use crate::history::{DiskEvent, Event};
+use super::stream_events::EventNumber;
+use crate::history::{DiskEvent, Event, TimedEvent};
 
 /// The default `sync_interval` of servers.
 const DEFAULT_INTERVAL_US: u64 = 120_000_000;
@@ -28,30 +28,33 @@ struct PowerFailure {
     end: EventNumber,
 }
 
-impl<'a> HistoryIndex<'a> {
-    pub(super) fn add_disk_event(
+impl<'a> PowerIndex<'a> {
+    pub(super) fn add(
         &mut self,
+        events: &[TimedEvent],
         number: EventNumber,
         nodes: &'a [String],
         what: DiskEvent,
     ) {
         let with = |time: u64| nodes.iter().map(move |node| (node.as_str(), time));
         match what {
-            DiskEvent::SyncInterval(interval) => self.power.intervals.extend(with(interval)),
-            DiskEvent::Synced(at_us) => self.power.synced_us.extend(with(at_us)),
+            DiskEvent::SyncInterval(interval) => self.intervals.extend(with(interval)),
+            DiskEvent::Synced(at_us) => self.synced_us.extend(with(at_us)),
             DiskEvent::PowerOff => {
-                let now = self.events[number].at_us;
+                let now = events[number].at_us;
                 let since = nodes.iter();
-                let since = since.filter_map(|node| self.power.unsynced_since(node, now));
-                let mut later = self.events[number..].iter();
+                let since = since.filter_map(|node| self.unsynced_since(node, now));
+                let mut later = events[number..].iter();
                 let end = later.position(|timed| {
                     matches!(
                         timed.event,
                         Event::FaultInjected { .. } | Event::StepFinished { .. }
                     )
                 });
-                self.power.failures.push(PowerFailure {
-                    unsynced_from: since.min().map(|at_us| self.event_at(at_us)),
+                self.failures.push(PowerFailure {
+                    unsynced_from: since
+                        .min()
+                        .map(|at_us| events.partition_point(|timed| timed.at_us < at_us)),
                     start: number,
                     end: end.map_or(EventNumber::MAX, |end| number + end),
                 });
@@ -59,16 +62,11 @@ impl<'a> HistoryIndex<'a> {
         }
     }
 
-    /// Returns the first power failure that can have lost a message.
-    pub(super) fn power_failure_after(&self, sent: EventNumber) -> Option<&Fault> {
-        let failure = self.power.failures.iter().find(|one| sent < one.end)?;
-        self.faults
-            .iter()
-            .rfind(|one| one.start_event < failure.start)
+    /// Returns the start of the first power failure that can have lost a message.
+    pub(super) fn first_after(&self, sent: EventNumber) -> Option<EventNumber> {
+        Some(self.failures.iter().find(|one| sent < one.end)?.start)
     }
-}
 
-impl PowerIndex<'_> {
     /// Returns the time from which on the writes of a node may be unsynced.
     fn unsynced_since(&self, node: &str, now_us: u64) -> Option<u64> {
         // A node that was added later has the configuration of the others.

@@ -43,8 +43,10 @@ impl RecoveryMetrics {
             messages.map(|message| (stream.name, message.sent_event, message.acked_at_us))
         });
         for (stream, sent_event, acked_at_us) in own.chain(lost_messages(rules, index)) {
-            let power = index.power_failure_after(sent_event);
+            let power = index.power.first_after(sent_event);
             let power = power.filter(|_| rules.lost != LossScope::AfterBackup);
+            let power =
+                power.and_then(|start| index.faults.iter().rfind(|one| one.start_event < start));
             let Some(fault) = power.or_else(|| disaster(index, &index.streams[stream])) else {
                 continue;
             };

@@ -20,15 +20,13 @@ use super::rules::rules;
 use super::step_sequence::{SkipRule, run_steps};
 use super::task_scope::TaskScope;
 use super::{final_read, free_space, replica_read_api};
-use crate::checker::{
-    AppMetrics, CheckReport, HistoryIndex, RecoveryMetrics, Rules, RunRecord, check, measure_apps,
-};
+use crate::checker::{Checked, Rules, RunRecord, check_file};
 use crate::environment::{
     Artifacts, ArtifactsError, ClientKind, ClientSet, Clients, Clusters, ConfiguredSetup,
     DrillContext, DrillSettings, LoadCounters, ProgressListener, Publisher, Recorder,
     RunningWorkload, Servers, create_streams,
 };
-use crate::history::{AccountFact, Event, HistoryError, HistoryWriter, read_history};
+use crate::history::{AccountFact, Event, HistoryError, HistoryWriter};
 use crate::scenario::{Scenario, Source};
 use crate::spec::Diagnostic;
 use lifeboat_archive::model::count;
@@ -182,19 +180,10 @@ where
 }
 
 /// Checks a history in its own thread, so that the timing of parallel drills is not affected.
-async fn check_history(
-    rules: Rules,
-    path: PathBuf,
-) -> Result<(CheckReport, (RecoveryMetrics, Vec<AppMetrics>)), DrillError> {
-    let checking = tokio::task::spawn_blocking(move || {
-        let events = read_history(&path)?;
-        let report = check(&rules, &events);
-        let index = HistoryIndex::new(&events);
-        let recovery = RecoveryMetrics::measure(&rules, &index);
-        Ok((report, (recovery, measure_apps(&rules, &index))))
-    });
+async fn check_history(rules: Rules, path: PathBuf) -> Result<Checked, DrillError> {
+    let checking = tokio::task::spawn_blocking(move || check_file(&rules, &path));
     match checking.await {
-        Ok(checked) => checked,
+        Ok(checked) => Ok(checked?),
         Err(error) => {
             Err(ArtifactsError::at(Path::new("the history"))(io::Error::other(error)).into())
         }

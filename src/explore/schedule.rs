@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Mode;
 use super::faults::SUPPORTING_STEPS;
-use super::settings::{BUSY_WORKLOAD, SYNC_ALWAYS, Setting, Table, busy_workload, draw_settings};
+use super::settings::{BUSY_WORKLOAD, Setting, Table, busy_workload, cluster_lines, draw_settings};
 use crate::drill::SkipRule;
 use crate::scenario::{Source, load};
 use crate::spec::{ClusterPlan, Diagnostic, PlannedState, PlannedStep};
@@ -304,7 +304,9 @@ impl Schedule {
         let mut add = |line: &str| {
             let _written = writeln!(text, "{line}");
         };
-        self.cluster_lines().into_iter().for_each(&mut add);
+        cluster_lines(&self.settings, &self.steps)
+            .into_iter()
+            .for_each(&mut add);
         add(&format!(
             "\n[[stream]]\nname = \"{stream}\"\nsubjects = [\"orders.>\"]\nreplicas = {replicas}\nnodes = [{}]",
             nodes.join(", ")
@@ -348,23 +350,6 @@ impl Schedule {
         };
         add(&format!("\n[expect]\nlost = \"{lost}\""));
         text
-    }
-
-    /// The settings of the cluster, and those that its steps need.
-    fn cluster_lines(&self) -> Vec<&str> {
-        let settings = self
-            .settings
-            .iter()
-            .filter(|one| one.table == Table::Cluster);
-        let mut lines: Vec<_> = settings.map(|one| one.line.as_str()).collect();
-        let named = |name| self.steps.iter().filter(move |step| step.name == name);
-        lines.extend(named("fill_disk").next().map(|_| "disk = \"64MiB\""));
-        // The plan counts a disk as damaged only if its node was stopped first.
-        let mut nodes = named("power_off").flat_map(|step| step.nodes.values());
-        if nodes.any(|node| node.from != [PlannedState::Stopped]) && !lines.contains(&SYNC_ALWAYS) {
-            lines.push(SYNC_ALWAYS);
-        }
-        lines
     }
 
     /// The steps after which the cluster has to become complete. The drill then waits for that.

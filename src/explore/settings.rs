@@ -3,13 +3,15 @@
 use fastrand::Rng;
 use serde::{Deserialize, Serialize};
 
+use crate::spec::{PlannedState, PlannedStep};
+
 /// The configuration of a key-value bucket, apart from the names (ADR-8).
 const BUCKET: &str =
     "max_msgs_per_subject = 5, discard = \"new\", allow_rollup_hdrs = true, allow_direct = true";
 
 /// A rate at which most steps meet a message in flight.
 pub(super) const BUSY_WORKLOAD: &str = "rate = 100";
-pub(super) const SYNC_ALWAYS: &str = "sync_interval = \"always\"";
+const SYNC_ALWAYS: &str = "sync_interval = \"always\"";
 const LARGE_MESSAGES: &str = "size = \"16KiB\"";
 
 /// A line in a table of a scenario file.
@@ -116,4 +118,18 @@ pub(super) fn busy_workload(settings: &[Setting]) -> Option<Setting> {
         table: Table::Workload,
         line: BUSY_WORKLOAD.to_owned(),
     })
+}
+
+/// Returns the settings of the cluster, and those that its steps need.
+pub(super) fn cluster_lines<'a>(settings: &'a [Setting], steps: &[PlannedStep]) -> Vec<&'a str> {
+    let settings = settings.iter().filter(|one| one.table == Table::Cluster);
+    let mut lines: Vec<_> = settings.map(|one| one.line.as_str()).collect();
+    let named = |name| steps.iter().filter(move |step| step.name == name);
+    lines.extend(named("fill_disk").next().map(|_| "disk = \"64MiB\""));
+    // The plan counts a disk as damaged only if its node was stopped first.
+    let mut nodes = named("power_off").flat_map(|step| step.nodes.values());
+    if nodes.any(|node| node.from != [PlannedState::Stopped]) && !lines.contains(&SYNC_ALWAYS) {
+        lines.push(SYNC_ALWAYS);
+    }
+    lines
 }

@@ -11,7 +11,9 @@ mod loss_scope;
 mod observation;
 mod outcome;
 mod outside;
+mod packed;
 mod timed_event;
+mod wire;
 
 pub use account::{
     AccountFact, ConsumerState, IntendedConsumer, IntendedStream, Lookup, Presence, ProbeOutcome,
@@ -24,6 +26,7 @@ pub use bucket::{BucketObject, BucketValue};
 pub use client::ClientEvent;
 pub use disk::DiskEvent;
 pub use event::{Event, STANDBY};
+pub(crate) use file::visit_history;
 pub use file::{HistoryError, HistoryWriter, read_history, read_partial_history};
 pub use loss_scope::LossScope;
 pub use observation::{
@@ -32,4 +35,5 @@ pub use observation::{
 pub use outcome::{AckOutcome, PubAck, PublishOutcome, StepResult};
 pub(crate) use outside::OBSERVED;
 pub use outside::OutsideOperation;
+pub(crate) use packed::number_of;
 pub use timed_event::TimedEvent;

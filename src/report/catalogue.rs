@@ -11,7 +11,7 @@ use crate::model::TestResult;
 use crate::scenario::Source;
 
 /// Titles of the groups of drills, by directory.
-const GROUPS: [(&str, &str); 11] = [
+const GROUPS: [(&str, &str); 13] = [
     ("core", "Core: run by default"),
     ("replicas", "Replicas: repaired by the cluster"),
     ("during", "Faults during a backup or a restore"),
@@ -20,6 +20,8 @@ const GROUPS: [(&str, &str); 11] = [
     ("operator", "Administration after faults"),
     ("damage", "Damaged blocks, indexes, state files and disks"),
     ("streams", "Types of streams"),
+    ("clients", "Compare-and-set, atomic batches and workers"),
+    ("power", "Power failures: they need root"),
     ("upgrade", "Upgrades"),
     ("defects", "Known defects of released servers"),
     (

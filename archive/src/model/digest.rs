@@ -16,6 +16,16 @@ impl Digest {
         Self::of_parts([bytes])
     }
 
+    /// Returns the digest with these bytes.
+    pub fn from_bytes(bytes: [u8; 16]) -> Self {
+        Self(bytes)
+    }
+
+    /// Returns the bytes of the digest.
+    pub fn to_bytes(self) -> [u8; 16] {
+        self.0
+    }
+
     /// Computes the digest of several parts. The length of each part is hashed too, so that moving a byte from
     /// one part to the next changes the digest.
     pub fn of_parts<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> Self {

@@ -15,6 +15,9 @@ use crate::spec::{Reaction, StreamSpec, Workers, Workload};
 use lifeboat_engine::jetstream::{Delivery, PullConsumer};
 
 const PULL_BATCH: usize = 100;
+/// After this many deliveries, pulls are larger. Otherwise the round trips of the acknowledgements would limit the rate.
+const MANY_DELIVERIES: usize = 20_000;
+const LARGE_PULL_BATCH: usize = 2000;
 /// The delay that a worker asks for.
 const JOB_DELAY: Duration = Duration::from_secs(1);
 
@@ -58,6 +61,7 @@ impl Consumer {
         let clients = self.recorder.clients.clone();
         let mut failovers = clients.subscribe();
         let (mut open, mut unacknowledged) = (None::<ConsumerReader>, Vec::new());
+        let mut received = 0;
         while !*stop.borrow() {
             let Some(_running) = clients.switches().consumers.permit() else {
                 self.close(open.take()).await;
@@ -69,7 +73,10 @@ impl Consumer {
             if failovers.has_changed().unwrap_or(false) || open.is_none() {
                 unacknowledged.clear();
                 let connection = failovers.borrow_and_update().admin.clone();
-                let (names, batch) = ((&*self.stream, &*self.name), workload.at_once(PULL_BATCH));
+                let (names, batch) = (
+                    (&*self.stream, &*self.name),
+                    workload.at_once(LARGE_PULL_BATCH),
+                );
                 let reader = ConsumerReader::open(&connection, names, &self.config, batch);
                 open = reader.await.ok();
             }
@@ -79,7 +86,13 @@ impl Consumer {
             };
             let mut error = None;
             if unacknowledged.is_empty() {
-                (unacknowledged, error) = reader.receive().await;
+                let most = if received < MANY_DELIVERIES {
+                    PULL_BATCH
+                } else {
+                    LARGE_PULL_BATCH
+                };
+                (unacknowledged, error) = reader.receive_up_to(most).await;
+                received += unacknowledged.len();
                 self.record(&unacknowledged);
             }
             unacknowledged = self.acknowledge(reader, &unacknowledged).await;

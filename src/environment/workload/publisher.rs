@@ -23,8 +23,11 @@ use lifeboat_engine::jetstream::{Acknowledgement, Connection, OutgoingMessage, R
 const MAX_IN_FLIGHT: usize = 256;
 /// The most concurrent publishes of a step.
 pub(crate) const BULK_IN_FLIGHT: usize = 64;
+/// A step with this many messages has more of them in flight, because servers then replicate more at once.
+const LARGE_STEP: u64 = 20_000;
+const LARGE_IN_FLIGHT: usize = 1024;
 /// The most concurrent batches and competitions of a step. More clients would mostly be rejected.
-const ROUNDS_IN_FLIGHT: usize = 2;
+const ROUNDS_IN_FLIGHT: usize = 8;
 /// The most messages that a step can publish again.
 pub(crate) const MAX_REPUBLISHED: usize = 10_000;
 
@@ -238,6 +241,7 @@ impl Publisher {
     ) -> u64 {
         let mut acknowledged = 0;
         let in_flight = match mode {
+            PublishMode::Append if count >= LARGE_STEP => LARGE_IN_FLIGHT,
             PublishMode::Append => BULK_IN_FLIGHT,
             PublishMode::CompareAndSet | PublishMode::Batch(_) => ROUNDS_IN_FLIGHT,
         };
@@ -258,7 +262,11 @@ impl Publisher {
                 .take_while(|_| has_time());
             let mut batch = futures_util::stream::iter(turns)
                 .map(|client| self.publish_as(mode, client))
-                .buffer_unordered(self.workload.at_once(in_flight));
+                .buffer_unordered(
+                    self.workload
+                        .at_once(in_flight * mode.messages() as usize)
+                        .div_ceil(mode.messages() as usize),
+                );
             let before = acknowledged;
             while let Some(messages) = batch.next().await {
                 acknowledged += messages;

@@ -51,10 +51,15 @@ impl ConsumerReader {
 
     /// Waits a moment for messages. Also returns the error that ended the wait.
     pub(crate) async fn receive(&mut self) -> (Vec<Delivery>, Option<String>) {
+        self.receive_up_to(self.batch).await
+    }
+
+    /// The same with a smaller pull.
+    pub(super) async fn receive_up_to(&mut self, most: usize) -> (Vec<Delivery>, Option<String>) {
         if let Some(push) = &mut self.push {
             return (push.receive(PULL_EXPIRES).await, None);
         }
-        match self.consumer.pull(self.batch, self.expires).await {
+        match self.consumer.pull(self.batch.min(most), self.expires).await {
             Ok(batch) => (batch.deliveries, batch.error),
             Err(error) => (Vec::new(), Some(error.to_string())),
         }
