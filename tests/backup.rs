@@ -1,6 +1,7 @@
 //! Tests of backups and restores with real servers.
 
 mod account;
+mod atomic;
 mod bounded;
 mod busy;
 pub(crate) mod context;
@@ -11,6 +12,7 @@ mod killed;
 mod model;
 mod parallel;
 mod peculiar;
+mod power;
 mod printed;
 mod refused;
 mod repaired;

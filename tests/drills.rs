@@ -4,6 +4,7 @@
 
 mod limits;
 mod results;
+mod workloads;
 
 use serde_json::Value;
 

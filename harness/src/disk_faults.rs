@@ -94,7 +94,7 @@ impl Node<'_> {
         }
     }
 
-    /// Makes the reads and writes of a running server fail with I/O errors. What it wrote before is kept. The disk works
+    /// Makes the reads and writes of a running server fail with I/O errors. What it wrote before is synced. The disk works
     /// again after the server was stopped or killed.
     ///
     /// # Errors
@@ -110,8 +110,8 @@ impl Node<'_> {
     /// Limits how many bytes per second a running server writes. Zero stalls the disk. The limit ends when the disk is
     /// [repaired](Node::repair_disk) or fails, and when the server is paused, stopped or killed.
     ///
-    /// Meanwhile, every write waits for the disk, as if the page cache was full. So it costs at least 4 KiB, and a power
-    /// failure does not lose it.
+    /// The disk is synced first, and then every write waits for it, as if the page cache was full. So a write costs at
+    /// least 4 KiB, and a power failure loses nothing.
     ///
     /// # Errors
     /// [`Error::Unsupported`](crate::Error::Unsupported) without [`Capability::SlowDisk`];

@@ -300,6 +300,15 @@ impl<'a> Node<'a> {
         self.topology.host().copy_store(key, area, to).await
     }
 
+    /// Like [`Node::copy_store`], for a stopped node that no longer needs this part. It is moved if that is possible.
+    ///
+    /// # Errors
+    /// [`Error::IllegalTransition`] unless the node is stopped.
+    pub async fn take_store(&self, area: &StoreArea, to: &Path) -> Result<bool> {
+        let key = self.expect("take the store of", &[NodeState::Stopped])?;
+        self.topology.host().take_store(key, area, to).await
+    }
+
     /// Replaces a part of the store of a stopped node with the content of a local directory. Use it to corrupt a
     /// store, or to roll it back to an earlier copy.
     ///

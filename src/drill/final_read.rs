@@ -1,23 +1,18 @@
-//! The final read: the content of every replica, from the disks of the stopped servers.
+//! Prepares the final read: waits until the replicas of each stream are equal, and finds their nodes.
 
-use std::fs;
-use std::io;
-use std::path::Path;
 use std::time::Duration;
 
-use lifeboat_harness::{Error as HarnessError, NodeState, StoreArea};
+use lifeboat_harness::Error as HarnessError;
 use lifeboat_wait::{Probe, until};
-use serde_json::{Map, Value};
 
 use super::absence::is_stream_absent;
 use crate::environment::{
     DrillContext, have_same_end, holders, is_complete, leader_state, newest_in_first_cluster,
-    replicas_equal, running_members, store_keys,
+    replicas_equal, running_members,
 };
 use crate::history::Event;
 use crate::spec::StreamSpec;
-use lifeboat_archive::model::{Digest, RetentionPolicy};
-use lifeboat_archive::{StoreKeys, StreamDirectory, read_encrypted_directory};
+use lifeboat_archive::model::RetentionPolicy;
 
 /// How long replicas may take to become equal at the end, and consumers may make no progress. Elections and catching up take
 /// less, even on a busy machine.
@@ -179,149 +174,5 @@ async fn record_first_cluster(context: &DrillContext<'_>, stream: &StreamSpec) {
         Err(timed_out) => context.record(Event::DrillAborted {
             reason: format!("{} in the first cluster: {timed_out}", stream.name),
         }),
-    }
-}
-
-/// Reads the replicas from the disks, without the probe messages, whose payloads have the digests in `probes`.
-pub(super) async fn read_replicas(
-    context: &DrillContext<'_>,
-    streams: Vec<SettledStream>,
-    probes: &[Digest],
-) {
-    for SettledStream {
-        spec: stream,
-        nodes,
-        ..
-    } in streams
-    {
-        for node in nodes {
-            match read_replica(context, &stream, &node).await {
-                Ok((mut directory, defect)) => {
-                    let messages = &mut directory.messages;
-                    messages.retain(|one| !one.id.is_empty() || !probes.contains(&one.payload));
-                    record_replica(context, &stream.name, &node, directory, defect);
-                }
-                Err(reason) => context.record(Event::ReplicaUnreadable {
-                    stream: stream.name.clone(),
-                    node,
-                    reason,
-                }),
-            }
-        }
-    }
-}
-
-/// Reads a replica. Returns its content, and a defect of its configuration.
-async fn read_replica(
-    context: &DrillContext<'_>,
-    spec: &StreamSpec,
-    node: &str,
-) -> Result<(StreamDirectory, Option<String>), String> {
-    let stream = &spec.name;
-    let handle = context.cluster().node(node);
-    let state = handle.state().map_err(|error| error.to_string())?;
-    if state != NodeState::Stopped {
-        return Err(format!("the node is still {state}"));
-    }
-    let area = StoreArea::Stream {
-        account: context.cluster().credentials().account.clone(),
-        stream: stream.clone(),
-    };
-    let target = context.artifacts.store(stream, node);
-    let copied = handle.copy_store(&area, &target).await;
-    if !copied.map_err(|error| error.to_string())? {
-        // A member without files is an empty replica.
-        return Ok((StreamDirectory::default(), None));
-    }
-    let config = spec.config.clone();
-    let keys = store_keys(context.cluster_spec()).with_stream(stream);
-    let read = tokio::task::spawn_blocking(move || read_copy(&target, config, &keys));
-    read.await.map_err(|error| error.to_string())?
-}
-
-fn read_copy(
-    copy: &Path,
-    config: Map<String, Value>,
-    keys: &StoreKeys,
-) -> Result<(StreamDirectory, Option<String>), String> {
-    let read = || read_encrypted_directory(copy, keys).map_err(|error| error.to_string());
-    if copy.join("meta.key").exists() {
-        let directory = read()?;
-        if !(directory.defects.iter()).any(|defect| defect.place == "meta.inf") {
-            return Ok((directory, None));
-        }
-    }
-    let defect = repair_config(copy, config).map_err(|error| error.to_string())?;
-    Ok((read()?, defect))
-}
-
-/// Replaces the configuration in a copied store if it has not the name of the stream, because the checksums of
-/// messages depend on it. Returns the defect that it had.
-fn repair_config(copy: &Path, config: Map<String, Value>) -> io::Result<Option<String>> {
-    let path = copy.join("meta.inf");
-    let stored = match fs::read(&path) {
-        Ok(stored) => stored,
-        // The reader reports a missing file.
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        Err(error) => return Err(error),
-    };
-    let defect = match serde_json::from_slice::<Value>(&stored) {
-        Ok(stored) if stored.get("name") == config.get("name") => return Ok(None),
-        Ok(_) => String::from("it names another stream"),
-        Err(error) => error.to_string(),
-    };
-    fs::rename(&path, copy.join("meta.inf.found"))?;
-    fs::write(&path, Value::Object(config).to_string())?;
-    Ok(Some(format!("meta.inf: {defect}")))
-}
-
-fn record_replica(
-    context: &DrillContext<'_>,
-    stream: &str,
-    node: &str,
-    directory: StreamDirectory,
-    defect: Option<String>,
-) {
-    let defects = directory.defects.iter().map(ToString::to_string);
-    let defects = defect.into_iter().chain(defects).collect();
-    let messages = directory.messages.len() as u64;
-    for message in directory.messages {
-        context.record(Event::ReplicaMessage {
-            stream: stream.to_owned(),
-            node: node.to_owned(),
-            message,
-        });
-    }
-    context.record(Event::ReplicaRead {
-        stream: stream.to_owned(),
-        node: node.to_owned(),
-        messages,
-        defects,
-    });
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-
-    #[test]
-    fn an_invalid_configuration_is_reported_and_replaced() {
-        let copy = tempfile::tempdir().unwrap();
-        let path = copy.path().join("meta.inf");
-        let config = json!({ "name": "S", "subjects": ["s"] });
-        let repair = || repair_config(copy.path(), config.as_object().unwrap().clone()).unwrap();
-        assert_eq!(repair(), None);
-        for (stored, is_defect) in [
-            (&br#"{"name":"S","num_replicas":1}"#[..], false),
-            (br#"{"name":"R"}"#, true),
-            (b"{\"name\":\"\xff\"}", true),
-        ] {
-            fs::write(&path, stored).unwrap();
-            assert_eq!(repair().is_some(), is_defect);
-            let repaired: Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
-            assert_eq!(repaired["name"], "S");
-        }
     }
 }

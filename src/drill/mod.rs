@@ -13,6 +13,7 @@ mod lab;
 mod machine;
 mod placement;
 mod replica_read_api;
+mod replica_read_disk;
 mod rules;
 mod run;
 mod scheduler;

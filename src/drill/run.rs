@@ -19,7 +19,7 @@ use super::final_read::SettledStream;
 use super::rules::rules;
 use super::step_sequence::{SkipRule, run_steps};
 use super::task_scope::TaskScope;
-use super::{final_read, free_space, replica_read_api};
+use super::{final_read, free_space, replica_read_api, replica_read_disk};
 use crate::checker::{Checked, Rules, RunRecord, check_file};
 use crate::environment::{
     Artifacts, ArtifactsError, ClientKind, ClientSet, Clients, Clusters, ConfiguredSetup,
@@ -275,7 +275,7 @@ impl Stage<'_> {
             context.note(format!("not all logs could be copied: {error}"));
         }
         listener.stage("reading every replica from its disk");
-        final_read::read_replicas(&context, streams, &probes).await;
+        replica_read_disk::read_replicas(&context, &streams, &probes).await;
         Ok(())
     }
 }

@@ -171,6 +171,8 @@ async fn create_standby(cluster: &Cluster, stream: &StreamSpec) -> Result<(), St
     let mut standby = stream.clone();
     standby.nodes.clear();
     standby.config.remove("subjects");
+    // Servers refuse it for mirrors. The promotion sets it.
+    standby.config.remove("allow_atomic");
     // The other cluster has other nodes.
     standby.config.remove("placement");
     let mirror = upstream_in_first_cluster(&stream.name);

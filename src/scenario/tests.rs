@@ -45,6 +45,32 @@ fn expect_step_error(step: &str, expected: &str) {
     expect_error(STEP, step, expected);
 }
 
+#[rstest::rstest]
+#[case("batch = 10", "no stream accepts batches")]
+#[case("reject = 10", "there are no workers")]
+fn impossible_workloads_are_explained(#[case] fields: &str, #[case] expected: &str) {
+    expect_error(
+        "[expect]",
+        &format!("[workload]\n{fields}\n[expect]"),
+        expected,
+    );
+}
+
+#[test]
+fn impossible_batches_and_losses_are_explained() {
+    let publish = |fields| format!("publish = {{ stream = \"ORDERS\", messages = 9, {fields} }}");
+    expect_step_error(&publish("batch = 3"), "accepts no batches");
+    expect_step_error(
+        &publish("batch = 3, compare_and_set = true"),
+        "exclude each other",
+    );
+    expect_error(
+        "\"nothing\"",
+        "\"unsynced\"",
+        "needs a step that cuts the power",
+    );
+}
+
 #[test]
 fn defaults_are_filled_in() {
     let scenario = load(Path::new("x.toml"), SCENARIO).unwrap();

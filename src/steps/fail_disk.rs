@@ -5,6 +5,8 @@ use lifeboat_harness::Capability;
 use super::prelude::*;
 
 /// Make the reads and writes of a running server fail with I/O errors, until `repair_disk` or until it is stopped
+///
+/// The disk is synced first, so a later `power_off` loses nothing of what was written before.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct FailDisk {
@@ -31,7 +33,7 @@ impl Action for FailDisk {
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
         let name = self.name.as_deref();
-        let inject = async |node: &Node<'_>| node.fail_disk().await.map_err(not_run);
+        let inject = async |node: &Node<'_>| context.break_disk(node, node.fail_disk()).await;
         (context.inject_fault("disk failure", &self.node, name, inject)).await
     }
 }

@@ -60,7 +60,7 @@ impl Action for PowerOff {
             context.intent().allow_lost_changes();
         }
         let node = names_of(&nodes);
-        context.note(format!("the power of {node}"));
+        context.note(format!("cutting the power of {node}"));
         context.record(Event::FaultStarted {
             fault: String::from("power failure"),
             node: node.clone(),

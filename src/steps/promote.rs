@@ -93,6 +93,9 @@ impl Promote {
             consumers: Vec::new(),
         });
         context.record_restore_start(name, STANDBY, Map::new());
+        if let Some(value) = stream.config.get("allow_atomic") {
+            set_field(&connection, name, ("allow_atomic", value), *self.within).await?;
+        }
         let subjects = stream.config.get("subjects").cloned().unwrap_or_default();
         set_field(&connection, name, ("subjects", &subjects), *self.within).await?;
         context.record(Event::RestoreFinished {

@@ -29,10 +29,10 @@ pub(crate) struct Publish {
     /// Publish the first acknowledged messages again, at most 10,000; the stream has to detect them as duplicates
     #[serde(default)]
     again: bool,
-    /// Let clients compete with compare-and-set [default: as in `[workload]`]
+    /// Let clients compete with compare-and-set; the workload does not publish to the stream meanwhile [default: as in `[workload]`]
     #[serde(default)]
     compare_and_set: bool,
-    /// Publish whole atomic batches of this many messages [default: as in `[workload]`]
+    /// Publish atomic batches of this many messages; `messages` is rounded up to whole ones [default: as in `[workload]`]
     #[schemars(range(min = 2, max = 1000))]
     batch: Option<At<u64>>,
 }

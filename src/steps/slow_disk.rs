@@ -7,8 +7,8 @@ use crate::spec::Size;
 
 /// Slow down or stall the disk of a running server, until `repair_disk` or until it is paused or stopped
 ///
-/// Meanwhile, every write waits for the disk, as if the page cache was full. So it costs at least 4KiB, and `power_off` does
-/// not lose it.
+/// The disk is synced first, and then every write waits for it, as if the page cache was full. So a write costs at least 4KiB,
+/// and `power_off` loses nothing.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct SlowDisk {
@@ -40,7 +40,7 @@ impl Action for SlowDisk {
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
         let (name, rate) = (self.name.as_deref(), self.to.map_or(0, Size::bytes));
-        let inject = async |node: &Node<'_>| node.slow_disk(rate).await.map_err(not_run);
+        let inject = async |node: &Node<'_>| context.break_disk(node, node.slow_disk(rate)).await;
         (context.inject_fault("slow disk", &self.node, name, inject)).await
     }
 

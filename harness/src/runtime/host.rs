@@ -152,6 +152,11 @@ pub(crate) trait Host: fmt::Debug + Send + Sync {
     /// Copies a part of a stopped node's store to a local directory. Returns `false` if the part does not exist.
     async fn copy_store(&self, key: NodeKey, area: &StoreArea, to: &Path) -> Result<bool>;
 
+    /// Like [`Host::copy_store`], but may take the part away if that is faster.
+    async fn take_store(&self, key: NodeKey, area: &StoreArea, to: &Path) -> Result<bool> {
+        self.copy_store(key, area, to).await
+    }
+
     /// Replaces a part of a stopped node's store with the content of a local directory.
     async fn replace_store(&self, key: NodeKey, area: &StoreArea, from: &Path) -> Result<()>;
 

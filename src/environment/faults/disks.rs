@@ -36,6 +36,22 @@ impl<'a> DrillContext<'a> {
         Ok(())
     }
 
+    /// Injects a fault that syncs the disk first.
+    pub(crate) async fn break_disk(
+        &self,
+        node: &Node<'_>,
+        fault: impl Future<Output = lifeboat_harness::Result<()>>,
+    ) -> Outcome {
+        let began_us = self.recorder.history.now_us();
+        fault.await.map_err(not_run)?;
+        self.record_disks(std::slice::from_ref(node), DiskEvent::Synced(began_us));
+        let name = node.name();
+        self.note(format!(
+            "this has synced {name}: a power failure can't lose its earlier writes"
+        ));
+        Ok(())
+    }
+
     pub(crate) fn record_disks(&self, nodes: &[Node<'_>], what: DiskEvent) {
         let nodes = nodes.iter().map(|node| node.name().to_owned()).collect();
         self.record(Event::Disk { nodes, what });

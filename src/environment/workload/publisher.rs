@@ -41,7 +41,7 @@ pub(crate) struct Publisher {
     /// The number of batches and competitions so far.
     rounds: Arc<AtomicU64>,
     has_batches: Arc<AtomicBool>,
-    /// Whether the stream was created.
+    /// Whether the workload may publish. It waits until the stream is created.
     is_enabled: Arc<AtomicBool>,
     /// Counters of this stream only.
     counters: Arc<LoadCounters>,
@@ -240,6 +240,9 @@ impl Publisher {
         within: Duration,
     ) -> u64 {
         let mut acknowledged = 0;
+        // Other messages would overtake almost every conditional one.
+        let is_alone = mode == PublishMode::CompareAndSet && self.mode() != mode;
+        let is_paused = is_alone && self.is_enabled.swap(false, Ordering::Relaxed);
         let in_flight = match mode {
             PublishMode::Append if count >= LARGE_STEP => LARGE_IN_FLIGHT,
             PublishMode::Append => BULK_IN_FLIGHT,
@@ -278,6 +281,7 @@ impl Publisher {
                 pause_for(RETRY_DELAY).await;
             }
         }
+        self.is_enabled.fetch_or(is_paused, Ordering::Relaxed);
         acknowledged
     }
 

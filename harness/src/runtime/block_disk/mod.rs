@@ -170,8 +170,9 @@ impl BlockDisk {
             let mut state = self.state();
             let root = self.root(&state)?;
             // Otherwise, the page cache would hide the limit for minutes.
-            linux::sync(&root)?;
             linux::set_synchronous(&root, true)?;
+            // Otherwise, the kernel could write an earlier part of a file after a later one.
+            linux::sync(&root)?;
             let device = linux::device_number(&self.device)?;
             match Throttle::start(&self.directory, &device, server, rate) {
                 Ok(throttle) => state.throttle = Some(throttle),

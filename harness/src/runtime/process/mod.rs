@@ -248,6 +248,15 @@ impl Host for ProcessHost {
         Ok(true)
     }
 
+    async fn take_store(&self, key: NodeKey, area: &StoreArea, to: &Path) -> Result<bool> {
+        let moved = fs::create_dir_all(to.parent().unwrap_or(to));
+        match moved.and_then(|()| fs::rename(self.area(key, area), to)) {
+            Ok(()) => Ok(true),
+            // It does not exist, or is on another file system.
+            Err(_) => self.copy_store(key, area, to).await,
+        }
+    }
+
     async fn replace_store(&self, key: NodeKey, area: &StoreArea, from: &Path) -> Result<()> {
         // Wiping the node unmounted its disk.
         self.disks.mount(&self.disk(key)).await?;

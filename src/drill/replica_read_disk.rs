@@ -1,0 +1,170 @@
+//! Records the content of every replica, from the disks of the stopped servers.
+
+use std::fs;
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+
+use futures_util::future::join_all;
+use lifeboat_harness::StoreArea;
+use serde_json::{Map, Value};
+
+use super::final_read::SettledStream;
+use crate::environment::{DrillContext, store_keys};
+use crate::history::Event;
+use crate::spec::StreamSpec;
+use lifeboat_archive::model::{Digest, Fingerprint};
+use lifeboat_archive::{Archive, Level, Scan, StoreKeys};
+
+/// Reads the replicas, without the probe messages, whose payloads have the digests in `probes`.
+pub(super) async fn read_replicas(
+    context: &DrillContext<'_>,
+    streams: &[SettledStream],
+    probes: &[Digest],
+) {
+    for SettledStream { spec, nodes, .. } in streams {
+        let reads = nodes
+            .iter()
+            .map(|node| read_replica(context, spec, node, probes));
+        for (node, read) in nodes.iter().zip(join_all(reads).await) {
+            let (stream, node) = (spec.name.clone(), node.clone());
+            context.record(match read {
+                Ok((messages, defects)) => Event::ReplicaRead {
+                    stream,
+                    node,
+                    messages,
+                    defects,
+                },
+                Err(reason) => Event::ReplicaUnreadable {
+                    stream,
+                    node,
+                    reason,
+                },
+            });
+        }
+    }
+}
+
+/// Records the messages of a replica. Returns their number, and its defects.
+async fn read_replica(
+    context: &DrillContext<'_>,
+    spec: &StreamSpec,
+    node: &str,
+    probes: &[Digest],
+) -> Result<(u64, Vec<String>), String> {
+    let (stream, cluster) = (spec.name.clone(), context.cluster());
+    let area = StoreArea::Stream {
+        account: cluster.credentials().account.clone(),
+        stream: stream.clone(),
+    };
+    let target = context.artifacts.store(&stream, node);
+    let taken = cluster.node(node).take_store(&area, &target).await;
+    if !taken.map_err(|error| error.to_string())? {
+        // A member without files is an empty replica.
+        return Ok((0, Vec::new()));
+    }
+    let (config, keys) = (
+        spec.config.clone(),
+        store_keys(context.cluster_spec()).with_stream(&stream),
+    );
+    let (history, node, probes) = (
+        Arc::clone(&context.recorder.history),
+        node.to_owned(),
+        probes.to_vec(),
+    );
+    let read = tokio::task::spawn_blocking(move || {
+        let mut messages = 0;
+        let defects = read_copy(&target, config, &keys, |message| {
+            if !message.id.is_empty() || !probes.contains(&message.payload) {
+                let (stream, node) = (stream.clone(), node.clone());
+                history.record(Event::ReplicaMessage {
+                    stream,
+                    node,
+                    message,
+                });
+                messages += 1;
+            }
+        })?;
+        Ok((messages, defects))
+    });
+    read.await.map_err(|error| error.to_string())?
+}
+
+/// Passes on the messages of a store. Returns its defects.
+fn read_copy(
+    copy: &Path,
+    config: Map<String, Value>,
+    keys: &StoreKeys,
+    mut on_message: impl FnMut(Fingerprint),
+) -> Result<Vec<String>, String> {
+    let scan = || {
+        let archive = Archive::open(copy).map(|archive| archive.with_keys(keys));
+        let scanned = archive.and_then(|archive| Ok((archive.scan(Level::Content)?, archive)));
+        scanned.map_err(|error| error.to_string())
+    };
+    let has_config =
+        |(scan, _): &(Scan, _)| scan.defects.serious().all(|one| one.place != "meta.inf");
+    let encrypted = copy.join("meta.key").exists().then(scan).transpose()?;
+    let (defect, (scan, archive)) = match encrypted.filter(has_config) {
+        Some(scanned) => (None, scanned),
+        None => (
+            repair_config(copy, config).map_err(|error| error.to_string())?,
+            scan()?,
+        ),
+    };
+    let read = archive.readable_messages(&scan.live, &mut |message| {
+        on_message(message.to_stored().fingerprint());
+        Ok(())
+    });
+    read.map_err(|error| error.to_string())?;
+    Ok(defect
+        .into_iter()
+        .chain(scan.defects.serious().map(ToString::to_string))
+        .collect())
+}
+
+/// Replaces the configuration in a copied store if it has not the name of the stream, because the checksums of
+/// messages depend on it. Returns the defect that it had.
+fn repair_config(copy: &Path, config: Map<String, Value>) -> io::Result<Option<String>> {
+    let path = copy.join("meta.inf");
+    let stored = match fs::read(&path) {
+        Ok(stored) => stored,
+        // The reader reports a missing file.
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+        Err(error) => return Err(error),
+    };
+    let defect = match serde_json::from_slice::<Value>(&stored) {
+        Ok(stored) if stored.get("name") == config.get("name") => return Ok(None),
+        Ok(_) => String::from("it names another stream"),
+        Err(error) => error.to_string(),
+    };
+    fs::rename(&path, copy.join("meta.inf.found"))?;
+    fs::write(&path, Value::Object(config).to_string())?;
+    Ok(Some(format!("meta.inf: {defect}")))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn an_invalid_configuration_is_reported_and_replaced() {
+        let copy = tempfile::tempdir().unwrap();
+        let path = copy.path().join("meta.inf");
+        let config = json!({ "name": "S", "subjects": ["s"] });
+        let repair = || repair_config(copy.path(), config.as_object().unwrap().clone()).unwrap();
+        assert_eq!(repair(), None);
+        for (stored, is_defect) in [
+            (&br#"{"name":"S","num_replicas":1}"#[..], false),
+            (br#"{"name":"R"}"#, true),
+            (b"{\"name\":\"\xff\"}", true),
+        ] {
+            fs::write(&path, stored).unwrap();
+            assert_eq!(repair().is_some(), is_defect);
+            let repaired: Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
+            assert_eq!(repaired["name"], "S");
+        }
+    }
+}
