@@ -45,7 +45,7 @@ fn keys_of(batch: u64, size: usize) -> Vec<u64> {
 
 /// A snapshot of the log often begins inside a batch. One of the bucket often lacks a key, whose successor is part of a batch.
 #[rstest]
-#[case::log(json!({ "allow_atomic": true, "max_msgs": 3000 }), 1000, 8)]
+#[case::log(json!({ "allow_atomic": true }), 1000, 8)]
 #[case::bucket(json!({ "allow_atomic": true, "max_msgs_per_subject": 1 }), 3, 8000)]
 #[tokio::test(flavor = "multi_thread")]
 async fn no_key_is_older_than_another_one_of_its_batch(

@@ -30,12 +30,7 @@ impl Repair<'_> {
                 source: RequestError::PublishDenied(subject),
                 ..
             }) => {
-                let is_open = self.fold(false, |is_open, message| {
-                    *is_open = message.header(POSITION).is_some()
-                        && message.header("Nats-Batch-Commit").is_none();
-                    Ok(())
-                });
-                if is_open.await? {
+                if self.open_position(last).await?.is_some() {
                     self.additions.saved.report(format!(
                         "the rest of the atomic batch at sequence {last} could not be read; allow this user to \
                          publish to {subject}"
@@ -56,6 +51,13 @@ impl Repair<'_> {
             false => last,
         };
         let mut to = self.end_of_batch(last).await?;
+        if to == last && self.precedes_gap(last).await? {
+            if !has_keys {
+                return self.drop_evicted_batch(last, to).await;
+            } else if self.open_position(last).await?.is_some() {
+                to = self.end_of_stream().await?;
+            }
+        }
         if to <= from {
             return Ok(());
         }
@@ -65,11 +67,12 @@ impl Repair<'_> {
             let unread = &range - &self.additions.saved.sequences;
             let found = self.additions.read(unread.clone(), ">").await?;
             self.keep(&range);
-            // A key whose message is gone has a newer one, which belongs to a later batch.
             let mut next = to;
-            if has_keys && found != unread {
-                let now = fetch_info(self.additions.connection, &self.additions.stream).await?;
-                next = self.end_of_batch(now.state.last_seq).await?;
+            match has_keys {
+                _ if found == unread => {}
+                // A key whose message is gone has a newer one, which belongs to a later batch.
+                true => next = self.end_of_stream().await?,
+                false => self.drop_evicted_batch(last, to).await?,
             }
             if next <= to {
                 return self.trim_batches(has_keys).await;
@@ -81,6 +84,55 @@ impl Repair<'_> {
              pause the publishers and back up again",
         ));
         self.trim_batches(has_keys).await
+    }
+
+    /// Returns the position of a kept message in its batch, unless it is the last one or in none. This reads the archive.
+    async fn open_position(&self, sequence: u64) -> Result<Option<u64>> {
+        let position = self.fold(None, move |position, message| {
+            if message.sequence == sequence && message.header("Nats-Batch-Commit").is_none() {
+                *position = message.header(POSITION).and_then(|text| text.parse().ok());
+            }
+            Ok(())
+        });
+        position.await
+    }
+
+    /// Whether the stream has removed the message after this one.
+    async fn precedes_gap(&self, sequence: u64) -> Result<bool> {
+        let (additions, following) = (&self.additions, sequence.saturating_add(1));
+        let next = additions
+            .connection
+            .next_message(&additions.stream, following);
+        Ok(match next.await.map_err(additions.failed())? {
+            Some(next) => next.sequence > following,
+            None => self.last_of_stream().await? > sequence,
+        })
+    }
+
+    /// Leaves out a batch whose rest can't be read, if its beginning was evicted too. The archive had it up to `last`, and it
+    /// ends at `end` or later. The missing jobs of a queue were acknowledged.
+    async fn drop_evicted_batch(&mut self, last: u64, end: u64) -> Result<()> {
+        if super::is_queue(&self.config) {
+            return Ok(());
+        }
+        if let Some(position) = self.open_position(last).await? {
+            let first = last.saturating_sub(position) + 1;
+            let mut beginning = Sequences::default();
+            beginning.insert_range(first..=last);
+            if self.additions.stored_among(beginning).await?.is_empty() {
+                self.kept.remove_range(first..=end);
+            }
+        }
+        Ok(())
+    }
+
+    async fn last_of_stream(&self) -> Result<u64> {
+        let info = fetch_info(self.additions.connection, &self.additions.stream).await?;
+        Ok(info.state.last_seq)
+    }
+
+    async fn end_of_stream(&self) -> Result<u64> {
+        self.end_of_batch(self.last_of_stream().await?).await
     }
 
     /// Leaves out what the added messages have evicted.
