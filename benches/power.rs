@@ -43,7 +43,7 @@ async fn main() {
     }
 }
 
-/// The workload runs for longer than the 30 seconds after which Linux writes files back by itself.
+/// Linux also writes files back by itself, after `vm.dirty_expire_centisecs`. That can shorten the losses.
 fn scenario(name: &str, interval: &str, (replicas, dark): (usize, &[&str])) -> String {
     let nodes = &["n1", "n2", "n3"][..replicas];
     format!(

@@ -65,7 +65,7 @@ pub use read_callback::ReadCallback;
 pub use scan::Scan;
 pub use sequences::Sequences;
 pub use stats::{MessageTotals, Stats};
-pub use stream_directory::{StreamDirectory, read_encrypted_directory, read_stream_directory};
+pub use stream_directory::{StreamDirectory, read_stream_directory};
 pub use stream_state::{StreamState, time_text};
 pub use supplement::Supplement;
 pub use visitor::{StreamMeta, VisitResult, VisitStop};

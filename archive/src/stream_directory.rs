@@ -4,7 +4,6 @@ use std::path::Path;
 
 use super::archive::Archive;
 use super::defect::{Defect, Level};
-use super::encryption::StoreKeys;
 use super::error::Result;
 use crate::model::Fingerprint;
 
@@ -22,15 +21,7 @@ pub struct StreamDirectory {
 /// # Errors
 /// Fails if the directory can't be read or its format is not supported.
 pub fn read_stream_directory(directory: &Path) -> Result<StreamDirectory> {
-    read_encrypted_directory(directory, &StoreKeys::default())
-}
-
-/// Like [`read_stream_directory`], for a store that may be encrypted at rest.
-///
-/// # Errors
-/// Also fails if no key opens it.
-pub fn read_encrypted_directory(directory: &Path, keys: &StoreKeys) -> Result<StreamDirectory> {
-    let archive = Archive::open(directory)?.with_keys(keys);
+    let archive = Archive::open(directory)?;
     let scan = archive.scan(Level::Content)?;
     let mut messages = Vec::new();
     archive.readable_messages(&scan.live, &mut |message| {
