@@ -146,10 +146,11 @@ where
         disks.push(lifeboat_harness::temp_dir());
     }
     let mut recorded = None;
+    // Large futures are boxed, because a debug build has to fit into the stack of a test thread.
     let outcome = tokio::select! {
         biased;
         full = free_space::watch(&disks) => full.map(|never| match never {}),
-        outcome = tasks.run(stage.execute(script, &mut recorded)) => outcome,
+        outcome = tasks.run(Box::pin(stage.execute(script, &mut recorded))) => outcome,
     };
     drop(tasks);
     if let Err(reason) = outcome {
@@ -222,7 +223,7 @@ impl Stage<'_> {
         let servers = Servers::find(setup, upgrades, settings.offline).await?;
         let nodes: usize = setup.clusters().map(|cluster| cluster.nodes).sum();
         listener.stage(&format!("starting {}", count(nodes as u64, "node")));
-        let clusters = Clusters::start(setup, settings, servers, artifacts).await?;
+        let clusters = Box::pin(Clusters::start(setup, settings, servers, artifacts)).await?;
         let recorder = Recorder {
             clients: Clients::new(ClientSet::open(clusters.first(), None).await?),
             history: Arc::clone(history),
@@ -245,12 +246,12 @@ impl Stage<'_> {
         let abort = |reason| history.record(Event::DrillAborted { reason });
         let has_other_clients =
             self.on_hang == OnHang::Continue || self.scenario.effects.runs_commands;
-        let mut streams = match prepare_streams(&context).await {
+        let mut streams = match Box::pin(prepare_streams(&context)).await {
             Ok(()) => tokio::select! {
                 // It subscribes before the first step runs.
                 biased;
                 never = context.observe_outside(), if has_other_clients => never,
-                streams = run_script(&context, self.on_hang, script, recorded) => streams,
+                streams = Box::pin(run_script(&context, self.on_hang, script, recorded)) => streams,
             },
             Err(reason) => {
                 abort(reason);
@@ -258,13 +259,13 @@ impl Stage<'_> {
             }
         };
         read_app_streams(&context, &streams).await;
-        let correct = read_account(&context, &streams).await;
+        let correct = Box::pin(read_account(&context, &streams)).await;
         for stream in streams.iter().filter(|stream| !stream.is_missing) {
             if stream.spec.in_memory {
                 replica_read_api::read(&context, &stream.spec, &stream.nodes).await;
             }
         }
-        let probes = probe_account(&context, &streams, &correct).await;
+        let probes = Box::pin(probe_account(&context, &streams, &correct)).await;
         // A server that exited on its own was not part of the scenario.
         check_exits(&context).await.unwrap_or_else(abort);
         streams.retain(|stream| !stream.spec.in_memory);
@@ -345,7 +346,7 @@ where
         node
     };
     let node = tokio::select! {
-        streams = under_workload => return streams,
+        streams = Box::pin(under_workload) => return streams,
         node = hang => node,
         never = polling => never,
     };

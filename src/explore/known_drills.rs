@@ -5,6 +5,7 @@ use semver::Version;
 use super::faults::{faults, has_in_order};
 use super::features::{features, stream_features};
 use super::finding::Failure;
+use crate::history::LossScope;
 use crate::model::TestResult;
 use crate::scenario::{Catalog, Scenario};
 use crate::spec::{Setup, StreamSpec};
@@ -18,7 +19,9 @@ pub(super) fn known_drill(failure: &Failure, catalog: &Catalog) -> Option<String
     let known = drills.filter(|drill| {
         let expected = drill.expect.result_for(&server);
         let mut findings = failure.findings.iter();
-        expected.result == TestResult::Fail
+        // Random drills cut the power only where nothing may be lost.
+        drill.expect.lost != LossScope::Unsynced
+            && expected.result == TestResult::Fail
             && findings.all(|finding| expected.findings.contains(finding))
             && contains_drill(&scenario, drill)
     });
@@ -68,6 +71,7 @@ mod tests {
             let streams = &source.scenario.setup.streams;
             schedule.step_names().contains(&"fill_disk")
                 && !schedule.step_names().contains(&"corrupt")
+                && !schedule.step_names().contains(&"power_off")
                 && streams.iter().any(|stream| stream.replicas > 1)
         });
         Failure::example(schedules.next().unwrap(), "2.15.1", findings)
