@@ -56,25 +56,19 @@ fn is_like(stream: &StreamSpec, of_drill: &StreamSpec) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use fastrand::Rng;
-
     use super::*;
     use crate::checker::FindingKind;
-    use crate::explore::Mode;
-    use crate::explore::schedule::Schedule;
 
     /// A failure of a random drill with a full disk, on a stream of several replicas.
     fn failure_with(findings: &[FindingKind]) -> Failure {
-        let drawn = (0..).map(|seed| Schedule::draw(Rng::with_seed(seed), Mode::Strict, None));
-        let mut schedules = drawn.filter(|schedule| {
-            let source = schedule.source("failed", "x").unwrap();
-            let streams = &source.scenario.setup.streams;
-            schedule.step_names().contains(&"fill_disk")
-                && !schedule.step_names().contains(&"corrupt")
-                && !schedule.step_names().contains(&"power_off")
-                && streams.iter().any(|stream| stream.replicas > 1)
+        let schedule = serde_json::json!({
+            "nodes": 3,
+            "replicas": 3,
+            "settings": [],
+            "steps": [{ "name": "fill_disk", "value": r#"{ node = "n2" }"#, "needs": [] }],
         });
-        Failure::example(schedules.next().unwrap(), "2.15.1", findings)
+        let schedule = serde_json::from_value(schedule).unwrap();
+        Failure::example(schedule, "2.15.1", findings)
     }
 
     #[test]
