@@ -56,7 +56,10 @@ impl Archive {
     }
 
     /// Like [`Archive::scan`]. Passes every message to `on_message`, including messages that turn out to be deleted.
-    pub(super) fn scan_with(
+    ///
+    /// # Errors
+    /// See [`Archive::scan`].
+    pub fn scan_with(
         &self,
         level: Level,
         on_message: &mut dyn FnMut(&Message<'_>),

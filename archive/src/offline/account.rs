@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::account_part::AccountPart;
 use super::document::read_document;
 use super::error::{OfflineError, Result};
+use super::manifest::Manifest;
 use super::staging::{PARTIAL_PREFIX, replace_json};
 use crate::files::{self, LOST_AND_FOUND};
 use crate::{ACCOUNT_FILE, BackupLayout, compat, is_valid_name};
@@ -86,6 +87,18 @@ pub enum StreamRecord {
     Deleted,
     /// The stream was created after the backup had begun, and is not part of it.
     CreatedLater,
+}
+
+impl StreamRecord {
+    /// Returns the record of a stream that was saved.
+    pub fn saved(manifest: &Manifest, missing: Vec<String>) -> Self {
+        Self::Saved {
+            archive_sha256: manifest.archive_sha256.clone(),
+            consumers: (manifest.consumers.len() + manifest.missing_consumers.len()) as u64,
+            taken_at: manifest.taken_at.clone(),
+            missing,
+        }
+    }
 }
 
 impl AccountRecord {

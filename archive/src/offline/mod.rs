@@ -18,6 +18,7 @@ mod messages;
 mod notes;
 mod ownership;
 mod packed;
+mod replace_messages;
 mod resumption;
 mod rewrite_source;
 mod salvage;
@@ -42,6 +43,7 @@ pub use info::{BackupInfo, inspect};
 pub use manifest::{BackupMethod, Manifest, SourceArchive, mark_replaced, set_saved_config};
 pub use messages::{MessageFilter, ReadSummary, read_messages};
 pub use notes::read_notes;
+pub use replace_messages::replace_messages;
 pub use resumption::{ResumedConsumer, Resumption, describe_repeated_deliveries};
 pub use rewrite_source::{RewriteOptions, RewriteSource, is_mirror, raise_size_limit};
 pub use salvage::{

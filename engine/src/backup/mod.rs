@@ -29,6 +29,7 @@ pub use delete_stream::delete_stream;
 pub use error::{BackupError, Result};
 pub use options::{AccountOptions, AccountRestoreOptions, BackupOptions, IfExists, RestoreOptions};
 pub use overrides::{Overrides, parse_setting};
+pub use plan::placement::PLACEMENT_PROBE_PREFIX;
 pub use plan::plan_archive::MESSAGE_ARCHIVES_SINCE;
 pub use plan::plan_stream::{plan_restore, plan_restore_into};
 pub use plan::restore_plan::{Action, ExistingStream, RestorePlan};
@@ -41,5 +42,7 @@ pub use restore::restore_account::{
 pub use restore::restore_stream::{restore_as_planned, restore_stream};
 pub use save::account_run::AccountSummary;
 pub use save::backup_account::back_up_account;
+pub use save::backup_changes::{Changes, StreamChange, back_up_changes};
 pub use save::backup_stream::back_up_stream;
+pub use save::changes::baseline::{Baseline, Continuity};
 pub use summary::{BackupSummary, RestoreSummary};

@@ -78,6 +78,16 @@ impl State {
         }
         range
     }
+
+    /// Returns the stored sequences, if only the oldest of the known and the later ones were removed.
+    fn infer(&self, (known, last): (&Sequences, u64)) -> Option<Sequences> {
+        let mut possible = self.range();
+        let earlier = known & &possible;
+        possible.remove_range(..=last);
+        possible |= earlier;
+        let has_first = self.messages == 0 || possible.min() == Some(self.first_seq);
+        (possible.len() == self.messages && has_first).then_some(possible)
+    }
 }
 
 impl Connection {
@@ -124,19 +134,27 @@ impl Connection {
         Ok((candidates & state.range()) - state.deleted.into_iter().collect::<Sequences>())
     }
 
-    /// Lists the sequences of a stream. Returns `None` if it has no leader.
-    pub(crate) async fn list_sequences(&self, stream: &str) -> Result<Option<SequenceListing>> {
+    /// Lists the sequences of a stream. Returns `None` if it has no leader. `known` are the messages that it had earlier, and
+    /// its last sequence then.
+    pub(crate) async fn list_sequences(
+        &self,
+        stream: &str,
+        known: Option<(&Sequences, u64)>,
+    ) -> Result<Option<SequenceListing>> {
         let mut info = self.info(stream, false).await?;
-        if (1..=MAX_LISTED).contains(&info.state.num_deleted) {
+        let inferred = known.and_then(|known| info.state.infer(known));
+        if inferred.is_none() && (1..=MAX_LISTED).contains(&info.state.num_deleted) {
             info = self.info(stream, true).await?;
         }
         if info.cluster.is_some_and(|group| group.leader().is_none()) {
             return Ok(None);
         }
+        let state = info.state;
+        let listed = || state.range() - state.deleted.iter().collect::<Sequences>();
         Ok(Some(SequenceListing {
-            last_sequence: info.state.last_seq,
-            is_exact: info.state.num_deleted == info.state.deleted.len() as u64,
-            sequences: info.state.range() - info.state.deleted.into_iter().collect::<Sequences>(),
+            last_sequence: state.last_seq,
+            is_exact: inferred.is_some() || state.num_deleted == state.deleted.len() as u64,
+            sequences: inferred.unwrap_or_else(listed),
         }))
     }
 

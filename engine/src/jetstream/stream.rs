@@ -267,6 +267,16 @@ impl Connection {
         self.command(&format!("STREAM.PURGE.{name}"), &body).await
     }
 
+    /// Removes the messages of a stream before a sequence.
+    ///
+    /// # Errors
+    /// See [`Connection::purge_stream`].
+    pub async fn purge_below(&self, name: &str, sequence: u64) -> Result<()> {
+        let call = format!("STREAM.PURGE.{name}");
+        self.command(&call, &json!({ "seq": sequence.max(1) }))
+            .await
+    }
+
     /// Deletes one message.
     ///
     /// # Errors

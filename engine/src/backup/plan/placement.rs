@@ -9,6 +9,9 @@ use tracing::debug;
 
 use crate::jetstream::{Connection, RequestError};
 
+/// Begins the names of the empty streams that a plan creates for a moment.
+pub const PLACEMENT_PROBE_PREFIX: &str = "lifeboat-placement-";
+
 /// JetStream's error number for a placement without suitable servers.
 pub(super) const NO_SUITABLE_PEERS: u32 = 10005;
 
@@ -71,7 +74,7 @@ impl Placement {
 
     /// Returns the configuration of an empty stream on these servers.
     pub(super) fn probe(&self, replicas: u64, max_bytes: Option<u64>) -> Value {
-        let name = format!("lifeboat-placement-{:08x}", fastrand::u32(..));
+        let name = format!("{PLACEMENT_PROBE_PREFIX}{:08x}", fastrand::u32(..));
         let mut config = json!({
             "name": name,
             "subjects": [name],

@@ -129,7 +129,9 @@ impl AccountRun<'_> {
             self.amend(name, Amendment::NewMessages).await?;
             return Ok(true);
         }
-        fs::remove_dir_all(&path).map_err(BackupError::io("removing", &path))?;
+        if path.exists() {
+            fs::remove_dir_all(&path).map_err(BackupError::io("removing", &path))?;
+        }
         self.summary.kept.retain(|kept| kept != name);
         self.summary.streams.remove(name);
         self.save(vec![name.clone()]).await;

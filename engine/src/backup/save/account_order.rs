@@ -33,11 +33,16 @@ pub(super) struct StreamSelection {
 }
 
 impl StreamSelection {
-    pub(super) async fn fetch(connection: &Connection, options: &AccountOptions) -> Result<Self> {
+    /// Fails if the patterns select none of the streams, unless the selection `may_be_empty`.
+    pub(super) async fn fetch(
+        connection: &Connection,
+        options: &AccountOptions,
+        may_be_empty: bool,
+    ) -> Result<Self> {
         let (counts, all) = fetch_overview(connection).await?;
         let selected = all.iter().filter(|name| options.names.matches(name));
         let selected: Vec<&String> = selected.collect();
-        if selected.is_empty() && options.names.has_patterns() && !all.is_empty() {
+        if selected.is_empty() && options.names.has_patterns() && !all.is_empty() && !may_be_empty {
             return Err(BackupError::InvalidInput(
                 options.names.no_match_message(&all),
             ));

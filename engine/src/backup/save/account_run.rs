@@ -9,6 +9,7 @@ use futures_util::StreamExt as _;
 
 use super::account_order::StreamSelection;
 use super::backup_stream::back_up_from;
+use super::changes::increments::{Attempt, Increments};
 use super::repair::{Additions, Repair, Tail};
 use super::seal::SealedBackup;
 use crate::backup::account_progress::AccountProgress;
@@ -55,6 +56,8 @@ pub(super) struct AccountRun<'a> {
     pub(super) directory: PathBuf,
     /// Whether the backup is unfinished, so that the streams of an earlier run may be changed.
     pub(super) is_new: bool,
+    /// Set if the run saves only what earlier backups lack.
+    pub(super) increments: Option<&'a Increments<'a>>,
     pub(super) summary: AccountSummary,
     pub(super) first_failure: Option<BackupError>,
 }
@@ -64,7 +67,7 @@ impl AccountRun<'_> {
     pub(super) async fn save(&mut self, names: Vec<String>) {
         let (connection, options, progress) = (self.connection, self.options, self.progress);
         let (directory, is_new) = (&self.directory, self.is_new);
-        let consumers = &self.selection.consumers;
+        let (consumers, increments) = (&self.selection.consumers, self.increments);
         let backups = names.into_iter().map(|name| async move {
             let path = directory.join(&name);
             let earlier = consumers.get(&name).map_or(&[][..], Vec::as_slice);
@@ -72,7 +75,7 @@ impl AccountRun<'_> {
                 connection,
                 (&name, earlier),
                 (&path, is_new),
-                options,
+                (options, increments),
                 progress,
             );
             let outcome = outcome.await;
@@ -93,7 +96,12 @@ impl AccountRun<'_> {
     pub(super) fn manifest(&self, name: &str) -> Option<Manifest> {
         let record = self.summary.record.streams.get(name);
         record.filter(|record| matches!(record, StreamRecord::Saved { .. }))?;
-        BackupFiles::open(&self.directory.join(name)).ok()?.manifest
+        let files = BackupFiles::open(&self.directory.join(name));
+        let saved = files.ok().and_then(|files| files.manifest);
+        match self.increments {
+            Some(increments) => increments.manifest(name, saved),
+            None => saved,
+        }
     }
 
     /// Whether the backup of a stream may still be changed.
@@ -103,7 +111,12 @@ impl AccountRun<'_> {
 
     /// Gives a saved stream another archive, and records that.
     pub(super) async fn amend(&mut self, name: &str, amendment: Amendment<'_>) -> Result<()> {
-        let backup = SealedBackup::open(&self.directory.join(name)).await?;
+        let path = self.directory.join(name);
+        if let Some(increments) = self.increments {
+            let writing = Box::pin(increments.write_unchanged(self.connection, name, &path));
+            (self.summary.streams).extend(writing.await?.map(|saved| (name.to_owned(), saved)));
+        }
+        let backup = SealedBackup::open(&path).await?;
         let start = |additions| Repair::new(&backup.received, additions);
         let none = || Additions::new(self.connection, name, &self.directory);
         let mut repair;
@@ -111,6 +124,9 @@ impl AccountRun<'_> {
             Amendment::FollowedTail(additions, tail) => {
                 repair = start(*additions)?;
                 repair.add_tail(&tail).await?;
+                if let Some((increments, listed)) = self.increments.zip(tail.proven_sequences()) {
+                    increments.retain(name, &listed);
+                }
             }
             Amendment::NewMessages => {
                 repair = start(none())?;
@@ -128,7 +144,7 @@ impl AccountRun<'_> {
     }
 
     fn record_change(&mut self, name: &str, changed: BackupSummary) {
-        let record = saved_record(&changed.manifest, changed.missing.clone());
+        let record = StreamRecord::saved(&changed.manifest, changed.missing.clone());
         self.summary.record.streams.insert(name.to_owned(), record);
         if let Some(saved) = self.summary.streams.get_mut(name) {
             *saved = BackupSummary {
@@ -163,15 +179,19 @@ fn record_outcome(
             saved.directory = summary.directory.join(&name);
             progress.saved(&saved);
             add_server(&saved.manifest);
-            let record = saved_record(&saved.manifest, saved.missing.clone());
+            let record = StreamRecord::saved(&saved.manifest, saved.missing.clone());
             streams.insert(name.clone(), record);
             summary.streams.insert(name, *saved);
         }
         Ok(Outcome::Kept(manifest, missing)) => {
             progress.kept(&name);
             add_server(&manifest);
-            streams.insert(name.clone(), saved_record(&manifest, missing));
+            streams.insert(name.clone(), StreamRecord::saved(&manifest, missing));
             summary.kept.push(name);
+        }
+        Ok(Outcome::Unchanged) => {
+            progress.kept(&name);
+            streams.insert(name, StreamRecord::saved(&Manifest::default(), Vec::new()));
         }
         Err(error) if error.is_stream_not_found() => {
             if !has_earlier {
@@ -200,6 +220,8 @@ enum Outcome {
     Saved(Box<BackupSummary>),
     /// An earlier run had backed up the stream. Contains the manifest and what the backup lacks.
     Kept(Box<Manifest>, Vec<String>),
+    /// The stream equals its baseline.
+    Unchanged,
 }
 
 /// Backs up a stream, unless an earlier run did.
@@ -207,7 +229,7 @@ async fn back_up_or_keep(
     connection: &Connection,
     (name, earlier): (&str, &[ConsumerInfo]),
     (path, is_new): (&Path, bool),
-    options: &AccountOptions,
+    (options, increments): (&AccountOptions, Option<&Increments<'_>>),
     progress: &dyn AccountProgress,
 ) -> Result<Outcome> {
     // The name comes from the server and becomes part of a path.
@@ -232,6 +254,15 @@ async fn back_up_or_keep(
         }
     }
     let stream_progress = progress.stream(name);
+    if let Some(increments) = increments {
+        let target = (path, options.stream);
+        let saving = increments.save(connection, (name, earlier), target, &*stream_progress);
+        match Box::pin(saving).await? {
+            Attempt::Unchanged => return Ok(Outcome::Unchanged),
+            Attempt::Saved(saved) => return Ok(Outcome::Saved(saved)),
+            Attempt::NeedsSnapshot => {}
+        }
+    }
     let saved = back_up_from(
         connection,
         (name, earlier),
@@ -259,13 +290,4 @@ async fn is_current(
     };
     let has_consumers = !manifest.without_consumers || options.stream.snapshot.no_consumers;
     Ok(has_consumers && created.is_some() && created == manifest.stream_created)
-}
-
-pub(super) fn saved_record(manifest: &Manifest, missing: Vec<String>) -> StreamRecord {
-    StreamRecord::Saved {
-        archive_sha256: manifest.archive_sha256.clone(),
-        consumers: (manifest.consumers.len() + manifest.missing_consumers.len()) as u64,
-        taken_at: manifest.taken_at.clone(),
-        missing,
-    }
 }

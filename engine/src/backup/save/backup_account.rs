@@ -9,7 +9,7 @@ use glob::Pattern;
 
 use super::account_order::{StreamSelection, fetch_overview};
 use super::account_resume::FirstRun;
-use super::account_run::{AccountRun, AccountSummary, NOT_CURRENT, saved_record};
+use super::account_run::{AccountRun, AccountSummary, NOT_CURRENT};
 use super::account_staging::AccountStaging;
 use super::backup_stream::now;
 use crate::backup::account_progress::AccountProgress;
@@ -38,7 +38,7 @@ pub async fn back_up_account(
     let began = Instant::now();
     let mut staging = AccountStaging::open(target, options.resume)?;
     let options = &staging.resume_options(options)?;
-    let mut selection = StreamSelection::fetch(connection, options).await?;
+    let mut selection = StreamSelection::fetch(connection, options, false).await?;
     progress.begin(selection.groups.iter().map(Vec::len).sum());
     let record = begin_record(&staging, &selection, options)?;
     let records = (&record, staging.earlier.as_ref());
@@ -57,25 +57,13 @@ pub async fn back_up_account(
         selection: &selection,
         directory: staging.path.clone(),
         is_new: staging.earlier.is_none(),
+        increments: None,
         summary,
         first_failure: None,
     };
-    for group in selection.groups_of(true) {
-        run.save(group).await;
-    }
-    run.complete_queues().await?;
-    for group in selection.groups_of(false) {
-        run.save(group).await;
-    }
-    run.align_copies().await;
+    run.save_all().await?;
     run.report_moved_jobs(&first_run);
-    let mut summary = run.summary;
-    summary.kept.sort_unstable();
-    if let Some(error) = run.first_failure
-        && summary.record.saved().next().is_none()
-    {
-        return Err(error);
-    }
+    let mut summary = run.finish()?;
     complete_record(connection, options, &selection, &mut summary.record).await?;
     if summary.record.server.is_none() && connection.is_standalone() {
         summary.record.server = connection.server_version();
@@ -86,6 +74,31 @@ pub async fn back_up_account(
     staging.finish(target)?;
     summary.elapsed = began.elapsed();
     Ok(summary)
+}
+
+impl AccountRun<'_> {
+    /// Backs up the selected streams, and makes their backups fit together.
+    pub(super) async fn save_all(&mut self) -> Result<()> {
+        let selection = self.selection;
+        for group in selection.groups_of(true) {
+            self.save(group).await;
+        }
+        self.complete_queues().await?;
+        for group in selection.groups_of(false) {
+            self.save(group).await;
+        }
+        self.align_copies().await;
+        Ok(())
+    }
+
+    /// Fails if all streams have failed.
+    pub(super) fn finish(mut self) -> Result<AccountSummary> {
+        self.summary.kept.sort_unstable();
+        match self.first_failure {
+            Some(error) if self.summary.record.saved().next().is_none() => Err(error),
+            Some(_) | None => Ok(self.summary),
+        }
+    }
 }
 
 /// Creates the record with the name patterns and the streams that an earlier run saved.
@@ -123,7 +136,7 @@ fn begin_record(
             for name in AccountFiles::open(&staging.path)?.streams {
                 let files = BackupFiles::open(&staging.path.join(&name))?;
                 let manifest = files.manifest.as_ref();
-                let saved = manifest.map(|sealed| saved_record(sealed, files.missing()));
+                let saved = manifest.map(|sealed| StreamRecord::saved(sealed, files.missing()));
                 record.streams.extend(saved.map(|saved| (name, saved)));
             }
         }
@@ -132,7 +145,7 @@ fn begin_record(
 }
 
 /// Adds the streams that were not backed up, and compares the record with the current state of the account.
-async fn complete_record(
+pub(super) async fn complete_record(
     connection: &Connection,
     options: &AccountOptions,
     selection: &StreamSelection,

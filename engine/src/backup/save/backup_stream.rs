@@ -12,7 +12,7 @@ use time::format_description::well_known::Rfc3339;
 use super::message_export::export_messages;
 use super::preflight::{ConsumerGaps, SourceState, check_completeness, find_consumer_gaps};
 use super::receive::{ReceivedArchive, receive};
-use super::repair::{repair, repair_consumers};
+use super::repair::{Remarks, repair, repair_consumers};
 use super::retry::RetryState;
 use super::seal::{seal, summarize};
 use super::source_positions::fetch_source_positions;
@@ -124,15 +124,29 @@ async fn attempt(
     let removed_meanwhile = check_completeness(connection, stream, &received).await?;
     drop(link);
     let snapshot = (&mut received, removed_meanwhile);
-    let mut remarks = repair(connection, &before, snapshot, staging.path()).await?;
-    let gaps = if retry.options.snapshot.no_consumers {
+    let remarks = repair(connection, &before, snapshot, staging.path()).await?;
+    let snapshot = (received, removed_meanwhile, remarks);
+    let has_consumers = !retry.options.snapshot.no_consumers;
+    finish(connection, &mut before, snapshot, has_consumers, staging).await
+}
+
+/// Completes the consumers of an archive, seals the backup, and renames it to its target.
+pub(super) async fn finish(
+    connection: &Connection,
+    before: &mut SourceState,
+    (mut received, removed_meanwhile, mut remarks): (ReceivedArchive, u64, Remarks),
+    has_consumers: bool,
+    staging: Staging,
+) -> Result<Scan> {
+    let stream = &before.info.name().to_owned();
+    let gaps = if !has_consumers {
         ConsumerGaps::default()
     } else {
-        let saved = (&mut before, &mut received);
+        let saved = (&mut *before, &mut received);
         repair_consumers(connection, saved, staging.path(), &mut remarks).await?;
         let names = connection.consumer_names(stream).await;
         let names = names.map_err(BackupError::request("listing the consumers"))?;
-        find_consumer_gaps(&before, &names, &received.scan)
+        find_consumer_gaps(before, &names, &received.scan)
     };
 
     let manifest = Manifest {
@@ -141,9 +155,9 @@ async fn attempt(
         missing_consumers: gaps.missing,
         removed_meanwhile,
         stream_created: before.info.created.clone(),
-        without_consumers: retry.options.snapshot.no_consumers,
+        without_consumers: !has_consumers,
         method: received.method,
-        server: before.server,
+        server: before.server.clone(),
         taken_at: now(),
         ..Manifest::default()
     };

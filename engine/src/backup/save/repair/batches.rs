@@ -8,8 +8,8 @@ use super::merge::Repair;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::save::preflight::fetch_info;
 use crate::jetstream::RequestError;
-use lifeboat_archive::Sequences;
 use lifeboat_archive::model::Retention;
+use lifeboat_archive::{Message, Sequences};
 
 /// How often the messages that were published meanwhile are read, if keys are replaced before they are.
 const MAX_ROUNDS: usize = 40;
@@ -18,6 +18,12 @@ const POSITION: &str = "Nats-Batch-Sequence";
 
 pub(super) fn has_batches(config: &Map<String, Value>) -> bool {
     config.get("allow_atomic") == Some(&Value::Bool(true))
+}
+
+/// Returns the position of a message in its batch, unless it is the last one or in none.
+pub(super) fn position_in_open_batch(message: &Message<'_>) -> Option<u64> {
+    let position = message.header(POSITION)?.parse().ok();
+    position.filter(|_| message.header("Nats-Batch-Commit").is_none())
 }
 
 impl Repair<'_> {
@@ -89,8 +95,8 @@ impl Repair<'_> {
     /// Returns the position of a kept message in its batch, unless it is the last one or in none. This reads the archive.
     async fn open_position(&self, sequence: u64) -> Result<Option<u64>> {
         let position = self.fold(None, move |position, message| {
-            if message.sequence == sequence && message.header("Nats-Batch-Commit").is_none() {
-                *position = message.header(POSITION).and_then(|text| text.parse().ok());
+            if message.sequence == sequence {
+                *position = position_in_open_batch(message);
             }
             Ok(())
         });

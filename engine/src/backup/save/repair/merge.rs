@@ -1,7 +1,7 @@
 //! An archive under repair: which of its messages and of the added ones are kept, and how the result is written.
 
 use std::collections::HashMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use serde_json::{Map, Value};
 use tracing::debug;
@@ -13,7 +13,9 @@ use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::save::receive::ReceivedArchive;
 use lifeboat_archive::model::count;
-use lifeboat_archive::offline::{BackupFiles, Metadata, RewriteOptions, RewriteSource};
+use lifeboat_archive::offline::{
+    BackupFiles, BackupMethod, Metadata, RewriteOptions, RewriteSource,
+};
 use lifeboat_archive::{
     Archive, Consumer, Message, MessageTotals, Scan, Sequences, VisitResult, VisitStop,
 };
@@ -239,41 +241,54 @@ impl<'a> Repair<'a> {
         for consumer in &mut scan.consumers {
             forget_removed(consumer, &self.kept);
         }
-        let files = BackupFiles {
-            archive: Some(self.merged()),
-            metadata: Some(Metadata {
-                config: self.config.clone(),
-                state: received.state.clone(),
-            }),
-            ..BackupFiles::default()
-        };
-        let options = RewriteOptions {
-            format: scan.format,
-            rename: None,
-            config: None,
-            file_storage: false,
-        };
-        let path = directory.join("repaired.s2");
-        let target = path.clone();
-        let write = move || -> Result<_> {
-            let source = RewriteSource::new(&files, scan, &options, None)?;
-            let written = source.write_file(options.format, &target, None)?;
-            Ok((written, source.state))
-        };
-        let ((scan, sha256, bytes), state) = run_blocking(write).await??;
-        let invalid = |error: serde_json::Error| BackupError::io("writing", &path)(error.into());
-        let state = serde_json::to_value(state).map_err(invalid)?;
-        Ok(ReceivedArchive {
-            decoded_state: serde_json::from_value(state.clone()).map_err(invalid)?,
-            config: received.config.clone(),
-            method: received.method,
-            path,
-            bytes,
-            sha256,
-            scan,
-            state,
-        })
+        let (described, path) = (
+            (&received.config, &received.state),
+            directory.join("repaired.s2"),
+        );
+        rewrite((self.merged(), scan), described, received.method, path).await
     }
+}
+
+/// Writes the messages and consumers of a scan to a new file, with the configuration and state that the server reported.
+pub(super) async fn rewrite(
+    (archive, scan): (Archive, Scan),
+    (config, state): (&Value, &Value),
+    method: BackupMethod,
+    path: PathBuf,
+) -> Result<ReceivedArchive> {
+    let files = BackupFiles {
+        archive: Some(archive),
+        metadata: Some(Metadata {
+            config: config.as_object().cloned().unwrap_or_default(),
+            state: state.clone(),
+        }),
+        ..BackupFiles::default()
+    };
+    let options = RewriteOptions {
+        format: scan.format,
+        rename: None,
+        config: None,
+        file_storage: false,
+    };
+    let target = path.clone();
+    let write = move || -> Result<_> {
+        let source = RewriteSource::new(&files, scan, &options, None)?;
+        let written = source.write_file(options.format, &target, None)?;
+        Ok((written, source.state))
+    };
+    let ((scan, sha256, bytes), state) = run_blocking(write).await??;
+    let invalid = |error: serde_json::Error| BackupError::io("writing", &path)(error.into());
+    let state = serde_json::to_value(state).map_err(invalid)?;
+    Ok(ReceivedArchive {
+        decoded_state: serde_json::from_value(state.clone()).map_err(invalid)?,
+        config: config.clone(),
+        method,
+        path,
+        bytes,
+        sha256,
+        scan,
+        state,
+    })
 }
 
 /// Removes the deliveries of messages that are not kept, as the server does when it removes a message.

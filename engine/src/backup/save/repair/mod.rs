@@ -6,6 +6,7 @@
 mod additions;
 mod batches;
 mod consumers;
+mod increment;
 mod keys;
 mod lacking_subjects;
 mod merge;
@@ -28,6 +29,7 @@ use tail::SnapshotStart;
 
 pub(super) use additions::Additions;
 pub(super) use consumers::repair_consumers;
+pub(super) use increment::{read_increment, write_increment};
 pub(super) use merge::Repair;
 pub(super) use tail::{Tail, follow_together};
 

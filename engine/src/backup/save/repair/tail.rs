@@ -42,6 +42,8 @@ pub(crate) struct Tail {
     rounds: VecDeque<Round>,
     /// Whether the last lists are known to have every job.
     is_proven: bool,
+    /// The only sequences of the archive that can still have a message, if they are known.
+    known: Option<Sequences>,
 }
 
 /// What is known about the start of a snapshot.
@@ -56,6 +58,8 @@ pub(super) struct SnapshotStart<'a> {
 struct Round {
     /// The sequences that had a message, and possibly others.
     listed: Sequences,
+    /// Whether it has no others.
+    is_exact: bool,
     /// Whether all listed messages were read.
     is_complete: bool,
     /// Whether messages came and went since the previous round.
@@ -70,7 +74,29 @@ impl Tail {
             removed: Sequences::default(),
             rounds: VecDeque::new(),
             is_proven: false,
+            known: None,
         }
+    }
+
+    /// Spares the server the list of deleted sequences while it removes only the oldest messages.
+    pub(super) fn knowing(self, known: Sequences) -> Self {
+        let known = Some(known);
+        Self { known, ..self }
+    }
+
+    /// Whether the last list has only sequences with a message.
+    pub(super) fn is_exact(&self) -> bool {
+        self.rounds.back().is_some_and(|round| round.is_exact)
+    }
+
+    /// Returns the last list and its last sequence, if all its messages were read.
+    pub(super) fn instant(&self) -> Option<(Sequences, u64)> {
+        (self.is_complete(1)).then(|| (self.listed(1), self.last_sequence))
+    }
+
+    /// Returns the sequences that a queue had while it was followed, if no job is missing in them.
+    pub(crate) fn proven_sequences(&self) -> Option<Sequences> {
+        self.is_proven.then(|| self.listed(WINDOW))
     }
 
     /// Whether the stream has received no message since its archive ended.
@@ -78,8 +104,9 @@ impl Tail {
         self.last_sequence == self.archived
     }
 
-    async fn read_round(&mut self, additions: &mut Additions<'_>) -> Result<()> {
-        let listing = list(additions).await?;
+    pub(super) async fn read_round(&mut self, additions: &mut Additions<'_>) -> Result<()> {
+        let known = self.known.as_ref().map(|known| (known, self.archived));
+        let listing = list(additions, known).await?;
         if listing.last_sequence < self.last_sequence {
             return Err(BackupError::StreamDeleted(additions.stream.clone()));
         }
@@ -95,6 +122,7 @@ impl Tail {
             self.rounds.pop_front();
         }
         self.rounds.push_back(Round {
+            is_exact: listing.is_exact,
             is_complete: found.len() == unread.len(),
             has_gaps: !new.is_subset(&found),
             listed: listing.sequences,
@@ -124,9 +152,16 @@ impl Tail {
     }
 }
 
-async fn list(additions: &Additions<'_>) -> Result<SequenceListing> {
+async fn list(
+    additions: &Additions<'_>,
+    known: Option<(&Sequences, u64)>,
+) -> Result<SequenceListing> {
     let listing = until(ELECTED_WITHIN, || async {
-        match additions.connection.list_sequences(&additions.stream).await {
+        match additions
+            .connection
+            .list_sequences(&additions.stream, known)
+            .await
+        {
             Ok(None) => Probe::Pending(String::new()),
             Ok(Some(listing)) => Probe::Ready(Ok(listing)),
             Err(error) => Probe::Ready(Err(additions.failed()(error))),

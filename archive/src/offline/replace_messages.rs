@@ -1,0 +1,100 @@
+//! Writes a backup again with other messages: without those that an earlier backup has, or with them.
+
+use std::fs::File;
+use std::io::BufWriter;
+use std::path::Path;
+
+use time::OffsetDateTime;
+
+use super::assessment::assess;
+use super::backup_files::BackupFiles;
+use super::consumers::SavedConsumer;
+use super::digest::DigestWriter;
+use super::error::{OfflineError, Result};
+use super::manifest::Manifest;
+use super::resumption::{Resumption, describe_repeated_deliveries};
+use super::rewrite_source::{RewriteOptions, RewriteSource};
+use super::staging::Staging;
+use crate::{Archive, ArchiveFormat, BackupLayout, Level, Scan, Sequences, time_text};
+
+/// Writes a backup with the configuration, the consumers and the last sequence of a sealed one, and the `live` messages of
+/// another archive. The same arguments give the same files. The result is not read again.
+///
+/// # Errors
+/// Fails if the target exists, or a source is damaged or not sealed. The target is not created then.
+pub fn replace_messages(
+    backup: &BackupFiles,
+    (messages, live): (&Archive, &Sequences),
+    taken_at: OffsetDateTime,
+    target: &Path,
+) -> Result<Manifest> {
+    let original = backup.manifest.as_ref();
+    let original = original.ok_or_else(|| backup.not_a_backup())?;
+    let mut source = open_source(backup, messages, live)?;
+    source.made_at_ns = i64::try_from(taken_at.unix_timestamp_nanos()).unwrap_or(0);
+    let staging = Staging::create(target)?;
+    let path = BackupLayout::at(staging.path()).archive(source.scan.format);
+    let file = File::create_new(&path).map_err(OfflineError::io("creating", &path))?;
+    let output = DigestWriter::new(BufWriter::new(file));
+    let output = source.write(source.scan.format, output, &mut |_| {})?;
+    let (output, sha256, bytes) = output.finish();
+    let file = output.into_inner().map_err(|error| error.into_error());
+    (file.and_then(|file| file.sync_all())).map_err(OfflineError::io("writing", &path))?;
+    backup.source_positions()?.write(&staging)?;
+
+    let (mut notes, saved) = (backup.notes(), &backup.saved_consumers);
+    notes.retain(|note| !note.starts_with(Resumption::NOTE_PREFIX));
+    let mut saved_consumers_sha256 = None;
+    if !saved.is_empty() {
+        saved_consumers_sha256 = Some(SavedConsumer::write_all(saved, &staging)?);
+        let (scan, config) = (&source.scan, &source.meta.config);
+        notes.extend(describe_repeated_deliveries(messages, scan, config, saved)?);
+    }
+    let manifest = Manifest {
+        last_sequence: source.state.last_seq,
+        metadata_sha256: staging.write_metadata(&source.meta.config, &source.state)?,
+        saved_consumers_sha256,
+        missing_consumers: original.missing_consumers.clone(),
+        stream_created: original.stream_created.clone(),
+        without_consumers: original.without_consumers,
+        missing: original.missing.clone(),
+        server: original.server.clone(),
+        taken_at: time_text(Some(source.made_at_ns)),
+        ..Manifest::for_archive(&source.meta.name, &source.scan, bytes, sha256)
+    };
+    manifest.write(&staging, notes)?;
+    staging.commit(None)?;
+    Ok(manifest)
+}
+
+fn open_source(
+    backup: &BackupFiles,
+    messages: &Archive,
+    live: &Sequences,
+) -> Result<RewriteSource> {
+    let mut assessment = assess(backup, Level::Checksums, None)?;
+    assessment.defects.check()?;
+    // Every server restores a block archive, except for a stream with memory storage.
+    let storage = backup.config().and_then(|config| config.get("storage"));
+    let format = match storage.is_some_and(|storage| storage == "memory") {
+        true => ArchiveFormat::Message,
+        false => ArchiveFormat::Block,
+    };
+    let scan = Scan {
+        format,
+        live: live.clone(),
+        totals: None,
+        ..assessment.take_scan(backup)?
+    };
+    let files = BackupFiles {
+        archive: Some(messages.clone()),
+        ..backup.clone()
+    };
+    let options = RewriteOptions {
+        format,
+        rename: None,
+        config: None,
+        file_storage: false,
+    };
+    RewriteSource::new(&files, scan, &options, None)
+}

@@ -1,0 +1,137 @@
+//! Backs up what has changed in an account. The order and the repairs are those of a full backup, and so is the contract.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use time::OffsetDateTime;
+
+use super::account_order::StreamSelection;
+use super::account_run::{AccountRun, AccountSummary};
+use super::backup_account::complete_record;
+use super::backup_stream::now;
+use super::changes::baseline::{Baseline, Continuity};
+use super::changes::increments::{Capture, Increments};
+use crate::backup::account_progress::AccountProgress;
+use crate::backup::blocking::run_blocking;
+use crate::backup::error::{BackupError, Result};
+use crate::backup::options::AccountOptions;
+use crate::jetstream::Connection;
+use lifeboat_archive::Sequences;
+use lifeboat_archive::offline::{AccountRecord, BackupFiles, replace_messages, sha256};
+
+/// What has changed in an account.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Changes {
+    /// The streams of the account and their outcomes. Unchanged streams count as saved.
+    pub record: AccountRecord,
+    /// The streams that have changed, by name.
+    pub streams: BTreeMap<String, StreamChange>,
+}
+
+/// What has changed in a stream.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct StreamChange {
+    /// An ordinary backup with the configuration, the consumers and the added messages.
+    pub directory: PathBuf,
+    /// The messages that earlier backups lack. Their sequences are higher than those of the others.
+    pub added: Sequences,
+    /// The stream with this backup.
+    pub baseline: Baseline,
+    /// How the backup relates to the earlier ones.
+    pub continuity: Continuity,
+    /// Whether the server sent the whole stream.
+    pub is_snapshot: bool,
+    /// What the stream had and the backup does not have, in sentences.
+    pub missing: Vec<String>,
+}
+
+/// Backs up the streams that differ from their baseline, into an existing directory. It creates no consumer and changes
+/// nothing. `options.resume` is ignored.
+///
+/// # Errors
+/// If the streams cannot be listed, or all of them fail.
+pub async fn back_up_changes(
+    connection: &Connection,
+    (directory, baselines): (&Path, &BTreeMap<String, Baseline>),
+    options: &AccountOptions,
+    progress: &dyn AccountProgress,
+) -> Result<Changes> {
+    let had_streams = baselines.keys().any(|name| options.names.matches(name));
+    let selection = StreamSelection::fetch(connection, options, had_streams).await?;
+    progress.begin(selection.groups.iter().map(Vec::len).sum());
+    let amends_queues =
+        selection.groups_of(true).flatten().count() > 1 || selection.groups.len() > 1;
+    let increments = Increments::new(baselines, amends_queues);
+    let mut run = AccountRun {
+        connection,
+        options,
+        progress,
+        selection: &selection,
+        directory: directory.to_owned(),
+        is_new: true,
+        increments: Some(&increments),
+        summary: AccountSummary {
+            directory: directory.to_owned(),
+            record: AccountRecord::new(selection.counts, now()),
+            streams: BTreeMap::new(),
+            kept: Vec::new(),
+            elapsed: Duration::ZERO,
+        },
+        first_failure: None,
+    };
+    Box::pin(run.save_all()).await?;
+    let mut summary = run.finish()?;
+    complete_record(connection, options, &selection, &mut summary.record).await?;
+    summary.record.ended_at = now();
+    let mut streams = BTreeMap::new();
+    for (name, saved) in summary.streams {
+        let Some(capture) = increments.take(&name) else {
+            continue;
+        };
+        let previous = baselines.get(&name).cloned();
+        let compare = move || compare(saved.directory, capture, previous.as_ref());
+        streams.insert(name, run_blocking(compare).await??);
+    }
+    let record = summary.record;
+    Ok(Changes { record, streams })
+}
+
+/// Compares a backup with the earlier ones, and removes the messages that they have.
+fn compare(
+    mut directory: PathBuf,
+    capture: Capture,
+    previous: Option<&Baseline>,
+) -> Result<StreamChange> {
+    let (backup, mut baseline) = (BackupFiles::open(&directory)?, capture.baseline);
+    let continuity = baseline.complete(&backup, capture.retained.as_ref(), previous)?;
+    let mut added = baseline.live().clone();
+    if let (Some(previous), Continuity::Continued) = (previous, continuity) {
+        added -= previous.live();
+        if (backup.manifest.as_ref()).is_some_and(|manifest| manifest.messages > added.len()) {
+            // Names of streams have no dots, and this one is never too long.
+            let name = sha256(directory.as_os_str().as_encoded_bytes());
+            let target = directory.with_file_name(format!("{name}.new"));
+            let messages = backup.require_archive()?;
+            replace_messages(
+                &backup,
+                (messages, &added),
+                OffsetDateTime::now_utc(),
+                &target,
+            )?;
+            fs::remove_dir_all(&directory).map_err(BackupError::io("removing", &directory))?;
+            directory = target;
+        }
+    }
+    Ok(StreamChange {
+        directory,
+        added,
+        baseline,
+        continuity,
+        is_snapshot: capture.retained.is_none(),
+        missing: backup.missing(),
+    })
+}

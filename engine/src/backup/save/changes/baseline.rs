@@ -1,0 +1,164 @@
+//! What the earlier backups of a stream contain, and whether a later one continues them.
+//!
+//! The creation time of a stream is no identity: a wiped replica keeps it, and a restart can change it. The times of
+//! messages are.
+
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
+
+use crate::backup::error::Result;
+use crate::backup::save::preflight::SourceState;
+use lifeboat_archive::model::is_short_lived;
+use lifeboat_archive::offline::{BackupFiles, sha256};
+use lifeboat_archive::{Level, Sequences, sequences_as_text};
+
+/// What the backups of a stream contain. It has no subjects, headers or payloads. Repositories store its serialized form.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Baseline {
+    #[serde(with = "sequences_as_text")]
+    live: Sequences,
+    /// The last sequence of the stream before its messages were read.
+    last_sequence: u64,
+    /// The highest sequence that was saved, and the time of its message.
+    newest: Option<(u64, i64)>,
+    /// No message up to the cursor is younger.
+    latest_time_ns: i64,
+    created: Option<String>,
+    /// The digest of the configuration, the state and the consumers.
+    fingerprint: String,
+    #[serde(skip)]
+    needs_full_backup: bool,
+}
+
+/// How a backup relates to the earlier ones of its stream.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Continuity {
+    /// The backup has only the messages that the earlier ones lack.
+    Continued,
+    /// The backup has all messages, because there is no earlier one or that was requested.
+    Full,
+    /// The backup has all messages, because removed ones have returned, as after a restore.
+    Returned,
+    /// The backup has all messages, because the stream has lost its history: it was wiped, created again or restored.
+    Replaced,
+}
+
+impl Baseline {
+    /// Returns the sequences of the messages.
+    pub fn live(&self) -> &Sequences {
+        &self.live
+    }
+
+    /// Returns the highest sequence that the stream is known to have used.
+    pub fn cursor(&self) -> u64 {
+        self.last_sequence.max(self.live.max().unwrap_or(0))
+    }
+
+    /// Makes the next backup a full one.
+    pub fn request_full_backup(&mut self) {
+        self.needs_full_backup = true;
+    }
+
+    pub(super) fn may_continue(&self) -> bool {
+        !self.needs_full_backup
+    }
+
+    /// Describes a stream before its messages are read.
+    pub(super) fn of(before: &SourceState, without_consumers: bool) -> Self {
+        let infos = before.consumers.infos.iter();
+        let mut infos: Vec<_> = infos.filter(|info| !is_short_lived(&info.config)).collect();
+        infos.sort_by_key(|info| &info.name);
+        let consumers = infos.into_iter().map(|info| {
+            let positions = (info.delivered, info.ack_floor, info.num_ack_pending);
+            json!([info.name, info.config, positions])
+        });
+        let fields = ["messages", "bytes", "first_seq", "last_seq", "last_ts"];
+        let described = json!([
+            before.info.config,
+            fields.map(|field| &before.state[field]),
+            consumers.collect::<Vec<_>>(),
+            before.consumers.unresponsive,
+            without_consumers,
+        ]);
+        let last_time = before.state["last_ts"].as_str().unwrap_or_default();
+        let last_time = OffsetDateTime::parse(last_time, &Rfc3339).ok();
+        let last_time = last_time.and_then(|time| time.unix_timestamp_nanos().try_into().ok());
+        Self {
+            last_sequence: before.info.state.last_seq,
+            latest_time_ns: last_time.unwrap_or(0),
+            created: before.info.created.clone(),
+            fingerprint: sha256(described.to_string().as_bytes()),
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn has_same_state(&self, other: &Self) -> bool {
+        self.fingerprint == other.fingerprint
+    }
+
+    /// Whether a stored message shows that its stream has another history.
+    pub(super) fn is_contradicted_by(&self, sequence: u64, time_ns: i64) -> bool {
+        let is_known = sequence <= self.last_sequence || self.live.contains(sequence);
+        let differs = |(newest, time)| newest == sequence && time != time_ns;
+        (is_known && time_ns > self.latest_time_ns) || self.newest.is_some_and(differs)
+    }
+
+    /// Adds the messages of a backup. `retained` are those that an incremental one has left out.
+    pub(crate) fn complete(
+        &mut self,
+        backup: &BackupFiles,
+        retained: Option<&Sequences>,
+        previous: Option<&Self>,
+    ) -> Result<Continuity> {
+        let mut contradicting = Sequences::default();
+        let archive = backup.require_archive()?;
+        let scan = archive.scan_with(Level::Checksums, &mut |message| {
+            let (sequence, time_ns) = (message.sequence, message.time_ns);
+            self.newest = self.newest.max(Some((sequence, time_ns)));
+            self.latest_time_ns = self.latest_time_ns.max(time_ns);
+            if previous.is_some_and(|previous| previous.is_contradicted_by(sequence, time_ns)) {
+                contradicting.insert(sequence);
+            }
+        })?;
+        scan.defects.check()?;
+        self.last_sequence = self.last_sequence.min(scan.indexed_sequence);
+        self.live = scan.live;
+        let Some(previous) = previous else {
+            return Ok(Continuity::Full);
+        };
+        let continuity = match retained {
+            Some(retained) => {
+                self.live |= retained;
+                Continuity::Continued
+            }
+            None => self.compare(previous, &contradicting),
+        };
+        // Without a common message, only the creation time shows another stream.
+        let is_unrelated = self.live.is_disjoint(&previous.live) && !previous.live.is_empty();
+        if is_unrelated && self.created != previous.created {
+            return Ok(Continuity::Replaced);
+        }
+        if continuity == Continuity::Continued {
+            self.newest = self.newest.max(previous.newest);
+            self.latest_time_ns = self.latest_time_ns.max(previous.latest_time_ns);
+        }
+        Ok(continuity)
+    }
+
+    /// Compares a full backup with the earlier ones.
+    fn compare(&self, previous: &Self, contradicting: &Sequences) -> Continuity {
+        let first_new = (&self.live - &previous.live).min().unwrap_or(u64::MAX);
+        if self.cursor() < previous.cursor() || !contradicting.is_disjoint(&self.live) {
+            Continuity::Replaced
+        } else if first_new <= previous.last_sequence {
+            Continuity::Returned
+        } else if first_new <= previous.cursor() || previous.needs_full_backup {
+            Continuity::Full
+        } else {
+            Continuity::Continued
+        }
+    }
+}

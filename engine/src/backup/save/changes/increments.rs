@@ -1,0 +1,286 @@
+//! Saves the new messages of a stream as an ordinary backup, without a snapshot. It is the stream at one instant, apart from
+//! the messages that earlier backups have.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+use lifeboat_wait::pause_for;
+
+use super::baseline::Baseline;
+use crate::backup::Progress;
+use crate::backup::error::{BackupError, Result};
+use crate::backup::options::BackupOptions;
+use crate::backup::save::backup_stream::{finish, now};
+use crate::backup::save::preflight::SourceState;
+use crate::backup::save::repair::{Additions, Remarks, is_queue, read_increment, write_increment};
+use crate::backup::save::retry::RetryState;
+use crate::backup::save::seal::summarize;
+use crate::backup::save::source_positions::fetch_source_positions;
+use crate::backup::summary::BackupSummary;
+use crate::jetstream::{Connection, ConsumerInfo, ConsumerList, RequestError, StreamInfo};
+use lifeboat_archive::Sequences;
+use lifeboat_archive::offline::{Manifest, SourcePositions, Staging};
+
+/// Up to this many new messages and bytes, no snapshot is cheaper for the server.
+const SMALL_BACKLOG: (u64, u64) = (10_000, 16 << 20);
+/// The most messages that are read one by one. Each takes memory.
+const MAX_BACKLOG: u64 = 500_000;
+/// A single message costs the server as much as this many in a snapshot (measured).
+const MESSAGE_COST: u64 = 10;
+/// The number of earlier messages that are requested until one still exists.
+const MAX_WITNESSES: usize = 16;
+/// The time in which a new leader applies its log.
+const APPLY_TIME: Duration = Duration::from_secs(2);
+
+/// The earlier backups of an account's streams, and what this run has found out about each.
+pub(crate) struct Increments<'a> {
+    baselines: &'a BTreeMap<String, Baseline>,
+    /// Whether the backups of queues can get more messages later in the run.
+    amends_queues: bool,
+    captures: Mutex<BTreeMap<String, Capture>>,
+}
+
+pub(crate) struct Capture {
+    /// The stream before its messages were read.
+    pub(crate) baseline: Baseline,
+    seen_at: String,
+    /// The messages that the backup leaves out, unless it is a snapshot.
+    pub(crate) retained: Option<Sequences>,
+    /// The stream, if it is unchanged and has no backup in this run.
+    unchanged: Option<Box<Source>>,
+}
+
+struct Source {
+    before: SourceState,
+    positions: SourcePositions,
+    has_consumers: bool,
+}
+
+pub(crate) enum Attempt {
+    Unchanged,
+    Saved(Box<BackupSummary>),
+    NeedsSnapshot,
+}
+
+impl<'a> Increments<'a> {
+    pub(crate) fn new(baselines: &'a BTreeMap<String, Baseline>, amends_queues: bool) -> Self {
+        Self {
+            baselines,
+            amends_queues,
+            captures: Mutex::default(),
+        }
+    }
+
+    fn with_captures<T>(&self, work: impl FnOnce(&mut BTreeMap<String, Capture>) -> T) -> T {
+        work(&mut self.captures.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    pub(crate) fn take(&self, stream: &str) -> Option<Capture> {
+        self.with_captures(|captures| captures.remove(stream))
+    }
+
+    /// Describes the whole stream. `saved` is its backup in this run.
+    pub(crate) fn manifest(&self, stream: &str, saved: Option<Manifest>) -> Option<Manifest> {
+        self.with_captures(|captures| {
+            let capture = captures.get(stream)?;
+            let mut manifest = saved.or_else(|| {
+                Some(Manifest {
+                    stream: stream.to_owned(),
+                    last_sequence: capture.unchanged.as_ref()?.before.info.state.last_seq,
+                    taken_at: capture.seen_at.clone(),
+                    ..Manifest::default()
+                })
+            })?;
+            if let Some(retained) = &capture.retained {
+                manifest.messages += retained.len();
+                manifest.first_sequence = retained.min().unwrap_or(manifest.first_sequence);
+            }
+            Some(manifest)
+        })
+    }
+
+    /// Forgets the earlier messages of a queue that it no longer has.
+    pub(crate) fn retain(&self, stream: &str, listed: &Sequences) {
+        self.with_captures(|captures| {
+            let capture = captures.get_mut(stream);
+            if let Some(retained) = capture.and_then(|capture| capture.retained.as_mut()) {
+                *retained &= listed;
+            }
+        });
+    }
+
+    /// Writes the backup of an unchanged stream, so that it can be amended.
+    pub(crate) async fn write_unchanged(
+        &self,
+        connection: &Connection,
+        stream: &str,
+        target: &Path,
+    ) -> Result<Option<BackupSummary>> {
+        let source = self.with_captures(|captures| captures.get_mut(stream)?.unchanged.take());
+        let Some(source) = source else {
+            return Ok(None);
+        };
+        let (staging, last) = (Staging::create(target)?, source.before.info.state.last_seq);
+        let additions = Additions::new(connection, stream, staging.path());
+        let increment = (additions, Sequences::default(), last);
+        seal_increment(connection, *source, increment, staging, target)
+            .await
+            .map(Some)
+    }
+
+    /// Saves the changes of a stream. The `earlier` consumers are restored at these positions.
+    pub(crate) async fn save(
+        &self,
+        connection: &Connection,
+        (stream, earlier): (&str, &[ConsumerInfo]),
+        (target, options): (&Path, BackupOptions),
+        progress: &dyn Progress,
+    ) -> Result<Attempt> {
+        let (began, mut retry) = (Instant::now(), RetryState::new(options));
+        loop {
+            retry.attempts += 1;
+            let attempt = self.attempt(connection, (stream, earlier), (target, options));
+            match attempt.await {
+                Ok(Attempt::Saved(mut summary)) => {
+                    (summary.attempts, summary.elapsed) = (retry.attempts, began.elapsed());
+                    return Ok(Attempt::Saved(summary));
+                }
+                Err(
+                    BackupError::StreamDeleted(_)
+                    | BackupError::Request {
+                        source: RequestError::PublishDenied(_),
+                        ..
+                    },
+                ) => return Ok(Attempt::NeedsSnapshot),
+                Err(error) if error.is_transient() => {
+                    pause_for(retry.pause_after(error, connection, stream, progress)?).await;
+                }
+                other => return other,
+            }
+        }
+    }
+
+    async fn attempt(
+        &self,
+        connection: &Connection,
+        (stream, earlier): (&str, &[ConsumerInfo]),
+        (target, options): (&Path, BackupOptions),
+    ) -> Result<Attempt> {
+        let previous = self.baselines.get(stream);
+        let mut before = SourceState::fetch(connection, stream).await?;
+        let cursor = previous.map_or(0, Baseline::cursor);
+        if before.info.state.last_seq < cursor && !before.info.followers().is_empty() {
+            pause_for(APPLY_TIME).await;
+            before = SourceState::fetch(connection, stream).await?;
+        }
+        before.use_positions(earlier);
+        let has_consumers = !options.snapshot.no_consumers;
+        if !has_consumers {
+            before.consumers = ConsumerList::default();
+        }
+        let baseline = Baseline::of(&before, !has_consumers);
+        let record = |retained, unchanged| {
+            let capture = Capture {
+                baseline: baseline.clone(),
+                seen_at: now(),
+                retained,
+                unchanged,
+            };
+            self.with_captures(|captures| drop(captures.insert(stream.to_owned(), capture)));
+        };
+        record(None, None);
+        let Some(previous) = previous.filter(|previous| previous.may_continue()) else {
+            return Ok(Attempt::NeedsSnapshot);
+        };
+        let is_unchanged = baseline.has_same_state(previous);
+        if !is_unchanged && self.needs_snapshot(&before.info, cursor) {
+            return Ok(Attempt::NeedsSnapshot);
+        }
+        let source = Source {
+            positions: fetch_source_positions(connection, &before.info).await?,
+            before,
+            has_consumers,
+        };
+        if is_unchanged {
+            record(Some(previous.live().clone()), Some(Box::new(source)));
+            return Ok(Attempt::Unchanged);
+        }
+        let staging = Staging::create(target)?;
+        let mut additions = Additions::new(connection, stream, staging.path());
+        let read = read_increment(&mut additions, &source.before.info, previous.live(), cursor);
+        let Some((listed, last)) = read.await? else {
+            return Ok(Attempt::NeedsSnapshot);
+        };
+        let mut retained = listed.clone();
+        retained.remove_range(cursor.saturating_add(1)..);
+        if !has_history(connection, stream, previous, &retained).await? {
+            return Ok(Attempt::NeedsSnapshot);
+        }
+        let increment = (additions, listed - &retained, last);
+        let summary = seal_increment(connection, source, increment, staging, target).await?;
+        record(Some(retained), None);
+        Ok(Attempt::Saved(Box::new(summary)))
+    }
+
+    fn needs_snapshot(&self, info: &StreamInfo, cursor: u64) -> bool {
+        let state = &info.state;
+        let Some(backlog) = state.last_seq.checked_sub(cursor) else {
+            return true;
+        };
+        let backlog = backlog.min(state.messages);
+        let bytes = backlog.saturating_mul(state.bytes / state.messages.max(1));
+        let is_small = backlog <= SMALL_BACKLOG.0 && bytes <= SMALL_BACKLOG.1;
+        let is_costly = backlog > MAX_BACKLOG || backlog * MESSAGE_COST > state.messages;
+        // An amended queue has the jobs of several instants. Only with all of them can it be kept within its limits.
+        let limit = |field: &str| info.config[field].as_u64().filter(|limit| *limit > 0);
+        let is_half_full = |field, used| limit(field).is_some_and(|limit| used > limit / 2);
+        let may_overflow = self.amends_queues
+            && info.config.as_object().is_some_and(is_queue)
+            && (limit("max_msgs_per_subject").is_some()
+                || is_half_full("max_msgs", state.messages)
+                || is_half_full("max_bytes", state.bytes));
+        (is_costly && !is_small) || may_overflow
+    }
+}
+
+/// Whether the `retained` messages of a stream are those that its earlier backups have.
+async fn has_history(
+    connection: &Connection,
+    stream: &str,
+    previous: &Baseline,
+    retained: &Sequences,
+) -> Result<bool> {
+    if !retained.is_subset(previous.live()) {
+        return Ok(false);
+    }
+    let witnesses: Vec<u64> = retained.iter().rev().take(MAX_WITNESSES).collect();
+    for &sequence in &witnesses {
+        let message = connection.message_at(stream, sequence).await;
+        if let Some(message) = message.map_err(BackupError::request(format!("reading {stream}")))? {
+            return Ok(!previous.is_contradicted_by(sequence, message.time_ns));
+        }
+    }
+    Ok(witnesses.len() as u64 == retained.len())
+}
+
+async fn seal_increment(
+    connection: &Connection,
+    mut source: Source,
+    (additions, added, last): (Additions<'_>, Sequences, u64),
+    staging: Staging,
+    target: &Path,
+) -> Result<BackupSummary> {
+    source.positions.write(&staging)?;
+    let written = write_increment(additions, &source.before, (added, last), staging.path());
+    let snapshot = (written.await?, 0, Remarks::default());
+    let finished = finish(
+        connection,
+        &mut source.before,
+        snapshot,
+        source.has_consumers,
+        staging,
+    );
+    summarize(target, Box::pin(finished).await?)
+}

@@ -1,0 +1,4 @@
+//! Backups of what has changed since earlier ones.
+
+pub(crate) mod baseline;
+pub(super) mod increments;

@@ -1,0 +1,91 @@
+//! Reads the messages that a stream has received since an earlier backup, and writes them as an archive.
+
+use std::path::Path;
+
+use serde_json::{Map, Value};
+
+use super::additions::Additions;
+use super::batches::{has_batches, position_in_open_batch};
+use super::merge::rewrite;
+use super::tail::Tail;
+use crate::backup::error::Result;
+use crate::backup::save::preflight::{SourceState, saved_consumer};
+use crate::backup::save::receive::ReceivedArchive;
+use crate::jetstream::StreamInfo;
+use lifeboat_archive::offline::{BackupMethod, SaveReason};
+use lifeboat_archive::{
+    Archive, ArchiveFormat, MessageArchiveWriter, Scan, Sequences, StreamState,
+};
+
+/// How often a stream is listed until none of its new messages was gone before it was read. The keys of a busy bucket are
+/// replaced that fast in every round, but workers take their time.
+const ROUNDS: usize = 3;
+const ROUNDS_OF_QUEUES: usize = 20;
+
+/// Reads the messages after `cursor`. Returns all sequences that the stream had at one instant and its last one, or `None`
+/// if there was no such instant at which all could be read. `known` are those that it had earlier.
+pub(crate) async fn read_increment(
+    additions: &mut Additions<'_>,
+    info: &StreamInfo,
+    known: &Sequences,
+    cursor: u64,
+) -> Result<Option<(Sequences, u64)>> {
+    let config = info.config.as_object().cloned().unwrap_or_default();
+    let rounds = match super::is_queue(&config) {
+        true => ROUNDS_OF_QUEUES,
+        false => ROUNDS,
+    };
+    let mut tail = Tail::after(cursor).knowing(known.clone());
+    for _ in 0..rounds {
+        tail.read_round(additions).await?;
+        if !tail.is_exact() || !additions.saved.missing().is_empty() {
+            break;
+        }
+        if let Some((listed, last)) = tail.instant()
+            && !(listed.contains(last) && is_in_open_batch(additions, &config, last).await?)
+        {
+            return Ok(Some((listed, last)));
+        }
+    }
+    Ok(None)
+}
+
+async fn is_in_open_batch(
+    additions: &Additions<'_>,
+    config: &Map<String, Value>,
+    sequence: u64,
+) -> Result<bool> {
+    if !has_batches(config) {
+        return Ok(false);
+    }
+    let message = additions.connection.message_at(&additions.stream, sequence);
+    let message = message.await.map_err(additions.failed())?;
+    Ok(message.is_none_or(|message| position_in_open_batch(&(&message).into()).is_some()))
+}
+
+/// Writes the `added` messages to an archive that ends at the `last` sequence.
+pub(crate) async fn write_increment(
+    additions: Additions<'_>,
+    before: &SourceState,
+    (added, last): (Sequences, u64),
+    directory: &Path,
+) -> Result<ReceivedArchive> {
+    let empty = MessageArchiveWriter::begin(Vec::new(), &StreamState::default(), &[], 0)?;
+    let mut archive = Archive::in_memory(empty.finish()?);
+    if let Some(supplement) = additions.saved.supplement {
+        archive = archive.with_supplement(supplement);
+    }
+    let consumers = before.consumers.infos.iter();
+    let consumers = consumers.map(|info| saved_consumer(info, SaveReason::NotInArchive));
+    let scan = Scan {
+        format: ArchiveFormat::Message,
+        live: added,
+        last_sequence: last,
+        indexed_sequence: last,
+        consumers: consumers.map(|saved| saved.to_consumer(last)).collect(),
+        ..Scan::default()
+    };
+    let described = (&before.info.config, &before.state);
+    let path = directory.join(lifeboat_archive::RECEIVED_FILE);
+    rewrite((archive, scan), described, BackupMethod::Snapshot, path).await
+}
