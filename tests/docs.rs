@@ -18,6 +18,7 @@ pub(crate) fn documents() -> Vec<PathBuf> {
         "harness/README.md",
         "archive/README.md",
         "engine/README.md",
+        "repository/README.md",
         "examples/*",
         "examples/*/README.md",
     ];

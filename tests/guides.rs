@@ -191,6 +191,42 @@ fn operators_guide_works() {
 }
 
 #[test]
+fn repositories_guide_works() {
+    let user = User::new();
+    user.start_lab("--nodes 1 --stream ORDERS:1 --rate 50");
+    let guide = read("docs/repositories.md");
+    user.follow(&guide);
+    user.follow_command("lifeboat backup account --repo /backups/repo --metrics repo.prom");
+    let metrics = fs::read_to_string(user.path("repo.prom")).unwrap();
+    let names = guide.split(|c: char| !c.is_ascii_lowercase() && c != '_');
+    for name in names.filter(|name| name.starts_with("lifeboat_repository_")) {
+        assert!(
+            metrics.contains(&format!("\n{name}{{")),
+            "{name}\n{metrics}"
+        );
+    }
+}
+
+#[test]
+fn services_of_the_examples_have_valid_commands() {
+    use clap::Parser as _;
+    let unit = read("examples/lifeboat-backup.service").replace("\\\n", " ");
+    let command = unit
+        .lines()
+        .find_map(|line| line.strip_prefix("ExecStart="));
+    lifeboat::cli::Cli::try_parse_from(command.unwrap().split_whitespace()).unwrap();
+    let example = read("examples/kubernetes-continuous-backup.yaml");
+    let containers: Vec<_> = example.split("args:\n").skip(1).collect();
+    assert_eq!(containers.len(), 2);
+    for container in containers {
+        let arguments = container
+            .lines()
+            .map_while(|line| line.trim().strip_prefix("- "));
+        lifeboat::cli::Cli::try_parse_from(["lifeboat"].into_iter().chain(arguments)).unwrap();
+    }
+}
+
+#[test]
 fn kubernetes_example_works() {
     let user = User::new();
     user.start_production();

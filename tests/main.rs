@@ -34,6 +34,7 @@ mod machine;
 mod matrix;
 mod properties;
 mod recoveries;
+mod repository;
 mod restore_test;
 mod runbooks;
 mod salvage;

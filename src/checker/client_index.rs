@@ -16,6 +16,8 @@ pub(crate) struct ClientIndex<'a> {
     pub(super) backups: Vec<(&'a str, &'a [(String, u64)])>,
     /// By consumer.
     pub(super) returned: BTreeMap<&'a str, Vec<ReturnedJob<'a>>>,
+    /// The purges of a stream with sources, by the id of each message.
+    pub(super) purged: BTreeMap<&'a str, EventNumber>,
     mirrored_headers: BTreeMap<&'a str, Digest>,
 }
 
@@ -52,6 +54,10 @@ impl<'a> ClientIndex<'a> {
                 self.mirrored_headers.insert(id, *headers);
             }
             ClientEvent::BackupRead { backup, messages } => self.backups.push((backup, messages)),
+            ClientEvent::CopiesPurged { ids } => self
+                .purged
+                .extend(ids.iter().map(|id| (id.as_str(), event))),
+            ClientEvent::PointExported { .. } => {}
             ClientEvent::JobReturned {
                 consumer,
                 id,

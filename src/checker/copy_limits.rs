@@ -40,7 +40,7 @@ impl<'c, 'a> CopyLimits<'c, 'a> {
         }
     }
 
-    /// Whether the configuration of the stream explains why it does not store a message of the upstream.
+    /// Whether the configuration of the stream, or a purge, explains why it does not store a message of the upstream.
     pub(super) fn explain(&self, message: &AckedMessage<'_>) -> bool {
         let check = self.check;
         let Some(sent) = self.upstream.sent.get(message.id) else {
@@ -48,7 +48,8 @@ impl<'c, 'a> CopyLimits<'c, 'a> {
         };
         let read = check.replicas.values().map(|replica| replica.read_at_us);
         let subjects = check.subjects_here(self.upstream.name, sent.subject);
-        check.is_expired(message, read.max().unwrap_or_default())
+        check.stream.clients.purged.contains_key(message.id)
+            || check.is_expired(message, read.max().unwrap_or_default())
             || subjects.iter().any(|subject| {
                 self.exceeds_stream_limits(message, subject)
                     || self.exceeds_subject_limit(message, subject)

@@ -3,7 +3,7 @@
 
 use super::index::{AckedMessage, Backup, EventNumber, HistoryIndex, Restore, StreamIndex};
 use super::stream_check::StreamCheck;
-use crate::history::LossScope;
+use crate::history::{Event, LossScope};
 
 /// The expected state of an acknowledged message at the end of a drill.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -61,13 +61,34 @@ impl StreamCheck<'_> {
             }
             None => state,
             Some(_) if state == ExpectedState::Lost => state,
+            Some(deletion) if self.must_undo_deletion(deletion) => state,
             Some(deletion) if self.can_undo_deletion(deletion) => ExpectedState::Any,
             Some(_) => ExpectedState::Deleted,
         }
     }
 
+    /// Whether the last restore undoes a deletion, because its point is from before all steps that delete.
+    fn must_undo_deletion(&self, deletion: EventNumber) -> bool {
+        let stream = self.stream;
+        let restore = stream
+            .restores
+            .last()
+            .filter(|restore| restore.end.is_some() && deletion < restore.start);
+        let point = restore.and_then(|restore| stream.backup_of(restore));
+        let Some(point) = point.filter(|backup| backup.complete_before.is_some()) else {
+            return false;
+        };
+        let purges = stream.purges.iter().map(|(event, _)| *event);
+        let first = purges
+            .chain(stream.deletions.iter().map(|(event, _)| *event))
+            .min();
+        let mut earlier = self.index.events[..first.unwrap_or(0)].iter();
+        let step = earlier.rposition(|timed| matches!(timed.event, Event::StepStarted { .. }));
+        step > Some(point.event) && stream.uncertain_deletions.is_empty()
+    }
+
     /// Whether a later restore, disk rollback or power failure can bring deleted messages back.
-    fn can_undo_deletion(&self, deletion: EventNumber) -> bool {
+    pub(super) fn can_undo_deletion(&self, deletion: EventNumber) -> bool {
         let rollback = self.index.rollback.map(|(event, _)| event);
         let undone_by = [self.stream.restore_start(), rollback];
         let mut events = undone_by.into_iter().flatten();
@@ -139,7 +160,8 @@ impl StreamCheck<'_> {
         let fault_end = fault.and_then(|fault| fault.end_event);
         let original_end = fault_end.map_or(old_stream_end, |end| end.min(old_stream_end));
         let is_in_backup = message.sequence <= backup.last_sequence;
-        if is_in_backup && message.acked_event < original_end {
+        let is_due = (backup.complete_before).is_some_and(|event| message.acked_event < event);
+        if (is_in_backup || is_due) && message.acked_event < original_end {
             ExpectedState::Stored
         } else if last.outside.is_some() {
             // The backup of another program may have more than it must.

@@ -105,7 +105,10 @@ impl<'a> HistoryIndex<'a> {
             }
             Event::DiskRollbackStarted { copy, .. } => self.rollback = Some((number, copy)),
             Event::Disk { nodes, what } => self.power.add(self.events, number, nodes, *what),
-            Event::Client { stream, what } => self.stream(stream).clients.add(number, what),
+            Event::Client { stream, what } => {
+                let events = self.events;
+                self.stream(stream).add_client_event(events, number, what);
+            }
             Event::App { app, what } => self.apps.add(number, at_us, app, what),
             Event::Account { fact } => self.add_account_fact(number, fact),
             other => self.add_message_event(number, at_us, other),
@@ -198,6 +201,7 @@ impl<'a> HistoryIndex<'a> {
             } => {
                 let event = Backup {
                     event: number,
+                    complete_before: None,
                     last_sequence: *last_sequence,
                     consumers,
                 };

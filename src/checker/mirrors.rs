@@ -41,6 +41,34 @@ impl<'a> StreamCheck<'a> {
         let stored = self.stream.stored_ids();
         self.compare_with_upstreams(&stored, report);
         self.check_delivered_are_stored(&stored, report);
+        self.check_purged(&stored, report);
+    }
+
+    /// Checks that purged messages were not copied again.
+    fn check_purged(&self, stored: &BTreeSet<&str>, report: &mut CheckReport) {
+        let stream = self.stream;
+        let is_confirmed = |event| {
+            stream.purges.iter().any(|(purge, _)| *purge > event)
+                && stream.uncertain_deletions.is_empty()
+        };
+        let is_final = |event| {
+            is_confirmed(event)
+                && stream.delete_event < Some(event)
+                && !self.can_undo_deletion(event)
+        };
+        let purged = stream.clients.purged.iter();
+        let returned: Vec<_> = purged
+            .filter(|(id, event)| stored.contains(**id) && is_final(**event))
+            .collect();
+        if let Some((id, _)) = returned.first() {
+            report.metrics.unexpected += returned.len() as u64;
+            let messages = count(returned.len() as u64, "message");
+            let text = format!(
+                "stream {}: it stores {messages} that a step purged ({id})",
+                stream.name
+            );
+            report.fail(FindingKind::Unexpected, text);
+        }
     }
 
     fn upstreams(&self) -> impl Iterator<Item = &'a StreamIndex<'a>> {
@@ -194,7 +222,9 @@ impl<'a> StreamCheck<'a> {
         let delivered: BTreeMap<&str, u64> = deliveries
             .map(|delivery| (delivery.message.id.as_str(), delivery.message.sequence))
             .collect();
-        let lost = delivered.iter().filter(|(id, _)| !stored.contains(**id));
+        let lost = delivered
+            .iter()
+            .filter(|(id, _)| !stored.contains(**id) && !stream.clients.purged.contains_key(**id));
         let mut lost: Vec<_> = lost.collect();
         if self.stream_rules.retention.removes_messages() {
             // Without an acknowledgement, the age of a message and its place in the upstream are unknown.

@@ -25,6 +25,7 @@ mod message_loss;
 mod mirrors;
 mod object_store;
 mod outside;
+mod points;
 mod power;
 mod record;
 mod recovery;

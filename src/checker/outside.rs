@@ -51,6 +51,7 @@ impl<'a> HistoryIndex<'a> {
                 let stream = self.stream(name);
                 let last = (stream.acknowledged.iter()).rfind(|one| one.acked_event < event);
                 let saved = Backup {
+                    complete_before: None,
                     event,
                     last_sequence: last_sequence.unwrap_or(last.map_or(0, |one| one.sequence)),
                     consumers: &[],

@@ -55,6 +55,8 @@ pub(crate) struct Delivery<'a> {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Backup<'a> {
     pub(crate) event: EventNumber,
+    /// It must have what was acknowledged before this event, whatever its last sequence is.
+    pub(crate) complete_before: Option<EventNumber>,
     pub(crate) last_sequence: u64,
     pub(crate) consumers: &'a [ConsumerPosition],
 }

@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::history::{AckOutcome, BucketObject, BucketValue, PubAck, PublishOutcome, STANDBY};
+use crate::history::{
+    AckOutcome, BucketObject, BucketValue, ClientEvent, PubAck, PublishOutcome, STANDBY,
+};
 use crate::model::TestResult;
 use lifeboat_archive::model::{
     ConsumerPosition, Digest, Fingerprint, Retention, RetentionPolicy, SequencePair,
@@ -906,6 +908,53 @@ fn a_purge_does_not_explain_the_loss_of_later_messages() {
     assert_eq!((report.metrics.removed, report.metrics.lost), (3, 1));
 }
 
+/// Checks the restore of a point from after four messages. It claims to have `saved` of them, and `change` removes others.
+fn check_point(saved: usize, is_purged: bool, change: Change) -> Vec<FindingKind> {
+    let mut history = HistoryBuilder::new();
+    history.publish(1..=4).event(Event::WorkloadStarted);
+    let point = history.events.len() as u64;
+    history.event(Event::WorkloadStarted).fault().publish(5..=6);
+    if is_purged {
+        history.purge(7);
+    }
+    history.stream.truncate(saved);
+    let ago = (history.backup(saved as u64).events.len() as u64 - point) * 1_000_000;
+    let (backup, began_us_ago, ended_us_ago) = (String::from("b"), Some(ago), ago);
+    let what = ClientEvent::PointExported {
+        backup,
+        began_us_ago,
+        ended_us_ago,
+    };
+    history
+        .event(Event::Client {
+            stream: S.into(),
+            what,
+        })
+        .restore(saved);
+    history.event(Event::RestoreFinished {
+        stream: S.into(),
+        backup: "b".into(),
+    });
+    let mut events = history.publish(20..=22).end(&[change]);
+    events.iter_mut().for_each(|timed| timed.at_us *= 1_000_000);
+    kinds(&check(&rules(LossScope::AfterBackup, 1), &events))
+}
+
+#[test]
+fn a_point_must_have_what_was_acknowledged_before_it_and_undo_later_purges() {
+    for is_purged in [false, true] {
+        assert_eq!(check_point(4, is_purged, unchanged), []);
+        assert_eq!(
+            check_point(3, is_purged, unchanged),
+            [FindingKind::LostMiddle]
+        );
+        assert_eq!(
+            check_point(4, is_purged, |stored| drop(stored.drain(..2))),
+            [FindingKind::LostPrefix]
+        );
+    }
+}
+
 #[test]
 fn a_restore_may_bring_purged_messages_back() {
     for change in [unchanged as Change, |messages| drop(messages.drain(..2))] {
@@ -1228,6 +1277,33 @@ fn add_replica(events: &mut Vec<TimedEvent>, stream: &str, stored: Vec<Fingerpri
 
 fn mirror() -> StreamSource {
     StreamSource::Mirror(S.into())
+}
+
+#[test]
+fn a_stream_with_sources_lacks_exactly_what_was_purged() {
+    let kinds_from = |first: usize| {
+        let mut history = HistoryBuilder::new();
+        let what = ClientEvent::CopiesPurged {
+            ids: ["m1", "m2"].map(String::from).into(),
+        };
+        history.publish(1..=9).event(Event::Client {
+            stream: M.into(),
+            what,
+        });
+        history.event(Event::StreamPurged {
+            stream: M.into(),
+            below: 3,
+        });
+        let (stored, mut events) = (history.stream[first..].to_vec(), history.end(&[unchanged]));
+        add_replica(&mut events, M, stored);
+        kinds(&check(
+            &mirror_rules(StreamSource::Sources(vec![S.into()])),
+            &events,
+        ))
+    };
+    assert_eq!(kinds_from(2), []);
+    assert_eq!(kinds_from(1), [FindingKind::Unexpected]);
+    assert_eq!(kinds_from(3), [FindingKind::MirrorBehind]);
 }
 
 #[test]

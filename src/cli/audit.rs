@@ -3,13 +3,13 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::Args;
 use clap::builder::PossibleValuesParser;
+use clap::{ArgGroup, Args};
 
 use super::{Connect, EXIT_CODES, Names, Output};
 
 #[derive(Debug, Args)]
-#[command(after_help = EXIT_CODES)]
+#[command(after_help = EXIT_CODES, group = ArgGroup::new("sources").args(["backups", "repo"]).multiple(true))]
 pub(crate) struct Audit {
     /// Directory with backups of this account; can be repeated
     ///
@@ -17,11 +17,16 @@ pub(crate) struct Audit {
     /// newest undamaged backup of each stream that has a manifest.
     #[arg(long, value_name = "DIR")]
     pub backups: Vec<PathBuf>,
+    /// Repository with backups of this account; can be repeated
+    ///
+    /// The audit uses the newest point, and checks that its objects exist. `repo verify` reads them.
+    #[arg(long, value_name = "LOCATION")]
+    pub repo: Vec<String>,
     /// Maximum age of a fresh backup, such as 26h [default: any age]
     #[arg(
         long,
         value_name = "TIME",
-        requires = "backups",
+        requires = "sources",
         value_parser = humantime::parse_duration
     )]
     pub max_age: Option<Duration>,

@@ -11,6 +11,7 @@ mod merge;
 mod notes;
 mod offline;
 mod online;
+mod repo;
 mod report;
 mod restore_test;
 mod shared;
@@ -37,6 +38,7 @@ pub(crate) use online::{
     Backup, BackupAccount, BackupArgs, BackupStream, Restore, RestoreAccount, RestoreArgs,
     RestoreStream,
 };
+pub(crate) use repo::{FromRepo, Repo, RepoExport, RepoList, RepoPrune, RepoVerify, ToRepo};
 pub(crate) use report::Report;
 pub(crate) use restore_test::{RestoreTest, RestoreTestArgs};
 pub(crate) use shared::{Names, Output, OverrideArgs, Reports, RuntimeArgs, ServerArgs, TableArgs};
@@ -137,6 +139,11 @@ pub(crate) enum Command {
     /// Restore backups, or test whether they can be restored
     #[command(subcommand)]
     Restore(Restore),
+    /// List, verify, export and prune the restore points of a repository
+    ///
+    /// `backup account --repo LOCATION` adds points, and `restore account --repo LOCATION` restores one.
+    #[command(subcommand)]
+    Repo(Box<Repo>),
     /// Report what an account would lose if a node failed now
     ///
     /// Findings are streams with one replica, replicas that are behind, and missing or old backups. Nothing on a server

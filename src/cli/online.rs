@@ -8,18 +8,18 @@ use clap::{Args, Subcommand};
 use lifeboat_archive::model::{SizeUnits, parse_size};
 
 use super::restore_test::CHECKS;
-use super::{Connect, EXIT_CODES, Names, Output, OverrideArgs, RestoreTest};
+use super::{Connect, EXIT_CODES, FromRepo, Names, Output, OverrideArgs, RestoreTest, ToRepo};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Backup {
-    /// Back up a stream to a directory, in the layout of the nats CLI
+    /// Back up a stream to a directory in the layout of the nats CLI, or to a repository
     ///
     /// The directory is created when the backup is complete: verified, compared with the stream, and synced to
     /// disk. Clients can publish and consume during the backup: keys, objects and jobs that they replace are
     /// read after the snapshot.
     #[command(after_help = EXIT_CODES)]
     Stream(Box<BackupStream>),
-    /// Back up all streams of an account, each to its own directory
+    /// Back up all streams of an account, each to its own directory, or to a repository
     ///
     /// If streams or durable consumers could not be saved, they are listed and the exit code is 12. --resume
     /// continues an interrupted or incomplete backup.
@@ -32,9 +32,12 @@ pub(crate) struct BackupStream {
     /// Name of the stream
     pub stream: String,
     /// New directory; it may exist if it is empty
-    pub directory: PathBuf,
+    #[arg(required_unless_present = "repo")]
+    pub directory: Option<PathBuf>,
     #[command(flatten)]
     pub backup: BackupArgs,
+    #[command(flatten)]
+    pub to: ToRepo,
     #[command(flatten)]
     pub connect: Connect,
     #[command(flatten)]
@@ -44,17 +47,20 @@ pub(crate) struct BackupStream {
 #[derive(Debug, Args)]
 pub(crate) struct BackupAccount {
     /// New directory; it may exist if it is empty
-    pub directory: PathBuf,
+    #[arg(required_unless_present = "repo")]
+    pub directory: Option<PathBuf>,
     #[command(flatten)]
     pub names: Names,
     /// Number of streams to back up in parallel, if the link is fast enough
     #[arg(long, short, default_value_t = 4, value_parser = clap::value_parser!(u8).range(1..=64))]
     pub jobs: u8,
     /// Continue an interrupted or incomplete backup
-    #[arg(long)]
+    #[arg(long, conflicts_with = "repo")]
     pub resume: bool,
     #[command(flatten)]
     pub backup: BackupArgs,
+    #[command(flatten)]
+    pub to: ToRepo,
     #[command(flatten)]
     pub connect: Connect,
     #[command(flatten)]
@@ -111,7 +117,7 @@ pub(crate) enum Restore {
 
 #[derive(Debug, Args)]
 pub(crate) struct RestoreStream {
-    /// Directory of the backup, or its archive file
+    /// Directory of the backup, or its archive file; with --repo, the name of the stream
     pub directory: PathBuf,
     /// New name of the stream; its subjects stay the same
     #[arg(long, value_name = "NAME")]
@@ -122,6 +128,8 @@ pub(crate) struct RestoreStream {
     #[command(flatten)]
     pub restore: RestoreArgs,
     #[command(flatten)]
+    pub source: FromRepo,
+    #[command(flatten)]
     pub connect: Connect,
     #[command(flatten)]
     pub output: Output,
@@ -130,7 +138,8 @@ pub(crate) struct RestoreStream {
 #[derive(Debug, Args)]
 pub(crate) struct RestoreAccount {
     /// Directory of the backup
-    pub directory: PathBuf,
+    #[arg(required_unless_present = "repo", conflicts_with = "repo")]
+    pub directory: Option<PathBuf>,
     #[command(flatten)]
     pub names: Names,
     /// Number of streams to prepare and compare in parallel; they are sent one at a time
@@ -141,6 +150,8 @@ pub(crate) struct RestoreAccount {
     pub all_or_nothing: bool,
     #[command(flatten)]
     pub restore: RestoreArgs,
+    #[command(flatten)]
+    pub source: FromRepo,
     #[command(flatten)]
     pub connect: Connect,
     #[command(flatten)]
@@ -166,7 +177,7 @@ pub(crate) struct RestoreArgs {
         value_parser = PossibleValuesParser::new(["fail", "skip", "replace"])
     )]
     pub if_exists: String,
-    /// Directory for the replaced stream [default: a new one next to the backup]
+    /// Directory for the replaced stream [default: a new one next to the backup; with --repo, in the current directory]
     #[arg(long, value_name = "DIR")]
     pub keep_old: Option<PathBuf>,
     #[command(flatten)]

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::Args;
 
-use super::{Connect, Names, Output, OverrideArgs, Reports, RuntimeArgs};
+use super::{Connect, FromRepo, Names, Output, OverrideArgs, Reports, RuntimeArgs};
 
 pub(super) const CHECKS: &str = "\
 Checks:
@@ -32,13 +32,13 @@ Exit codes:
 #[derive(Debug, Args)]
 pub(crate) struct RestoreTest {
     /// Directory of a stream or account backup, or an archive
-    #[arg(required_unless_present = "live", conflicts_with = "live")]
+    #[arg(required_unless_present_any = ["live", "repo"], conflicts_with_all = ["live", "repo"])]
     pub backup: Option<PathBuf>,
     /// Back up the live system first: one stream, or the whole account
     ///
     /// The live system is only read. The backup is removed if all checks pass, unless --keep is set. The result
     /// includes the number of messages that were published since: the smallest loss that backups can reach.
-    #[arg(long, value_name = "STREAM", num_args = 0..=1)]
+    #[arg(long, value_name = "STREAM", num_args = 0..=1, conflicts_with = "repo")]
     pub live: Option<Option<String>>,
     #[command(flatten)]
     pub names: Names,
@@ -47,6 +47,8 @@ pub(crate) struct RestoreTest {
     pub keep: Option<PathBuf>,
     #[command(flatten)]
     pub test: RestoreTestArgs,
+    #[command(flatten)]
+    pub source: FromRepo,
     #[command(flatten)]
     pub connect: Connect,
     #[command(flatten)]

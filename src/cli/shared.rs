@@ -15,7 +15,7 @@ pub struct Names {
     pub exclude: Vec<glob::Pattern>,
 }
 
-fn pattern(text: &str) -> Result<glob::Pattern, String> {
+pub(super) fn pattern(text: &str) -> Result<glob::Pattern, String> {
     glob::Pattern::new(text).map_err(|error| error.msg.to_owned())
 }
 

@@ -1,5 +1,6 @@
 //! `audit`: reports what an account would lose if a node failed.
 
+use lifeboat_repository::{Moment, Repository, RepositoryError};
 use time::OffsetDateTime;
 
 use super::offline::run_with_progress;
@@ -13,7 +14,8 @@ use crate::report::{AuditView, audit_as_metrics, audit_json, audit_text};
 use crate::ui::TransferProgress;
 use lifeboat_archive::model::NameFilter;
 use lifeboat_engine::audit::{
-    Backups, Facts, Finding, Rules, Severity, check, find_backups, observe,
+    Backup, Backups, Facts, Finding, Kind, RejectedBackup, Rules, Severity, check, find_backups,
+    observe,
 };
 use lifeboat_engine::backup::Progress as _;
 use lifeboat_engine::jetstream::Connection;
@@ -73,16 +75,89 @@ pub(super) async fn run(options: Audit) -> Outcome {
 }
 
 async fn read_backups(options: &Audit, names: &NameFilter) -> Result<Option<Backups>, Failure> {
-    if options.backups.is_empty() {
+    if options.backups.is_empty() && options.repo.is_empty() {
         return Ok(None);
     }
-    let (directories, names) = (options.backups.clone(), names.clone());
+    let (directories, selected) = (options.backups.clone(), names.clone());
     let backups = run_with_progress(
         "reading backups",
         options.output.no_progress,
-        move |on_read| find_backups(&directories, &names, Some(&on_read)),
+        move |on_read| find_backups(&directories, &selected, Some(&on_read)),
     );
-    Ok(Some(backups.await?))
+    let mut backups = backups.await?;
+    for location in &options.repo {
+        Box::pin(add_repository(&mut backups, location, names)).await?;
+    }
+    Ok(Some(backups))
+}
+
+/// Adds the streams of the newest point, unless another backup is newer.
+async fn add_repository(
+    backups: &mut Backups,
+    location: &str,
+    names: &NameFilter,
+) -> Result<(), Failure> {
+    let repository = Repository::open(location).await?;
+    let catalog = repository.catalog().await?;
+    let mut reject = |stream, reason| {
+        let (path, kind) = (location.into(), Kind::BackupUnusable);
+        backups.rejected.push(RejectedBackup {
+            path,
+            stream,
+            kind,
+            reason,
+        });
+    };
+    let point = match catalog.choose(Some(Moment::Latest), names).await {
+        Err(error @ (RepositoryError::Damaged { .. } | RepositoryError::InvalidInput(_))) => {
+            reject(None, error.to_string());
+            return Ok(());
+        }
+        point => point?,
+    };
+    for incident in catalog
+        .incidents()
+        .await?
+        .into_iter()
+        .filter(|one| names.matches(&one.stream))
+    {
+        reject(
+            Some(incident.stream.clone()),
+            format!("a restore needs --at, because {incident}"),
+        );
+    }
+    for (name, stream) in repository
+        .streams(&point)
+        .await?
+        .into_iter()
+        .filter(|(name, _)| names.matches(name))
+    {
+        let stream = match stream {
+            Ok(stream) => stream,
+            Err(error) => {
+                reject(Some(name), error.to_string());
+                continue;
+            }
+        };
+        let missing = stream
+            .is_incomplete
+            .then(|| String::from("it lacks messages or consumers"));
+        let backup = Backup {
+            path: location.into(),
+            taken_at: stream.at,
+            messages: stream.messages,
+            last_sequence: stream.last_sequence,
+            missing: missing.into_iter().collect(),
+        };
+        if backups
+            .newest
+            .get(&name)
+            .is_none_or(|other| other.taken_at < backup.taken_at)
+        {
+            backups.newest.insert(name, backup);
+        }
+    }
+    Ok(())
 }
 
 /// Findings take precedence over checks that got no response.

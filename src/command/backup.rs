@@ -1,5 +1,6 @@
 //! `backup stream`: backs up a stream to a directory.
 
+use std::path::Path;
 use std::sync::Arc;
 
 use bytesize::ByteSize;
@@ -7,12 +8,13 @@ use serde_json::{Value, json};
 
 use super::interrupt::supervise;
 use super::output::{print_result, report_missing, report_notes, start_output};
-use super::{Outcome, connect};
+use super::repo_source::only_stream;
+use super::{Outcome, connect, repo_backup};
 use crate::cli::{BackupArgs, BackupStream};
 use crate::compat::backup_output::BACKUP_STREAM;
 use crate::ui::TransferProgress;
 use lifeboat_archive::model::count;
-use lifeboat_engine::backup::{BackupOptions, BackupSummary, back_up_stream};
+use lifeboat_engine::backup::{AccountOptions, BackupOptions, BackupSummary, back_up_stream};
 use lifeboat_engine::jetstream::SnapshotOptions;
 
 pub(super) async fn run(options: BackupStream) -> Outcome {
@@ -22,7 +24,7 @@ pub(super) async fn run(options: BackupStream) -> Outcome {
     let backup = back_up_stream(
         &connection,
         &options.stream,
-        &options.directory,
+        options.directory.as_deref().unwrap_or(Path::new("")),
         backup_options(&options.backup),
         progress.clone(),
     );
@@ -36,6 +38,21 @@ pub(super) async fn run(options: BackupStream) -> Outcome {
     )?;
     report_notes(&summary.notes);
     Ok(report_missing(&summary.missing))
+}
+
+pub(super) async fn to_repo(options: BackupStream) -> Outcome {
+    let account = AccountOptions {
+        names: only_stream(&options.stream)?,
+        jobs: 1,
+        resume: false,
+        stream: backup_options(&options.backup),
+    };
+    Box::pin(repo_backup::run(
+        &options.to,
+        account,
+        (&options.connect, &options.output),
+    ))
+    .await
 }
 
 pub(super) fn backup_options(args: &BackupArgs) -> BackupOptions {

@@ -7,7 +7,7 @@ use super::interrupt::supervise;
 use super::output::{
     add_counts, print_result, report_missing, report_notes, start_output, with_notes,
 };
-use super::{Outcome, backup, connect, interruption};
+use super::{Outcome, backup, connect, interruption, repo_backup};
 use crate::cli::BackupAccount;
 use crate::compat::backup_output::BACKUP_ACCOUNT;
 use crate::ui::{self, AccountBars};
@@ -16,16 +16,23 @@ use lifeboat_archive::offline::{StreamRecord, read_notes, resumable_path};
 use lifeboat_engine::backup::{AccountOptions, AccountSummary, BackupError, back_up_account};
 
 pub(super) async fn run(options: BackupAccount) -> Outcome {
-    let can_draw = start_output(&options.output);
-    let connection = connect::open(&options.connect).await?;
     let account = AccountOptions {
         names: (&options.names).into(),
         jobs: usize::from(options.jobs),
         resume: options.resume,
         stream: backup::backup_options(&options.backup),
     };
+    let Some(directory) = &options.directory else {
+        return Box::pin(repo_backup::run(
+            &options.to,
+            account,
+            (&options.connect, &options.output),
+        ))
+        .await;
+    };
+    let can_draw = start_output(&options.output);
+    let connection = connect::open(&options.connect).await?;
     let bars = AccountBars::new(can_draw);
-    let directory = &options.directory;
     let backup = back_up_account(&connection, directory, &account, &bars);
     let summary = tokio::select! {
         summary = supervise(&connection, backup) => summary,

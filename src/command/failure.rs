@@ -4,6 +4,7 @@ use std::fmt;
 use std::io;
 
 use lifeboat_harness::{BinaryError, Error as HarnessError};
+use lifeboat_repository::RepositoryError;
 use tokio::task::JoinError;
 
 use crate::compat::drill_data::format::NewerFormat;
@@ -171,6 +172,21 @@ impl From<OfflineError> for Failure {
             OfflineError::Archive(ArchiveError::Unsupported { .. }) => Exit::Unsupported,
             OfflineError::WrittenDiffers { .. } => Exit::Failed,
             OfflineError::Archive(_) | OfflineError::Io { .. } => Exit::Unexpected,
+        };
+        Self::new(exit, error)
+    }
+}
+
+impl From<RepositoryError> for Failure {
+    fn from(error: RepositoryError) -> Self {
+        let exit = match &error {
+            RepositoryError::InvalidInput(_) => Exit::Usage,
+            RepositoryError::Refused(_) | RepositoryError::Conflict(_) => Exit::Refused,
+            RepositoryError::Damaged { .. } => Exit::Damaged,
+            RepositoryError::Unsupported { .. } => Exit::Unsupported,
+            RepositoryError::Store { .. } => Exit::NotReady,
+            RepositoryError::Backup(error) => exit_of_backup(error),
+            _ => Exit::Unexpected,
         };
         Self::new(exit, error)
     }

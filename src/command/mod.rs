@@ -30,6 +30,9 @@ mod negative_control;
 mod offline;
 mod output;
 mod partition_file;
+mod repo;
+mod repo_backup;
+mod repo_source;
 mod report;
 mod report_files;
 mod restore;
@@ -88,7 +91,7 @@ async fn run_command(cli: Cli) -> Exit {
         ui::enable_verbose();
     }
     file_mode::make_private(&command);
-    let names_salvage = !matches!(command, Command::Salvage(_) | Command::Backup(_));
+    let names_salvage = can_salvage(&command);
     let outcome = match command {
         Command::Drill(Drill::Run(options)) => Box::pin(drill_run::run(options)).await,
         Command::Drill(Drill::Explore(options)) => Box::pin(drill_explore::run(options)).await,
@@ -98,7 +101,11 @@ async fn run_command(cli: Cli) -> Exit {
         Command::Servers(Servers::Fetch { versions }) => {
             unless_interrupted(servers::fetch(&versions)).await
         }
+        Command::Backup(Backup::Stream(options)) if options.to.repo.is_some() => {
+            backup::to_repo(*options).await
+        }
         Command::Backup(Backup::Stream(options)) => unless_interrupted(backup::run(*options)).await,
+        Command::Repo(command) => Box::pin(unless_interrupted(repo::run(*command))).await,
         Command::Restore(Restore::Test(options)) => {
             unless_interrupted(restore_test::run(*options)).await
         }
@@ -135,6 +142,21 @@ async fn run_command(cli: Cli) -> Exit {
             failure.exit
         }
     }
+}
+
+/// Whether a salvage may help if the command finds damage.
+fn can_salvage(command: &Command) -> bool {
+    if let Command::Restore(restore) = command {
+        return match restore {
+            Restore::Stream(options) => options.source.repo.is_none(),
+            Restore::Account(options) => options.source.repo.is_none(),
+            Restore::Test(options) => options.source.repo.is_none(),
+        };
+    }
+    !matches!(
+        command,
+        Command::Salvage(_) | Command::Backup(_) | Command::Repo(_)
+    )
 }
 
 /// Runs something until it is interrupted. Dropping it stops its servers and removes its files.

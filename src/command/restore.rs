@@ -1,11 +1,13 @@
 //! `restore stream`: restores a backup to a server.
 
 use bytesize::ByteSize;
+use futures_util::FutureExt as _;
 use serde_json::{Value, json};
 
 use super::interrupt::supervise;
 use super::offline::read_stream_config;
 use super::output::{print_result, report_missing, start_output};
+use super::repo_source::Source;
 use super::{Failure, Outcome, connect, interruption};
 use crate::cli::{OverrideArgs, RestoreArgs, RestoreStream};
 use crate::compat::backup_output::{RESTORE_STREAM, STREAM_PLAN};
@@ -22,12 +24,18 @@ pub(super) async fn run(options: RestoreStream) -> Outcome {
     let can_draw = start_output(&options.output);
     let config = read_stream_config(options.config.as_deref())?;
     // Signals count from here on, before the restore changes anything.
-    let stop = interruption();
+    let stop = interruption().shared();
     let connection = connect::open(&options.connect).await?;
     let mut restore_options = restore_options(&connection, &options.restore)?;
     restore_options.overrides.config = config;
     restore_options.overrides.rename = options.rename;
-    let directory = &options.directory;
+    let source = tokio::select! {
+        source = Source::of_stream(&options.directory, &options.source) => source?,
+        () = stop.clone() => return Err(BackupError::Interrupted.into()),
+    };
+    restore_options.keep_old = source.keep_old(&options.restore);
+    source.announce(options.restore.dry_run && !options.output.json)?;
+    let directory = &source.path;
     if options.restore.dry_run {
         let (_, plan) = tokio::select! {
             planned = plan_restore(&connection, directory, &restore_options) => planned?,
@@ -35,7 +43,7 @@ pub(super) async fn run(options: RestoreStream) -> Outcome {
         };
         print_result(
             options.output.json,
-            || STREAM_PLAN.add_to(plan_json(&plan)),
+            || source.add_to(STREAM_PLAN.add_to(plan_json(&plan))),
             || plan_text(&plan),
         )?;
         return Ok(plan_exit(&plan));
@@ -47,7 +55,7 @@ pub(super) async fn run(options: RestoreStream) -> Outcome {
     let summary = summary?;
     print_result(
         options.output.json,
-        || RESTORE_STREAM.add_to(summary_json(&summary)),
+        || source.add_to(RESTORE_STREAM.add_to(summary_json(&summary))),
         || summary_text(&summary),
     )?;
     if !summary.sealed {

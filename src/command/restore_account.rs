@@ -8,6 +8,7 @@ use serde_json::{Map, Value, json};
 
 use super::interrupt::supervise;
 use super::output::{add_counts, print_result, report_missing, start_output};
+use super::repo_source::Source;
 use super::restore::{self, plan_json, plan_text};
 use super::{Failure, Outcome, connect, exit_of_backup, interruption};
 use crate::cli::{Output, RestoreAccount};
@@ -25,18 +26,24 @@ pub(super) async fn run(options: RestoreAccount) -> Outcome {
     // Signals count from here on, before the restore changes anything.
     let stop = interruption().shared();
     let connection = connect::open(&options.connect).await?;
-    let account = AccountRestoreOptions {
+    let mut account = AccountRestoreOptions {
         stream: restore::restore_options(&connection, &options.restore)?,
         names: (&options.names).into(),
         jobs: usize::from(options.jobs),
         all_or_nothing: options.all_or_nothing,
     };
+    let source = tokio::select! {
+        source = Source::of_account(options.directory.as_deref(), &options.source, &account.names) => source?,
+        () = stop.clone() => return Err(BackupError::Interrupted.into()),
+    };
+    account.stream.keep_old = source.keep_old(&options.restore);
+    source.announce(options.restore.dry_run && !options.output.json)?;
     let plan = tokio::select! {
-        plan = plan_account(&connection, &options.directory, &account) => plan?,
+        plan = plan_account(&connection, &source.path, &account) => plan?,
         () = stop.clone() => return Err(BackupError::Interrupted.into()),
     };
     if options.restore.dry_run {
-        return dry_run(&plan, &account, &options.output);
+        return dry_run((&plan, &source), &account, &options.output).map(|exit| source.exit(exit));
     }
     let checked = plan.check(account.all_or_nothing);
     checked.map_err(|error| Failure::new(exit_of_refusal(&plan), error))?;
@@ -50,7 +57,7 @@ pub(super) async fn run(options: RestoreAccount) -> Outcome {
     let summary = summary?;
     print_result(
         options.output.json,
-        || RESTORE_ACCOUNT.add_to(summary_json(&summary)),
+        || source.add_to(RESTORE_ACCOUNT.add_to(summary_json(&summary))),
         || summary_text(&summary),
     )?;
     let mut missing = summary.missing.clone();
@@ -67,7 +74,7 @@ pub(super) async fn run(options: RestoreAccount) -> Outcome {
     }
     let failed = summary.failed.values().map(exit_of_backup);
     let exits = failed.chain([incomplete, exit_of_not_restorable(&summary.not_restorable)]);
-    Ok(worst_exit(exits))
+    Ok(source.exit(worst_exit(exits)))
 }
 
 /// Returns the exit code with the highest number.
@@ -94,7 +101,11 @@ fn exit_of_refusal(plan: &AccountPlan) -> Exit {
 }
 
 /// Prints the plan. Returns the exit code that the restore would have.
-fn dry_run(plan: &AccountPlan, options: &AccountRestoreOptions, output: &Output) -> Outcome {
+fn dry_run(
+    (plan, source): (&AccountPlan, &Source),
+    options: &AccountRestoreOptions,
+    output: &Output,
+) -> Outcome {
     let error = plan.check(options.all_or_nothing).err();
     let json = || {
         json!({
@@ -108,7 +119,7 @@ fn dry_run(plan: &AccountPlan, options: &AccountRestoreOptions, output: &Output)
     };
     print_result(
         output.json,
-        || ACCOUNT_PLAN.add_to(json()),
+        || source.add_to(ACCOUNT_PLAN.add_to(json())),
         || account_plan_text(plan),
     )?;
     if let Some(error) = error {

@@ -9,6 +9,7 @@ use semver::Version;
 use super::drill::find_server;
 use super::interrupt::supervise;
 use super::output::print_result;
+use super::repo_source::{Source, only_stream};
 use super::report_files::{ReportFiles, ReportTexts};
 use super::restore::overrides;
 use super::{Failure, Outcome, connect};
@@ -41,15 +42,16 @@ pub(super) async fn run(options: Options) -> Outcome {
     if options.output.json {
         ui::enable_json_events();
     }
-    if options.backup.is_none() && options.live.is_none() {
+    if options.backup.is_none() && options.live.is_none() && options.source.repo.is_none() {
         return Err(Failure::new(Exit::Usage, "name a backup, or add --live"));
     }
     let reports = ReportFiles::create(&options.test.reports)?;
-    let tested = match &options.backup {
-        Some(directory) => test_backup(directory, &options).await,
+    let name = (options.backup.clone()).or_else(|| options.source.repo.clone().map(PathBuf::from));
+    let tested = match &name {
+        Some(_) => Box::pin(test_backup(&options)).await,
         None => test_live(options.live.clone().flatten().as_deref(), &options).await,
     };
-    let name = options.backup.clone().unwrap_or_else(|| LIVE.into());
+    let name = name.unwrap_or_else(|| LIVE.into());
     match tested {
         Ok(test) => {
             let document = RESTORE_TEST.with_old_keys(&test)?;
@@ -83,9 +85,13 @@ pub(super) async fn run(options: Options) -> Outcome {
     }
 }
 
-async fn test_backup(directory: &Path, options: &Options) -> Result<RestoreTest, Failure> {
-    let backup = BackupInput::open(directory, &NameFilter::from(&options.names))
-        .map_err(|error| suggest_newest(directory, error))?;
+async fn test_backup(options: &Options) -> Result<RestoreTest, Failure> {
+    let names = NameFilter::from(&options.names);
+    let source = Source::of_account(options.backup.as_deref(), &options.source, &names).await?;
+    source.announce(false)?;
+    let directory = &source.path;
+    let backup =
+        BackupInput::open(directory, &names).map_err(|error| suggest_newest(directory, error))?;
     let settings = settings(
         &options.test,
         backup.server().cloned(),
@@ -95,7 +101,12 @@ async fn test_backup(directory: &Path, options: &Options) -> Result<RestoreTest,
     let progress = AccountBars::new(ui::can_draw(options.output.no_progress));
     let tested = run_restore_test(&backup, &settings, &progress).await;
     progress.clear();
-    Ok(tested?)
+    let mut test = tested?;
+    if let Some(location) = &options.source.repo {
+        test.backup = location.into();
+        test.write()?;
+    }
+    Ok(test)
 }
 
 async fn test_live(stream: Option<&str>, options: &Options) -> Result<RestoreTest, Failure> {
@@ -197,7 +208,7 @@ impl Drop for PartialBackup {
 }
 
 fn live_names(stream: Option<&str>, options: &Options) -> Result<NameFilter, Failure> {
-    let mut names = NameFilter::from(&options.names);
+    let names = NameFilter::from(&options.names);
     let Some(stream) = stream else {
         return Ok(names);
     };
@@ -205,11 +216,7 @@ fn live_names(stream: Option<&str>, options: &Options) -> Result<NameFilter, Fai
         let text = "--live STREAM can't be combined with --include or --exclude";
         return Err(Failure::new(Exit::Usage, text));
     }
-    let pattern = glob::Pattern::new(&glob::Pattern::escape(stream));
-    names
-        .include
-        .push(pattern.map_err(|error| Failure::new(Exit::Usage, error))?);
-    Ok(names)
+    only_stream(stream)
 }
 
 /// `made_by` is the server version of the backup, if it is known. `is_block` is its archive format.

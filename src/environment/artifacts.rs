@@ -75,6 +75,10 @@ impl Artifacts {
         self.root.join(format!("stacks-{node}.txt"))
     }
 
+    pub(crate) fn repository(&self) -> PathBuf {
+        self.root.join("repository")
+    }
+
     pub(crate) fn backup(&self, name: &str) -> PathBuf {
         self.root.join("backups").join(name)
     }
@@ -124,7 +128,7 @@ impl Artifacts {
         if !record.is_as_expected() {
             return Ok(());
         }
-        for name in ["stores", "backups", "copies", "work"] {
+        for name in ["stores", "backups", "repository", "copies", "work"] {
             let path = self.root.join(name);
             match fs::remove_dir_all(&path) {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => {

@@ -11,6 +11,7 @@ use super::apps::App;
 use super::artifacts::Artifacts;
 use super::background_transfers::Transfer;
 use super::clusters::Clusters;
+use super::continuous_backup::ContinuousBackup;
 use super::intent::Intent;
 use super::outside_state::Outside;
 use super::step_error::{Outcome, StepError, failed, not_run};
@@ -27,6 +28,7 @@ pub(crate) struct DrillContext<'a> {
     pub(crate) artifacts: &'a Artifacts,
     pub(crate) recorder: Recorder,
     pub(crate) publishers: Vec<Publisher>,
+    pub(crate) continuous: ContinuousBackup,
     pub(super) apps: OnceLock<Vec<App>>,
     pub(super) observation: tokio::sync::Mutex<Observation>,
     changes: AtomicU64,
@@ -87,6 +89,7 @@ impl<'a> DrillContext<'a> {
             artifacts,
             recorder,
             publishers,
+            continuous: ContinuousBackup::default(),
             apps: OnceLock::new(),
             observation: tokio::sync::Mutex::default(),
             changes: AtomicU64::new(0),
@@ -336,6 +339,7 @@ impl<'a> DrillContext<'a> {
 
     pub(crate) fn cancel_transfers(&self) {
         self.transfers().clear();
+        self.continuous.stop();
     }
 
     // Numbers, so that random content and corruptions differ

@@ -9,6 +9,7 @@ mod clusters;
 mod commands;
 mod config_check;
 mod context;
+mod continuous_backup;
 mod faults;
 mod initial_data;
 mod intent;

@@ -37,6 +37,20 @@ pub enum ClientEvent {
         /// Their ids and sequences.
         messages: Vec<(String, u64)>,
     },
+    /// The backup that was just recorded is an earlier point of a repository.
+    PointExported {
+        /// Name of the backup in the scenario.
+        backup: String,
+        /// Microseconds since the point began. Not set if it has the stream from an earlier point.
+        began_us_ago: Option<u64>,
+        /// Microseconds since the stream was last read for it.
+        ended_us_ago: u64,
+    },
+    /// A stream with sources is about to be purged. Its sequences are not those of the acknowledgements.
+    CopiesPurged {
+        /// The ids of the messages that the purge removes.
+        ids: Vec<String>,
+    },
     /// A worker is about to give up a job, which the server has to deliver again.
     JobReturned {
         /// Name of the consumer.

@@ -39,6 +39,10 @@ pub const GUARANTEES: &[Guarantee] = &[
         "consistent-backup",
         "During a backup, the configuration can't change and retention evicts nothing.",
     ),
+    guarantee(
+        "point-in-time",
+        "A continuous backup restores any of its points, with every message that was acknowledged before that point began.",
+    ),
     guarantee("progress", "Backups and restores report their progress."),
     guarantee(
         "restore-anywhere",

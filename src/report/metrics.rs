@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use lifeboat_repository::{Repository, Round};
 use prometheus_client::encoding::text::encode;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
@@ -279,6 +280,76 @@ fn add_findings(metrics: &mut Metrics, view: &AuditView<'_>) {
         ];
         set(&details, &labels, 1.0);
     }
+}
+
+/// What a backup to a repository has achieved so far.
+pub(crate) struct WriterStatus {
+    repository: Repository,
+    /// The last round that succeeded.
+    pub(crate) round: Option<Round>,
+    pub(crate) failures: u64,
+}
+
+impl WriterStatus {
+    pub(crate) fn new(repository: Repository) -> Self {
+        Self {
+            repository,
+            round: None,
+            failures: 0,
+        }
+    }
+}
+
+/// Formats the state of a backup to a repository.
+pub(crate) fn writer_as_metrics(status: &WriterStatus) -> Result<String, fmt::Error> {
+    let mut metrics = Metrics::new("lifeboat_repository");
+    let labels = vec![("repository", status.repository.location().to_owned())];
+    let seconds = |time: OffsetDateTime| (time - OffsetDateTime::UNIX_EPOCH).as_seconds_f64();
+    let failures = metrics.numbers(
+        "failed_rounds",
+        "Rounds that failed since the command began",
+    );
+    set(&failures, &labels, count(status.failures));
+    let requests = metrics.numbers(
+        "requests",
+        "Requests to the store since the command began, without retries",
+    );
+    set(&requests, &labels, count(status.repository.requests()));
+    let help = "Time up to which the newest point has everything; 0 before the first round";
+    let current = metrics.seconds("point_timestamp", help);
+    let Some(round) = &status.round else {
+        set(&current, &labels, 0.0);
+        return metrics.text();
+    };
+    set(&current, &labels, seconds(round.began_at));
+    let age = metrics.seconds("point_age", "Time since then, when this file was written");
+    set(
+        &age,
+        &labels,
+        (OffsetDateTime::now_utc() - round.began_at).as_seconds_f64(),
+    );
+    let point = &round.point;
+    set(
+        &metrics.numbers("point", "Number of the newest point"),
+        &labels,
+        count(point.number),
+    );
+    let missing = metrics.numbers("missing", "Number of things that the newest point lacks");
+    set(&missing, &labels, count(point.missing.len() as u64));
+    let incidents = metrics.numbers(
+        "incidents",
+        "Open incidents: streams that have lost their history",
+    );
+    set(&incidents, &labels, count(round.incidents.len() as u64));
+    let streams = metrics.seconds("stream_timestamp", "When the stream was last read");
+    for stream in point.streams() {
+        let unconfirmed = point.unconfirmed.get(stream);
+        let time = unconfirmed
+            .and_then(|one| one.last_read_at)
+            .unwrap_or(round.began_at);
+        set(&streams, &with(&labels, "stream", stream), seconds(time));
+    }
+    metrics.text()
 }
 
 fn with(labels: &Labels, name: &'static str, value: &str) -> Labels {

@@ -16,6 +16,7 @@ mod markdown;
 mod matrix;
 mod metrics;
 mod reference;
+mod repository;
 mod restore_test;
 mod salvage;
 mod text;
@@ -37,9 +38,14 @@ pub use junit::runs_as_junit;
 pub use lab::{lab_text, lab_welcome};
 pub use markdown::{restore_test_markdown, runs_markdown};
 pub use matrix::{matrix_counts, matrix_markdown, matrix_text};
+pub(crate) use metrics::{WriterStatus, writer_as_metrics};
 pub use metrics::{audit_as_metrics, restore_test_as_metrics, runs_as_metrics};
 pub use reference::{
     audit_reference, findings_reference, guarantees_reference, scenario_reference,
+};
+pub(crate) use repository::{
+    Listing, listing_json, listing_text, moments_text, point_json, prune_json, prune_text,
+    repository_verification_json, repository_verification_text, round_text,
 };
 pub use restore_test::{restore_test_as_junit, restore_test_headline, restore_test_text};
 pub(crate) use salvage::salvage_text;

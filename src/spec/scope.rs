@@ -61,6 +61,8 @@ pub(crate) struct Scope {
     configs: BTreeMap<String, Map<String, Value>>,
     /// The streams that steps have named.
     used_streams: RefCell<BTreeSet<String>>,
+    /// The kinds of the steps so far.
+    steps: Vec<&'static str>,
     step: Range<usize>,
 }
 
@@ -83,12 +85,23 @@ impl Scope {
             transfers: BTreeMap::new(),
             disk_copies: BTreeMap::new(),
             used_streams: RefCell::default(),
+            steps: Vec::new(),
             step: 0..0,
         }
     }
 
     pub(crate) fn start_step(&mut self, span: Range<usize>) {
         self.step = span;
+    }
+
+    pub(crate) fn end_step(&mut self, kind: &'static str) {
+        self.steps.push(kind);
+    }
+
+    /// Whether a step of the `later` kind follows one of the `first` kind.
+    pub(crate) fn follows(&self, first: &str, later: &str) -> bool {
+        let mut steps = self.steps.iter();
+        steps.any(|kind| *kind == first) && steps.any(|kind| *kind == later)
     }
 
     /// An error about the whole step.

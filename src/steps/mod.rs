@@ -76,12 +76,15 @@ macro_rules! registry {
             /// Checks the step, and adds its effects.
             pub(crate) fn check(&self, scope: &mut Scope) -> Result<()> {
                 match self {
-                    $(Self::$step(step) => check(step, scope),)*
+                    $(Self::$step(step) => check(step, scope)?,)*
                 }
+                scope.end_step(self.name());
+                Ok(())
             }
 
             /// Runs the step.
             pub(crate) async fn run(&self, context: &DrillContext<'_>) -> Outcome {
+                context.continuous.begin_step(self.name());
                 match self {
                     $(Self::$step(step) => Box::pin(step.run(context)).await,)*
                 }
@@ -195,6 +198,8 @@ registry! {
     restore::Restore,
     backup_account::BackupAccount,
     restore_account::RestoreAccount,
+    start_backups::StartBackups,
+    export_point::ExportPoint,
     extract::Extract,
     salvage::Salvage,
     begin_backup::BeginBackup,

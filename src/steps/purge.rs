@@ -1,6 +1,11 @@
 //! Purges a stream.
 
+use futures_util::StreamExt as _;
+
 use super::prelude::*;
+use crate::history::ClientEvent;
+use crate::model::StreamSource;
+use lifeboat_engine::jetstream::{Connection, read_messages};
 
 const MAX_KEPT: u64 = 10_000_000;
 
@@ -8,7 +13,7 @@ const MAX_KEPT: u64 = 10_000_000;
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Purge {
-    /// Stream to purge
+    /// Stream to purge: one with publishers or with sources
     stream: At<String>,
     /// Number of newest messages to keep [default: 0]
     #[schemars(range(min = 1, max = MAX_KEPT))]
@@ -32,6 +37,10 @@ impl Action for Purge {
         if let Some(keep) = &self.keep {
             keep.in_range(1..=MAX_KEPT, "messages")?;
         }
+        if matches!(scope.stream(&self.stream)?.source, StreamSource::Sources(_)) {
+            scope.effects.deletes_messages = true;
+            return Ok(());
+        }
         scope.delete_messages(&self.stream)
     }
 
@@ -40,8 +49,15 @@ impl Action for Purge {
         let keep = self.keep.as_deref().copied().unwrap_or_default();
         let connection = context.connection().await?;
         let before = connection.stream_info(stream).await.map_err(not_run)?.state;
+        let below = match context.stream(stream)?.source.is_published() {
+            true => None,
+            false => Some(record_copies(context, &connection, stream, keep).await?),
+        };
         let purge = async {
-            connection.purge_stream(stream, keep).await?;
+            match below {
+                Some(below) => connection.purge_below(stream, below).await?,
+                None => connection.purge_stream(stream, keep).await?,
+            }
             connection.stream_info(stream).await
         };
         let after = purge.await.map_err(|error| {
@@ -84,4 +100,34 @@ impl Action for Purge {
         let keep = plan.choose(&["", ", keep = 100"]);
         Some(format!(r#"{{ stream = "{}"{keep} }}"#, ClusterPlan::STREAM))
     }
+}
+
+/// Records the messages that a purge removes from a stream with sources. Returns the first sequence that it keeps.
+async fn record_copies(
+    context: &DrillContext<'_>,
+    connection: &Connection,
+    stream: &str,
+    keep: u64,
+) -> Outcome<u64> {
+    let stored = connection.stored_sequences(stream).await.map_err(not_run)?;
+    let mut sequences: Vec<u64> = stored.iter().collect();
+    let kept = sequences.split_off(
+        sequences
+            .len()
+            .saturating_sub(keep.try_into().unwrap_or(usize::MAX)),
+    );
+    let (mut ids, mut messages) = (
+        Vec::new(),
+        std::pin::pin!(read_messages(connection, stream, sequences)),
+    );
+    while let Some(message) = messages.next().await {
+        match message {
+            Ok(message) => ids.push(message.id().to_owned()),
+            Err(error) if error.is_message_not_found() => {}
+            Err(error) => return Err(not_run(error)),
+        }
+    }
+    let (stream, what) = (stream.to_owned(), ClientEvent::CopiesPurged { ids });
+    context.record(Event::Client { stream, what });
+    Ok(kept.first().copied().unwrap_or(stored.last_seq + 1))
 }

@@ -19,6 +19,8 @@ pub(crate) struct Case {
     pub(crate) parallel: bool,
     /// Whether the servers restart after the restore. Such a case has no memory storage.
     pub(crate) restart: bool,
+    /// Whether the backup is a point of a repository, which has earlier and later ones.
+    pub(crate) points: bool,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]

@@ -145,6 +145,7 @@ fn case_of(theme: &Theme, restarts: f64) -> impl Strategy<Value = Case> + use<> 
                 during,
                 parallel,
                 restart,
+                points: false,
             }
             .normalized()
         },

@@ -3,7 +3,7 @@
 //!
 //! proptest generates a [`case::Case`]. A [`proxy`] holds the engine back while the operations of the case run, so that
 //! races are repeatable. The [`oracle`] compares the restored account with a [`model`] of what the servers confirmed to
-//! clients. Only [`run`] calls the engine. CONTRIBUTING.md lists the environment variables.
+//! clients. Only [`run`] and [`points`] call the engine. CONTRIBUTING.md lists the environment variables.
 #![cfg(test)]
 
 mod account;
@@ -13,6 +13,7 @@ mod generate;
 mod message;
 mod model;
 mod oracle;
+mod points;
 mod proxy;
 mod regressions;
 mod restored;
@@ -25,11 +26,21 @@ mod workload;
 /// The newest server, unless `LIFEBOAT_SERVER_VERSION` selects another one.
 mod selected_server {
     use crate::regressions::replay;
-    use crate::search::search;
+    use crate::search::{search, search_points};
 
     #[test]
     fn generated_cases_on_one_node() {
         search(None, 1, 30, 10);
+    }
+
+    #[test]
+    fn generated_points_on_one_node() {
+        search_points(None, 1, 20, 12);
+    }
+
+    #[test]
+    fn generated_points_on_three_nodes() {
+        search_points(None, 3, 3, 13);
     }
 
     #[test]
@@ -51,11 +62,16 @@ mod selected_server {
 /// Servers that write block archives.
 mod older_servers {
     use crate::regressions::replay;
-    use crate::search::search;
+    use crate::search::{search, search_points};
 
     #[test]
     fn generated_cases_on_one_node_of_2_12() {
         search(Some("2.12.8"), 1, 30, 20);
+    }
+
+    #[test]
+    fn generated_points_on_one_node_of_2_12() {
+        search_points(Some("2.12.8"), 1, 20, 22);
     }
 
     #[test]

@@ -95,6 +95,11 @@ impl Message {
         id.unwrap_or(0)
     }
 
+    pub(crate) fn rolls_up(&self, other: &Self) -> bool {
+        let scope = self.value_of("Nats-Rollup");
+        scope == Some("all") || (scope == Some("sub") && self.subject == other.subject)
+    }
+
     /// Whether the message may expire during the case.
     pub(crate) fn expires(&self) -> bool {
         self.value_of("Nats-TTL") == Some("1s")

@@ -185,8 +185,20 @@ pub(crate) fn check_jobs(
             states.all(|state| state.views[stream].ids().contains(&job))
                 && !model.is_finished(stream, job)
         };
+        // A restored queue copies the later rollups of its upstream, which remove the job as they would have in the original.
+        let is_rolled_up = |stream: usize| {
+            let mut later = restored[stream]
+                .seen
+                .range(job + 1..)
+                .filter_map(|id| model.published.get(id));
+            model.kind(stream) == Kind::SourcingQueue
+                && later.any(|one| one.message.rolls_up(model.message(job)))
+        };
         // `check_messages` reports a message that stayed in its stream.
-        if !model.indexes().any(has_stayed) {
+        if !model
+            .indexes()
+            .any(|stream| has_stayed(stream) || is_rolled_up(stream))
+        {
             let rule = if stages.len() > 1 {
                 Rule::JobLost
             } else {

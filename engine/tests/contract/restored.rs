@@ -294,7 +294,8 @@ impl Workload<'_> {
             return;
         }
         let in_memory = state.settings.memory || model.case.streams[state.stream].memory;
-        let has_only_floor = in_memory || (self.servers.nodes > 1 && self.servers.is_since(15));
+        let has_only_floor =
+            in_memory || model.case.points || (self.servers.nodes > 1 && self.servers.is_since(15));
         let first_open = state
             .deliveries
             .keys()

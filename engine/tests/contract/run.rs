@@ -3,20 +3,24 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
 
 use lifeboat_archive::model::NameFilter;
 use lifeboat_engine::backup::{
     AccountOptions, AccountRestoreOptions, BackupOptions, RestoreOptions, back_up_account,
     plan_account, restore_account,
 };
-use lifeboat_engine::jetstream::SnapshotOptions;
+use lifeboat_engine::jetstream::{Connection, SnapshotOptions};
+use lifeboat_wait::pause_for;
 use memchr::memmem;
+use time::OffsetDateTime;
 
 use crate::account::WINDOW_BYTES;
 use crate::case::{Case, Hold, Point};
 use crate::client::{Result, TIMEOUT, View};
 use crate::message::{Id, marker};
 use crate::model::Model;
+use crate::points::Points;
 use crate::proxy::{Proxy, Trigger};
 use crate::servers::Servers;
 use crate::violation::{Rule, Violations};
@@ -35,6 +39,8 @@ pub(crate) struct Races {
     pub(crate) stalls: u32,
     /// Stalled snapshots that lack a message that was removed meanwhile, or contain one that was added.
     pub(crate) torn_snapshots: u32,
+    /// Streams whose changes a point has saved without a snapshot.
+    pub(crate) increments: u32,
 }
 
 pub(crate) async fn run_case(servers: &mut Servers, case: &Case, races: &mut Races) -> Violations {
@@ -55,27 +61,71 @@ impl Workload<'_> {
         self.client.wipe().await?;
         self.create_streams().await?;
         self.create_consumers(false).await?;
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("backup");
+        let mut points = None;
+        if case.points {
+            points = Some(Points::create(directory.path(), backup_options(&case)).await);
+        }
+        self.add_point(points.as_ref(), violations).await?;
         self.run(&case.early).await?;
         self.create_consumers(true).await?;
         self.add_ballast().await?;
-        self.run(&case.before).await?;
+        let (first, second) = case.before.split_at(case.before.len() / 2);
+        self.add_point(points.as_ref(), violations).await?;
+        self.run(first).await?;
+        self.add_point(points.as_ref(), violations).await?;
+        self.run(second).await?;
 
-        let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join("backup");
         self.model.record_state();
-        if !self.back_up(&path, races, violations).await? {
+        if !self
+            .back_up((&path, points.as_ref()), races, violations)
+            .await?
+        {
             return Ok(());
         }
+        // The times of points are rounded up to milliseconds.
+        pause_for(Duration::from_millis(2)).await;
+        let time = OffsetDateTime::now_utc();
         self.observe().await?;
         self.client.wipe().await?;
+        if let Some(points) = points {
+            let connection = self.servers.connect_engine(self.servers.url()).await?;
+            if let Err(error) = points.export(&connection, time, &path).await {
+                violations.add(Rule::FalseAlarm, format!("export: {error}"));
+                return Ok(());
+            }
+        }
         match self.restore(&path, violations).await? {
             Some(notes) => self.check_restored(&notes, violations).await,
             None => Ok(()),
         }
     }
 
+    async fn add_point(&self, points: Option<&Points>, violations: &mut Violations) -> Result<()> {
+        if let Some(points) = points {
+            let connection = self.servers.connect_engine(self.servers.url()).await?;
+            let added = points.add(&connection).await;
+            for alarm in added.map_or_else(
+                |error| vec![error.to_string()],
+                |round| [round.missing, round.warnings].concat(),
+            ) {
+                violations.add(Rule::FalseAlarm, format!("earlier point: {alarm}"));
+            }
+        }
+        Ok(())
+    }
+
     fn trigger(&self, hold: &Hold) -> Trigger {
         let name = self.model.name(hold.stream);
+        if self.model.case.points {
+            let info = format!("$JS.API.STREAM.INFO.{name}");
+            return match hold.point {
+                Point::BeforeSnapshot => Trigger::Before(info),
+                Point::InSnapshot => Trigger::Before(format!("$JS.API.STREAM.MSG.GET.{name}")),
+                Point::AfterSnapshot(requests) => Trigger::After(info, requests),
+            };
+        }
         let snapshot = format!("$JS.API.STREAM.SNAPSHOT.{name}");
         match hold.point {
             Point::BeforeSnapshot => Trigger::Before(snapshot),
@@ -90,7 +140,7 @@ impl Workload<'_> {
     /// Returns whether there is a backup of every stream.
     async fn back_up(
         &mut self,
-        path: &Path,
+        (path, points): (&Path, Option<&Points>),
         races: &mut Races,
         violations: &mut Violations,
     ) -> Result<bool> {
@@ -102,11 +152,7 @@ impl Workload<'_> {
         let (ended, mut has_ended) = tokio::sync::oneshot::channel::<()>();
         let backup = async {
             let _ended = ended;
-            tokio::time::timeout(
-                4 * TIMEOUT,
-                back_up_account(&connection, path, &options, &()),
-            )
-            .await
+            tokio::time::timeout(4 * TIMEOUT, save(&connection, (path, points), &options)).await
         };
         let mut stalled = Vec::new();
         let operations = async {
@@ -143,10 +189,8 @@ impl Workload<'_> {
             races.torn_snapshots +=
                 u32::from(is_torn(&snapshot.lock().unwrap().bytes, &before, &after));
         }
-        let (alarms, saved) = match summary.map_err(|_| "the backup did not end")? {
-            Ok(summary) => (summary.record.missing(), summary.streams.len()),
-            Err(error) => (vec![error.to_string()], 0),
-        };
+        let (alarms, saved, increments) = summary.map_err(|_| "the backup did not end")?;
+        races.increments += increments;
         for alarm in alarms {
             violations.add(Rule::FalseAlarm, format!("backup: {alarm}"));
         }
@@ -201,6 +245,33 @@ impl Workload<'_> {
             streams.flat_map(|stream| stream.missing.iter().chain(&stream.misplaced_consumers));
         missing.chain(&summary.missing).for_each(|text| alarm(text));
         Ok(summary.failed.is_empty().then(|| notes.join("; ")))
+    }
+}
+
+/// Returns the alarms, the number of saved streams, and the number of those without a snapshot.
+async fn save(
+    connection: &Connection,
+    (path, points): (&Path, Option<&Points>),
+    options: &AccountOptions,
+) -> (Vec<String>, usize, u32) {
+    let failed = |error: &dyn std::fmt::Display| (vec![error.to_string()], 0, 0);
+    let Some(points) = points else {
+        let summary = back_up_account(connection, path, options, &()).await;
+        return summary.map_or_else(
+            |error| failed(&error),
+            |summary| (summary.record.missing(), summary.streams.len(), 0),
+        );
+    };
+    match points.add(connection).await {
+        Ok(round) => {
+            let increments = round.point.changed_streams().count() - round.snapshots.len();
+            (
+                [round.missing, round.warnings].concat(),
+                round.point.streams().count(),
+                increments.try_into().unwrap(),
+            )
+        }
+        Err(error) => failed(&error),
     }
 }
 

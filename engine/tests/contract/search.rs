@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::str::FromStr;
 use std::time::Instant;
 
+use proptest::strategy::Strategy as _;
 use proptest::test_runner::{Config, RngSeed, TestCaseError, TestError, TestRunner};
 use tokio::runtime::Runtime;
 
@@ -88,6 +89,15 @@ impl Session {
 
 /// Runs `cases` cases, unless the environment asks for another number.
 pub(crate) fn search(version: Option<&'static str>, nodes: usize, cases: u32, seed: u64) {
+    search_with(version, nodes, cases, seed, false);
+}
+
+/// Like [`search`], with backups that are points of a repository.
+pub(crate) fn search_points(version: Option<&'static str>, nodes: usize, cases: u32, seed: u64) {
+    search_with(version, nodes, cases, seed, true);
+}
+
+fn search_with(version: Option<&'static str>, nodes: usize, cases: u32, seed: u64, points: bool) {
     let cases = setting("CONTRACT_CASES").unwrap_or(cases);
     let seed = setting("CONTRACT_SEED").unwrap_or(seed);
     let mut runner = TestRunner::new(Config {
@@ -107,9 +117,8 @@ pub(crate) fn search(version: Option<&'static str>, nodes: usize, cases: u32, se
     });
     // A cluster needs several seconds for its elections after a restart.
     let restarts = if nodes == 1 { 0.3 } else { 0.1 };
-    let result = runner.run(&generate::case(restarts), |case| {
-        search.borrow_mut().test(&case)
-    });
+    let generated = generate::case(restarts).prop_map(|case| Case { points, ..case });
+    let result = runner.run(&generated, |case| search.borrow_mut().test(&case));
     let Search {
         session,
         cases: count,
@@ -128,7 +137,8 @@ pub(crate) fn search(version: Option<&'static str>, nodes: usize, cases: u32, se
         ),
         Err(error) => panic!("{setup}: {error}"),
     }
-    let has_raced = races.changes > 0 && races.stalls > 0 && races.torn_snapshots > 0;
+    let has_raced = races.changes > 0
+        && (races.increments > 0 || (races.stalls > 0 && races.torn_snapshots > 0));
     assert!(
         has_raced || cases < CASES_WITH_RACES,
         "{setup}: too few races: {races:?}"

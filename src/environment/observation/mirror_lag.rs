@@ -103,7 +103,10 @@ async fn find_lag(
             let has_several = stream.source.upstreams().len() > 1;
             has_several && source_of(own).is_some_and(|source| source != upstream)
         }
-        None => stream.retention.removes_messages(),
+        None => {
+            stream.retention.removes_messages()
+                || connection.stream_info(name).await?.state.first_seq > 1
+        }
     };
     if is_unknown {
         return reported_lag(connection, name, upstream).await;

@@ -95,7 +95,9 @@ impl Consumer {
                 received += unacknowledged.len();
                 self.record(&unacknowledged);
             }
-            unacknowledged = self.acknowledge(reader, &unacknowledged).await;
+            unacknowledged = self
+                .acknowledge(reader, &unacknowledged, received >= MANY_DELIVERIES)
+                .await;
             if error.is_some() {
                 pause_for(RETRY_DELAY).await;
             }
@@ -177,12 +179,13 @@ impl Consumer {
         None
     }
 
-    /// Returns the messages that were pushed meanwhile. They are recorded before the confirmations, because the server may have
+    /// Returns the messages that were pushed meanwhile, or pulled if the consumer `is_busy`. They are recorded before the confirmations, because the server may have
     /// sent them again before it received the acknowledgements.
     async fn acknowledge(
         &mut self,
         reader: &mut ConsumerReader,
         deliveries: &[Delivery],
+        is_busy: bool,
     ) -> Vec<Delivery> {
         if ConsumerRules(&self.config).ack_policy() == "none" {
             return Vec::new();
@@ -190,6 +193,7 @@ impl Consumer {
         let is_push = ConsumerRules(&self.config)
             .text("deliver_subject")
             .is_some();
+        let pulls_ahead = is_busy && !is_push && deliveries.len() == LARGE_PULL_BATCH;
         let (this, consumer) = (&*self, &reader.consumer);
         let acks = deliveries.iter().map(|delivery| async move {
             let event = Event::MessageAcked {
@@ -198,14 +202,18 @@ impl Consumer {
                 consumer: this.name.clone(),
                 id: delivery.message.id().to_owned(),
             };
-            if is_push {
+            if is_push || pulls_ahead {
                 return Some(event);
             }
             this.recorder.history.record(event);
             None
         });
-        let delayed = join_all(acks).await;
-        let arrived = reader.arrived().await;
+        let (delayed, arrived) = match pulls_ahead {
+            true => tokio::join!(join_all(acks), async {
+                reader.pull(LARGE_PULL_BATCH).await.0
+            }),
+            false => (join_all(acks).await, reader.arrived().await),
+        };
         self.record(&arrived);
         for event in delayed.into_iter().flatten() {
             self.recorder.history.record(event);

@@ -59,6 +59,10 @@ impl ConsumerReader {
         if let Some(push) = &mut self.push {
             return (push.receive(PULL_EXPIRES).await, None);
         }
+        self.pull(most).await
+    }
+
+    pub(super) async fn pull(&self, most: usize) -> (Vec<Delivery>, Option<String>) {
         match self.consumer.pull(self.batch.min(most), self.expires).await {
             Ok(batch) => (batch.deliveries, batch.error),
             Err(error) => (Vec::new(), Some(error.to_string())),

@@ -1,0 +1,324 @@
+//! Which points a repository lists, which incidents are open, and which point a moment selects.
+
+use std::fmt;
+use std::str::FromStr;
+
+use serde::{Deserialize, Serialize};
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
+
+use crate::document::{self, POINTS, PRUNES};
+use crate::error::{RepositoryError, Result, unless_damaged};
+use crate::point::{Incident, Point, time_text};
+use crate::repository::Repository;
+use crate::store::Store;
+use lifeboat_archive::Sequences;
+use lifeboat_archive::model::NameFilter;
+
+/// The number of points that are tried until one is undamaged.
+const MAX_DAMAGED: usize = 64;
+
+/// What a prune has decided. It is written before anything is deleted.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Pruned {
+    pub(crate) number: u64,
+    /// Earlier points are no longer listed, except for those before an incident.
+    pub(crate) first: u64,
+    /// The newest point at that time.
+    pub(crate) newest: u64,
+    /// The open incidents up to that point.
+    pub(crate) incidents: Vec<Incident>,
+}
+
+impl Pruned {
+    async fn read(store: &Store) -> Result<Self> {
+        let Some(name) = PRUNES
+            .list(store)
+            .await?
+            .max()
+            .map(|number| PRUNES.name(number))
+        else {
+            return Ok(Self::default());
+        };
+        let pruned = document::read(store, &name).await?;
+        pruned.ok_or_else(|| RepositoryError::missing(&name))
+    }
+
+    /// Reads the decisions of later prunes.
+    pub(crate) async fn update(&mut self, store: &Store) -> Result<()> {
+        while let Some(next) = document::read(store, &PRUNES.name(self.number + 1)).await? {
+            *self = Self {
+                number: self.number + 1,
+                ..next
+            };
+        }
+        Ok(())
+    }
+
+    /// Returns the incidents of a point that this prune has not seen.
+    pub(crate) fn later_incidents(&self, point: &Point) -> Vec<Incident> {
+        let incidents = point.incidents.iter();
+        incidents
+            .filter(|incident| incident.point > self.newest)
+            .cloned()
+            .collect()
+    }
+
+    pub(crate) fn open_incidents(&self, newest: &Point) -> Vec<Incident> {
+        [self.incidents.clone(), self.later_incidents(newest)].concat()
+    }
+
+    /// Returns the numbers of the listed points up to the newest one.
+    pub(crate) fn listed(&self, newest: u64) -> Sequences {
+        let mut numbers: Sequences = self.incidents.iter().map(|one| one.point_before).collect();
+        if self.first.max(1) <= newest {
+            numbers.insert_range(self.first.max(1)..=newest);
+        }
+        numbers
+    }
+}
+
+/// Selects a point.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Moment {
+    /// The newest point, also after an incident.
+    Latest,
+    /// The point with this number.
+    Point(u64),
+    /// The last point that has ended by this time.
+    Time(OffsetDateTime),
+}
+
+impl FromStr for Moment {
+    type Err = String;
+
+    /// Parses `latest`, a number, a time in RFC 3339, or a duration such as `10m ago`.
+    fn from_str(text: &str) -> Result<Self, String> {
+        let text = text.trim();
+        let ago = || {
+            let duration =
+                humantime::parse_duration(text.strip_suffix("ago").unwrap_or(text).trim());
+            OffsetDateTime::now_utc().checked_sub(duration.ok()?.try_into().ok()?)
+        };
+        // People leave out the seconds.
+        let without_seconds = || {
+            let (minute, zone) = text.split_at_checked(16)?;
+            OffsetDateTime::parse(&format!("{minute}:00{zone}"), &Rfc3339).ok()
+        };
+        if text == "latest" {
+            return Ok(Self::Latest);
+        }
+        if let Ok(number) = text.parse() {
+            return Ok(Self::Point(number));
+        }
+        let time = OffsetDateTime::parse(text, &Rfc3339).ok();
+        time.or_else(without_seconds).or_else(ago).map(Self::Time).ok_or_else(|| {
+            String::from(
+                "expected a time with its zone, such as 2026-12-24T14:05:00Z or 2026-12-24T15:05+01:00; a duration, such \
+                 as 10m; the number of a point; or `latest`",
+            )
+        })
+    }
+}
+
+impl fmt::Display for Moment {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Latest => f.write_str("latest"),
+            Self::Point(number) => write!(f, "{number}"),
+            Self::Time(time) => f.write_str(&time_text(*time)),
+        }
+    }
+}
+
+/// The points that a repository had when it was listed.
+#[derive(Debug, Clone)]
+pub struct Catalog {
+    pub(crate) store: Store,
+    pub(crate) pruned: Pruned,
+    /// The documents of points, including those that only later ones refer to.
+    pub(crate) stored: Sequences,
+    listed: Sequences,
+}
+
+impl Repository {
+    /// Lists the points.
+    ///
+    /// # Errors
+    /// If the store can't be read.
+    pub async fn catalog(&self) -> Result<Catalog> {
+        let stored = POINTS.list(&self.store).await?;
+        // Read last, because a prune may have deleted points meanwhile.
+        let pruned = Pruned::read(&self.store).await?;
+        Ok(Catalog {
+            store: self.store.clone(),
+            listed: pruned.listed(stored.max().unwrap_or(0).max(pruned.newest)),
+            pruned,
+            stored,
+        })
+    }
+}
+
+impl Catalog {
+    /// Returns the numbers of the points.
+    pub fn numbers(&self) -> &Sequences {
+        &self.listed
+    }
+
+    /// Reads a point.
+    ///
+    /// # Errors
+    /// If it is not listed, or is missing or damaged.
+    pub async fn point(&self, number: u64) -> Result<Point> {
+        if !self.listed.contains(number) {
+            return Err(self.no_point(&format!("point {number}")));
+        }
+        Point::read(&self.store, number).await
+    }
+
+    fn no_point(&self, what: &str) -> RepositoryError {
+        let location = self.store.location();
+        RepositoryError::InvalidInput(match self.listed.is_empty() {
+            true => format!("{location} has no point yet"),
+            false => format!("{location} has no {what}; `lifeboat repo list` shows its points"),
+        })
+    }
+
+    /// Returns the newest undamaged point among some.
+    async fn newest_among(&self, numbers: &Sequences) -> Result<Option<Point>> {
+        let mut damage = None;
+        for number in numbers.iter().rev().take(MAX_DAMAGED) {
+            match unless_damaged(Point::read(&self.store, number).await)? {
+                Ok(point) => return Ok(Some(point)),
+                Err(error) => damage = damage.or(Some(error)),
+            }
+        }
+        damage.map_or(Ok(None), Err)
+    }
+
+    pub(crate) async fn newest_undamaged(&self) -> Result<Option<Point>> {
+        self.newest_among(&self.listed).await
+    }
+
+    /// Returns the incidents that were not forgotten, oldest first.
+    ///
+    /// # Errors
+    /// If the store can't be read.
+    pub async fn incidents(&self) -> Result<Vec<Incident>> {
+        let newest = self.newest_undamaged().await?;
+        Ok(newest.map_or_else(Vec::new, |newest| self.pruned.open_incidents(&newest)))
+    }
+
+    /// Returns the last undamaged point that has ended by a time, and the damage of a later one that may have too.
+    pub(crate) async fn last_until(
+        &self,
+        time: OffsetDateTime,
+    ) -> Result<(Option<Point>, Option<RepositoryError>)> {
+        let (mut open, mut found, mut damaged) = (self.listed.clone(), None::<Point>, Vec::new());
+        let mut too_late = u64::MAX;
+        while let Some(number) = open.select(open.len() / 2) {
+            match unless_damaged(Point::read(&self.store, number).await)? {
+                Ok(point) if point.ended_at <= time => {
+                    open.remove_range(..=number);
+                    found = Some(point);
+                }
+                Ok(_) => {
+                    open.remove_range(number..);
+                    too_late = number;
+                }
+                Err(error) if damaged.len() == MAX_DAMAGED => return Err(error),
+                Err(error) => {
+                    open.remove(number);
+                    damaged.push((number, error));
+                }
+            }
+        }
+        let between = found.as_ref().map_or(0, |point| point.number)..too_late;
+        let damage = damaged
+            .into_iter()
+            .find(|(number, _)| between.contains(number));
+        Ok((found, damage.map(|(_, error)| error)))
+    }
+
+    /// Returns the point for a restore of these streams. Without a moment it is the newest one, unless one of them has an
+    /// open incident.
+    ///
+    /// # Errors
+    /// [`RepositoryError::Refused`] after an incident. Other errors if there is no such point, or it is damaged.
+    pub async fn choose(&self, moment: Option<Moment>, names: &NameFilter) -> Result<Point> {
+        let newest = self.listed.max().unwrap_or(0);
+        let point = match moment {
+            None | Some(Moment::Latest) => self.point(newest).await?,
+            Some(Moment::Point(number)) => self.point(number).await?,
+            Some(Moment::Time(time)) => match self.last_until(time).await? {
+                (_, Some(damage)) => return Err(damage),
+                (Some(point), None) => point,
+                (None, None) => {
+                    return Err(self.no_point(&format!("point before {}", time_text(time))));
+                }
+            },
+        };
+        let mut incidents = self.pruned.open_incidents(&point);
+        incidents.retain(|incident| moment.is_none() && names.matches(&incident.stream));
+        match incidents.is_empty() {
+            true => Ok(point),
+            false => Err(RepositoryError::Refused(describe_choice(&incidents))),
+        }
+    }
+}
+
+fn describe_choice(incidents: &[Incident]) -> String {
+    const SHOWN: usize = 10;
+    let mut lines = vec![String::from(
+        "the newest point may lack the data that you need:",
+    )];
+    let hidden = incidents.len().saturating_sub(SHOWN);
+    lines.extend(
+        (hidden > 0)
+            .then(|| format!("  {hidden} earlier incidents; `lifeboat repo list` shows them")),
+    );
+    lines.extend(
+        incidents[hidden..]
+            .iter()
+            .map(|incident| format!("  {incident}")),
+    );
+    lines.push(String::from(
+        "choose a point with --at NUMBER, or use --at latest. If the changes were intended, `lifeboat repo prune --forget \
+         STREAM` ends this check",
+    ));
+    lines.join("\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use time::macros::datetime;
+
+    use super::*;
+
+    #[test]
+    fn times_need_a_zone() {
+        let time = Ok(Moment::Time(datetime!(2026-12-24 14:05 UTC)));
+        for text in [
+            "2026-12-24T14:05:00Z",
+            "2026-12-24 15:05:00+01:00",
+            "2026-12-24T14:05Z",
+        ] {
+            assert_eq!(text.parse(), time, "{text}");
+        }
+        assert_eq!("42".parse(), Ok(Moment::Point(42)));
+        assert!(
+            matches!("10m ago".parse(), Ok(Moment::Time(time)) if time < OffsetDateTime::now_utc())
+        );
+        for text in [
+            "",
+            "2026-12-24",
+            "2026-12-24 14:05",
+            "14:05",
+            "99999999years",
+            "ääääääääääääääää",
+        ] {
+            assert!(text.parse::<Moment>().is_err(), "{text}");
+        }
+    }
+}

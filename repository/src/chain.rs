@@ -1,0 +1,87 @@
+//! Finds the chain of a stream: the parts that have its messages at a point.
+
+use std::collections::BTreeMap;
+
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+
+use crate::error::{RepositoryError, Result, unless_damaged};
+use crate::part::{PartId, directory_of, prefix_of};
+use crate::point::{Point, StreamAtPoint, Version, marks_text};
+use crate::repository::Repository;
+use crate::store::{Listed, PARALLEL, Store};
+
+/// A part in the store.
+pub(crate) struct StoredPart {
+    pub(crate) id: PartId,
+    pub(crate) name: String,
+    pub(crate) bytes: u64,
+}
+
+/// Returns the parts of a version, oldest first. It fails if one is missing, but reads none.
+pub(crate) async fn find_chain(
+    store: &Store,
+    stream: &str,
+    version: &Version,
+) -> Result<Vec<StoredPart>> {
+    let head =
+        PartId::parse(&version.part).ok_or_else(|| RepositoryError::missing(&version.part))?;
+    let first = version.earlier.min().unwrap_or(head.point);
+    let mut listed = store.list(&directory_of(stream), &prefix_of(stream, first));
+    let mut candidates = BTreeMap::<u64, Vec<Listed>>::new();
+    while let Some(object) = listed.try_next().await? {
+        let point = PartId::parse(&object.0).map_or(0, |id| id.point);
+        if point == head.point || version.earlier.contains(point) {
+            candidates.entry(point).or_default().push(object);
+        }
+    }
+    let of = |point| candidates.get(&point).map_or(&[][..], Vec::as_slice);
+    for trusts_names in [true, false] {
+        let find = |point| async move {
+            let name = match of(point) {
+                [(name, _)] if trusts_names => name.clone(),
+                _ => Version::read(store, stream, point).await?.part,
+            };
+            select(of(point), &name)
+        };
+        let finding: Vec<_> = version.earlier.iter().map(find).collect();
+        let mut parts: Vec<_> = stream::iter(finding)
+            .buffered(PARALLEL)
+            .try_collect()
+            .await?;
+        if marks_text(parts.iter().map(|part| part.id.mark)) == version.earlier_marks {
+            parts.push(select(of(head.point), &version.part)?);
+            return Ok(parts);
+        }
+    }
+    Err(RepositoryError::damaged(
+        &version.part,
+        "continues other parts than the repository has",
+    ))
+}
+
+fn select(candidates: &[Listed], name: &str) -> Result<StoredPart> {
+    let found = candidates.iter().find(|(candidate, _)| candidate == name);
+    let (id, (name, bytes)) = PartId::parse(name)
+        .zip(found.cloned())
+        .ok_or_else(|| RepositoryError::missing(name))?;
+    Ok(StoredPart { id, name, bytes })
+}
+
+impl Repository {
+    /// Describes the streams of a point, and checks that their parts exist. It reads none of them.
+    ///
+    /// # Errors
+    /// If the store can't be read. A missing object is the result of its stream.
+    pub async fn streams(&self, point: &Point) -> Result<BTreeMap<String, Result<StreamAtPoint>>> {
+        let describe = |stream| async move {
+            let version = point.version(&self.store, stream).await?;
+            find_chain(&self.store, stream, &version).await?;
+            Ok(point.describe(stream, &version))
+        };
+        let streams = point.streams().map(|stream| async move {
+            Ok((stream.to_owned(), unless_damaged(describe(stream).await)?))
+        });
+        let streams: Vec<_> = streams.collect();
+        stream::iter(streams).buffered(PARALLEL).try_collect().await
+    }
+}

@@ -1,0 +1,77 @@
+//! The small objects of a repository: JSON with a version and its own digest.
+
+use bytes::Bytes;
+use futures_util::TryStreamExt as _;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::{Map, Value};
+
+use crate::error::{RepositoryError, Result};
+use crate::store::Store;
+use lifeboat_archive::Sequences;
+use lifeboat_archive::offline::sha256;
+
+/// The version of the format of repositories.
+const VERSION: u64 = 1;
+
+/// Documents with consecutive numbers from 1 on. None is ever changed.
+#[derive(Clone, Copy)]
+pub(crate) struct Series(&'static str);
+
+pub(crate) const POINTS: Series = Series("points");
+pub(crate) const PRUNES: Series = Series("prunes");
+
+impl Series {
+    pub(crate) fn name(self, number: u64) -> String {
+        format!("{}/{number:012}.json", self.0)
+    }
+
+    /// Returns the numbers that exist.
+    pub(crate) async fn list(self, store: &Store) -> Result<Sequences> {
+        let (mut numbers, mut listed) = (Sequences::default(), store.list(self.0, ""));
+        while let Some((name, _)) = listed.try_next().await? {
+            let number = name
+                .trim_matches(|letter: char| !letter.is_ascii_digit())
+                .parse()
+                .ok();
+            numbers.extend(
+                number.filter(|number| *number < 10_u64.pow(12) && self.name(*number) == name),
+            );
+        }
+        Ok(numbers)
+    }
+}
+
+pub(crate) fn encode(name: &str, content: &impl Serialize) -> Result<Bytes> {
+    let invalid =
+        |error: serde_json::Error| RepositoryError::io("encoding", name.as_ref())(error.into());
+    let mut document = Map::from_iter([(String::from("version"), Value::from(VERSION))]);
+    if let Value::Object(fields) = serde_json::to_value(content).map_err(invalid)? {
+        document.extend(fields);
+    }
+    let digest = sha256(&serde_json::to_vec(&document).map_err(invalid)?);
+    document.insert(String::from("sha256"), digest.into());
+    Ok(serde_json::to_vec(&document).map_err(invalid)?.into())
+}
+
+pub(crate) fn decode<T: DeserializeOwned>(name: &str, text: &[u8]) -> Result<T> {
+    let invalid = |error| RepositoryError::damaged(name, format!("is damaged: {error}"));
+    let mut document: Map<String, Value> = serde_json::from_slice(text).map_err(invalid)?;
+    let recorded = document.shift_remove("sha256").unwrap_or_default();
+    if recorded != sha256(&serde_json::to_vec(&document).map_err(invalid)?) {
+        return Err(RepositoryError::damaged(name, "differs from its SHA-256"));
+    }
+    match document.get("version").and_then(Value::as_u64) {
+        Some(version) if version > VERSION => Err(RepositoryError::Unsupported {
+            object: name.to_owned(),
+            version,
+        }),
+        Some(_) | None => serde_json::from_value(Value::Object(document)).map_err(invalid),
+    }
+}
+
+/// Reads a document, if it exists.
+pub(crate) async fn read<T: DeserializeOwned>(store: &Store, name: &str) -> Result<Option<T>> {
+    let text = store.read(name).await?;
+    text.map(|text| decode(name, &text)).transpose()
+}

@@ -1,0 +1,100 @@
+//! The errors of repositories.
+
+use std::io;
+use std::path::Path;
+
+use lifeboat_archive::ArchiveError;
+use lifeboat_archive::offline::OfflineError;
+use lifeboat_engine::backup::BackupError;
+
+/// The result of an operation on a repository.
+pub type Result<T, E = RepositoryError> = std::result::Result<T, E>;
+
+/// A failed operation on a repository.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum RepositoryError {
+    /// A location, a key or a moment is invalid, or selects nothing.
+    #[error("{0}")]
+    InvalidInput(String),
+    /// A precondition is not met. Nothing was changed.
+    #[error("{0}")]
+    Refused(String),
+    /// Another process has added a point, or pruned, at the same time. Nothing was lost.
+    #[error("another process has created {0} at the same time; repeat the command")]
+    Conflict(String),
+    /// An object is missing or has other content than was written.
+    #[error("object {object} {reason}; `lifeboat repo verify` lists the points that need it")]
+    Damaged {
+        /// Its name in the repository.
+        object: String,
+        /// What is wrong, such as `is missing`.
+        reason: String,
+    },
+    /// A later release has written an object.
+    #[error("{object} has format version {version}; upgrade Lifeboat to open it")]
+    Unsupported {
+        /// Its name in the repository.
+        object: String,
+        /// Its version.
+        version: u64,
+    },
+    /// The store did not respond, or rejected a request.
+    #[error("{doing}: {reason}")]
+    Store {
+        /// The operation and its object.
+        doing: String,
+        /// The response.
+        reason: String,
+    },
+    /// The account could not be read, or a local file could not be written.
+    #[error(transparent)]
+    Backup(#[from] BackupError),
+}
+
+impl RepositoryError {
+    pub(crate) fn damaged(object: &str, reason: impl Into<String>) -> Self {
+        let (object, reason) = (object.to_owned(), reason.into());
+        Self::Damaged { object, reason }
+    }
+
+    pub(crate) fn missing(object: &str) -> Self {
+        Self::damaged(object, "is missing")
+    }
+
+    pub(crate) fn io(doing: &str, path: &Path) -> impl FnOnce(io::Error) -> Self + use<> {
+        let what = format!("{doing} {}", path.display());
+        move |source| BackupError::Io { what, source }.into()
+    }
+}
+
+impl From<OfflineError> for RepositoryError {
+    fn from(error: OfflineError) -> Self {
+        Self::Backup(error.into())
+    }
+}
+
+impl From<ArchiveError> for RepositoryError {
+    fn from(error: ArchiveError) -> Self {
+        Self::Backup(error.into())
+    }
+}
+
+/// Separates damage, after which other objects can still be read, from other errors.
+pub(crate) fn unless_damaged<T>(result: Result<T>) -> Result<Result<T>> {
+    match result {
+        Ok(_) | Err(RepositoryError::Damaged { .. }) => Ok(result),
+        Err(error) => Err(error),
+    }
+}
+
+/// Runs blocking work in another thread.
+pub(crate) async fn run_blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T> + Send + 'static,
+) -> Result<T> {
+    let ended = tokio::task::spawn_blocking(work).await;
+    ended.map_err(|error| BackupError::Io {
+        what: String::from("processing a backup"),
+        source: io::Error::other(error),
+    })?
+}

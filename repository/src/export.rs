@@ -1,0 +1,225 @@
+//! Turns a point into an ordinary backup.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+
+use crate::chain::{StoredPart, find_chain};
+use crate::error::{RepositoryError, Result, run_blocking, unless_damaged};
+use crate::keys::Identities;
+use crate::part;
+use crate::point::{Point, StreamAtPoint, time_text};
+use crate::repository::Repository;
+use crate::scratch::Scratch;
+use crate::store::PARALLEL;
+use lifeboat_archive::model::{NameFilter, did_you_mean};
+use lifeboat_archive::offline::{
+    AccountCounts, AccountRecord, BackupFiles, Manifest, Staging, StreamRecord, replace_messages,
+};
+use lifeboat_archive::{Archive, BackupLayout, Sequences};
+
+/// How to export.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct ExportOptions {
+    /// The private keys, if the repository is encrypted.
+    pub identities: Identities,
+    /// Where the parts of one stream at a time are downloaded.
+    pub work_directory: PathBuf,
+}
+
+impl Default for ExportOptions {
+    fn default() -> Self {
+        Self {
+            identities: Identities::default(),
+            work_directory: std::env::temp_dir(),
+        }
+    }
+}
+
+/// The result of exporting an account.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Export {
+    /// The streams that were exported.
+    pub streams: BTreeMap<String, StreamAtPoint>,
+    /// The streams that need a missing or damaged object.
+    pub damaged: BTreeMap<String, RepositoryError>,
+    /// What the account had and the backup lacks, in sentences.
+    pub missing: Vec<String>,
+}
+
+impl Repository {
+    /// Writes the backup of one stream to a new directory.
+    ///
+    /// # Errors
+    /// If the point lacks the stream, no key opens it, or an object is missing or damaged. The target is not created then.
+    pub async fn export_stream(
+        &self,
+        point: &Point,
+        stream: &str,
+        target: &Path,
+        options: &ExportOptions,
+    ) -> Result<StreamAtPoint> {
+        Ok(self.write_stream(point, stream, target, options).await?.0)
+    }
+
+    async fn write_stream(
+        &self,
+        point: &Point,
+        stream: &str,
+        target: &Path,
+        options: &ExportOptions,
+    ) -> Result<(StreamAtPoint, Manifest)> {
+        if !point.streams.contains_key(stream) {
+            let hint = did_you_mean(stream, &point.streams().collect::<Vec<_>>());
+            let reason = format!("point {} has no stream {stream}{hint}", point.number);
+            return Err(RepositoryError::InvalidInput(reason));
+        }
+        options.identities.check(&self.recipients)?;
+        Staging::check_target(target)?;
+        let version = point.version(&self.store, stream).await?;
+        let parts = find_chain(&self.store, stream, &version).await?;
+        let scratch = Scratch::create_in(&options.work_directory)?;
+        let downloads = parts.iter().map(|part| {
+            let identities = self.is_encrypted().then(|| options.identities.clone());
+            let directory = scratch.path().join(part.id.point.to_string());
+            async move {
+                part::fetch(
+                    &self.store,
+                    (&part.name, part.bytes),
+                    &directory,
+                    identities,
+                )
+                .await
+            }
+        });
+        let downloads: Vec<_> = downloads.collect();
+        (stream::iter(downloads).buffer_unordered(PARALLEL))
+            .try_collect::<()>()
+            .await?;
+        let (described, target) = (point.describe(stream, &version), target.to_owned());
+        run_blocking(move || {
+            let live = version.stream.live();
+            let (head, messages) = open_parts(scratch.path(), &parts, live, &version.part)?;
+            let manifest = replace_messages(&head, (&messages, live), described.at, &target)?;
+            Ok((described, manifest))
+        })
+        .await
+    }
+
+    /// Writes the backup of the selected streams to a new directory. A damaged stream does not stop the others.
+    ///
+    /// # Errors
+    /// If no stream is selected or undamaged, or no key opens them. The target is not created then.
+    pub async fn export(
+        &self,
+        point: &Point,
+        names: &NameFilter,
+        target: &Path,
+        options: &ExportOptions,
+    ) -> Result<Export> {
+        let all: Vec<&str> = point.streams().collect();
+        if names.has_patterns() && !all.iter().any(|stream| names.matches(stream)) {
+            let reason = format!("point {}: {}", point.number, names.no_match_message(&all));
+            return Err(RepositoryError::InvalidInput(reason));
+        }
+        let (staging, mut record) = (Staging::create(target)?, begin_record(point, names));
+        let (mut streams, mut damaged) = (BTreeMap::new(), BTreeMap::new());
+        for stream in all.into_iter().filter(|stream| names.matches(stream)) {
+            let directory = staging.path().join(stream);
+            let outcome = match unless_damaged(
+                self.write_stream(point, stream, &directory, options).await,
+            )? {
+                Ok((described, manifest)) => {
+                    streams.insert(stream.to_owned(), described);
+                    record.server = record.server.max(manifest.server.clone());
+                    StreamRecord::saved(&manifest, BackupFiles::open(&directory)?.missing())
+                }
+                Err(error) => {
+                    let reason = error.to_string();
+                    damaged.insert(stream.to_owned(), error);
+                    StreamRecord::Failed { reason }
+                }
+            };
+            record.streams.insert(stream.to_owned(), outcome);
+        }
+        if streams.is_empty()
+            && let Some((_, error)) = damaged.pop_first()
+        {
+            return Err(error);
+        }
+        record.write(staging.path())?;
+        staging.commit(None)?;
+        let missing = record.missing();
+        Ok(Export {
+            streams,
+            damaged,
+            missing,
+        })
+    }
+}
+
+/// Returns the record of a point without its exported streams.
+fn begin_record(point: &Point, names: &NameFilter) -> AccountRecord {
+    let counts = AccountCounts {
+        streams: point.streams.len() as u64,
+        consumers: 0,
+    };
+    let mut record = AccountRecord::new(counts, time_text(point.began_at));
+    record.ended_at = time_text(point.ended_at);
+    record.include = names.include.iter().map(ToString::to_string).collect();
+    record.exclude = names.exclude.iter().map(ToString::to_string).collect();
+    record.unexplained.clone_from(&point.unexplained);
+    let excluded = point
+        .streams()
+        .map(|stream| (stream.to_owned(), StreamRecord::Excluded));
+    record.streams.extend(excluded);
+    for (stream, unconfirmed) in point
+        .unconfirmed
+        .iter()
+        .filter(|(stream, _)| names.matches(stream))
+    {
+        match (unconfirmed.last_read_at, unconfirmed.failure.clone()) {
+            (_, None) => {}
+            (None, Some(reason)) => drop(
+                record
+                    .streams
+                    .insert(stream.clone(), StreamRecord::Failed { reason }),
+            ),
+            (Some(time), Some(reason)) => record.unexplained.push(format!(
+                "stream {stream} is from {}, and lacks what it has received since: {reason}",
+                time_text(time)
+            )),
+        }
+    }
+    record
+}
+
+/// Returns the newest part, and the messages of all.
+fn open_parts(
+    directory: &Path,
+    parts: &[StoredPart],
+    live: &Sequences,
+    head: &str,
+) -> Result<(BackupFiles, Archive)> {
+    let (mut archives, mut rest, mut newest) = (Vec::new(), live.clone(), PathBuf::new());
+    for part in parts {
+        newest = directory.join(part.id.point.to_string());
+        let layout = BackupLayout::at(&newest);
+        let format = layout.formats().pop();
+        let format =
+            format.ok_or_else(|| RepositoryError::damaged(&part.name, "has no archive"))?;
+        let own = part.id.select(&rest);
+        rest -= &own;
+        archives.push((Archive::open(&layout.archive(format))?, own));
+    }
+    if let Some(sequence) = rest.min() {
+        return Err(RepositoryError::damaged(
+            head,
+            format!("continues no part with message {sequence}"),
+        ));
+    }
+    Ok((BackupFiles::open(&newest)?, Archive::concatenate(archives)))
+}

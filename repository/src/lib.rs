@@ -1,0 +1,39 @@
+//! Continuous backups of NATS JetStream in a directory or in object storage.
+//!
+//! A [`Writer`] adds restore points to a [`Repository`]. [`Repository::export`] turns a [`Point`] into an ordinary backup, which
+//! `lifeboat-engine` and the `nats` CLI restore.
+//!
+//! The modules build on each other: `store` reads and writes objects, `document` and `part` are the two kinds of objects,
+//! `point` and `catalog` interpret the documents, and `chain` finds the parts of a stream. The others are operations.
+
+mod catalog;
+mod chain;
+mod document;
+mod error;
+mod export;
+mod keys;
+mod location;
+mod part;
+mod point;
+mod prune;
+mod repository;
+mod scratch;
+mod store;
+mod verify;
+mod writer;
+
+pub use catalog::{Catalog, Moment};
+pub use error::{RepositoryError, Result};
+pub use export::{Export, ExportOptions};
+pub use keys::{Identities, Recipients};
+pub use point::{Incident, IncidentKind, Point, StreamAtPoint, Unconfirmed};
+pub use prune::{PruneOptions, PruneSummary};
+pub use repository::Repository;
+pub use scratch::Scratch;
+pub use verify::{Damage, VerifyReport};
+pub use writer::{Round, Writer};
+
+/// Compiles the code in the README.
+#[cfg(doctest)]
+#[doc = include_str!("../README.md")]
+struct Readme;

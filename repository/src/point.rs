@@ -1,0 +1,217 @@
+//! A restore point: the document that commits one backup of an account.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
+use time::serde::rfc3339;
+
+use crate::document::{self, POINTS};
+use crate::error::{RepositoryError, Result};
+use crate::store::Store;
+use lifeboat_archive::{Sequences, sequences_as_text};
+use lifeboat_engine::backup::Baseline;
+
+/// A restore point of an account.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Point {
+    /// Its number, from 1 on.
+    pub number: u64,
+    /// It has everything that existed from this time until its end.
+    #[serde(with = "rfc3339")]
+    pub began_at: OffsetDateTime,
+    /// It has nothing that happened after this time.
+    #[serde(with = "rfc3339")]
+    pub ended_at: OffsetDateTime,
+    /// The number of messages in all streams.
+    pub messages: u64,
+    /// The number of messages that it has added to the repository.
+    pub added_messages: u64,
+    /// The size of the parts that it has added, in bytes.
+    pub added_bytes: u64,
+    /// The streams that were not read for this point. It has their earlier state, if there is one.
+    pub unconfirmed: BTreeMap<String, Unconfirmed>,
+    /// What the account had and the point lacks, in sentences.
+    pub missing: Vec<String>,
+    /// What is missing between streams, or is not part of any.
+    pub(crate) unexplained: Vec<String>,
+    /// The incidents so far, apart from those that a prune has taken over.
+    pub(crate) incidents: Vec<Incident>,
+    /// The number of the point that has the version of each stream.
+    pub(crate) streams: BTreeMap<String, u64>,
+    /// The streams that have changed.
+    pub(crate) versions: BTreeMap<String, Version>,
+    pub(crate) lifeboat: String,
+}
+
+/// Why a stream was not read for a point.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Unconfirmed {
+    /// The end of the last point for which it was read.
+    #[serde(with = "rfc3339::option")]
+    pub last_read_at: Option<OffsetDateTime>,
+    /// The error. Not set if the stream was not selected.
+    pub failure: Option<String>,
+}
+
+/// The state of a stream, and the parts that have its messages.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Version {
+    /// The part with its configuration, its consumers and its newest messages.
+    pub(crate) part: String,
+    /// The points whose parts have its other messages.
+    #[serde(with = "sequences_as_text")]
+    pub(crate) earlier: Sequences,
+    /// The exclusive or of their marks. Interrupted writers leave other parts with the same numbers.
+    pub(crate) earlier_marks: String,
+    pub(crate) is_incomplete: bool,
+    pub(crate) stream: Baseline,
+}
+
+/// A stream in a point.
+#[derive(Debug, Clone, Serialize)]
+#[non_exhaustive]
+pub struct StreamAtPoint {
+    /// The moment that a restore gives it.
+    #[serde(with = "rfc3339")]
+    pub at: OffsetDateTime,
+    /// The number of its messages.
+    pub messages: u64,
+    /// Its last sequence.
+    pub last_sequence: u64,
+    /// Whether its backup lacks something. An export says what.
+    pub is_incomplete: bool,
+}
+
+/// A stream has lost its history. The point before is kept until the incident is forgotten.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Incident {
+    /// The stream.
+    pub stream: String,
+    /// What happened.
+    pub kind: IncidentKind,
+    /// The first point that shows it.
+    pub point: u64,
+    /// The end of that point.
+    #[serde(with = "rfc3339")]
+    pub noticed_at: OffsetDateTime,
+    /// The last point with the earlier stream.
+    pub point_before: u64,
+    /// The number of messages that the stream has there.
+    pub messages_before: u64,
+}
+
+/// How a stream has lost its history.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum IncidentKind {
+    /// The account no longer has it.
+    Deleted,
+    /// It was wiped, created again or restored.
+    Replaced,
+}
+
+impl fmt::Display for Incident {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let what = match self.kind {
+            IncidentKind::Deleted => "deleted or lost",
+            IncidentKind::Replaced => "wiped, created again or restored",
+        };
+        write!(
+            f,
+            "stream {} was {what} before {}; point {} has it with {}",
+            self.stream,
+            time_text(self.noticed_at),
+            self.point_before,
+            lifeboat_archive::model::count(self.messages_before, "message")
+        )
+    }
+}
+
+impl Point {
+    /// Returns the names of its streams.
+    pub fn streams(&self) -> impl Iterator<Item = &str> {
+        self.streams.keys().map(String::as_str)
+    }
+
+    /// Returns the names of the streams that have changed since the previous point.
+    pub fn changed_streams(&self) -> impl Iterator<Item = &str> {
+        self.versions.keys().map(String::as_str)
+    }
+
+    /// Returns the moment that a restore gives a stream.
+    pub fn time_of(&self, stream: &str) -> OffsetDateTime {
+        let unconfirmed = self.unconfirmed.get(stream);
+        unconfirmed
+            .and_then(|one| one.last_read_at)
+            .unwrap_or(self.ended_at)
+    }
+
+    pub(crate) fn describe(&self, stream: &str, version: &Version) -> StreamAtPoint {
+        StreamAtPoint {
+            at: self.time_of(stream),
+            messages: version.stream.live().len(),
+            last_sequence: version.stream.cursor(),
+            is_incomplete: version.is_incomplete,
+        }
+    }
+
+    pub(crate) async fn read(store: &Store, number: u64) -> Result<Self> {
+        let name = POINTS.name(number);
+        let point = document::read::<Self>(store, &name).await?;
+        let point = point.ok_or_else(|| RepositoryError::missing(&name))?;
+        // Names become paths.
+        if point.number != number || !point.streams().all(lifeboat_archive::is_valid_name) {
+            return Err(RepositoryError::damaged(
+                &name,
+                "has the content of another object",
+            ));
+        }
+        Ok(point)
+    }
+
+    /// Returns the version of one of its streams, which an earlier point may have.
+    pub(crate) async fn version(&self, store: &Store, stream: &str) -> Result<Version> {
+        match self.versions.get(stream) {
+            Some(version) => Ok(version.clone()),
+            None => {
+                Version::read(
+                    store,
+                    stream,
+                    self.streams.get(stream).copied().unwrap_or(0),
+                )
+                .await
+            }
+        }
+    }
+}
+
+impl Version {
+    pub(crate) async fn read(store: &Store, stream: &str, point: u64) -> Result<Self> {
+        let version = Point::read(store, point).await?.versions.remove(stream);
+        version.ok_or_else(|| {
+            RepositoryError::damaged(&POINTS.name(point), format!("lacks stream {stream}"))
+        })
+    }
+}
+
+/// Combines the marks of parts.
+pub(crate) fn marks_text(marks: impl Iterator<Item = u64>) -> String {
+    format!("{:016x}", marks.fold(0, |all, mark| all ^ mark))
+}
+
+pub(crate) fn time_text(time: OffsetDateTime) -> String {
+    time.format(&Rfc3339).unwrap_or_default()
+}
+
+/// Returns the current time in whole milliseconds, rounded up if `is_end` is set.
+pub(crate) fn now(is_end: bool) -> OffsetDateTime {
+    let now = OffsetDateTime::now_utc();
+    now.truncate_to_millisecond() + time::Duration::milliseconds(i64::from(is_end))
+}

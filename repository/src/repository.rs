@@ -1,0 +1,94 @@
+//! Opens and creates repositories.
+
+use serde::{Deserialize, Serialize};
+
+use crate::document;
+use crate::error::{RepositoryError, Result};
+use crate::keys::Recipients;
+use crate::store::Store;
+
+const SETTINGS: &str = "repository.json";
+
+#[derive(Serialize, Deserialize)]
+struct Settings {
+    recipients: Vec<String>,
+}
+
+/// A repository: the restore points of one account.
+#[derive(Debug, Clone)]
+pub struct Repository {
+    pub(crate) store: Store,
+    pub(crate) recipients: Recipients,
+}
+
+impl Repository {
+    /// Opens the repository in a directory, or at `s3://`, `gs://` or `az://` with a bucket and a prefix. The credentials come
+    /// from the environment.
+    ///
+    /// # Errors
+    /// If the location has no repository or can't be read.
+    pub async fn open(location: &str) -> Result<Self> {
+        let store = Store::open(location, false)?;
+        let Some(settings) = document::read::<Settings>(&store, SETTINGS).await? else {
+            return Err(match document::POINTS.list(&store).await?.is_empty() {
+                true => RepositoryError::InvalidInput(format!(
+                    "{location} has no repository; `lifeboat backup account --repo` creates one"
+                )),
+                false => RepositoryError::missing(SETTINGS),
+            });
+        };
+        let recipients = Recipients::parse(&settings.recipients)?;
+        Ok(Self { store, recipients })
+    }
+
+    /// Opens a repository for writing, and creates it if the location is empty. Without `recipients`, those of an existing
+    /// one apply.
+    ///
+    /// # Errors
+    /// If the location has other objects, the repository has other recipients, or the store can't reject a second writer.
+    pub async fn open_or_create(location: &str, recipients: &Recipients) -> Result<Self> {
+        let store = Store::open(location, true)?;
+        let refused = |reason: &str| Err(RepositoryError::Refused(format!("{location} {reason}")));
+        let mut text = store.read(SETTINGS).await?;
+        if text.is_none() {
+            if store.is_empty().await? {
+                let recipients = recipients.texts();
+                let settings = document::encode(SETTINGS, &Settings { recipients })?;
+                store.create(SETTINGS, settings).await?;
+            }
+            text = store.read(SETTINGS).await?;
+        }
+        let Some(text) = text else {
+            return refused("is not empty and has no repository.json; choose another location");
+        };
+        let settings: Settings = document::decode(SETTINGS, &text)?;
+        if !recipients.is_empty() && recipients.texts() != settings.recipients {
+            return refused(match settings.recipients.is_empty() {
+                true => "is not encrypted; use a new location for an encrypted repository",
+                false => "is encrypted to other recipients; use a new location to change them",
+            });
+        }
+        if store.create(SETTINGS, text).await? {
+            return refused(
+                "ignores `If-None-Match`, so that two writers could overwrite each other; use another store",
+            );
+        }
+        let recipients = Recipients::parse(&settings.recipients)?;
+        Ok(Self { store, recipients })
+    }
+
+    /// Returns the location.
+    pub fn location(&self) -> &str {
+        self.store.location()
+    }
+
+    /// Whether exports need a private key.
+    pub fn is_encrypted(&self) -> bool {
+        !self.recipients.is_empty()
+    }
+
+    /// Returns the number of requests to the store so far, without retries.
+    pub fn requests(&self) -> u64 {
+        self.store.requests()
+    }
+}

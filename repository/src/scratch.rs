@@ -1,0 +1,30 @@
+//! A private directory for backups on their way to or from a repository. They are not encrypted there.
+
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+
+use crate::error::{RepositoryError, Result};
+use lifeboat_archive::offline::Staging;
+
+/// A temporary directory. It is removed when dropped, or by the next one if its process was killed.
+#[derive(Debug)]
+pub struct Scratch(Staging);
+
+impl Scratch {
+    /// Creates one inside a directory.
+    ///
+    /// # Errors
+    /// If the directory can't be written.
+    pub fn create_in(directory: &Path) -> Result<Self> {
+        let staging = Staging::create(&directory.join(".lifeboat-scratch"))?;
+        let restricted = fs::set_permissions(staging.path(), Permissions::from_mode(0o700));
+        restricted.map_err(RepositoryError::io("creating", staging.path()))?;
+        Ok(Self(staging))
+    }
+
+    /// Returns its path.
+    pub fn path(&self) -> &Path {
+        self.0.path()
+    }
+}

@@ -1,0 +1,262 @@
+//! Requests to a store. Each transfers a bounded number of bytes, so that it fits into the memory and into a timeout.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use bytes::Bytes;
+use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
+use object_store::path::Path as Key;
+use object_store::{Error, MultipartUpload, ObjectStore, ObjectStoreExt as _, PutMode};
+use tokio::io::AsyncReadExt as _;
+use tracing::debug;
+
+use crate::error::{RepositoryError, Result};
+use crate::location;
+
+/// The bytes of one request. S3 needs at least 5 MiB for a part of an upload.
+const CHUNK_BYTES: u64 = 8 << 20;
+/// The most parts of an upload to S3.
+const MAX_CHUNKS: u64 = 10_000;
+/// The largest document: a point of streams with many millions of gaps.
+const MAX_DOCUMENT_BYTES: u64 = 256 << 20;
+/// The number of objects in one response to a list.
+const PAGE: u64 = 1000;
+/// The number of small objects that are requested at the same time.
+pub(crate) const PARALLEL: usize = 8;
+
+#[derive(Debug, Clone)]
+pub(crate) struct Store {
+    objects: Arc<dyn ObjectStore>,
+    location: Arc<str>,
+    requests: Arc<AtomicU64>,
+}
+
+/// The name and the size of an object.
+pub(crate) type Listed = (String, u64);
+
+impl Store {
+    pub(crate) fn open(location: &str, creates: bool) -> Result<Self> {
+        Ok(Self {
+            objects: location::open(location, creates)?,
+            location: location.into(),
+            requests: Arc::default(),
+        })
+    }
+
+    pub(crate) fn location(&self) -> &str {
+        &self.location
+    }
+
+    /// Returns the number of requests so far, without retries.
+    pub(crate) fn requests(&self) -> u64 {
+        self.requests.load(Ordering::Relaxed)
+    }
+
+    /// Counts a request. Returns the conversion of its error.
+    fn begin(&self, doing: &str, name: &str) -> impl Fn(Error) -> RepositoryError + use<> {
+        self.requests.fetch_add(1, Ordering::Relaxed);
+        debug!(doing, name, "request to the store");
+        let doing = format!("{doing} {}/{name}", self.location.trim_end_matches('/'));
+        move |error| RepositoryError::Store {
+            doing: doing.clone(),
+            reason: describe(&error),
+        }
+    }
+
+    /// Reads a small object, if it exists.
+    pub(crate) async fn read(&self, name: &str) -> Result<Option<Bytes>> {
+        let failed = self.begin("reading", name);
+        let response = match self.objects.get(&Key::from(name)).await {
+            Err(Error::NotFound { .. }) => return Ok(None),
+            response => response.map_err(&failed)?,
+        };
+        if response.meta.size > MAX_DOCUMENT_BYTES {
+            return Err(RepositoryError::damaged(name, "is larger than 256 MiB"));
+        }
+        response.bytes().await.map(Some).map_err(failed)
+    }
+
+    /// Creates an object. Returns `false` if it exists.
+    pub(crate) async fn create(&self, name: &str, content: Bytes) -> Result<bool> {
+        if content.len() as u64 > MAX_DOCUMENT_BYTES {
+            let reason =
+                format!("{name} would exceed 256 MiB; use several repositories for these streams");
+            return Err(RepositoryError::Refused(reason));
+        }
+        let (failed, key) = (self.begin("creating", name), Key::from(name));
+        match self
+            .objects
+            .put_opts(&key, content.into(), PutMode::Create.into())
+            .await
+        {
+            Ok(_) => Ok(true),
+            Err(Error::AlreadyExists { .. } | Error::Precondition { .. }) => Ok(false),
+            Err(error) => Err(failed(error)),
+        }
+    }
+
+    /// Creates an object that only one process may create.
+    pub(crate) async fn commit(&self, name: &str, content: Bytes) -> Result<()> {
+        // A request that is retried can find what its first attempt has written.
+        if self.create(name, content.clone()).await? || self.read(name).await? == Some(content) {
+            return Ok(());
+        }
+        Err(RepositoryError::Conflict(name.to_owned()))
+    }
+
+    /// Uploads a file.
+    pub(crate) async fn upload(&self, name: &str, path: &Path, bytes: u64) -> Result<()> {
+        let file = tokio::fs::File::open(path).await;
+        let mut file = file.map_err(RepositoryError::io("opening", path))?;
+        let (failed, key) = (self.begin("writing", name), Key::from(name));
+        let size = CHUNK_BYTES.max(bytes.div_ceil(MAX_CHUNKS));
+        if bytes <= size {
+            let content = read_chunk((&mut file, path), bytes).await?;
+            return self
+                .objects
+                .put(&key, content.into())
+                .await
+                .map(drop)
+                .map_err(failed);
+        }
+        let mut upload = self.objects.put_multipart(&key).await.map_err(failed)?;
+        let sent = self
+            .send_chunks(name, &mut *upload, (&mut file, path), size)
+            .await;
+        if sent.is_err() {
+            let _aborted = upload.abort().await;
+        }
+        sent
+    }
+
+    async fn send_chunks(
+        &self,
+        name: &str,
+        upload: &mut dyn MultipartUpload,
+        (file, path): (&mut tokio::fs::File, &Path),
+        size: u64,
+    ) -> Result<()> {
+        loop {
+            let (chunk, failed) = (
+                read_chunk((file, path), size).await?,
+                self.begin("writing", name),
+            );
+            if chunk.is_empty() {
+                return upload.complete().await.map(drop).map_err(failed);
+            }
+            upload.put_part(chunk.into()).await.map_err(failed)?;
+        }
+    }
+
+    /// Reads an object of a known size in chunks.
+    pub(crate) fn download<'a>(
+        &'a self,
+        name: &'a str,
+        bytes: u64,
+    ) -> impl Stream<Item = Result<Bytes>> + 'a {
+        stream::iter(0..bytes.div_ceil(CHUNK_BYTES)).then(move |chunk| async move {
+            let (failed, start) = (self.begin("reading", name), chunk * CHUNK_BYTES);
+            let range = start..bytes.min(start + CHUNK_BYTES);
+            match self.objects.get_range(&Key::from(name), range).await {
+                Err(Error::NotFound { .. }) => Err(RepositoryError::missing(name)),
+                response => response.map_err(failed),
+            }
+        })
+    }
+
+    /// Returns the size of an object, if it exists.
+    pub(crate) async fn size(&self, name: &str) -> Result<Option<u64>> {
+        let failed = self.begin("reading", name);
+        match self.objects.head(&Key::from(name)).await {
+            Err(Error::NotFound { .. }) => Ok(None),
+            response => Ok(Some(response.map_err(failed)?.size)),
+        }
+    }
+
+    /// Lists the objects below a directory whose names come after `after`, in any order.
+    pub(crate) fn list(
+        &self,
+        directory: &str,
+        after: &str,
+    ) -> impl Stream<Item = Result<Listed>> + use<> {
+        let (failed, requests) = (self.begin("listing", directory), Arc::clone(&self.requests));
+        let listed = match after {
+            "" => self.objects.list(Some(&Key::from(directory))),
+            _ => (self.objects).list_with_offset(Some(&Key::from(directory)), &Key::from(after)),
+        };
+        listed
+            .zip(stream::iter(1..))
+            .map(move |(object, number): (_, u64)| {
+                requests.fetch_add(u64::from(number % PAGE == 0), Ordering::Relaxed);
+                let object = object.map_err(&failed)?;
+                Ok((object.location.to_string(), object.size))
+            })
+    }
+
+    /// Whether the location has no object.
+    pub(crate) async fn is_empty(&self) -> Result<bool> {
+        let failed = self.begin("listing", "");
+        let top = self
+            .objects
+            .list_with_delimiter(None)
+            .await
+            .map_err(failed)?;
+        let mut directories = top.common_prefixes.iter();
+        Ok(top.objects.is_empty() && directories.all(|name| name.as_ref() == "lost+found"))
+    }
+
+    /// Deletes objects, if they exist.
+    pub(crate) async fn delete(&self, names: Vec<String>) -> Result<()> {
+        let Some(failed) = names.first().map(|first| self.begin("deleting", first)) else {
+            return Ok(());
+        };
+        let keys = stream::iter(names).map(|name| Ok(Key::from(name)));
+        let deleted = self
+            .objects
+            .delete_stream(keys.boxed())
+            .map(|deleted| match deleted {
+                Ok(_) | Err(Error::NotFound { .. }) => Ok(()),
+                Err(error) => Err(failed(error)),
+            });
+        deleted.try_collect().await
+    }
+}
+
+async fn read_chunk((file, path): (&mut tokio::fs::File, &Path), size: u64) -> Result<Bytes> {
+    let mut chunk = Vec::with_capacity(usize::try_from(size).unwrap_or(0));
+    let read = file.take(size).read_to_end(&mut chunk).await;
+    read.map_err(RepositoryError::io("reading", path))?;
+    Ok(chunk.into())
+}
+
+/// Returns the text of an error with its first cause, in one line and without the queries of URLs, which can have signatures.
+fn describe(error: &dyn std::error::Error) -> String {
+    let mut text = error.to_string();
+    let cause = std::iter::successors(error.source(), |cause| cause.source()).last();
+    if let Some(cause) = cause
+        .map(ToString::to_string)
+        .filter(|cause| !text.contains(cause))
+    {
+        text = format!("{text}: {cause}");
+    }
+    let words = text
+        .split_whitespace()
+        .map(|word| match word.split_once('?') {
+            Some((url, _)) if url.contains("://") => url,
+            Some(_) | None => word,
+        });
+    words.collect::<Vec<_>>().join(" ")
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn errors_have_no_signatures() {
+        let error = std::io::Error::other("PUT https://a.example/b?sig=secret failed:\n why?");
+        assert_eq!(
+            super::describe(&error),
+            "PUT https://a.example/b failed: why?"
+        );
+    }
+}

@@ -1,0 +1,275 @@
+//! Adds points to a repository: it uploads the parts, and then creates the point. Only that commits, and only one writer can
+//! create each point.
+
+mod next_point;
+mod pace;
+mod state;
+
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use lifeboat_wait::pause_for;
+use time::OffsetDateTime;
+
+use crate::document::{self, POINTS};
+use crate::error::{RepositoryError, Result};
+use crate::part;
+use crate::point::{Incident, Point, now};
+use crate::repository::Repository;
+use crate::scratch::Scratch;
+use lifeboat_engine::backup::{
+    AccountOptions, AccountProgress, BackupError, Changes, Continuity, back_up_changes,
+};
+use lifeboat_engine::jetstream::Connection;
+use next_point::{differs, next_point};
+use pace::Pace;
+use state::State;
+
+/// An account without changes gets a point this often, which shows that its writer is alive.
+const HEARTBEAT: Duration = Duration::from_secs(300);
+/// How often a point is tried if other writers are faster.
+const MAX_ATTEMPTS: usize = 5;
+/// The number of parts that are uploaded at the same time.
+const PARALLEL_UPLOADS: usize = 4;
+
+/// Adds points to a repository. It needs no private key, deletes nothing, and can be dropped at any moment.
+pub struct Writer {
+    repository: Repository,
+    options: AccountOptions,
+    work_directory: PathBuf,
+    /// Not set until it is read, and while it is unknown whether a point was committed.
+    state: Option<State>,
+    /// The number of rounds that have failed since the last success.
+    failures: u32,
+    next_round: Instant,
+    warnings: Vec<String>,
+}
+
+/// The result of reading an account once.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct Round {
+    /// The newest point.
+    pub point: Point,
+    /// Whether this round has added it. If not, it still equals the account.
+    pub is_new: bool,
+    /// When the round began.
+    pub began_at: OffsetDateTime,
+    /// The incidents that are open, including those of this round.
+    pub incidents: Vec<Incident>,
+    /// What the point lacks, with details, in sentences.
+    pub missing: Vec<String>,
+    /// The incidents of this round, and the chains that had to start again, in sentences.
+    pub warnings: Vec<String>,
+    /// The streams that the server has sent as a whole.
+    pub snapshots: Vec<String>,
+}
+
+impl Writer {
+    /// Creates a writer. The changes of each point wait in `work_directory`, unencrypted, until they are uploaded.
+    pub fn new(repository: Repository, options: AccountOptions, work_directory: PathBuf) -> Self {
+        Self {
+            repository,
+            options,
+            work_directory,
+            state: None,
+            failures: 0,
+            next_round: Instant::now(),
+            warnings: Vec::new(),
+        }
+    }
+
+    /// Adds a point, even if nothing has changed. A stream that fails keeps its earlier state: callers should check
+    /// [`Round::missing`].
+    ///
+    /// # Errors
+    /// If the account can't be read, or the store can't be written. The writer can be used again.
+    pub async fn add_point(
+        &mut self,
+        connection: &Connection,
+        progress: &dyn AccountProgress,
+    ) -> Result<Round> {
+        for _ in 1..MAX_ATTEMPTS {
+            match self.round(connection, true, progress).await {
+                Err(RepositoryError::Conflict(_)) => {
+                    pause_for(Duration::from_millis(fastrand::u64(..500))).await
+                }
+                other => return other,
+            }
+        }
+        self.round(connection, true, progress).await
+    }
+
+    /// Waits for the next round, and adds a point if the account has changed or the last one is five minutes old. Rounds begin
+    /// an `interval` apart, and less often after failures and snapshots.
+    ///
+    /// # Errors
+    /// See [`Writer::add_point`].
+    pub async fn follow(&mut self, connection: &Connection, interval: Duration) -> Result<Round> {
+        pause_for(self.next_round.saturating_duration_since(Instant::now())).await;
+        let pace = Pace::begin_round();
+        let known = self
+            .state
+            .iter()
+            .flat_map(|state| state.baselines.keys().cloned());
+        let known: Vec<String> = known.collect();
+        let round = self.round(connection, false, &pace).await;
+        let are_first = |round: &Round| {
+            round.missing.is_empty() && round.snapshots.iter().all(|stream| !known.contains(stream))
+        };
+        self.next_round = pace.next_round(
+            interval,
+            self.failures,
+            !round.as_ref().is_ok_and(are_first),
+        );
+        round
+    }
+
+    async fn round(
+        &mut self,
+        connection: &Connection,
+        is_forced: bool,
+        progress: &dyn AccountProgress,
+    ) -> Result<Round> {
+        let round = tokio::select! {
+            round = Box::pin(self.write(connection, is_forced, progress)) => round,
+            source = connection.wait_unreachable() => {
+                Err(BackupError::Request { doing: String::from("connection lost"), source }.into())
+            }
+        };
+        self.failures = if round.is_ok() {
+            0
+        } else {
+            self.failures.saturating_add(1)
+        };
+        round
+    }
+
+    async fn write(
+        &mut self,
+        connection: &Connection,
+        is_forced: bool,
+        progress: &dyn AccountProgress,
+    ) -> Result<Round> {
+        let (repository, options) = (&self.repository, &self.options);
+        let state = match &mut self.state {
+            Some(state) if self.failures == 0 => state,
+            // The account is not read for a store that does not respond.
+            Some(state) => state
+                .pruned
+                .update(&repository.store)
+                .await
+                .map(|()| state)?,
+            unread => unread.insert(State::read(repository, &mut self.warnings).await?),
+        };
+        let (scratch, began_at) = (Scratch::create_in(&self.work_directory)?, now(false));
+        let changes = back_up_changes(
+            connection,
+            (scratch.path(), &state.baselines),
+            options,
+            progress,
+        )
+        .await?;
+        let mut point = next_point(state, &changes, (began_at, now(true)));
+        let snapshots = changes
+            .streams
+            .iter()
+            .filter(|(_, change)| change.is_snapshot);
+        let snapshots: Vec<String> = snapshots.map(|(stream, _)| stream.clone()).collect();
+        let is_current = |newest: &&Point| {
+            !is_forced && !differs(&point, newest) && began_at < newest.began_at + HEARTBEAT
+        };
+        let current = state.newest.as_ref().filter(is_current).cloned();
+        let is_new = current.is_none();
+        if is_new {
+            upload(repository, state, &changes, &mut point).await?;
+            self.commit(&point).await?;
+            self.warnings.extend(warnings_of(&point, &changes));
+        }
+        let point = current.unwrap_or(point);
+        let incidents = self
+            .state
+            .as_ref()
+            .map(|state| state.pruned.open_incidents(&point));
+        Ok(Round {
+            missing: missing_of(&point, &changes),
+            incidents: incidents.unwrap_or_default(),
+            warnings: std::mem::take(&mut self.warnings),
+            point,
+            is_new,
+            began_at,
+            snapshots,
+        })
+    }
+
+    async fn commit(&mut self, point: &Point) -> Result<()> {
+        let (store, name) = (&self.repository.store, POINTS.name(point.number));
+        let state = self.state.take();
+        let mut state = state.ok_or_else(|| RepositoryError::Conflict(name.clone()))?;
+        store.commit(&name, document::encode(&name, point)?).await?;
+        // Another writer may have taken this number so long ago that its point is pruned. This one is then not listed.
+        state.pruned.update(store).await?;
+        if point.number < state.pruned.first {
+            return Err(RepositoryError::Conflict(name));
+        }
+        state.advance(point.clone());
+        self.state = Some(state);
+        Ok(())
+    }
+}
+
+/// Uploads the parts of a point, and adds their versions to it.
+async fn upload(
+    repository: &Repository,
+    state: &State,
+    changes: &Changes,
+    point: &mut Point,
+) -> Result<()> {
+    let number = point.number;
+    let uploads = changes.streams.iter().map(|(stream, change)| async move {
+        let backup = (&*change.directory, &change.added);
+        let (name, bytes) = part::upload(
+            &repository.store,
+            (stream, number),
+            backup,
+            &repository.recipients,
+        )
+        .await?;
+        Ok::<_, RepositoryError>((stream.clone(), state.version(stream, change, name), bytes))
+    });
+    let mut uploads = stream::iter(uploads.collect::<Vec<_>>()).buffer_unordered(PARALLEL_UPLOADS);
+    while let Some((stream, version, bytes)) = uploads.try_next().await? {
+        point.versions.insert(stream, version);
+        point.added_bytes += bytes;
+    }
+    Ok(())
+}
+
+fn warnings_of(point: &Point, changes: &Changes) -> Vec<String> {
+    let incidents = point
+        .incidents
+        .iter()
+        .filter(|incident| incident.point == point.number);
+    let returned = changes
+        .streams
+        .iter()
+        .filter(|(_, change)| change.continuity == Continuity::Returned);
+    let returned = returned.map(|(stream, _)| {
+        format!("stream {stream} has messages again that it had removed, as after a restore, and got a full backup")
+    });
+    incidents.map(ToString::to_string).chain(returned).collect()
+}
+
+fn missing_of(point: &Point, changes: &Changes) -> Vec<String> {
+    let mut missing = point.missing.clone();
+    for (stream, change) in &changes.streams {
+        missing.extend(
+            change
+                .missing
+                .iter()
+                .map(|part| format!("stream {stream}: {part}")),
+        );
+    }
+    missing
+}

@@ -1,0 +1,129 @@
+//! What a writer knows about the newest point. It is read from the repository, so the writer keeps no files.
+
+use std::collections::BTreeMap;
+
+use futures_util::{StreamExt as _, stream};
+
+use crate::catalog::Pruned;
+use crate::chain::find_chain;
+use crate::error::{Result, unless_damaged};
+use crate::part::PartId;
+use crate::point::{Point, Version, marks_text};
+use crate::repository::Repository;
+use crate::store::PARALLEL;
+use lifeboat_engine::backup::{Baseline, Continuity, StreamChange};
+
+/// A chain with this many parts is replaced by a full backup, which bounds the requests of a restore.
+const MAX_PARTS: usize = 20_000;
+
+pub(super) struct State {
+    /// The number of the next point.
+    pub(super) next: u64,
+    /// The point that the next one continues.
+    pub(super) newest: Option<Point>,
+    pub(super) pruned: Pruned,
+    pub(super) baselines: BTreeMap<String, Baseline>,
+    pub(super) chains: BTreeMap<String, Chain>,
+}
+
+#[derive(Default)]
+pub(super) struct Chain {
+    parts: Vec<PartId>,
+    pub(super) is_incomplete: bool,
+}
+
+impl State {
+    /// Reads the state. A stream whose chain is broken gets a full backup, and a sentence in `warnings`.
+    pub(super) async fn read(repository: &Repository, warnings: &mut Vec<String>) -> Result<Self> {
+        let (catalog, store) = (repository.catalog().await?, &repository.store);
+        let newest = catalog.newest_undamaged().await?;
+        let (mut baselines, mut chains) = (BTreeMap::new(), BTreeMap::new());
+        let reads = newest
+            .iter()
+            .flat_map(|point| point.streams().map(move |stream| (point, stream)));
+        let reads = reads.map(|(point, stream)| async move {
+            match point.version(store, stream).await {
+                Ok(version) => (
+                    stream,
+                    find_chain(store, stream, &version).await,
+                    Some(version),
+                ),
+                Err(error) => (stream, Err(error), None),
+            }
+        });
+        let mut reads = stream::iter(reads.collect::<Vec<_>>()).buffered(PARALLEL);
+        while let Some((stream, parts, version)) = reads.next().await {
+            let is_incomplete = version
+                .as_ref()
+                .is_some_and(|version| version.is_incomplete);
+            let mut baseline = version.map(|version| version.stream).unwrap_or_default();
+            let parts = unless_damaged(parts)?.unwrap_or_else(|error| {
+                warnings.push(format!("stream {stream} gets a full backup: {error}"));
+                Vec::new()
+            });
+            if parts.is_empty() || parts.len() >= MAX_PARTS {
+                baseline.request_full_backup();
+            }
+            let parts = parts.iter().map(|part| part.id).collect();
+            baselines.insert(stream.to_owned(), baseline);
+            chains.insert(
+                stream.to_owned(),
+                Chain {
+                    parts,
+                    is_incomplete,
+                },
+            );
+        }
+        drop(reads);
+        Ok(Self {
+            next: catalog.numbers().max().unwrap_or(0) + 1,
+            pruned: catalog.pruned,
+            newest,
+            baselines,
+            chains,
+        })
+    }
+
+    /// Returns the version of a stream whose change was uploaded as `part`.
+    pub(super) fn version(&self, stream: &str, change: &StreamChange, part: String) -> Version {
+        let chain = self
+            .chains
+            .get(stream)
+            .filter(|_| change.continuity == Continuity::Continued);
+        let parts = chain.iter().flat_map(|chain| &chain.parts);
+        let earlier: Vec<&PartId> = parts
+            .filter(|part| part.has_any(change.baseline.live()))
+            .collect();
+        Version {
+            part,
+            earlier: earlier.iter().map(|part| part.point).collect(),
+            earlier_marks: marks_text(earlier.iter().map(|part| part.mark)),
+            is_incomplete: !change.missing.is_empty(),
+            stream: change.baseline.clone(),
+        }
+    }
+
+    /// Continues from a point that was committed.
+    pub(super) fn advance(&mut self, point: Point) {
+        self.baselines
+            .retain(|stream, _| point.streams.contains_key(stream));
+        self.chains
+            .retain(|stream, _| point.streams.contains_key(stream));
+        for (stream, version) in &point.versions {
+            let (chain, mut baseline) = (
+                self.chains.entry(stream.clone()).or_default(),
+                version.stream.clone(),
+            );
+            chain
+                .parts
+                .retain(|part| version.earlier.contains(part.point));
+            chain.parts.extend(PartId::parse(&version.part));
+            chain.is_incomplete = version.is_incomplete;
+            if chain.parts.len() >= MAX_PARTS {
+                baseline.request_full_backup();
+            }
+            self.baselines.insert(stream.clone(), baseline);
+        }
+        (self.next, self.newest) = (point.number + 1, Some(point));
+    }
+}

@@ -1,0 +1,166 @@
+//! Arguments of `lifeboat repo`, and those of backups and restores with a repository.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::{ArgGroup, Args, Subcommand};
+use lifeboat_repository::Moment;
+
+use super::shared::pattern;
+use super::{EXIT_CODES, Names, Output};
+
+const MIN_INTERVAL: Duration = Duration::from_millis(100);
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Repo {
+    /// List the restore points, the streams of one point, and the incidents
+    ///
+    /// An incident is a stream that was deleted, wiped, created again or restored.
+    List(RepoList),
+    /// Read every object that a point needs, and compare it with its checksum
+    ///
+    /// A missing or damaged object is named with the points that need it. No private key is needed. `restore test
+    /// --repo` shows whether a point can be restored and used.
+    #[command(after_help = EXIT_CODES)]
+    Verify(RepoVerify),
+    /// Write a point as an ordinary backup, in the layout of the nats CLI
+    #[command(after_help = EXIT_CODES)]
+    Export(RepoExport),
+    /// Remove old points, and the objects that only they need
+    ///
+    /// The newest point is always kept, and so is the point before each incident. Backups can run meanwhile.
+    #[command(after_help = EXIT_CODES)]
+    Prune(RepoPrune),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Location {
+    /// Repository: a directory, or s3://, gs:// or az:// with a bucket and a prefix
+    #[arg(long, value_name = "LOCATION")]
+    pub repo: String,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct RepoList {
+    #[command(flatten)]
+    pub location: Location,
+    /// End the list at this time or point, and show its streams [default: latest]
+    #[arg(long, value_name = "TIME")]
+    pub at: Option<Moment>,
+    /// Number of points to show
+    #[arg(long, value_name = "NUMBER", default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..=100_000))]
+    pub limit: u32,
+    /// Print the result as a JSON object
+    #[arg(long)]
+    pub json: bool,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct RepoVerify {
+    #[command(flatten)]
+    pub location: Location,
+    #[command(flatten)]
+    pub output: Output,
+}
+
+#[derive(Debug, Args)]
+#[command(mut_arg("repo", |repo| repo.required(true)))]
+pub(crate) struct RepoExport {
+    /// New directory; it may exist if it is empty
+    pub directory: PathBuf,
+    #[command(flatten)]
+    pub source: FromRepo,
+    #[command(flatten)]
+    pub names: Names,
+    #[command(flatten)]
+    pub output: Output,
+}
+
+#[derive(Debug, Args)]
+#[command(group = ArgGroup::new("removal").args(["keep", "forget"]).multiple(true).required(true))]
+pub(crate) struct RepoPrune {
+    #[command(flatten)]
+    pub location: Location,
+    /// Keep every moment of this time restorable, such as 30d
+    #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
+    pub keep: Option<Duration>,
+    /// Close the incidents of streams with matching names; can be repeated
+    ///
+    /// Restores then use the newest point again, and the point before the incident is removed like any other.
+    #[arg(long, value_name = "PATTERN", value_parser = pattern)]
+    pub forget: Vec<glob::Pattern>,
+    /// Print what would be removed
+    #[arg(long)]
+    pub dry_run: bool,
+    /// Print the result as a JSON object
+    #[arg(long)]
+    pub json: bool,
+}
+
+/// The repository that a backup adds to.
+#[derive(Debug, Args)]
+#[command(next_help_heading = "Repository")]
+pub(crate) struct ToRepo {
+    /// Add a restore point to this repository: a directory, or s3://, gs:// or az:// with a bucket and a prefix
+    ///
+    /// Only what is new is saved. An empty location gets a new repository. Credentials come from the environment,
+    /// such as AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION and AWS_ENDPOINT_URL.
+    #[arg(long, value_name = "LOCATION", conflicts_with = "directory")]
+    pub repo: Option<String>,
+    /// Keep running, and add a point this often if something has changed, such as 10s
+    #[arg(long, value_name = "TIME", requires = "repo", conflicts_with = "directory", value_parser = interval)]
+    pub every: Option<Duration>,
+    /// Encrypt a new repository to this public key of age; can be repeated
+    #[arg(
+        long,
+        value_name = "KEY",
+        requires = "repo",
+        conflicts_with = "directory"
+    )]
+    pub recipient: Vec<String>,
+    /// Write OpenMetrics text with the age of the newest point, for a collector that reads files
+    #[arg(
+        long,
+        value_name = "FILE",
+        requires = "repo",
+        conflicts_with = "directory"
+    )]
+    pub metrics: Option<PathBuf>,
+    /// Directory for unencrypted temporary files [default: TMPDIR, or /tmp]
+    #[arg(
+        long,
+        value_name = "DIR",
+        requires = "repo",
+        conflicts_with = "directory"
+    )]
+    pub work_dir: Option<PathBuf>,
+}
+
+/// The point that a restore uses.
+#[derive(Debug, Args)]
+#[command(next_help_heading = "Repository")]
+pub(crate) struct FromRepo {
+    /// Use a point of this repository: a directory, or s3://, gs:// or az:// with a bucket and a prefix
+    #[arg(long, value_name = "LOCATION")]
+    pub repo: Option<String>,
+    /// Use the last point before this time: 2026-12-24T14:05Z, `10m ago`, the number of a point, or `latest`
+    ///
+    /// By default it is the newest point. After a stream was deleted, wiped, created again or restored, --at is
+    /// required.
+    #[arg(long, value_name = "TIME", requires = "repo")]
+    pub at: Option<Moment>,
+    /// File with a private key of age, for an encrypted repository
+    #[arg(long, value_name = "FILE", requires = "repo")]
+    pub identity: Option<PathBuf>,
+    /// Directory for unencrypted temporary files [default: TMPDIR, or /tmp]
+    #[arg(long, value_name = "DIR", requires = "repo")]
+    pub work_dir: Option<PathBuf>,
+}
+
+fn interval(text: &str) -> Result<Duration, String> {
+    let interval = humantime::parse_duration(text).map_err(|error| error.to_string())?;
+    match interval < MIN_INTERVAL {
+        true => Err(format!("the shortest interval is {MIN_INTERVAL:?}")),
+        false => Ok(interval),
+    }
+}

@@ -1,0 +1,154 @@
+//! `repo list`, `repo verify`, `repo export` and `repo prune`.
+
+use futures_util::{StreamExt as _, stream};
+use lifeboat_repository::{Moment, PruneOptions, Repository, RepositoryError};
+use serde_json::json;
+use time::OffsetDateTime;
+
+use super::Outcome;
+use super::offline::run_with_progress;
+use super::output::{print_result, report_missing, report_notes, start_output};
+use super::repo_source::Exported;
+use crate::cli::{Repo, RepoExport, RepoList, RepoPrune, RepoVerify};
+use crate::exit::Exit;
+use crate::report::{self, Listing};
+use crate::ui::{self, TransferProgress};
+use lifeboat_archive::Level;
+use lifeboat_archive::model::NameFilter;
+use lifeboat_archive::offline::{AccountFiles, VerifyResult, read_notes, verify_account};
+use lifeboat_engine::backup::Progress as _;
+
+/// The number of points that are read at the same time.
+const PARALLEL: usize = 8;
+
+pub(super) async fn run(command: Repo) -> Outcome {
+    match command {
+        Repo::List(options) => list(options).await,
+        Repo::Verify(options) => verify(options).await,
+        Repo::Export(options) => export(options).await,
+        Repo::Prune(options) => prune(options).await,
+    }
+}
+
+async fn list(options: RepoList) -> Outcome {
+    if options.json {
+        ui::enable_json_events();
+    }
+    let repository = Repository::open(&options.location.repo).await?;
+    let catalog = repository.catalog().await?;
+    let mut numbers = catalog.numbers().clone();
+    if let Some(moment) = options.at.filter(|moment| *moment != Moment::Latest) {
+        let last = catalog.choose(Some(moment), &NameFilter::default()).await?;
+        numbers.remove_range(last.number + 1..);
+    }
+    let shown: Vec<u64> = numbers.iter().rev().take(options.limit as usize).collect();
+    let mut listing = Listing {
+        is_encrypted: repository.is_encrypted(),
+        numbers: catalog.numbers().clone(),
+        incidents: catalog.incidents().await?,
+        ..Listing::default()
+    };
+    let mut points = stream::iter(shown.into_iter().rev())
+        .map(|number| catalog.point(number))
+        .buffered(PARALLEL);
+    while let Some(point) = points.next().await {
+        match point {
+            Err(error @ RepositoryError::Damaged { .. }) => listing.damage.push(error.to_string()),
+            point => listing.points.push(point?),
+        }
+    }
+    if let Some(last) = listing.points.last() {
+        for (name, stream) in repository.streams(last).await? {
+            match stream {
+                Ok(stream) => drop(listing.streams.insert(name, stream)),
+                Err(error) => listing.damage.push(format!("stream {name}: {error}")),
+            }
+        }
+    }
+    print_result(
+        options.json,
+        || report::listing_json(&listing),
+        || report::listing_text(&listing),
+    )?;
+    Ok(if listing.damage.is_empty() {
+        Exit::Done
+    } else {
+        Exit::Damaged
+    })
+}
+
+async fn verify(options: RepoVerify) -> Outcome {
+    let progress = TransferProgress::new(start_output(&options.output));
+    let repository = Repository::open(&options.location.repo).await?;
+    progress.phase("verifying", None);
+    let verified = repository.verify().await;
+    progress.clear();
+    let verified = verified?;
+    let result = if !verified.damage.is_empty() {
+        VerifyResult::Damaged
+    } else if verified.points == 0 || verified.is_newest_incomplete {
+        VerifyResult::Incomplete
+    } else {
+        VerifyResult::Sound
+    };
+    print_result(
+        options.output.json,
+        || report::repository_verification_json(&verified, result),
+        || report::repository_verification_text(&verified, result),
+    )?;
+    Ok(result.into())
+}
+
+async fn export(options: RepoExport) -> Outcome {
+    start_output(&options.output);
+    let (names, directory) = (NameFilter::from(&options.names), options.directory);
+    let exported = Exported::write(&options.source, &names, &directory).await?;
+    let (notes, written) = (read_notes(&directory), directory.clone());
+    let verified = run_with_progress("verifying", options.output.no_progress, move |on_read| {
+        verify_account(
+            &AccountFiles::open(&written)?,
+            Level::Content,
+            Some(&on_read),
+        )
+    });
+    let verified = verified.await?;
+    let missing = &exported.export.missing;
+    print_result(
+        options.output.json,
+        || json!({ "directory": directory, "point": exported.json(), "missing": missing, "notes": notes }),
+        || format!("{}\nexported to {}", exported.text(), directory.display()),
+    )?;
+    report_notes(&notes);
+    let exit = report_missing(missing);
+    if verified.result == VerifyResult::Damaged {
+        ui::status(&report::account_verification_text(&verified));
+    }
+    let is_damaged =
+        verified.result == VerifyResult::Damaged || !exported.export.damaged.is_empty();
+    Ok(if is_damaged { Exit::Damaged } else { exit })
+}
+
+async fn prune(options: RepoPrune) -> Outcome {
+    if options.json {
+        ui::enable_json_events();
+    }
+    let mut prune = PruneOptions::default();
+    let since =
+        |keep: std::time::Duration| OffsetDateTime::now_utc().checked_sub(keep.try_into().ok()?);
+    prune.keep_since = options.keep.and_then(since);
+    prune.forget = (!options.forget.is_empty()).then(|| NameFilter {
+        include: options.forget,
+        exclude: Vec::new(),
+    });
+    prune.dry_run = options.dry_run;
+    let summary = Repository::open(&options.location.repo)
+        .await?
+        .prune(&prune)
+        .await?;
+    print_result(
+        options.json,
+        || report::prune_json(&summary, prune.dry_run),
+        || report::prune_text(&summary, prune.dry_run),
+    )?;
+    Ok(Exit::Done)
+}

@@ -1,0 +1,169 @@
+//! `backup account --repo` and `backup stream --repo`: add one point to a repository, or keep adding them.
+
+use std::path::Path;
+use std::time::Duration;
+
+use lifeboat_repository::{Recipients, Repository, Round, Scratch, Writer};
+use lifeboat_wait::pause_for;
+use serde_json::json;
+use tokio::sync::watch;
+
+use super::output::{print_result, report_missing, start_output};
+use super::repo_source::work_directory;
+use super::report_files::MetricsFile;
+use super::{Failure, Outcome, connect, interruption};
+use crate::cli::{Connect, Output, ToRepo};
+use crate::exit::Exit;
+use crate::report::{WriterStatus, point_json, round_text, writer_as_metrics};
+use crate::ui::{self, AccountBars};
+use lifeboat_engine::backup::{AccountOptions, BackupError};
+use lifeboat_engine::jetstream::Connection;
+
+/// How often the metrics are written while no round ends, so that the age in them grows.
+const METRICS_INTERVAL: Duration = Duration::from_secs(5);
+
+pub(super) async fn run(
+    to: &ToRepo,
+    mut account: AccountOptions,
+    (connect, output): (&Connect, &Output),
+) -> Outcome {
+    let (can_draw, stop) = (start_output(output), interruption());
+    let recipients = Recipients::parse(&to.recipient)?;
+    let (location, work) = (
+        to.repo.as_deref().unwrap_or_default(),
+        work_directory(to.work_dir.as_deref()),
+    );
+    // Paths that can't be written are reported before anything is created.
+    drop((
+        MetricsFile::create(to.metrics.as_deref())?,
+        Scratch::create_in(&work)?,
+    ));
+    if to.every.is_some() {
+        // A stream that fails delays the others, and the next round tries it again.
+        account.stream.retries = account.stream.retries.min(1);
+    }
+    let backup = async {
+        let connection = connect::open(connect).await?;
+        if account.names.has_patterns() && to.every.is_none() {
+            require_match(&connection, &account).await?;
+        }
+        let repository = Repository::open_or_create(location, &recipients).await?;
+        let mut writer = Writer::new(repository.clone(), account, work);
+        let mut status = WriterStatus::new(repository);
+        if let Some(interval) = to.every {
+            let metrics = to.metrics.as_deref();
+            return follow(
+                (&mut writer, &connection),
+                interval,
+                status,
+                (metrics, output.json),
+            )
+            .await;
+        }
+        let bars = AccountBars::new(can_draw);
+        let round = writer.add_point(&connection, &bars).await;
+        bars.clear();
+        let round = round?;
+        print_result(output.json, || round_json(&round), || round_text(&round))?;
+        report_warnings(&round);
+        let exit = report_missing(&round.missing);
+        status.round = Some(round);
+        write_metrics(to.metrics.as_deref(), &status)?;
+        Ok(exit)
+    };
+    tokio::select! {
+        outcome = Box::pin(backup) => outcome,
+        // A signal is the usual way to end a continuous backup.
+        () = stop => to.every.map(|_| Exit::Done).ok_or_else(|| BackupError::Interrupted.into()),
+    }
+}
+
+/// A backup of streams that do not exist must not succeed, also if they were deleted.
+async fn require_match(connection: &Connection, account: &AccountOptions) -> Result<(), Failure> {
+    let all = connection.stream_names().await?;
+    match all.iter().any(|name| account.names.matches(name)) {
+        true => Ok(()),
+        false => Err(Failure::new(
+            Exit::Usage,
+            account.names.no_match_message(&all),
+        )),
+    }
+}
+
+/// Adds points until the command is interrupted. Only a repository that a later release has changed ends it.
+async fn follow(
+    (writer, connection): (&mut Writer, &Connection),
+    interval: Duration,
+    status: WriterStatus,
+    (metrics, as_json): (Option<&Path>, bool),
+) -> Outcome {
+    let (status, mut statuses) = watch::channel(status);
+    let rounds = async {
+        loop {
+            match writer
+                .follow(connection, interval)
+                .await
+                .map_err(Failure::from)
+            {
+                Ok(round) => {
+                    report_round(&round, as_json);
+                    status.send_modify(|status| status.round = Some(round));
+                }
+                Err(failure) if failure.exit == Exit::Unsupported => return Err(failure),
+                Err(failure) => {
+                    ui::status(&format!("warning: no point was added: {failure}"));
+                    status.send_modify(|status| status.failures += 1);
+                }
+            }
+        }
+    };
+    let reports = async {
+        loop {
+            if let Err(failure) = write_metrics(metrics, &statuses.borrow_and_update()) {
+                ui::status(&format!("warning: {failure}"));
+            }
+            tokio::select! {
+                _ = statuses.changed() => {}
+                () = pause_for(METRICS_INTERVAL) => {}
+            }
+        }
+    };
+    tokio::select! {
+        outcome = rounds => outcome,
+        outcome = reports => outcome,
+    }
+}
+
+fn report_round(round: &Round, as_json: bool) {
+    if round.is_new {
+        let line = if as_json {
+            round_json(round).to_string()
+        } else {
+            round_text(round)
+        };
+        // A full disk for the log must not end the backups.
+        let _written = ui::print(&line);
+        report_missing(&round.missing);
+    }
+    report_warnings(round);
+}
+
+fn report_warnings(round: &Round) {
+    for warning in &round.warnings {
+        ui::status(&format!("warning: {warning}"));
+    }
+}
+
+fn round_json(round: &Round) -> serde_json::Value {
+    json!({
+        "point": point_json(&round.point),
+        "snapshots": round.snapshots,
+        "missing": round.missing,
+        "warnings": round.warnings,
+        "incidents": round.incidents,
+    })
+}
+
+fn write_metrics(path: Option<&Path>, status: &WriterStatus) -> Result<(), Failure> {
+    MetricsFile::create(path)?.write(|| writer_as_metrics(status))
+}

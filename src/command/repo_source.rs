@@ -1,0 +1,163 @@
+//! The backup that a restore reads: a directory, or a point of a repository, which is exported first.
+
+use std::path::{Path, PathBuf};
+
+use lifeboat_repository::{Export, ExportOptions, Identities, Point, Repository, Scratch};
+use serde_json::{Value, json};
+use time::OffsetDateTime;
+use time::macros::format_description;
+
+use super::Failure;
+use crate::cli::{FromRepo, RestoreArgs};
+use crate::exit::Exit;
+use crate::report::moments_text;
+use crate::ui;
+use lifeboat_archive::model::NameFilter;
+
+/// An ordinary backup. An exported one is removed when this is dropped.
+pub(super) struct Source {
+    pub(super) path: PathBuf,
+    exported: Option<Exported>,
+    _scratch: Option<Scratch>,
+}
+
+/// A point that was exported.
+pub(super) struct Exported {
+    location: String,
+    point: Point,
+    pub(super) export: Export,
+}
+
+impl Source {
+    /// Opens the backup of an account.
+    pub(super) async fn of_account(
+        directory: Option<&Path>,
+        from: &FromRepo,
+        names: &NameFilter,
+    ) -> Result<Self, Failure> {
+        if from.repo.is_none() {
+            if from.at.is_some() || from.identity.is_some() || from.work_dir.is_some() {
+                return Err(Failure::new(
+                    Exit::Usage,
+                    "--at, --identity and --work-dir require --repo",
+                ));
+            }
+            let path = directory.map(Path::to_owned).unwrap_or_default();
+            return Ok(Self {
+                path,
+                exported: None,
+                _scratch: None,
+            });
+        }
+        let scratch = Scratch::create_in(&work_directory(from.work_dir.as_deref()))?;
+        let path = scratch.path().join("point");
+        let exported = Some(Exported::write(from, names, &path).await?);
+        Ok(Self {
+            path,
+            exported,
+            _scratch: Some(scratch),
+        })
+    }
+
+    /// Opens the backup of a stream. With a repository, `argument` is the name of the stream.
+    pub(super) async fn of_stream(argument: &Path, from: &FromRepo) -> Result<Self, Failure> {
+        let names = only_stream(&argument.to_string_lossy())?;
+        let mut source = Self::of_account(Some(argument), from, &names).await?;
+        if source.exported.is_some() {
+            source.path.push(argument);
+        }
+        Ok(source)
+    }
+
+    /// Prints which moment each stream gets: as a part of the result of a dry run, or else before the restore.
+    pub(super) fn announce(&self, is_result: bool) -> Result<(), Failure> {
+        match &self.exported {
+            Some(exported) if is_result => ui::print(&exported.text())?,
+            Some(exported) => exported.text().lines().for_each(ui::status),
+            None => {}
+        }
+        Ok(())
+    }
+
+    /// Adds the point to the JSON object of a result.
+    pub(super) fn add_to(&self, mut result: Value) -> Value {
+        if let Some(exported) = &self.exported {
+            result["point"] = exported.json();
+        }
+        result
+    }
+
+    /// Returns where a replaced stream is saved. By default that is next to the backup, but an exported one is temporary.
+    pub(super) fn keep_old(&self, args: &RestoreArgs) -> Option<PathBuf> {
+        if args.keep_old.is_some() || self.exported.is_none() {
+            return args.keep_old.clone();
+        }
+        let format =
+            format_description!("[year][month][day]-[hour][minute][second].[subsecond digits:3]");
+        let now = OffsetDateTime::now_utc().format(format).unwrap_or_default();
+        std::path::absolute(format!("lifeboat-replaced-{now}")).ok()
+    }
+
+    /// Returns the exit code of a command that has used this backup.
+    pub(super) fn exit(&self, exit: Exit) -> Exit {
+        let is_damaged = (self.exported.as_ref()).is_some_and(|one| !one.export.damaged.is_empty());
+        match is_damaged && matches!(exit, Exit::Done | Exit::Incomplete) {
+            true => Exit::Damaged,
+            false => exit,
+        }
+    }
+}
+
+impl Exported {
+    /// Exports the point that the arguments select.
+    pub(super) async fn write(
+        from: &FromRepo,
+        names: &NameFilter,
+        target: &Path,
+    ) -> Result<Self, Failure> {
+        let mut options = ExportOptions::default();
+        options.work_directory = work_directory(from.work_dir.as_deref());
+        if let Some(path) = &from.identity {
+            options.identities = Identities::read(path)?;
+        }
+        let location = from.repo.clone().unwrap_or_default();
+        let repository = Repository::open(&location).await?;
+        let catalog = repository.catalog().await?;
+        let point = catalog.choose(from.at, names).await?;
+        if from.at.is_some() {
+            let incidents = catalog.incidents().await?.into_iter();
+            for incident in
+                incidents.filter(|one| one.point <= point.number && names.matches(&one.stream))
+            {
+                ui::status(&format!("warning: {incident}"));
+            }
+        }
+        let export = Box::pin(repository.export(&point, names, target, &options)).await?;
+        Ok(Self {
+            location,
+            point,
+            export,
+        })
+    }
+
+    pub(super) fn text(&self) -> String {
+        moments_text(&self.location, &self.point, &self.export.streams)
+    }
+
+    pub(super) fn json(&self) -> Value {
+        json!({ "repository": self.location, "number": self.point.number, "streams": self.export.streams })
+    }
+}
+
+pub(super) fn work_directory(chosen: Option<&Path>) -> PathBuf {
+    chosen.map_or_else(std::env::temp_dir, Path::to_owned)
+}
+
+/// Returns the filter that selects one stream.
+pub(super) fn only_stream(stream: &str) -> Result<NameFilter, Failure> {
+    let pattern = glob::Pattern::new(&glob::Pattern::escape(stream));
+    Ok(NameFilter {
+        include: vec![pattern.map_err(|error| Failure::new(Exit::Usage, error))?],
+        exclude: Vec::new(),
+    })
+}

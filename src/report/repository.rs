@@ -1,0 +1,300 @@
+//! Formats the points of a repository, and the results of verifying and pruning it.
+
+use std::collections::BTreeMap;
+
+use bytesize::ByteSize;
+use lifeboat_repository::{Incident, Point, PruneSummary, Round, StreamAtPoint, VerifyReport};
+use serde_json::{Value, json};
+use time::OffsetDateTime;
+use time::macros::format_description;
+
+use super::{align_right, text_table};
+use lifeboat_archive::Sequences;
+use lifeboat_archive::model::count;
+use lifeboat_archive::offline::VerifyResult;
+
+/// The number of ranges and of streams that a sentence names.
+const MAX_NAMED: usize = 8;
+
+/// What `repo list` shows.
+#[derive(Debug, Default)]
+pub(crate) struct Listing {
+    pub(crate) is_encrypted: bool,
+    pub(crate) numbers: Sequences,
+    pub(crate) points: Vec<Point>,
+    /// The streams of the last of these points.
+    pub(crate) streams: BTreeMap<String, StreamAtPoint>,
+    pub(crate) incidents: Vec<Incident>,
+    pub(crate) damage: Vec<String>,
+}
+
+/// Formats a time so that `--at` accepts it, and selects the same point.
+fn time_text(time: OffsetDateTime) -> String {
+    let format =
+        format_description!("[year]-[month]-[day]T[hour]:[minute]:[second].[subsecond digits:3]Z");
+    time.to_offset(time::UtcOffset::UTC)
+        .format(format)
+        .unwrap_or_default()
+}
+
+fn ranges(numbers: &Sequences) -> Vec<(u64, u64)> {
+    let mut ranges = Vec::<(u64, u64)>::new();
+    for number in numbers {
+        match ranges.last_mut() {
+            Some((_, last)) if *last + 1 == number => *last = number,
+            Some(_) | None => ranges.push((number, number)),
+        }
+    }
+    ranges
+}
+
+fn some_of(mut items: Vec<String>) -> String {
+    if items.len() > MAX_NAMED {
+        let more = items.split_off(MAX_NAMED).len();
+        items.push(format!("and {more} more"));
+    }
+    items.join(", ")
+}
+
+fn ranges_text(numbers: &Sequences) -> String {
+    let texts = ranges(numbers)
+        .into_iter()
+        .map(|(first, last)| match first == last {
+            true => first.to_string(),
+            false => format!("{first} to {last}"),
+        });
+    some_of(texts.collect())
+}
+
+fn points_text(numbers: &Sequences) -> String {
+    match numbers.len() {
+        0 => String::from("no point"),
+        1 => format!("point {}", ranges_text(numbers)),
+        _ => format!("points {}", ranges_text(numbers)),
+    }
+}
+
+pub(crate) fn point_json(point: &Point) -> Value {
+    json!({
+        "number": point.number,
+        "began_at": time_text(point.began_at),
+        "ended_at": time_text(point.ended_at),
+        "streams": point.streams().collect::<Vec<_>>(),
+        "changed_streams": point.changed_streams().collect::<Vec<_>>(),
+        "messages": point.messages,
+        "added_messages": point.added_messages,
+        "added_bytes": point.added_bytes,
+        "unconfirmed": point.unconfirmed,
+        "missing": point.missing,
+    })
+}
+
+pub(crate) fn round_text(round: &Round) -> String {
+    let point = &round.point;
+    let mut text = format!(
+        "point {} at {}: {} of {} changed, {} added, {}",
+        point.number,
+        time_text(point.ended_at),
+        point.changed_streams().count(),
+        count(point.streams().count() as u64, "stream"),
+        count(point.added_messages, "message"),
+        ByteSize::b(point.added_bytes)
+    );
+    if !round.snapshots.is_empty() {
+        text.extend(["; snapshots of ", &some_of(round.snapshots.clone())]);
+    }
+    text
+}
+
+/// Says which moment each stream of a point gets.
+pub(crate) fn moments_text(
+    location: &str,
+    point: &Point,
+    streams: &BTreeMap<String, StreamAtPoint>,
+) -> String {
+    let mut lines = vec![format!("point {} of {location}:", point.number)];
+    lines.extend(streams.iter().map(|(name, stream)| {
+        let (at, messages) = (time_text(stream.at), count(stream.messages, "message"));
+        format!(
+            "  {name} as of {at}, with {messages} up to sequence {}",
+            stream.last_sequence
+        )
+    }));
+    if streams.is_empty() {
+        lines.push(String::from("  no streams"));
+    }
+    lines.join("\n")
+}
+
+pub(crate) fn listing_json(listing: &Listing) -> Value {
+    json!({
+        "encrypted": listing.is_encrypted,
+        "numbers": ranges(&listing.numbers),
+        "points": listing.points.iter().map(point_json).collect::<Vec<_>>(),
+        "streams": listing.streams,
+        "incidents": listing.incidents,
+        "damage": listing.damage,
+    })
+}
+
+pub(crate) fn listing_text(listing: &Listing) -> String {
+    let encryption = if listing.is_encrypted {
+        "encrypted"
+    } else {
+        "not encrypted"
+    };
+    let mut lines = vec![format!(
+        "The repository is {encryption}, and has {}.",
+        points_text(&listing.numbers)
+    )];
+    if let Some(last) = listing.points.last() {
+        let mut points = text_table();
+        points.set_header(["time", "point", "streams", "messages", "added", "size", ""]);
+        for point in &listing.points {
+            let has_incident = listing
+                .incidents
+                .iter()
+                .any(|one| one.point == point.number);
+            let marks = [
+                (has_incident, "incident"),
+                (!point.missing.is_empty(), "incomplete"),
+            ];
+            let marks = marks
+                .iter()
+                .filter(|(applies, _)| *applies)
+                .map(|(_, mark)| *mark);
+            points.add_row([
+                time_text(point.ended_at),
+                point.number.to_string(),
+                point.streams().count().to_string(),
+                point.messages.to_string(),
+                point.added_messages.to_string(),
+                ByteSize::b(point.added_bytes).to_string(),
+                marks.collect::<Vec<_>>().join(", "),
+            ]);
+        }
+        align_right(&mut points, 1..6);
+        let mut streams = text_table();
+        streams.set_header([
+            &format!("stream at point {}", last.number),
+            "messages",
+            "last sequence",
+            "as of",
+        ]);
+        for (name, stream) in &listing.streams {
+            let numbers = [stream.messages, stream.last_sequence].map(|number| number.to_string());
+            streams.add_row([name, &numbers[0], &numbers[1], &time_text(stream.at)]);
+        }
+        align_right(&mut streams, 1..3);
+        lines.extend([points, streams].map(|table| format!("\n{}", table.trim_fmt())));
+        lines.extend(
+            last.missing
+                .iter()
+                .map(|part| format!("incomplete: {part}")),
+        );
+    }
+    lines.extend(
+        listing
+            .incidents
+            .iter()
+            .map(|incident| format!("incident: {incident}")),
+    );
+    lines.extend(
+        listing
+            .damage
+            .iter()
+            .map(|damage| format!("damaged: {damage}")),
+    );
+    lines.join("\n")
+}
+
+pub(crate) fn repository_verification_json(report: &VerifyReport, result: VerifyResult) -> Value {
+    let damage = report.damage.iter().map(|(object, damage)| {
+        json!({ "object": object, "reason": damage.reason, "points": ranges(&damage.points), "streams": damage.streams })
+    });
+    json!({
+        "result": result,
+        "points": report.points,
+        "parts": report.parts,
+        "bytes": report.bytes,
+        "damage": damage.collect::<Vec<_>>(),
+        "incomplete": ranges(&report.incomplete),
+    })
+}
+
+pub(crate) fn repository_verification_text(report: &VerifyReport, result: VerifyResult) -> String {
+    let mut lines = Vec::new();
+    for (object, damage) in &report.damage {
+        let streams = match damage.streams.is_empty() {
+            true => String::new(),
+            false => format!(
+                "stream {} of ",
+                some_of(damage.streams.iter().cloned().collect())
+            ),
+        };
+        lines.push(format!(
+            "{object} {}: it affects {streams}{}",
+            damage.reason,
+            points_text(&damage.points)
+        ));
+    }
+    if !report.incomplete.is_empty() {
+        let points = points_text(&report.incomplete);
+        lines.push(format!(
+            "not everything could be saved for {points}; `lifeboat repo list --at NUMBER` says what"
+        ));
+    }
+    let result = match result {
+        VerifyResult::Sound => "sound",
+        VerifyResult::Incomplete => "incomplete",
+        VerifyResult::Damaged => "damaged",
+    };
+    let (points, parts) = (
+        count(report.points, "point"),
+        count(report.parts, "intact part"),
+    );
+    lines.push(format!(
+        "{result}: {points}, {parts}, {}",
+        ByteSize::b(report.bytes)
+    ));
+    lines.join("\n")
+}
+
+pub(crate) fn prune_json(summary: &PruneSummary, is_dry_run: bool) -> Value {
+    json!({
+        "dry_run": is_dry_run,
+        "removed": ranges(&summary.removed),
+        "kept": ranges(&summary.kept),
+        "parts": summary.parts,
+        "bytes": summary.bytes,
+        "forgotten": summary.forgotten,
+        "incidents": summary.incidents,
+    })
+}
+
+pub(crate) fn prune_text(summary: &PruneSummary, is_dry_run: bool) -> String {
+    let (removed, kept, closed) = match is_dry_run {
+        true => ("would remove", "would keep", "would close"),
+        false => ("removed", "kept", "closed"),
+    };
+    let mut lines = vec![format!(
+        "{removed} {} and {} ({}); {kept} {}",
+        points_text(&summary.removed),
+        count(summary.parts, "part"),
+        ByteSize::b(summary.bytes),
+        points_text(&summary.kept)
+    )];
+    lines.extend(
+        summary
+            .forgotten
+            .iter()
+            .map(|incident| format!("{closed} incident: {incident}")),
+    );
+    lines.extend(
+        summary
+            .incidents
+            .iter()
+            .map(|incident| format!("open incident: {incident}")),
+    );
+    lines.join("\n")
+}

@@ -1,0 +1,31 @@
+//! Starts a continuous backup.
+
+use super::prelude::*;
+use crate::spec::Time;
+
+/// Back up the account continuously to a repository, while later steps run
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct StartBackups {
+    /// Time between two points
+    every: Time,
+}
+
+impl fmt::Display for StartBackups {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "start to back up the account every {:?}", *self.every)
+    }
+}
+
+impl Action for StartBackups {
+    fn check(&self, _scope: &mut Scope) -> Result<()> {
+        Ok(())
+    }
+
+    async fn run(&self, context: &DrillContext<'_>) -> Outcome {
+        let (connection, directory) = (context.connection().await?, context.artifacts.repository());
+        (context.continuous)
+            .start(connection, &directory, *self.every)
+            .await
+    }
+}

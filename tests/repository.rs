@@ -1,0 +1,7 @@
+//! Tests of repositories, through the command line and with real servers. Those in `s3` use a real S3 server.
+
+mod context;
+mod faults;
+mod incidents;
+mod points;
+mod s3;

@@ -1,0 +1,247 @@
+//! Kills, other writers, prunes and damage lose nothing silently. `LIFEBOAT_KILLS` is the number of kills.
+
+use std::fs;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use lifeboat_wait::pause_for;
+use serde_json::{Value, json};
+use tokio::task::JoinHandle;
+
+use super::context::{RepoContext, Running};
+use crate::backup::context::log;
+use crate::support::read_archive;
+
+/// Publishes the sequence of each message as its payload, to a stream that keeps the last 300.
+pub(super) struct Counter(Arc<AtomicBool>, JoinHandle<()>);
+
+impl Counter {
+    pub(super) async fn start(context: &RepoContext) -> Self {
+        context
+            .create_stream("S", 1, &json!({ "max_msgs": 300 }))
+            .await;
+        let (client, stop) = (context.client.clone(), Arc::new(AtomicBool::new(false)));
+        let is_stopped = Arc::clone(&stop);
+        let task = tokio::spawn(async move {
+            for sequence in (1_u64..).take_while(|_| !is_stopped.load(Ordering::Relaxed)) {
+                client
+                    .request("S.n", sequence.to_string().into())
+                    .await
+                    .unwrap();
+                pause_for(Duration::from_millis(5)).await;
+            }
+        });
+        Self(stop, task)
+    }
+
+    /// Checks that every listed point has all messages of one moment, and that the last one restores the stream.
+    pub(super) async fn check_points(self, context: &RepoContext) {
+        self.0.store(true, Ordering::Relaxed);
+        self.1.await.unwrap();
+        context.add_point();
+        context.run("repo verify", 0);
+        let (numbers, mut previous) = (context.numbers(), 0);
+        log(&format!("{} points", numbers.len()));
+        for number in numbers {
+            context.run(&format!("repo export out --at {number}"), 0);
+            let directory = context.lifeboat.home.path().join("out");
+            let messages = read_archive(&directory.join("S/stream.tar.s2"))
+                .unwrap()
+                .messages;
+            let messages: Vec<_> = messages.into_values().collect();
+            let last = messages.last().map_or(0, |message| message.sequence);
+            let found = messages
+                .iter()
+                .map(|message| (message.sequence, message.payload.to_vec()));
+            let expected = (last.saturating_sub(300) + 1..=last)
+                .map(|sequence| (sequence, sequence.to_string().into_bytes()));
+            assert!(found.eq(expected) && last >= previous, "point {number}");
+            previous = last;
+            fs::remove_dir_all(directory).unwrap();
+        }
+        let content = context.content("S").await;
+        context.delete_stream("S").await;
+        context.run("restore account", 0);
+        assert_eq!(context.content("S").await, content);
+    }
+}
+
+/// Kills two writers at random moments, and with `prunes` also a prune beside them.
+pub(super) async fn kill_writers(context: &RepoContext, prunes: bool) {
+    let kills = std::env::var("LIFEBOAT_KILLS").map_or(10, |text| text.parse().unwrap());
+    let (counter, mut random) = (Counter::start(context).await, fastrand::Rng::with_seed(44));
+    let began = std::time::Instant::now();
+    context.add_point();
+    let round = began.elapsed().max(Duration::from_millis(100));
+    for _ in 0..kills / 2 {
+        let writers = [context.follow("100ms"), context.follow("100ms")];
+        context.wait_current().await;
+        let mut prune = context.command("repo prune --keep 500ms");
+        let prune =
+            prunes.then(|| Running(prune.stdout(std::process::Stdio::null()).spawn().unwrap()));
+        for process in prune.into_iter().chain(writers) {
+            pause_for(round.mul_f64(random.f64())).await;
+            drop(process);
+        }
+        context.run("repo verify", 0);
+    }
+    counter.check_points(context).await;
+    assert_eq!(context.lifeboat.leftovers(), [""; 0]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn every_point_survives_killed_writers() {
+    kill_writers(&RepoContext::start(1).await, false).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn every_point_survives_killed_writers_and_prunes() {
+    kill_writers(&RepoContext::start(1).await, true).await;
+}
+
+#[tokio::test]
+async fn a_writer_whose_number_was_pruned_adds_no_broken_point() {
+    let context = RepoContext::start(1).await;
+    context
+        .create_stream("S", 1, &json!({ "max_msgs": 2 }))
+        .await;
+    context.publish_bulk("S", 1, 10).await;
+    let stalled = context.follow("100ms");
+    context.wait_current().await;
+    let signal = |signal| {
+        rustix::process::kill_process(rustix::process::Pid::from_child(&stalled.0), signal).unwrap()
+    };
+    signal(rustix::process::Signal::STOP);
+    for _ in 0..3 {
+        context.publish_bulk("S", 2, 10).await;
+        context.add_point();
+    }
+    context.run("repo prune --keep 0s", 0);
+    context.publish_bulk("S", 1, 10).await;
+    signal(rustix::process::Signal::CONT);
+    context.wait_current().await;
+    assert_eq!(context.numbers(), [4, 5]);
+    context.run("repo verify", 0);
+    assert_eq!(
+        context.json("repo export out", 0)["point"]["streams"]["S"]["last_sequence"],
+        8
+    );
+}
+
+/// Creates four points of two streams. Each adds one message to both, and `S` keeps the last two.
+async fn four_points() -> RepoContext {
+    let context = RepoContext::start(1).await;
+    context
+        .create_stream("S", 1, &json!({ "max_msgs": 2 }))
+        .await;
+    context.create_stream("T", 1, &json!({})).await;
+    for _ in 0..4 {
+        context.publish("S.a", "s").await;
+        context.publish("T.a", "t").await;
+        context.add_point();
+    }
+    context
+}
+
+fn damage(context: &RepoContext) -> (String, Value) {
+    let report = context.json("repo verify", 13);
+    let [damage] = &report["damage"].as_array().unwrap()[..] else {
+        panic!("{report}");
+    };
+    (
+        damage["object"].as_str().unwrap().to_owned(),
+        damage["points"].clone(),
+    )
+}
+
+#[tokio::test]
+async fn a_missing_or_damaged_object_is_named_with_its_points() {
+    let context = four_points().await;
+    let objects = [
+        ("data/S/*", json!([[2, 3]])),
+        ("data/T/*", json!([[2, 4]])),
+        ("points/*", json!([[2, 2]])),
+    ];
+    for (pattern, points) in objects {
+        let path = &context.objects(pattern)[1];
+        let name = path
+            .strip_prefix(&context.location)
+            .unwrap()
+            .to_str()
+            .unwrap();
+        let content = fs::read(path).unwrap();
+        let mut flipped = content.clone();
+        flipped[content.len() / 2] ^= 1;
+        for changed in [None, Some(&flipped[..]), Some(&content[..100]), Some(&[])] {
+            changed
+                .map_or_else(|| fs::remove_file(path), |content| fs::write(path, content))
+                .unwrap();
+            assert_eq!(damage(&context), (name.to_owned(), points.clone()));
+            let failed = context.run("restore account --at 2 --dry-run --if-exists skip", 13);
+            assert!([failed.stdout, failed.stderr].concat().contains(name));
+        }
+        fs::write(path, content).unwrap();
+    }
+    context.run("repo verify", 0);
+}
+
+#[tokio::test]
+async fn a_writer_starts_again_after_damage() {
+    let context = four_points().await;
+    fs::remove_file(&context.objects("data/T/*")[0]).unwrap();
+    fs::write(&context.objects("points/*")[3], "{").unwrap();
+    context.run("repo export out", 13);
+    let result = context.add_point();
+    assert_eq!(
+        (&result["point"]["number"], &result["snapshots"]),
+        (&json!(5), &json!(["T"])),
+        "{result}"
+    );
+    context.run("repo prune --keep 0s", 0);
+    context.run("repo verify", 0);
+    assert_eq!(
+        context.json("repo export out", 0)["point"]["streams"]["T"]["messages"],
+        4
+    );
+}
+
+#[tokio::test]
+async fn a_part_of_an_interrupted_writer_is_never_used() {
+    let context = four_points().await;
+    let parts = context.objects("data/T/*");
+    let digest = &parts[2].to_str().unwrap().rsplit('-').next().unwrap();
+    fs::copy(
+        &parts[2],
+        parts[1].with_file_name(format!("000000000002-2-2-{digest}")),
+    )
+    .unwrap();
+    context.run("repo export out", 0);
+    fs::remove_file(&parts[1]).unwrap();
+    let failed = context.run("restore stream T --dry-run", 13);
+    assert!(
+        failed
+            .stderr
+            .contains(parts[1].file_name().unwrap().to_str().unwrap()),
+        "{}",
+        failed.stderr
+    );
+}
+
+#[tokio::test]
+async fn a_later_format_is_neither_read_nor_changed() {
+    let context = four_points().await;
+    let text = r#"{"version":2}"#;
+    let digest = crate::backup::context::sha256(text.as_bytes());
+    let text = format!(r#"{{"version":2,"sha256":"{digest}"}}"#);
+    fs::write(&context.objects("points/*")[3], text).unwrap();
+    for line in [
+        "backup account",
+        "backup account --every 1s",
+        "repo export out",
+        "repo verify",
+        "repo prune --keep 0s",
+    ] {
+        context.run(line, 16);
+    }
+}

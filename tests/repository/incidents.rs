@@ -1,0 +1,186 @@
+//! A disaster never displaces the good backup.
+
+use rstest::rstest;
+use serde_json::json;
+
+use super::context::RepoContext;
+
+#[derive(Debug, Clone, Copy)]
+enum Disaster {
+    Deleted,
+    Empty,
+    /// The new stream has more messages than the old one.
+    Refilled,
+    /// An older backup was restored, and new messages have reused its sequences.
+    RolledBack,
+}
+
+#[rstest]
+#[case::deleted(Disaster::Deleted)]
+#[case::empty(Disaster::Empty)]
+#[case::refilled(Disaster::Refilled)]
+#[case::rolled_back(Disaster::RolledBack)]
+#[tokio::test]
+async fn the_point_before_is_kept_and_has_to_be_chosen(#[case] disaster: Disaster) {
+    let context = RepoContext::start(1).await;
+    for stream in ["S", "OTHER"] {
+        context.create_stream(stream, 1, &json!({})).await;
+        context.publish_bulk(stream, 5, 10).await;
+    }
+    context.add_point();
+    context.publish_bulk("S", 5, 20).await;
+    context.add_point();
+    let good = context.content("S").await;
+
+    context.delete_stream("S").await;
+    match disaster {
+        Disaster::Deleted => {}
+        Disaster::Empty | Disaster::Refilled => context.create_stream("S", 1, &json!({})).await,
+        Disaster::RolledBack => drop(context.json("restore stream S --at 1", 0)),
+    }
+    if matches!(disaster, Disaster::Refilled | Disaster::RolledBack) {
+        context.publish_bulk("S", 15, 30).await;
+    }
+    let result = context.add_point();
+    assert_eq!(result["incidents"][0]["point_before"], 2, "{result}");
+    assert!(
+        result["warnings"][0]
+            .as_str()
+            .unwrap()
+            .starts_with("stream S was")
+    );
+    assert_eq!(context.add_point()["warnings"], json!([]));
+    context.run("repo prune --keep 0s", 0);
+    assert_eq!(context.numbers(), [2, 4]);
+    assert_eq!(
+        context.add_point()["incidents"].as_array().unwrap().len(),
+        1
+    );
+
+    for line in [
+        "restore account",
+        "restore stream S",
+        "restore test",
+        "repo export out",
+    ] {
+        let refused = context.run(line, 15);
+        assert!(
+            refused.stderr.contains("point 2 has it with 10 messages"),
+            "{}",
+            refused.stderr
+        );
+    }
+    context.run("repo export other --include OTHER", 0);
+    context.run("repo export latest --at latest", 0);
+    context.run("restore stream S --at 2 --if-exists replace", 0);
+    assert_eq!(context.content("S").await, good);
+
+    context.add_point();
+    context.run("repo prune --keep 0s --forget S --dry-run", 0);
+    context.run("repo export refused", 15);
+    context.run("repo prune --keep 0s --forget S", 0);
+    assert_eq!(context.numbers(), [6]);
+    assert_eq!(context.objects("data/*/*").len(), 2);
+    context.delete_stream("S").await;
+    context.run("restore stream S", 0);
+    assert_eq!(context.content("S").await, good);
+}
+
+#[tokio::test]
+async fn a_purge_is_undone_and_the_backups_continue() {
+    let context = RepoContext::start(1).await;
+    context.create_stream("S", 1, &json!({})).await;
+    context.publish_bulk("S", 5, 10).await;
+    context.add_point();
+    context.connection.purge_stream("S", 2).await.unwrap();
+    assert_eq!(context.add_point()["incidents"], json!([]));
+    context.run("restore stream S --at 1 --if-exists replace", 0);
+    let result = context.add_point();
+    assert_eq!(result["point"]["added_messages"], 5);
+    assert!(
+        result["warnings"][0]
+            .as_str()
+            .unwrap()
+            .contains("has messages again"),
+        "{result}"
+    );
+}
+
+#[tokio::test]
+async fn a_writer_follows_streams_through_restarts_and_a_wipe() {
+    let context = RepoContext::start(1).await;
+    let mut writer = context.follow("100ms");
+    context.create_stream("S", 1, &json!({})).await;
+    context.publish_bulk("S", 5, 10).await;
+    // On some servers, this changes the creation time at the next start.
+    let config = json!({ "name": "S", "subjects": ["S.>"], "description": "updated" });
+    context
+        .connection
+        .update_stream("S", &config)
+        .await
+        .unwrap();
+    context.wait_current().await;
+    let (point, requests) = (context.metric("point"), context.metric("requests"));
+    context.wait_current().await;
+    assert_eq!(
+        (context.metric("point"), context.metric("requests")),
+        (point, requests)
+    );
+
+    let node = context.cluster.node("n1");
+    node.stop().await.unwrap();
+    node.start().await.unwrap();
+    context.wait_messages("S", 5).await;
+    context.wait_current().await;
+    assert_eq!(context.metric("incidents"), Some(0.0));
+    let good = context.content("S").await;
+
+    node.kill().await.unwrap();
+    node.wipe().await.unwrap();
+    node.start().await.unwrap();
+    context.wait_metric("incidents", 1.0).await;
+    let before = context.json("repo list", 0)["incidents"][0]["point_before"].clone();
+    context.run(&format!("restore account --at {before}"), 0);
+    assert_eq!(context.content("S").await, good);
+
+    let id = rustix::process::Pid::from_child(&writer.0);
+    rustix::process::kill_process(id, rustix::process::Signal::TERM).unwrap();
+    assert_eq!(writer.0.wait().unwrap().code(), Some(0));
+    assert_eq!(context.lifeboat.leftovers(), [""; 0]);
+}
+
+#[tokio::test]
+async fn an_unavailable_stream_keeps_its_state_and_stops_no_other() {
+    let context = RepoContext::start(3).await;
+    for (stream, replicas) in [("ONE", 1), ("THREE", 3)] {
+        context.create_stream(stream, replicas, &json!({})).await;
+        context.publish_bulk(stream, 5, 10).await;
+    }
+    let _writer = context.follow("200ms");
+    context.wait_current().await;
+    let holder = context.connection.stream_info("ONE").await.unwrap();
+    context
+        .cluster
+        .node(holder.leader().unwrap())
+        .stop()
+        .await
+        .unwrap();
+    context.wait_metric("missing", 1.0).await;
+    context.wait_messages("THREE", 5).await;
+    context.publish_bulk("THREE", 5, 10).await;
+    context.wait_current().await;
+    let exported = context.json("repo export account", 12);
+    let streams = &exported["point"]["streams"];
+    assert_eq!(
+        (&streams["ONE"]["messages"], &streams["THREE"]["messages"]),
+        (&json!(5), &json!(10))
+    );
+    assert!(
+        exported["missing"][0]
+            .as_str()
+            .unwrap()
+            .starts_with("stream ONE is from"),
+        "{exported}"
+    );
+    assert_eq!(context.metric("incidents"), Some(0.0));
+}

@@ -1,0 +1,253 @@
+//! Points have only what is new, and restore the stream as it was.
+
+use std::fs;
+
+use age::secrecy::ExposeSecret as _;
+use rstest::rstest;
+use serde_json::json;
+
+use super::context::RepoContext;
+use crate::backup::context::{STREAM, TestContext};
+use crate::support::{entries, root};
+
+/// Changes the sample stream in every way between points, and restores each point by its time.
+pub(super) async fn restore_each_point(context: &RepoContext, replicas: usize, options: &str) {
+    let fields = json!({ "allow_rollup_hdrs": true, "max_msgs_per_subject": 40 });
+    context.create_sample_stream(replicas, &fields).await;
+    let mut points = Vec::new();
+    for (change, added) in [54, 30, 0, 0, 1, 0, 2].into_iter().enumerate() {
+        match change {
+            1 | 6 => context.publish_bulk(STREAM, added, 100).await,
+            2 => context.remove(STREAM, 30).await,
+            3 => context.consume(STREAM, "fresh", 5, |_| true).await,
+            4 => {
+                let mut config = context.content(STREAM).await.config;
+                config["max_msgs_per_subject"] = json!(20);
+                context
+                    .connection
+                    .update_stream(STREAM, &config)
+                    .await
+                    .unwrap();
+                context.publish("ORDERS.a", "evicts the oldest").await;
+            }
+            5 => context.connection.purge_stream(STREAM, 0).await.unwrap(),
+            _ => {}
+        }
+        let result = context.add_point();
+        assert_eq!(result["point"]["added_messages"], added, "{result}");
+        assert_eq!(result["snapshots"] == json!([]), change > 0, "{result}");
+        let time = result["point"]["ended_at"].as_str().unwrap().to_owned();
+        points.push((
+            time,
+            context.content(STREAM).await,
+            context.consumer_status("fresh").await,
+        ));
+    }
+    context.run("repo verify", 0);
+    for (time, content, consumer) in points
+        .into_iter()
+        .skip(if replicas > 1 { 4 } else { 0 })
+        .rev()
+    {
+        context.delete_stream(STREAM).await;
+        let restored = context.json(&format!("restore stream ORDERS --at {time} {options}"), 0);
+        assert_eq!(
+            restored["point"]["streams"][STREAM]["at"]
+                .as_str()
+                .map(|at| &at[..19]),
+            Some(&time[..19])
+        );
+        assert_eq!(restored["consumers"], 4);
+        let found = context.content(STREAM).await;
+        assert_eq!(
+            (&found.messages, &found.config),
+            (&content.messages, &content.config),
+            "{time}"
+        );
+        assert_eq!(found.state.last_seq, content.state.last_seq);
+        context
+            .wait_consumer_status(&consumer, &content.messages)
+            .await;
+    }
+    assert_eq!(context.lifeboat.leftovers(), [""; 0]);
+}
+
+#[rstest]
+#[case::oldest(1, "2.10.26")]
+#[case::newest(1, "2.15.1")]
+#[case::cluster(3, "2.12.8")]
+#[tokio::test]
+async fn each_point_restores_its_moment(#[case] nodes: usize, #[case] version: &str) {
+    let context = RepoContext::new(TestContext::start_version(nodes, version).await);
+    restore_each_point(&context, nodes, "").await;
+}
+
+#[tokio::test]
+async fn a_snapshot_adds_only_what_is_new() {
+    let context = RepoContext::start(1).await;
+    context.create_stream("S", 1, &json!({})).await;
+    context.publish_bulk("S", 8, 500_000).await;
+    context.add_point();
+    // The JSON API can't return this subject.
+    context.publish("S.\u{fffd}", "odd").await;
+    let result = context.add_point();
+    assert_eq!(
+        (&result["snapshots"], &result["point"]["added_messages"]),
+        (&json!(["S"]), &json!(1))
+    );
+    assert!(
+        result["point"]["added_bytes"].as_u64() < Some(10_000),
+        "{result}"
+    );
+    let content = context.content("S").await;
+    context.delete_stream("S").await;
+    context.run("restore account", 0);
+    assert_eq!(context.content("S").await, content);
+}
+
+#[tokio::test]
+async fn other_commands_use_a_repository() {
+    let context = RepoContext::start(1).await;
+    context.create_sample_stream(1, &json!({})).await;
+    context
+        .create_stream("größe", 1, &json!({ "storage": "memory" }))
+        .await;
+    context.add_point();
+    context.publish("größe.a", "1").await;
+    context.json("backup stream größe", 0);
+    let listed = context.json("repo list", 0);
+    assert_eq!(listed["streams"][STREAM]["messages"], 54);
+    assert_ne!(
+        listed["streams"][STREAM]["at"],
+        listed["streams"]["größe"]["at"]
+    );
+
+    context.run("repo export exported", 0);
+    assert_eq!(
+        entries(&context.lifeboat.home.path().join("exported")).len(),
+        2
+    );
+    assert_eq!(
+        context
+            .lifeboat
+            .call(&["verify", "exported", "--json"])
+            .expect_code(0)
+            .json()["sealed"],
+        true
+    );
+    assert_eq!(
+        context.json("restore test --max-age 1h", 0)["backup"],
+        context.location
+    );
+    context.run("audit --max-age 1h", 0);
+    let plan = context.run("restore account --dry-run --if-exists skip", 0);
+    assert!(plan.stdout.contains("größe as of 20"), "{}", plan.stdout);
+
+    // The replaced stream must outlive the exported point.
+    let replaced = context.json("restore stream größe --if-exists replace", 0);
+    let old = replaced["replaced_backup"].as_str().unwrap();
+    let _ = context.lifeboat.call(&["verify", old]).expect_code(0);
+
+    fs::remove_file(&context.objects("data/ORDERS/*")[0]).unwrap();
+    assert!(context.run("audit", 10).stdout.contains("is missing"));
+}
+
+#[tokio::test]
+async fn only_a_private_key_opens_an_encrypted_repository() {
+    let context = RepoContext::start(1).await;
+    let keys = [(); 2].map(|()| age::pq::Identity::generate());
+    for (name, key) in ["right", "wrong"].iter().zip(&keys) {
+        let text = format!(
+            "\u{feff}# a comment\r\n{}\r\n",
+            key.to_string().expose_secret()
+        );
+        fs::write(context.lifeboat.home.path().join(name), text).unwrap();
+    }
+    let secret = keys[0].to_string().expose_secret().to_owned();
+    let mistaken = context.run(&format!("backup account --recipient {secret}"), 2);
+    assert!(!mistaken.stderr.contains(&secret));
+    context.json(
+        &format!("backup account --recipient {}", keys[0].to_public()),
+        0,
+    );
+    context.run(
+        &format!("backup account --recipient {}", keys[1].to_public()),
+        15,
+    );
+    restore_each_point(&context, 1, "--identity right").await;
+    for object in context.objects("**/*") {
+        let content = fs::read(&object).unwrap();
+        for plain in ["ORDERS.a", "evicts the", "durable_name"] {
+            assert!(
+                memchr::memmem::find(&content, plain.as_bytes()).is_none(),
+                "{object:?} has {plain}"
+            );
+        }
+    }
+    for options in ["", "--identity wrong"] {
+        let refused = context.run(&format!("repo export out {options}"), 2);
+        assert!(refused.stderr.contains("--identity"), "{}", refused.stderr);
+    }
+}
+
+#[tokio::test]
+async fn mistakes_change_nothing() {
+    let mut context = RepoContext::start(1).await;
+    context.create_stream("S", 1, &json!({})).await;
+    for line in [
+        "repo list",
+        "restore account",
+        "backup stream T",
+        "backup account --every 0s",
+        "backup account dir",
+    ] {
+        context.run(line, 2);
+    }
+    assert!(!context.path("repository").exists());
+    context.add_point();
+    for line in [
+        "restore stream T",
+        "restore account --at 2001-01-01T00:00Z",
+        "restore account --at 2",
+        "repo prune",
+    ] {
+        context.run(line, 2);
+    }
+    context.location = context.directory.path().to_str().unwrap().to_owned();
+    assert!(
+        context
+            .run("backup account", 15)
+            .stderr
+            .contains("is not empty")
+    );
+    context.location = String::from("s3://user:secret@bucket/a");
+    assert!(!context.run("repo list", 2).stderr.contains("secret"));
+}
+
+/// The sample has a full backup, an increment with a deletion, an incident, and a prune.
+#[test]
+fn the_first_format_opens() {
+    let (lifeboat, sample) = (
+        crate::support::Lifeboat::new(),
+        root().join("tests/compat/samples/repository-1"),
+    );
+    let call = |line: &str| {
+        lifeboat.call(
+            &[
+                &line.split(' ').collect::<Vec<_>>()[..],
+                &["--repo", sample.to_str().unwrap()],
+            ]
+            .concat(),
+        )
+    };
+    let _ = call("repo verify").expect_code(0);
+    let listed = call("repo list --json").expect_code(0).json();
+    assert_eq!(
+        (&listed["numbers"], &listed["incidents"][0]["point_before"]),
+        (&json!([[2, 3]]), &json!(2))
+    );
+    let _ = call("repo export out --at 2").expect_code(0);
+    let messages = lifeboat.call(&["cat", "out/S"]).expect_code(0).stdout;
+    let found = ["first", "second", "third"].map(|text| messages.contains(text));
+    assert_eq!(found, [true, false, true], "{messages}");
+}

@@ -1,0 +1,217 @@
+//! Repositories on MinIO, which `LIFEBOAT_MINIO` names. Each test starts its own on loopback, and uses static keys.
+
+use std::net::SocketAddr;
+use std::process::{Command, Stdio};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
+
+use lifeboat_wait::{Probe, until};
+use serde_json::json;
+use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::task::JoinSet;
+
+use super::context::{RepoContext, Running};
+use super::faults::{Counter, kill_writers};
+use super::points::restore_each_point;
+use crate::backup::context::TIMEOUT;
+
+const KEY: &str = "lifeboat";
+const SECRET: &str = "lifeboat-test-secret";
+
+/// The shares of requests that fail, in percent, and the numbers of requests.
+#[derive(Default)]
+struct Faults {
+    /// Get a 503 instead of reaching the store.
+    rejected: AtomicU32,
+    /// Reach the store, but get a 500 or no response in time.
+    unanswered: AtomicU32,
+    injected: AtomicU32,
+    deletions: AtomicU32,
+}
+
+/// MinIO behind a proxy that injects faults.
+struct S3 {
+    faults: Arc<Faults>,
+    _proxy: JoinSet<()>,
+    _server: Running,
+}
+
+async fn start() -> (RepoContext, S3) {
+    let mut context = RepoContext::start(1).await;
+    std::fs::create_dir_all(context.path("minio/backups")).unwrap();
+    let address = TcpListener::bind("127.0.0.1:0")
+        .await
+        .unwrap()
+        .local_addr()
+        .unwrap();
+    let mut minio = Command::new(
+        std::env::var_os("LIFEBOAT_MINIO").expect("LIFEBOAT_MINIO names the binary of MinIO"),
+    );
+    minio.args([
+        "server",
+        "minio",
+        "--certs-dir",
+        "certs",
+        "--quiet",
+        "--address",
+        &address.to_string(),
+    ]);
+    minio.envs([("MINIO_ROOT_USER", KEY), ("MINIO_ROOT_PASSWORD", SECRET)]);
+    minio
+        .envs(["MINIO_UPDATE", "MINIO_BROWSER", "MINIO_CALLHOME_ENABLE"].map(|name| (name, "off")));
+    let minio = minio
+        .current_dir(context.directory.path())
+        .stdout(Stdio::null())
+        .stderr(Stdio::null());
+    let server = Running(minio.spawn().unwrap());
+    let ready = until(TIMEOUT, || async {
+        match exchange(
+            address,
+            b"GET /minio/health/cluster HTTP/1.0\r\nhost: localhost\r\n\r\n",
+        )
+        .await
+        {
+            Ok(response) if response.starts_with(b"HTTP/1.0 200") => Probe::Ready(()),
+            other => Probe::Pending(format!("{:?}", other.map(String::from_utf8))),
+        }
+    });
+    ready.await.unwrap();
+
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    context.location = String::from("s3://backups/nats/prod/");
+    context.environment = vec![
+        (
+            "AWS_ENDPOINT_URL",
+            format!("http://{}", listener.local_addr().unwrap()),
+        ),
+        ("AWS_ACCESS_KEY_ID", KEY.into()),
+        ("AWS_SECRET_ACCESS_KEY", SECRET.into()),
+        ("AWS_REGION", "us-east-1".into()),
+    ];
+    let (faults, mut proxy) = (Arc::new(Faults::default()), JoinSet::new());
+    let shared = Arc::clone(&faults);
+    proxy.spawn(async move {
+        let mut random = fastrand::Rng::with_seed(44);
+        while let Ok((client, _)) = listener.accept().await {
+            tokio::spawn(forward(
+                client,
+                address,
+                Arc::clone(&shared),
+                random.u32(..100),
+            ));
+        }
+    });
+    (
+        context,
+        S3 {
+            faults,
+            _proxy: proxy,
+            _server: server,
+        },
+    )
+}
+
+async fn exchange(address: SocketAddr, request: &[u8]) -> std::io::Result<Vec<u8>> {
+    let (mut server, mut response) = (TcpStream::connect(address).await?, Vec::new());
+    server.write_all(request).await?;
+    server.read_to_end(&mut response).await?;
+    Ok(response)
+}
+
+/// Forwards one request.
+async fn forward(
+    client: TcpStream,
+    server: SocketAddr,
+    faults: Arc<Faults>,
+    chance: u32,
+) -> std::io::Result<()> {
+    let (mut client, mut head) = (BufReader::new(client), String::new());
+    while !head.ends_with("\r\n\r\n") && client.read_line(&mut head).await? > 0 {}
+    let length = head
+        .lines()
+        .find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
+    let mut body = vec![0; length.unwrap_or(0)];
+    client.read_exact(&mut body).await?;
+    let is_deletion = head.starts_with("DELETE") || head.contains("?delete");
+    faults
+        .deletions
+        .fetch_add(u32::from(is_deletion), Ordering::Relaxed);
+    let failure = |status: &str| {
+        faults.injected.fetch_add(1, Ordering::Relaxed);
+        format!("HTTP/1.1 {status}\r\nconnection: close\r\ncontent-length: 0\r\n\r\n").into_bytes()
+    };
+    if chance < faults.rejected.load(Ordering::Relaxed) {
+        return client.write_all(&failure("503 Slow Down")).await;
+    }
+    let head = head.replacen("\r\n", "\r\nconnection: close\r\n", 1);
+    let mut response = exchange(server, &[head.as_bytes(), &body].concat()).await?;
+    if 99 - chance < faults.unanswered.load(Ordering::Relaxed) {
+        response = failure("500 Internal Server Error");
+        if chance.is_multiple_of(4) {
+            return client.read_to_end(&mut body).await.map(drop);
+        }
+    }
+    client.write_all(&response).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn points_restore_their_moment_and_writers_delete_nothing() {
+    let (context, s3) = start().await;
+    restore_each_point(&context, 1, "").await;
+    // This needs an upload in several parts.
+    context.create_stream("LARGE", 1, &json!({})).await;
+    context.publish_bulk("LARGE", 20, 1_000_000).await;
+    context.add_point();
+    assert_eq!(s3.faults.deletions.load(Ordering::Relaxed), 0);
+    assert!(context.json("repo prune --keep 0s --forget '*'", 0)["parts"].as_u64() > Some(0));
+    let content = context.content("LARGE").await;
+    context.delete_stream("LARGE").await;
+    context.run("restore stream LARGE", 0);
+    assert_eq!(context.content("LARGE").await, content);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn every_point_survives_killed_writers_and_prunes() {
+    let (context, _s3) = start().await;
+    kill_writers(&context, true).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn every_point_survives_errors_timeouts_and_an_outage() {
+    let (mut context, s3) = start().await;
+    let (counter, faults) = (Counter::start(&context).await, &s3.faults);
+    context.environment.push(("AWS_TIMEOUT", "1s".into()));
+    let writer = context.follow("100ms");
+    context.environment.pop();
+    context.wait_current().await;
+    let set = |rejected, unanswered| {
+        faults.rejected.store(rejected, Ordering::Relaxed);
+        faults.unanswered.store(unanswered, Ordering::Relaxed);
+    };
+    set(15, 30);
+    while faults.injected.load(Ordering::Relaxed) < 25 {
+        context.wait_current().await;
+    }
+    set(100, 0);
+    context
+        .wait_metric(
+            "failed_rounds",
+            context.metric("failed_rounds").unwrap() + 1.0,
+        )
+        .await;
+    set(0, 0);
+    context.wait_current().await;
+    drop(writer);
+    counter.check_points(&context).await;
+
+    context
+        .environment
+        .push(("AWS_SECRET_ACCESS_KEY", "wrong-secret".into()));
+    let denied = context.run("repo list", 14);
+    assert!(
+        denied.stderr.contains("403") && !denied.stderr.contains("wrong-secret"),
+        "{}",
+        denied.stderr
+    );
+}
