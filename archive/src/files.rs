@@ -132,6 +132,11 @@ pub(crate) fn names_in_store(directory: &Path) -> (Option<String>, String) {
     (account, stream)
 }
 
+/// Whether a directory is a repository of restore points, which has no ordinary backup.
+pub fn is_repository(path: &Path) -> bool {
+    path.join("repository.json").is_file() && !has_stream(path)
+}
+
 /// Whether a file system, a storage appliance or a desktop created a file or directory, such as `lost+found` or
 /// `@eaDir`. Streams and consumers can have some of these names, so the content counts too.
 pub fn is_system_entry(path: &Path) -> bool {

@@ -1,5 +1,6 @@
 //! Which points a repository lists, which incidents are open, and which point a moment selects.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
 
@@ -22,8 +23,10 @@ const MAX_DAMAGED: usize = 64;
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Pruned {
     pub(crate) number: u64,
-    /// Earlier points are no longer listed, except for those before an incident.
+    /// Earlier points are no longer listed, except for those that are `kept`.
     pub(crate) first: u64,
+    /// The points before incidents.
+    pub(crate) kept: BTreeSet<u64>,
     /// The newest point at that time.
     pub(crate) newest: u64,
     /// The open incidents up to that point.
@@ -70,7 +73,7 @@ impl Pruned {
 
     /// Returns the numbers of the listed points up to the newest one.
     pub(crate) fn listed(&self, newest: u64) -> Sequences {
-        let mut numbers: Sequences = self.incidents.iter().map(|one| one.point_before).collect();
+        let mut numbers: Sequences = self.kept.iter().collect();
         if self.first.max(1) <= newest {
             numbers.insert_range(self.first.max(1)..=newest);
         }
@@ -285,7 +288,7 @@ fn describe_choice(incidents: &[Incident]) -> String {
     );
     lines.push(String::from(
         "choose a point with --at NUMBER, or use --at latest. If the changes were intended, `lifeboat repo prune --forget \
-         STREAM` ends this check",
+         STREAM` closes the incidents",
     ));
     lines.join("\n")
 }

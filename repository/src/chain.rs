@@ -68,6 +68,20 @@ fn select(candidates: &[Listed], name: &str) -> Result<StoredPart> {
 }
 
 impl Repository {
+    /// Describes one stream of a point, if the point has it.
+    ///
+    /// # Errors
+    /// If the store can't be read, or an earlier point that describes the stream is damaged.
+    pub async fn stream(&self, point: &Point, stream: &str) -> Result<Option<StreamAtPoint>> {
+        if !point.streams.contains_key(stream) {
+            return Ok(None);
+        }
+        Ok(Some(point.describe(
+            stream,
+            &point.version(&self.store, stream).await?,
+        )))
+    }
+
     /// Describes the streams of a point, and checks that their parts exist. It reads none of them.
     ///
     /// # Errors

@@ -21,7 +21,9 @@ pub enum RepositoryError {
     #[error("{0}")]
     Refused(String),
     /// Another process has added a point, or pruned, at the same time. Nothing was lost.
-    #[error("another process has created {0} at the same time; repeat the command")]
+    #[error(
+        "another process has created {0} at the same time, so this attempt has changed nothing and can be repeated"
+    )]
     Conflict(String),
     /// An object is missing or has other content than was written.
     #[error("object {object} {reason}; `lifeboat repo verify` lists the points that need it")]

@@ -122,7 +122,15 @@ impl Repository {
     ) -> Result<Export> {
         let all: Vec<&str> = point.streams().collect();
         if names.has_patterns() && !all.iter().any(|stream| names.matches(stream)) {
-            let reason = format!("point {}: {}", point.number, names.no_match_message(&all));
+            let wanted: Vec<String> = names.include.iter().map(ToString::to_string).collect();
+            let (wanted, hint) = (wanted.join(", "), names.did_you_mean(&all));
+            let reason = match wanted.is_empty() {
+                true => format!("all streams of point {} are excluded", point.number),
+                false => format!(
+                    "point {} has no selected stream {wanted}{hint}; `lifeboat repo list` shows its streams",
+                    point.number
+                ),
+            };
             return Err(RepositoryError::InvalidInput(reason));
         }
         let (staging, mut record) = (Staging::create(target)?, begin_record(point, names));

@@ -139,13 +139,17 @@ impl Identities {
         if texts.is_empty() || self.0.iter().any(opens) {
             return Ok(());
         }
+        let problem = match self.0.is_empty() {
+            true => "the repository is encrypted",
+            false => "the repository is encrypted to other keys",
+        };
         // A post-quantum key has 2,000 characters.
         let texts: Vec<&str> = texts
             .iter()
             .map(|text| text.get(..62).unwrap_or(text))
             .collect();
         Err(RepositoryError::InvalidInput(format!(
-            "the repository is encrypted; use --identity FILE with the private key of {}",
+            "{problem}; use --identity FILE with the private key of {}",
             texts.join(" or ")
         )))
     }

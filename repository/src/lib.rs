@@ -26,6 +26,7 @@ pub use catalog::{Catalog, Moment};
 pub use error::{RepositoryError, Result};
 pub use export::{Export, ExportOptions};
 pub use keys::{Identities, Recipients};
+pub use location::is_bucket;
 pub use point::{Incident, IncidentKind, Point, StreamAtPoint, Unconfirmed};
 pub use prune::{PruneOptions, PruneSummary};
 pub use repository::Repository;

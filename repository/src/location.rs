@@ -17,9 +17,21 @@ use crate::error::{RepositoryError, Result};
 const MAX_RETRIES: usize = 6;
 const RETRY_WITHIN: Duration = Duration::from_secs(30);
 
+/// Whether a location is meant as a bucket, and not as a directory.
+pub fn is_bucket(location: &str) -> bool {
+    ["s3:/", "gs:/", "az:/"]
+        .iter()
+        .any(|scheme| location.starts_with(scheme))
+}
+
 /// Opens a store without a request. Credentials come from the environment. A missing directory is created if `creates` is set.
 pub(crate) fn open(location: &str, creates: bool) -> Result<Arc<dyn ObjectStore>> {
     let Some((scheme, rest)) = location.split_once("://") else {
+        if is_bucket(location) {
+            let reason =
+                format!("{location}: a bucket needs two slashes, such as s3://backups/nats");
+            return Err(RepositoryError::InvalidInput(reason));
+        }
         return open_directory(Path::new(location), creates);
     };
     if scheme == "file" {

@@ -2,7 +2,7 @@
 //!
 //! It needs no lock. A writer continues only the newest point, which is always kept, and names its parts after the next one.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use time::OffsetDateTime;
@@ -25,7 +25,7 @@ const BATCH: usize = 1000;
 pub struct PruneOptions {
     /// Every moment from this time on stays restorable. Without it, all do.
     pub keep_since: Option<OffsetDateTime>,
-    /// The streams whose incidents are closed, so that the points before them are no longer kept.
+    /// The streams whose incidents are closed, so that `keep_since` applies to the points before them.
     pub forget: Option<NameFilter>,
     /// Whether to change nothing.
     pub dry_run: bool,
@@ -161,7 +161,12 @@ async fn decide(
         let reason = "no stream of this name has an open incident; `lifeboat repo list` shows them";
         return Err(RepositoryError::InvalidInput(reason.into()));
     }
+    let mut kept: BTreeSet<u64> = incidents.iter().map(|one| one.point_before).collect();
+    if options.keep_since.is_none() {
+        kept.extend(&earlier.kept);
+    }
     let pruned = Pruned {
+        kept,
         number: earlier.number + 1,
         first,
         newest: newest.number,

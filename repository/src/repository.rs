@@ -34,7 +34,9 @@ impl Repository {
                 true => RepositoryError::InvalidInput(format!(
                     "{location} has no repository; `lifeboat backup account --repo` creates one"
                 )),
-                false => RepositoryError::missing(SETTINGS),
+                false => RepositoryError::Refused(format!(
+                    "{location} has points, but no {SETTINGS}; copy it from a new repository with the same recipients"
+                )),
             });
         };
         let recipients = Recipients::parse(&settings.recipients)?;
@@ -75,6 +77,26 @@ impl Repository {
         }
         let recipients = Recipients::parse(&settings.recipients)?;
         Ok(Self { store, recipients })
+    }
+
+    /// Writes the settings again if something has removed them. Returns whether it did.
+    pub(crate) async fn repair_settings(&self) -> Result<bool> {
+        let recipients = self.recipients.texts();
+        match document::read::<Settings>(&self.store, SETTINGS).await? {
+            Some(settings) if settings.recipients == recipients => Ok(false),
+            Some(_) => Err(RepositoryError::Refused(format!(
+                "{} has other recipients now; check them, and start the backup again",
+                self.location()
+            ))),
+            None => {
+                (self.store)
+                    .create(
+                        SETTINGS,
+                        document::encode(SETTINGS, &Settings { recipients })?,
+                    )
+                    .await
+            }
+        }
     }
 
     /// Returns the location.

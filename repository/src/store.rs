@@ -240,6 +240,15 @@ fn describe(error: &dyn std::error::Error) -> String {
     {
         text = format!("{text}: {cause}");
     }
+    // Of the XML of a response, only the reason is of use.
+    if let Some((start, xml)) = text.split_once("<?xml") {
+        let field = |name: &str| xml.split_once(&format!("<{name}>"))?.1.split('<').next();
+        text = [Some(start), field("Code"), field("Message")]
+            .into_iter()
+            .flatten()
+            .collect::<Vec<_>>()
+            .join(" ");
+    }
     let words = text
         .split_whitespace()
         .map(|word| match word.split_once('?') {

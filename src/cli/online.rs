@@ -8,6 +8,7 @@ use clap::{Args, Subcommand};
 use lifeboat_archive::model::{SizeUnits, parse_size};
 
 use super::restore_test::CHECKS;
+use super::shared::directory;
 use super::{Connect, EXIT_CODES, FromRepo, Names, Output, OverrideArgs, RestoreTest, ToRepo};
 
 #[derive(Debug, Subcommand)]
@@ -32,7 +33,7 @@ pub(crate) struct BackupStream {
     /// Name of the stream
     pub stream: String,
     /// New directory; it may exist if it is empty
-    #[arg(required_unless_present = "repo")]
+    #[arg(required_unless_present = "repo", value_parser = directory())]
     pub directory: Option<PathBuf>,
     #[command(flatten)]
     pub backup: BackupArgs,
@@ -47,7 +48,7 @@ pub(crate) struct BackupStream {
 #[derive(Debug, Args)]
 pub(crate) struct BackupAccount {
     /// New directory; it may exist if it is empty
-    #[arg(required_unless_present = "repo")]
+    #[arg(required_unless_present = "repo", value_parser = directory())]
     pub directory: Option<PathBuf>,
     #[command(flatten)]
     pub names: Names,

@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::{ArgGroup, Args, Subcommand};
 use lifeboat_repository::Moment;
 
-use super::shared::pattern;
+use super::shared::{directory, pattern};
 use super::{EXIT_CODES, Names, Output};
 
 const MIN_INTERVAL: Duration = Duration::from_millis(100);
@@ -47,6 +47,9 @@ pub(crate) struct RepoList {
     /// End the list at this time or point, and show its streams [default: latest]
     #[arg(long, value_name = "TIME")]
     pub at: Option<Moment>,
+    /// Show the number of messages that this stream has at each point
+    #[arg(long, value_name = "NAME")]
+    pub stream: Option<String>,
     /// Number of points to show
     #[arg(long, value_name = "NUMBER", default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     pub limit: u32,
@@ -67,6 +70,7 @@ pub(crate) struct RepoVerify {
 #[command(mut_arg("repo", |repo| repo.required(true)))]
 pub(crate) struct RepoExport {
     /// New directory; it may exist if it is empty
+    #[arg(value_parser = directory())]
     pub directory: PathBuf,
     #[command(flatten)]
     pub source: FromRepo,
@@ -86,7 +90,7 @@ pub(crate) struct RepoPrune {
     pub keep: Option<Duration>,
     /// Close the incidents of streams with matching names; can be repeated
     ///
-    /// Restores then use the newest point again, and the point before the incident is removed like any other.
+    /// Restores then use the newest point again, and --keep removes the point before the incident like any other.
     #[arg(long, value_name = "PATTERN", value_parser = pattern)]
     pub forget: Vec<glob::Pattern>,
     /// Print what would be removed

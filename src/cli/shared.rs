@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use clap::builder::PossibleValuesParser;
+use clap::builder::{PathBufValueParser, PossibleValuesParser, TypedValueParser};
 
 #[derive(Debug, Args)]
 pub struct Names {
@@ -13,6 +13,16 @@ pub struct Names {
     /// Exclude streams with matching names; can be repeated
     #[arg(long, value_name = "PATTERN", value_parser = pattern)]
     pub exclude: Vec<glob::Pattern>,
+}
+
+/// Parses a directory to write. The address of a bucket would become a local path.
+pub(super) fn directory() -> impl TypedValueParser<Value = PathBuf> {
+    PathBufValueParser::new().try_map(|path| {
+        match lifeboat_repository::is_bucket(&path.to_string_lossy()) {
+            true => Err("expected a local directory; for a bucket, use --repo"),
+            false => Ok(path),
+        }
+    })
 }
 
 pub(super) fn pattern(text: &str) -> Result<glob::Pattern, String> {

@@ -11,7 +11,8 @@ use crate::cli::Audit;
 use crate::compat::backup_output::AUDIT;
 use crate::exit::Exit;
 use crate::report::{AuditView, audit_as_metrics, audit_json, audit_text};
-use crate::ui::TransferProgress;
+use crate::ui::{self, TransferProgress};
+use lifeboat_archive::files::is_repository;
 use lifeboat_archive::model::NameFilter;
 use lifeboat_engine::audit::{
     Backup, Backups, Facts, Finding, Kind, RejectedBackup, Rules, Severity, check, find_backups,
@@ -78,15 +79,21 @@ async fn read_backups(options: &Audit, names: &NameFilter) -> Result<Option<Back
     if options.backups.is_empty() && options.repo.is_empty() {
         return Ok(None);
     }
-    let (directories, selected) = (options.backups.clone(), names.clone());
+    let (repositories, directories): (Vec<_>, Vec<_>) = options
+        .backups
+        .iter()
+        .cloned()
+        .partition(|path| is_repository(path));
+    let repositories = repositories.iter().map(|path| path.display().to_string());
+    let selected = names.clone();
     let backups = run_with_progress(
         "reading backups",
         options.output.no_progress,
         move |on_read| find_backups(&directories, &selected, Some(&on_read)),
     );
     let mut backups = backups.await?;
-    for location in &options.repo {
-        Box::pin(add_repository(&mut backups, location, names)).await?;
+    for location in repositories.chain(options.repo.clone()) {
+        Box::pin(add_repository(&mut backups, &location, names)).await?;
     }
     Ok(Some(backups))
 }
@@ -121,10 +128,7 @@ async fn add_repository(
         .into_iter()
         .filter(|one| names.matches(&one.stream))
     {
-        reject(
-            Some(incident.stream.clone()),
-            format!("a restore needs --at, because {incident}"),
-        );
+        ui::status(&format!("warning: {location}: {incident}"));
     }
     for (name, stream) in repository
         .streams(&point)

@@ -1,5 +1,7 @@
 //! `repo list`, `repo verify`, `repo export` and `repo prune`.
 
+use std::collections::BTreeMap;
+
 use futures_util::{StreamExt as _, stream};
 use lifeboat_repository::{Moment, PruneOptions, Repository, RepositoryError};
 use serde_json::json;
@@ -56,6 +58,18 @@ async fn list(options: RepoList) -> Outcome {
             Err(error @ RepositoryError::Damaged { .. }) => listing.damage.push(error.to_string()),
             point => listing.points.push(point?),
         }
+    }
+    if let Some(name) = options.stream {
+        let mut messages = BTreeMap::new();
+        for point in &listing.points {
+            messages.extend(
+                repository
+                    .stream(point, &name)
+                    .await?
+                    .map(|stream| (point.number, stream.messages)),
+            );
+        }
+        listing.selected = Some((name, messages));
     }
     if let Some(last) = listing.points.last() {
         for (name, stream) in repository.streams(last).await? {

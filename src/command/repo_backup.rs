@@ -81,13 +81,14 @@ pub(super) async fn run(
 /// A backup of streams that do not exist must not succeed, also if they were deleted.
 async fn require_match(connection: &Connection, account: &AccountOptions) -> Result<(), Failure> {
     let all = connection.stream_names().await?;
-    match all.iter().any(|name| account.names.matches(name)) {
-        true => Ok(()),
-        false => Err(Failure::new(
-            Exit::Usage,
-            account.names.no_match_message(&all),
-        )),
+    if all.iter().any(|name| account.names.matches(name)) {
+        return Ok(());
     }
+    let text = format!(
+        "{}; no point was added",
+        account.names.no_match_message(&all)
+    );
+    Err(Failure::new(Exit::Usage, text))
 }
 
 /// Adds points until the command is interrupted. Only a repository that a later release has changed ends it.

@@ -51,7 +51,15 @@ impl Source {
         }
         let scratch = Scratch::create_in(&work_directory(from.work_dir.as_deref()))?;
         let path = scratch.path().join("point");
-        let exported = Some(Exported::write(from, names, &path).await?);
+        let exported = Exported::write(from, names, &path).await?;
+        if exported.export.streams.is_empty() {
+            let text = format!(
+                "point {} has no streams; `lifeboat repo list` shows the earlier points",
+                exported.point.number
+            );
+            return Err(Failure::new(Exit::Usage, text));
+        }
+        let exported = Some(exported);
         Ok(Self {
             path,
             exported,
@@ -124,13 +132,18 @@ impl Exported {
         let repository = Repository::open(&location).await?;
         let catalog = repository.catalog().await?;
         let point = catalog.choose(from.at, names).await?;
+        let mut incidents = Vec::new();
         if from.at.is_some() {
-            let incidents = catalog.incidents().await?.into_iter();
-            for incident in
-                incidents.filter(|one| one.point <= point.number && names.matches(&one.stream))
-            {
-                ui::status(&format!("warning: {incident}"));
-            }
+            incidents = catalog.incidents().await?;
+            incidents.retain(|one| names.matches(&one.stream));
+        }
+        for incident in incidents.iter().filter(|one| one.point <= point.number) {
+            ui::status(&format!("warning: {incident}"));
+        }
+        if !incidents.is_empty() {
+            ui::status(
+                "note: when the streams are as they should be, close their incidents with `lifeboat repo prune --forget STREAM`",
+            );
         }
         let export = Box::pin(repository.export(&point, names, target, &options)).await?;
         Ok(Self {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytesize::ByteSize;
+use comfy_table::Table;
 use lifeboat_repository::{Incident, Point, PruneSummary, Round, StreamAtPoint, VerifyReport};
 use serde_json::{Value, json};
 use time::OffsetDateTime;
@@ -22,6 +23,8 @@ pub(crate) struct Listing {
     pub(crate) is_encrypted: bool,
     pub(crate) numbers: Sequences,
     pub(crate) points: Vec<Point>,
+    /// One stream, and the number of its messages at each of these points that has it.
+    pub(crate) selected: Option<(String, BTreeMap<u64, u64>)>,
     /// The streams of the last of these points.
     pub(crate) streams: BTreeMap<String, StreamAtPoint>,
     pub(crate) incidents: Vec<Incident>,
@@ -131,10 +134,50 @@ pub(crate) fn listing_json(listing: &Listing) -> Value {
         "encrypted": listing.is_encrypted,
         "numbers": ranges(&listing.numbers),
         "points": listing.points.iter().map(point_json).collect::<Vec<_>>(),
+        "stream": listing.selected.as_ref().map(|(name, messages)| json!({ "name": name, "messages": messages })),
         "streams": listing.streams,
         "incidents": listing.incidents,
         "damage": listing.damage,
     })
+}
+
+fn points_table(listing: &Listing) -> Table {
+    let mut points = text_table();
+    let selected = listing.selected.as_ref();
+    let messages = selected.map_or_else(
+        || String::from("messages"),
+        |(name, _)| format!("messages of {name}"),
+    );
+    points.set_header(["time", "point", "streams", &messages, "added", "size", ""]);
+    for point in &listing.points {
+        let has_incident = listing
+            .incidents
+            .iter()
+            .any(|one| one.point == point.number);
+        let marks = [
+            (has_incident, "incident"),
+            (!point.missing.is_empty(), "incomplete"),
+        ];
+        let marks = marks
+            .iter()
+            .filter(|(applies, _)| *applies)
+            .map(|(_, mark)| *mark);
+        points.add_row([
+            time_text(point.ended_at),
+            point.number.to_string(),
+            point.streams().count().to_string(),
+            match selected.map(|(_, messages)| messages.get(&point.number)) {
+                Some(None) => String::from("-"),
+                Some(Some(messages)) => messages.to_string(),
+                None => point.messages.to_string(),
+            },
+            point.added_messages.to_string(),
+            ByteSize::b(point.added_bytes).to_string(),
+            marks.collect::<Vec<_>>().join(", "),
+        ]);
+    }
+    align_right(&mut points, 1..6);
+    points
 }
 
 pub(crate) fn listing_text(listing: &Listing) -> String {
@@ -148,32 +191,7 @@ pub(crate) fn listing_text(listing: &Listing) -> String {
         points_text(&listing.numbers)
     )];
     if let Some(last) = listing.points.last() {
-        let mut points = text_table();
-        points.set_header(["time", "point", "streams", "messages", "added", "size", ""]);
-        for point in &listing.points {
-            let has_incident = listing
-                .incidents
-                .iter()
-                .any(|one| one.point == point.number);
-            let marks = [
-                (has_incident, "incident"),
-                (!point.missing.is_empty(), "incomplete"),
-            ];
-            let marks = marks
-                .iter()
-                .filter(|(applies, _)| *applies)
-                .map(|(_, mark)| *mark);
-            points.add_row([
-                time_text(point.ended_at),
-                point.number.to_string(),
-                point.streams().count().to_string(),
-                point.messages.to_string(),
-                point.added_messages.to_string(),
-                ByteSize::b(point.added_bytes).to_string(),
-                marks.collect::<Vec<_>>().join(", "),
-            ]);
-        }
-        align_right(&mut points, 1..6);
+        let points = points_table(listing);
         let mut streams = text_table();
         streams.set_header([
             &format!("stream at point {}", last.number),

@@ -107,6 +107,8 @@ async fn a_writer_whose_number_was_pruned_adds_no_broken_point() {
         .create_stream("S", 1, &json!({ "max_msgs": 2 }))
         .await;
     context.publish_bulk("S", 1, 10).await;
+    // This stream keeps the first point from being deleted.
+    context.create_stream("IDLE", 1, &json!({})).await;
     let stalled = context.follow("100ms");
     context.wait_current().await;
     let signal = |signal| {
@@ -203,6 +205,21 @@ async fn a_writer_starts_again_after_damage() {
     assert_eq!(
         context.json("repo export out", 0)["point"]["streams"]["T"]["messages"],
         4
+    );
+}
+
+#[tokio::test]
+async fn a_running_writer_notices_that_its_repository_is_gone() {
+    let context = four_points().await;
+    let _writer = context.follow("100ms");
+    context.wait_current().await;
+    fs::remove_dir_all(&context.location).unwrap();
+    context.publish("T.a", "t").await;
+    context.wait_current().await;
+    assert_eq!(context.metric("failed_rounds"), Some(1.0));
+    assert_eq!(
+        context.json("repo export out", 0)["point"]["streams"]["T"]["messages"],
+        5
     );
 }
 

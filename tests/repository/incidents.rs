@@ -78,7 +78,12 @@ async fn the_point_before_is_kept_and_has_to_be_chosen(#[case] disaster: Disaste
     context.add_point();
     context.run("repo prune --keep 0s --forget S --dry-run", 0);
     context.run("repo export refused", 15);
-    context.run("repo prune --keep 0s --forget S", 0);
+    context.run("repo prune --forget S", 0);
+    assert_eq!(
+        context.json("repo list --stream S", 0)["stream"]["messages"]["2"],
+        10
+    );
+    context.run("repo prune --keep 0s", 0);
     assert_eq!(context.numbers(), [6]);
     assert_eq!(context.objects("data/*/*").len(), 2);
     context.delete_stream("S").await;

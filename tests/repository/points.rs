@@ -213,6 +213,26 @@ async fn mistakes_change_nothing() {
     ] {
         context.run(line, 2);
     }
+    let connect = context.connect_arguments();
+    for line in [
+        ["backup", "account", "s3://bucket/a"],
+        ["restore", "account", &context.location],
+    ] {
+        let line: Vec<&str> = line
+            .into_iter()
+            .chain(connect.iter().map(String::as_str))
+            .collect();
+        assert!(
+            context
+                .lifeboat
+                .call(&line)
+                .expect_code(2)
+                .stderr
+                .contains("use --repo")
+        );
+    }
+    context.location = String::from("s3:/bucket/a");
+    context.run("backup account", 2);
     context.location = context.directory.path().to_str().unwrap().to_owned();
     assert!(
         context

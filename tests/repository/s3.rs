@@ -37,8 +37,7 @@ struct S3 {
     _server: Running,
 }
 
-async fn start() -> (RepoContext, S3) {
-    let mut context = RepoContext::start(1).await;
+async fn start_minio(context: &RepoContext) -> (Running, SocketAddr) {
     std::fs::create_dir_all(context.path("minio/backups")).unwrap();
     let address = TcpListener::bind("127.0.0.1:0")
         .await
@@ -77,7 +76,12 @@ async fn start() -> (RepoContext, S3) {
         }
     });
     ready.await.unwrap();
+    (server, address)
+}
 
+async fn start() -> (RepoContext, S3) {
+    let mut context = RepoContext::start(1).await;
+    let (server, address) = start_minio(&context).await;
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     context.location = String::from("s3://backups/nats/prod/");
     context.environment = vec![

@@ -72,6 +72,7 @@ impl BackupFiles {
             }
             Err(error) => return Err(OfflineError::io("opening", path)(error)),
         };
+        OfflineError::check_no_repository(path)?;
         let mut backup = Self {
             path: path.to_owned(),
             archive_path: path.to_owned(),

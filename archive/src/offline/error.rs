@@ -87,6 +87,16 @@ pub enum OfflineError {
 }
 
 impl OfflineError {
+    pub(super) fn check_no_repository(path: &Path) -> Result<()> {
+        match crate::files::is_repository(path) {
+            true => Err(Self::invalid(
+                path.display(),
+                "it is a repository; use --repo, or `lifeboat repo`",
+            )),
+            false => Ok(()),
+        }
+    }
+
     /// Rejects an argument, such as a path.
     pub(super) fn invalid(what: impl fmt::Display, reason: &str) -> Self {
         Self::InvalidArgument {

@@ -153,6 +153,7 @@ impl Writer {
         progress: &dyn AccountProgress,
     ) -> Result<Round> {
         let (repository, options) = (&self.repository, &self.options);
+        self.state.take_if(|state| state.is_outdated());
         let state = match &mut self.state {
             Some(state) if self.failures == 0 => state,
             // The account is not read for a store that does not respond.
@@ -183,6 +184,12 @@ impl Writer {
         let current = state.newest.as_ref().filter(is_current).cloned();
         let is_new = current.is_none();
         if is_new {
+            if let Some(previous) = state.newest.as_ref().map(|point| POINTS.name(point.number))
+                && repository.store.size(&previous).await?.is_none()
+            {
+                self.state = None;
+                return Err(RepositoryError::missing(&previous));
+            }
             upload(repository, state, &changes, &mut point).await?;
             self.commit(&point).await?;
             self.warnings.extend(warnings_of(&point, &changes));

@@ -1,6 +1,7 @@
 //! What a writer knows about the newest point. It is read from the repository, so the writer keeps no files.
 
 use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
 
 use futures_util::{StreamExt as _, stream};
 
@@ -16,11 +17,15 @@ use lifeboat_engine::backup::{Baseline, Continuity, StreamChange};
 /// A chain with this many parts is replaced by a full backup, which bounds the requests of a restore.
 const MAX_PARTS: usize = 20_000;
 
+/// How often the state is read again, to notice parts that something has deleted.
+const READ_EVERY: Duration = Duration::from_secs(3600);
+
 pub(super) struct State {
     /// The number of the next point.
     pub(super) next: u64,
     /// The point that the next one continues.
     pub(super) newest: Option<Point>,
+    read_at: Instant,
     pub(super) pruned: Pruned,
     pub(super) baselines: BTreeMap<String, Baseline>,
     pub(super) chains: BTreeMap<String, Chain>,
@@ -35,8 +40,16 @@ pub(super) struct Chain {
 impl State {
     /// Reads the state. A stream whose chain is broken gets a full backup, and a sentence in `warnings`.
     pub(super) async fn read(repository: &Repository, warnings: &mut Vec<String>) -> Result<Self> {
+        if repository.repair_settings().await? {
+            warnings.push(String::from(
+                "something has deleted the repository or a part of it; it is created again",
+            ));
+        }
         let (catalog, store) = (repository.catalog().await?, &repository.store);
-        let newest = catalog.newest_undamaged().await?;
+        let newest = unless_damaged(catalog.newest_undamaged().await)?.unwrap_or_else(|error| {
+            warnings.push(format!("all streams get a full backup: {error}"));
+            None
+        });
         let (mut baselines, mut chains) = (BTreeMap::new(), BTreeMap::new());
         let reads = newest
             .iter()
@@ -77,11 +90,16 @@ impl State {
         drop(reads);
         Ok(Self {
             next: catalog.numbers().max().unwrap_or(0) + 1,
+            read_at: Instant::now(),
             pruned: catalog.pruned,
             newest,
             baselines,
             chains,
         })
+    }
+
+    pub(super) fn is_outdated(&self) -> bool {
+        self.read_at.elapsed() > READ_EVERY
     }
 
     /// Returns the version of a stream whose change was uploaded as `part`.
