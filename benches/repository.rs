@@ -139,6 +139,8 @@ impl Bench {
 
     /// Runs the program, and prints its time and peak memory. Returns the time and the result.
     async fn run(&self, label: &str, line: &str) -> (f64, Value) {
+        // Otherwise its first sync would wait for what earlier steps have written.
+        rustix::fs::sync();
         let (began, mut child, mut peak) = (Instant::now(), self.spawn(line), 0);
         while child.try_wait().unwrap().is_none() {
             peak = peak.max(memory_mib(&child, "VmHWM:"));

@@ -5,6 +5,7 @@ use std::io::BufWriter;
 use std::path::Path;
 
 use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
 
 use super::assessment::assess;
 use super::backup_files::BackupFiles;
@@ -13,9 +14,11 @@ use super::digest::DigestWriter;
 use super::error::{OfflineError, Result};
 use super::manifest::Manifest;
 use super::resumption::{Resumption, describe_repeated_deliveries};
-use super::rewrite_source::{RewriteOptions, RewriteSource};
+use super::rewrite_source::{RewriteOptions, RewriteSource, new_state};
 use super::staging::Staging;
-use crate::{Archive, ArchiveFormat, BackupLayout, Level, Scan, Sequences, time_text};
+use crate::{
+    Archive, ArchiveFormat, BackupLayout, Level, MessageTotals, Scan, Sequences, time_text,
+};
 
 /// Writes a backup with the configuration, the consumers and the last sequence of a sealed one, and the `live` messages of
 /// another archive. The same arguments give the same files. The result is not read again.
@@ -36,7 +39,11 @@ pub fn replace_messages(
     let path = BackupLayout::at(staging.path()).archive(source.scan.format);
     let file = File::create_new(&path).map_err(OfflineError::io("creating", &path))?;
     let output = DigestWriter::new(BufWriter::new(file));
-    let output = source.write(source.scan.format, output, &mut |_| {})?;
+    let mut totals = MessageTotals::default();
+    let output = source.write(source.scan.format, output, &mut |message| {
+        totals.add(message)
+    })?;
+    source.state = new_state(backup, &source.scan, totals);
     let (output, sha256, bytes) = output.finish();
     let file = output.into_inner().map_err(|error| error.into_error());
     (file.and_then(|file| file.sync_all())).map_err(OfflineError::io("writing", &path))?;
@@ -80,10 +87,19 @@ fn open_source(
         true => ArchiveFormat::Message,
         false => ArchiveFormat::Block,
     };
+    // Of the totals, a block archive has only the last time. That saves reading all messages twice.
+    let last_time = backup
+        .state()
+        .and_then(|state| OffsetDateTime::parse(&state.last_ts, &Rfc3339).ok());
+    let last_time_ns = last_time.and_then(|time| time.unix_timestamp_nanos().try_into().ok());
+    let totals = MessageTotals {
+        last_time_ns,
+        ..MessageTotals::default()
+    };
     let scan = Scan {
         format,
         live: live.clone(),
-        totals: None,
+        totals: (format == ArchiveFormat::Block && last_time_ns.is_some()).then_some(totals),
         ..assessment.take_scan(backup)?
     };
     let files = BackupFiles {
