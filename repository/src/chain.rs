@@ -11,6 +11,7 @@ use crate::repository::Repository;
 use crate::store::{Listed, PARALLEL, Store};
 
 /// A part in the store.
+#[derive(Clone)]
 pub(crate) struct StoredPart {
     pub(crate) id: PartId,
     pub(crate) name: String,

@@ -3,21 +3,18 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-
 use crate::chain::{StoredPart, find_chain};
+use crate::download::download_chain;
 use crate::error::{RepositoryError, Result, run_blocking, unless_damaged};
 use crate::keys::Identities;
-use crate::part;
 use crate::point::{Point, StreamAtPoint, time_text};
 use crate::repository::Repository;
 use crate::scratch::Scratch;
-use crate::store::PARALLEL;
 use lifeboat_archive::model::{NameFilter, did_you_mean};
 use lifeboat_archive::offline::{
     AccountCounts, AccountRecord, BackupFiles, Manifest, Staging, StreamRecord, replace_messages,
 };
-use lifeboat_archive::{Archive, BackupLayout, Sequences};
+use lifeboat_archive::{Archive, Sequences};
 
 /// How to export.
 #[derive(Debug, Clone)]
@@ -82,28 +79,18 @@ impl Repository {
         let version = point.version(&self.store, stream).await?;
         let parts = find_chain(&self.store, stream, &version).await?;
         let scratch = Scratch::create_in(&options.work_directory)?;
-        let downloads = parts.iter().map(|part| {
-            let identities = self.is_encrypted().then(|| options.identities.clone());
-            let directory = scratch.path().join(part.id.point.to_string());
-            async move {
-                part::fetch(
-                    &self.store,
-                    (&part.name, part.bytes),
-                    &directory,
-                    identities,
-                )
-                .await
-            }
-        });
-        let downloads: Vec<_> = downloads.collect();
-        (stream::iter(downloads).buffer_unordered(PARALLEL))
-            .try_collect::<()>()
-            .await?;
+        let (newest, identities) = (
+            scratch.path().join("newest"),
+            self.is_encrypted().then(|| options.identities.clone()),
+        );
+        let archives = download_chain(&self.store, &parts, &newest, identities).await?;
         let (described, target) = (point.describe(stream, &version), target.to_owned());
         run_blocking(move || {
             let live = version.stream.live();
-            let (head, messages) = open_parts(scratch.path(), &parts, live, &version.part)?;
+            let messages = concatenate(parts.iter().zip(&archives), live, &version.part)?;
+            let head = BackupFiles::open(&newest)?;
             let manifest = replace_messages(&head, (&messages, live), described.at, &target)?;
+            drop(scratch);
             Ok((described, manifest))
         })
         .await
@@ -205,29 +192,23 @@ fn begin_record(point: &Point, names: &NameFilter) -> AccountRecord {
     record
 }
 
-/// Returns the newest part, and the messages of all.
-fn open_parts(
-    directory: &Path,
-    parts: &[StoredPart],
+/// Returns the messages of all parts. `newest` is the name of the last one.
+fn concatenate<'a>(
+    parts: impl Iterator<Item = (&'a StoredPart, &'a PathBuf)>,
     live: &Sequences,
-    head: &str,
-) -> Result<(BackupFiles, Archive)> {
-    let (mut archives, mut rest, mut newest) = (Vec::new(), live.clone(), PathBuf::new());
-    for part in parts {
-        newest = directory.join(part.id.point.to_string());
-        let layout = BackupLayout::at(&newest);
-        let format = layout.formats().pop();
-        let format =
-            format.ok_or_else(|| RepositoryError::damaged(&part.name, "has no archive"))?;
+    newest: &str,
+) -> Result<Archive> {
+    let (mut archives, mut rest) = (Vec::new(), live.clone());
+    for (part, path) in parts {
         let own = part.id.select(&rest);
         rest -= &own;
-        archives.push((Archive::open(&layout.archive(format))?, own));
+        archives.push((Archive::open(path)?, own));
     }
-    if let Some(sequence) = rest.min() {
-        return Err(RepositoryError::damaged(
-            head,
+    match rest.min() {
+        None => Ok(Archive::concatenate(archives)),
+        Some(sequence) => Err(RepositoryError::damaged(
+            newest,
             format!("continues no part with message {sequence}"),
-        ));
+        )),
     }
-    Ok((BackupFiles::open(&newest)?, Archive::concatenate(archives)))
 }

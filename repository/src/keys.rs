@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::io::{self, BufReader, Read, Write};
+use std::io::{self, BufRead, Read as _, Write};
 use std::path::Path;
 use std::str::FromStr;
 use std::sync::Arc;
@@ -154,10 +154,7 @@ impl Identities {
         )))
     }
 
-    pub(crate) fn decrypt<R: Read>(
-        &self,
-        input: BufReader<R>,
-    ) -> Result<StreamReader<BufReader<R>>, DecryptError> {
+    pub(crate) fn decrypt<R: BufRead>(&self, input: R) -> Result<StreamReader<R>, DecryptError> {
         Decryptor::new_buffered(input)?
             .decrypt(self.0.iter().map(|(_, key)| &**key as &dyn age::Identity))
     }

@@ -4,11 +4,12 @@
 //! `lifeboat-engine` and the `nats` CLI restore.
 //!
 //! The modules build on each other: `store` reads and writes objects, `document` and `part` are the two kinds of objects,
-//! `point` and `catalog` interpret the documents, and `chain` finds the parts of a stream. The others are operations.
+//! `point` and `catalog` interpret the documents, and `chain` and `download` find and read the parts of a stream. The others are operations.
 
 mod catalog;
 mod chain;
 mod document;
+mod download;
 mod error;
 mod export;
 mod keys;

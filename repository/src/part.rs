@@ -2,20 +2,17 @@
 //! of its messages and its digest, so that one list finds all parts of a stream.
 
 use std::fs::{self, File};
-use std::io::{self, BufReader, BufWriter, Read, Write};
+use std::io::{self, BufReader, BufWriter, Write};
 use std::path::Path;
 
-use futures_util::TryStreamExt as _;
-use tokio::io::AsyncWriteExt as _;
-
 use crate::error::{RepositoryError, Result, run_blocking};
-use crate::keys::{Identities, Recipients};
-use crate::store::Store;
+use crate::keys::Recipients;
+use crate::store::{Store, chunks_of};
 use lifeboat_archive::Sequences;
 use lifeboat_archive::offline::{DigestWriter, sha256};
 
 pub(crate) const DATA: &str = "data";
-const BUFFER_BYTES: usize = 256 << 10;
+pub(crate) const BUFFER_BYTES: usize = 256 << 10;
 
 /// What the name of a part says.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -127,76 +124,23 @@ fn write_tar(backup: &Path, output: &mut dyn Write) -> io::Result<()> {
     tar.finish()
 }
 
-/// Reads a part and compares it with its digest. With a `target`, it is saved there.
-pub(crate) async fn download(
-    store: &Store,
-    name: &str,
-    bytes: u64,
-    target: Option<&Path>,
-) -> Result<()> {
-    let failed = || RepositoryError::io("writing", target.unwrap_or(Path::new("")));
-    let mut file = match target {
-        Some(path) => Some(tokio::fs::File::create_new(path).await.map_err(failed())?),
-        None => None,
-    };
+/// Reads a part and compares it with its digest. Returns its size.
+pub(crate) async fn verify(store: &Store, name: &str) -> Result<u64> {
+    let bytes = store
+        .size(name)
+        .await?
+        .ok_or_else(|| RepositoryError::missing(name))?;
     let mut digest = DigestWriter::new(io::sink());
-    let mut chunks = std::pin::pin!(store.download(name, bytes));
-    while let Some(chunk) = chunks.try_next().await? {
-        digest.write_all(&chunk).map_err(failed())?;
-        if let Some(file) = &mut file {
-            file.write_all(&chunk).await.map_err(failed())?;
-        }
+    for range in chunks_of(bytes) {
+        let hashed = digest.write_all(&store.read_range(name, range).await?);
+        hashed.map_err(RepositoryError::io("reading", name.as_ref()))?;
     }
-    if let Some(file) = &mut file {
-        file.flush().await.map_err(failed())?;
-    }
+    check_digest(name, digest).map(|()| bytes)
+}
+
+pub(crate) fn check_digest(name: &str, digest: DigestWriter<io::Sink>) -> Result<()> {
     match name.contains(&format!("-{}.", digest.finish().1)) {
         true => Ok(()),
         false => Err(RepositoryError::damaged(name, "differs from its SHA-256")),
     }
-}
-
-/// Downloads a part into a new directory.
-pub(crate) async fn fetch(
-    store: &Store,
-    (name, bytes): (&str, u64),
-    target: &Path,
-    identities: Option<Identities>,
-) -> Result<()> {
-    let (path, target) = (target.with_extension("tar"), target.to_owned());
-    download(store, name, bytes, Some(&path)).await?;
-    let name = name.to_owned();
-    run_blocking(move || {
-        let file = File::open(&path).map_err(RepositoryError::io("opening", &path))?;
-        let mut input = BufReader::with_capacity(BUFFER_BYTES, file);
-        let unpacked = match identities {
-            None => unpack(&mut input, &target),
-            Some(identities) => {
-                let invalid =
-                    |error| RepositoryError::damaged(&name, format!("can't be decrypted: {error}"));
-                unpack(&mut identities.decrypt(input).map_err(invalid)?, &target)
-            }
-        };
-        let removed = unpacked.and_then(|()| fs::remove_file(&path));
-        removed.map_err(RepositoryError::io(
-            &format!("unpacking {name} to"),
-            &target,
-        ))
-    })
-    .await
-}
-
-/// Writes only regular files directly below the target, whatever the tar has.
-fn unpack(input: &mut dyn Read, target: &Path) -> io::Result<()> {
-    fs::create_dir(target)?;
-    for entry in tar::Archive::new(input).entries()? {
-        let mut entry = entry?;
-        let name = entry.path()?.file_name().map(ToOwned::to_owned);
-        let name = name.filter(|_| entry.header().entry_type().is_file());
-        let name = name.ok_or_else(|| io::Error::other("an entry is no file"))?;
-        let mut file = BufWriter::with_capacity(BUFFER_BYTES, File::create_new(target.join(name))?);
-        io::copy(&mut entry, &mut file)?;
-        file.flush()?;
-    }
-    Ok(())
 }

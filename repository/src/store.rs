@@ -1,5 +1,6 @@
 //! Requests to a store. Each transfers a bounded number of bytes, so that it fits into the memory and into a timeout.
 
+use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -14,7 +15,9 @@ use tracing::debug;
 use crate::error::{RepositoryError, Result};
 use crate::location;
 
-/// The bytes of one request. S3 needs at least 5 MiB for a part of an upload.
+/// The bytes of a request that reads. Several are in memory at once.
+const READ_BYTES: u64 = 2 << 20;
+/// The bytes of a request that writes. S3 needs at least 5 MiB for a part of an upload.
 const CHUNK_BYTES: u64 = 8 << 20;
 /// The most parts of an upload to S3.
 const MAX_CHUNKS: u64 = 10_000;
@@ -149,20 +152,20 @@ impl Store {
         }
     }
 
-    /// Reads an object of a known size in chunks.
-    pub(crate) fn download<'a>(
-        &'a self,
-        name: &'a str,
-        bytes: u64,
-    ) -> impl Stream<Item = Result<Bytes>> + 'a {
-        stream::iter(0..bytes.div_ceil(CHUNK_BYTES)).then(move |chunk| async move {
-            let (failed, start) = (self.begin("reading", name), chunk * CHUNK_BYTES);
-            let range = start..bytes.min(start + CHUNK_BYTES);
-            match self.objects.get_range(&Key::from(name), range).await {
-                Err(Error::NotFound { .. }) => Err(RepositoryError::missing(name)),
-                response => response.map_err(failed),
+    /// Reads one of the [`chunks_of`] an object.
+    pub(crate) async fn read_range(&self, name: &str, range: Range<u64>) -> Result<Bytes> {
+        let failed = self.begin("reading", name);
+        match self
+            .objects
+            .get_range(&Key::from(name), range.clone())
+            .await
+        {
+            Err(Error::NotFound { .. }) => Err(RepositoryError::missing(name)),
+            Ok(chunk) if chunk.len() as u64 != range.end - range.start => {
+                Err(RepositoryError::damaged(name, "has changed its size"))
             }
-        })
+            response => response.map_err(failed),
+        }
     }
 
     /// Returns the size of an object, if it exists.
@@ -221,6 +224,12 @@ impl Store {
             });
         deleted.try_collect().await
     }
+}
+
+/// Divides an object of this size into requests.
+pub(crate) fn chunks_of(bytes: u64) -> impl Iterator<Item = Range<u64>> {
+    (0..bytes.div_ceil(READ_BYTES))
+        .map(move |chunk| chunk * READ_BYTES..bytes.min((chunk + 1) * READ_BYTES))
 }
 
 async fn read_chunk((file, path): (&mut tokio::fs::File, &Path), size: u64) -> Result<Bytes> {

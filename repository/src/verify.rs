@@ -173,13 +173,7 @@ impl Checked {
                     Some(name) => name.clone(),
                     None => Version::read(store, stream, point).await?.part,
                 };
-                let bytes = store
-                    .size(&name)
-                    .await?
-                    .ok_or_else(|| RepositoryError::missing(&name))?;
-                part::download(store, &name, bytes, None)
-                    .await
-                    .map(|()| bytes)
+                part::verify(store, &name).await
             };
             Ok::<_, RepositoryError>((point, unless_damaged(read.await)?))
         });
