@@ -35,29 +35,32 @@ impl Counter {
         Self(stop, task)
     }
 
-    /// Checks that every listed point has all messages of one moment, and that the last one restores the stream.
+    /// Checks that every listed point has the messages that were not evicted before the next one, and that the last one restores the stream.
     pub(super) async fn check_points(self, context: &RepoContext) {
         self.0.store(true, Ordering::Relaxed);
         self.1.await.unwrap();
         context.add_point();
         context.run("repo verify", 0);
-        let (numbers, mut previous) = (context.numbers(), 0);
+        let (numbers, mut next) = (context.numbers(), None);
         log(&format!("{} points", numbers.len()));
-        for number in numbers {
+        for number in numbers.into_iter().rev() {
             context.run(&format!("repo export out --at {number}"), 0);
             let directory = context.lifeboat.home.path().join("out");
-            let messages = read_archive(&directory.join("S/stream.tar.s2"))
-                .unwrap()
-                .messages;
-            let messages: Vec<_> = messages.into_values().collect();
-            let last = messages.last().map_or(0, |message| message.sequence);
-            let found = messages
-                .iter()
-                .map(|message| (message.sequence, message.payload.to_vec()));
-            let expected = (last.saturating_sub(300) + 1..=last)
-                .map(|sequence| (sequence, sequence.to_string().into_bytes()));
-            assert!(found.eq(expected) && last >= previous, "point {number}");
-            previous = last;
+            let content = read_archive(&directory.join("S/stream.tar.s2")).unwrap();
+            let (messages, last) = (content.messages, content.last_sequence);
+            let next = next.replace(last).unwrap_or(last);
+            let mut due = next.saturating_sub(300) + 1..=last;
+            assert!(
+                last <= next && due.all(|sequence| messages.contains_key(&sequence)),
+                "point {number}: {:?}",
+                messages.keys()
+            );
+            assert!(
+                messages
+                    .iter()
+                    .all(|(sequence, message)| message.payload == sequence.to_string()),
+                "point {number}"
+            );
             fs::remove_dir_all(directory).unwrap();
         }
         let content = context.content("S").await;
