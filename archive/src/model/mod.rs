@@ -1,5 +1,7 @@
 //! Plain values that other modules and crates share. No input or output, no clock.
 
+#[doc(hidden)]
+pub mod config;
 mod consumer;
 mod digest;
 mod encoding;
@@ -11,6 +13,7 @@ mod subject;
 mod text;
 mod upstreams;
 
+pub use config::{Change, consumer_differences, stream_differences};
 pub use consumer::{
     ConsumerPosition, SequencePair, filter_subjects, inactive_threshold, is_durable, is_short_lived,
 };

@@ -4,9 +4,9 @@ use std::path::Path;
 
 use serde_json::{Map, Value};
 
-use super::compare::ConfigKind;
 use super::error::{ConfigFilesError, Result};
 use crate::jetstream::config_fields::{CONSUMER_FIELDS, STREAM_FIELDS, intended_field};
+use lifeboat_archive::model::config::ConfigKind;
 use lifeboat_archive::model::did_you_mean;
 
 /// Converts sizes and durations with units to numbers. Returns notes about them, and about unknown fields.

@@ -2,9 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use super::compare::config_to_create;
 use super::error::Result;
 use super::file::{ConfigFile, invalid};
+use lifeboat_archive::model::config::config_to_create;
 use lifeboat_archive::offline::{AccountFiles, BackupFiles, OfflineError, assess, open_streams};
 use lifeboat_archive::{BackupLayout, Level};
 

@@ -2,7 +2,6 @@
 //! them.
 
 mod apply;
-mod compare;
 mod data;
 mod error;
 mod fields;
@@ -15,10 +14,10 @@ mod read;
 mod save;
 
 pub use apply::{ApplySummary, apply};
-pub use compare::{Change, consumer_differences, stream_differences};
 pub use data::SavedData;
 pub use error::{ConfigFilesError, Result};
 pub use fields::consumer_field;
+pub use lifeboat_archive::model::{Change, consumer_differences, stream_differences};
 pub use plan::{Action, Plan, Step};
 pub use read::{SavedConfigs, read, read_all};
 pub use save::{SaveOptions, SaveSummary, save};

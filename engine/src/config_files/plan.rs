@@ -6,11 +6,13 @@ use std::fmt;
 use serde::Serialize;
 use serde_json::{Map, Value};
 
-use super::compare::{Change, ConfigKind, config_to_create, config_to_update, differences};
 use super::error::{ConfigFilesError, Result};
 use super::read::{Config, SavedConfigs};
 use crate::backup::BackupError;
 use crate::jetstream::Connection;
+use lifeboat_archive::model::config::{
+    Change, ConfigKind, config_to_create, config_to_update, differences,
+};
 
 /// The steps that apply saved configurations to a server.
 #[derive(Debug)]

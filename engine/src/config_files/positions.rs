@@ -3,12 +3,12 @@
 
 use serde_json::{Map, json};
 
-use super::compare::config_to_create;
 use super::error::{ConfigFilesError, Result};
 use super::plan::{Action, Plan, Step};
 use super::read::{Config, SavedConfigs};
 use crate::backup::BackupError;
 use crate::jetstream::{Connection, RequestError};
+use lifeboat_archive::model::config::config_to_create;
 
 impl Plan {
     /// Plans to create the consumers that do not exist, each after its saved position. Streams and existing

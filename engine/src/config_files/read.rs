@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Map, Value};
 
-use super::compare::{ConfigKind, config_to_create};
 use super::error::{ConfigFilesError, Result};
 use super::fields::convert_fields;
 use super::file::{
@@ -15,6 +14,7 @@ use super::file::{
 };
 use super::{from_backup, nack};
 use crate::backup::BackupError;
+use lifeboat_archive::model::config::{ConfigKind, config_to_create};
 use lifeboat_archive::model::{SubjectPattern, filter_subjects, group_upstreams_first};
 use lifeboat_archive::offline::AccountFiles;
 

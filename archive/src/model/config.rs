@@ -10,7 +10,7 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum ConfigKind {
+pub enum ConfigKind {
     Stream,
     Consumer,
 }
@@ -105,7 +105,7 @@ fn default_value(kind: ConfigKind, field: &str) -> Option<Value> {
 }
 
 /// Returns the fields in which the configuration on the server differs from the saved one.
-pub(super) fn differences(
+pub fn differences(
     kind: ConfigKind,
     saved: &Map<String, Value>,
     live: &Map<String, Value>,
@@ -194,7 +194,7 @@ fn remove_empty(mut value: Value) -> Value {
 
 /// Returns the configuration for creating a stream or consumer. Omits the metadata of the original server, which
 /// another one would treat as set by the user.
-pub(super) fn config_to_create(saved: &Map<String, Value>) -> Map<String, Value> {
+pub fn config_to_create(saved: &Map<String, Value>) -> Map<String, Value> {
     let mut config = saved.clone();
     if let Some(metadata) = config.get_mut("metadata") {
         remove_server_metadata(metadata);
@@ -207,7 +207,7 @@ pub(super) fn config_to_create(saved: &Map<String, Value>) -> Map<String, Value>
 
 /// Returns the configuration for updating a stream or consumer. Fields that are missing in the file keep their
 /// values.
-pub(super) fn config_to_update(
+pub fn config_to_update(
     saved: &Map<String, Value>,
     live: &Map<String, Value>,
 ) -> Map<String, Value> {
