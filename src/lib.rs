@@ -24,7 +24,7 @@ mod restore_test;
 
 pub mod matrix;
 
-pub mod checker;
+pub use lifeboat_check::checker;
 pub mod scenario;
 
 mod steps;
@@ -35,7 +35,7 @@ mod probe;
 mod spec;
 mod traffic;
 
-pub mod history;
+pub use lifeboat_check::history;
 
 pub mod artifacts;
 mod compat;

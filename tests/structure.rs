@@ -10,7 +10,15 @@ use module_graph::cycles;
 /// The longest file of product code.
 const MAX_LINES: usize = 400;
 
-const CRATES: [&str; 6] = ["archive", "engine", "harness", "repository", "wait", "."];
+const CRATES: [&str; 7] = [
+    "archive",
+    "crates/check",
+    "engine",
+    "harness",
+    "repository",
+    "wait",
+    ".",
+];
 
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))

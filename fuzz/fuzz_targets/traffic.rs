@@ -4,21 +4,9 @@
 
 use libfuzzer_sys::fuzz_target;
 
+use lifeboat_check::history;
+
 // The reader is private, and needs none of the program's large dependencies.
-#[path = "../../src/history"]
-#[allow(dead_code)]
-mod history {
-    mod app;
-    mod outcome;
-    pub use {app::*, outcome::*};
-}
-#[path = "../../src/model"]
-#[allow(dead_code)]
-mod model {
-    mod consumer_rules;
-    mod routing;
-    pub(crate) use consumer_rules::ConsumerRules;
-}
 #[path = "../../src/traffic/mod.rs"]
 mod traffic;
 

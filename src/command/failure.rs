@@ -7,7 +7,6 @@ use lifeboat_harness::{BinaryError, Error as HarnessError};
 use lifeboat_repository::RepositoryError;
 use tokio::task::JoinError;
 
-use crate::compat::drill_data::format::NewerFormat;
 use crate::drill::DrillError;
 use crate::exit::Exit;
 use crate::html_report::HtmlReportError;
@@ -16,6 +15,7 @@ use crate::restore_test::RestoreTestError;
 use crate::spec::Diagnostic;
 use lifeboat_archive::ArchiveError;
 use lifeboat_archive::offline::OfflineError;
+use lifeboat_check::format::NewerFormat;
 use lifeboat_engine::backup::BackupError;
 use lifeboat_engine::jetstream::{ContextError, RequestError};
 

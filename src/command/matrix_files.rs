@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 use super::Failure;
 use super::report_files::{temp_file_next_to, write_atomically};
 use crate::compat::drill_data::documents::MATRIX;
-use crate::compat::drill_data::format::{NEWEST, check_format};
 use crate::exit::Exit;
 use crate::matrix::{CurrentDigests, Results, RunKey, Table};
 use crate::scenario::Source;
+use lifeboat_check::format::{NEWEST, check_format};
 
 pub(super) const TABLE: &str = "matrix.json";
 

@@ -14,10 +14,10 @@ use serde::{Deserialize, Serialize};
 use super::Failure;
 use super::report_files::write_atomically;
 use crate::cli::DrillMatrix;
-use crate::compat::drill_data::format::check_format_up_to;
 use crate::exit::Exit;
 use crate::matrix::{Results, RunKey};
 use crate::scenario::Source;
+use lifeboat_check::format::check_format_up_to;
 
 const FILE: &str = "partition.json";
 const FORMAT: u64 = 1;

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use super::keys::{self, Key, for_each_object};
+use lifeboat_check::compat::keys::{self, Key, for_each_object};
 
 /// The old keys of a JSON document.
 pub(crate) struct OldKeys {

@@ -5,5 +5,4 @@
 pub(crate) mod backup_output;
 pub(crate) mod command_line;
 pub(crate) mod drill_data;
-mod keys;
 pub(crate) mod rust_api;

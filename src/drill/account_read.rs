@@ -204,15 +204,14 @@ impl Reader<'_, '_> {
         let before = self.connection.stream_info(stream).await?.state;
         let info = self.connection.consumer(stream, name).info().await?;
         let after = self.connection.stream_info(stream).await?.state;
-        Ok(ConsumerState {
-            config: info.config,
-            delivered: info.delivered.stream,
-            deliveries: Some(info.delivered.consumer),
-            backlog: info.num_pending.saturating_add(info.num_ack_pending),
-            messages: before.messages.min(after.messages),
-            first_sequence: after.first_seq,
-            last_sequence: after.last_seq,
-        })
+        let mut state = ConsumerState::default();
+        state.config = info.config;
+        (state.delivered, state.deliveries) =
+            (info.delivered.stream, Some(info.delivered.consumer));
+        state.backlog = info.num_pending.saturating_add(info.num_ack_pending);
+        state.messages = before.messages.min(after.messages);
+        (state.first_sequence, state.last_sequence) = (after.first_seq, after.last_seq);
+        Ok(state)
     }
 
     async fn list_undeclared(&self) {

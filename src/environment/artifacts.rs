@@ -8,8 +8,8 @@ use serde_json::json;
 
 use crate::artifacts::{create_run_directory, write_json};
 use crate::checker::{AppMetrics, RecoveryMetrics, RunRecord};
-use crate::compat::drill_data::format::with_format;
 use crate::spec::{DEFINITIONS_COPY, Setup};
+use lifeboat_check::format::with_format;
 
 #[derive(Debug, thiserror::Error)]
 #[error("can't write {}: {source}", path.display())]

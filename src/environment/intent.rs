@@ -279,22 +279,19 @@ impl Intent {
         settings.config.extend(expect.config.clone());
         let configured = settings.config.get("num_replicas").and_then(Value::as_u64);
         let consumers = stream.consumers.iter();
-        let consumers = consumers.map(|(name, config)| IntendedConsumer {
-            name: name.clone(),
-            presence: presence(!expect.deleted_consumers.contains(name)),
-            is_idle: spec.idle_consumers.contains(name),
-            is_restored: spec.details.has_data,
-            config: config.clone(),
+        let consumers = consumers.map(|(name, config)| {
+            let presence = presence(!expect.deleted_consumers.contains(name));
+            let mut consumer = IntendedConsumer::new(name.clone(), presence, config.clone());
+            consumer.is_idle = spec.idle_consumers.contains(name);
+            consumer.is_restored = spec.details.has_data;
+            consumer
         });
-        Some(IntendedStream {
-            name: spec.name.clone(),
-            presence: (expect.exists.map(presence).or(stream.presence))
-                .unwrap_or(Presence::Present),
-            has_quorum: spec.replicas as u64 > configured.unwrap_or(1) / 2,
-            accepts_messages: !expect.no_probe && !stream.is_replaced,
-            consumers: consumers.collect(),
-            config: settings.config,
-            alternatives: settings.alternatives,
-        })
+        let mut intended = IntendedStream::new(spec.name.clone(), settings.config);
+        intended.presence =
+            (expect.exists.map(presence).or(stream.presence)).unwrap_or(Presence::Present);
+        intended.has_quorum = spec.replicas as u64 > configured.unwrap_or(1) / 2;
+        intended.accepts_messages = !expect.no_probe && !stream.is_replaced;
+        (intended.consumers, intended.alternatives) = (consumers.collect(), settings.alternatives);
+        Some(intended)
     }
 }

@@ -30,18 +30,14 @@ impl Outside {
         reason = "the engine may announce more operations"
     )]
     pub(super) fn add(&mut self, advisory: &StreamAdvisory, now: u64) -> Option<OutsideOperation> {
-        let (stream, backup) = (&advisory.stream, OBSERVED.to_owned());
+        let stream = &advisory.stream;
         let mut change = |end| {
             let changed = self.changed.as_mut();
             changed.map(|all| all.insert(stream.clone(), end)).is_some()
         };
         match advisory.operation {
             StreamOperation::SnapshotStarted(last) if self.saved.insert(stream.clone()) => {
-                return Some(OutsideOperation::Backup {
-                    backup,
-                    began_us: now,
-                    last_sequence: Some(last),
-                });
+                return Some(OutsideOperation::backup(OBSERVED, now, Some(last)));
             }
             StreamOperation::Deleted => {
                 change(None);
@@ -59,11 +55,8 @@ impl Outside {
             }
             StreamOperation::RestoreEnded => {
                 let began_us = self.restoring.remove(stream)?;
-                return (!change(Some(now))).then_some(OutsideOperation::Restore {
-                    backup,
-                    began_us,
-                    ended_us: now,
-                });
+                return (!change(Some(now)))
+                    .then(|| OutsideOperation::restore(OBSERVED, began_us, now));
             }
             _ => {}
         }

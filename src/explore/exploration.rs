@@ -12,8 +12,8 @@ use super::inconclusive::InconclusiveRuns;
 use super::known_drills::known_drill;
 use super::reduce::Reduction;
 use crate::artifacts::write_json;
-use crate::compat::drill_data::format::{check_format, with_format};
 use crate::scenario::Catalog;
+use lifeboat_check::format::{check_format, with_format};
 
 /// The name of the file.
 pub(crate) const FILE: &str = "exploration.json";

@@ -12,10 +12,10 @@ use serde::{Deserialize, Serialize};
 use super::digests::CurrentDigests;
 use crate::checker::RunRecord;
 use crate::compat::drill_data::documents::RUN_RECORD;
-use crate::compat::drill_data::format::{check_format, with_format};
 use crate::scenario::{Catalog, Source};
 use lifeboat_archive::files;
 use lifeboat_archive::model::count;
+use lifeboat_check::format::{check_format, with_format};
 
 /// Name of the file in the directory of a matrix.
 const FILE: &str = "results.jsonl";

@@ -7,11 +7,11 @@ use schemars::{JsonSchema, Schema, schema_for};
 use serde::Serialize;
 
 use crate::checker::{AppMetrics, Finding, RecoveryMetrics, RunRecord};
-use crate::compat::drill_data::format::NEWEST;
 use crate::matrix::{Comparison, RetestedFailure, Table};
 use crate::model::TestResult;
 use crate::restore_test::RestoreTest;
 use crate::scenario;
+use lifeboat_check::format::NEWEST;
 
 /// The document that `drill matrix --json` prints, and `matrix.json`. Track records have only `format`, `servers` and `rows`.
 #[derive(Debug, Serialize, JsonSchema)]

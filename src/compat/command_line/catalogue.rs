@@ -7,12 +7,12 @@ use std::path::{Path, PathBuf};
 use clap::{ArgMatches, Args, Command, FromArgMatches as _};
 
 use crate::compat::drill_data::documents::MATRIX;
-use crate::compat::drill_data::format::check_format;
 use crate::exit::Exit;
 use crate::matrix::Table;
 use crate::report::catalogue;
 use crate::scenario::Catalog;
 use crate::ui;
+use lifeboat_check::format::check_format;
 
 const NAME: &str = "catalogue";
 const BEGIN: &str = "<!-- catalogue -->";

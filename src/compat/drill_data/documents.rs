@@ -4,8 +4,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::super::keys::{Key, add_old_keys, for_each_object, upgrade};
 use super::words::{FINDINGS, GUARANTEE_KEY, RESULTS, current_guarantee, old_guarantee};
+use lifeboat_check::compat::keys::{Key, add_old_keys, for_each_object, parse_upgraded, upgrade};
 
 /// The renamed parts of a kind of document.
 pub(crate) struct Layout {
@@ -174,22 +174,6 @@ pub(crate) fn lab_status_with_old_keys(status: &impl Serialize) -> serde_json::R
     let mut document = LAB_STATUS.with_old_keys(status)?;
     upgrade(&mut document, OLD_STEP_RESULTS);
     Ok(document)
-}
-
-/// Parses current documents directly, which is faster, and keeps the line and column of their errors.
-pub(super) fn parse_upgraded<T: DeserializeOwned>(
-    json: &[u8],
-    upgrade: impl FnOnce(&mut Value),
-) -> serde_json::Result<T> {
-    serde_json::from_slice(json).or_else(|error| {
-        let stored: Value = serde_json::from_slice(json)?;
-        let mut upgraded = stored.clone();
-        upgrade(&mut upgraded);
-        if upgraded == stored {
-            return Err(error);
-        }
-        serde_json::from_value(upgraded)
-    })
 }
 
 #[cfg(test)]

@@ -6,10 +6,10 @@ use serde::Deserialize as _;
 use toml::de::{DeArray, DeTable, DeValue, Deserializer};
 use toml::{Spanned, Table};
 
-use super::super::keys::{Key, for_each_object};
-use super::format::{self, NewerFormat};
 use super::toml_editor::{Editor, for_each_table, text_of};
 use super::words::{FINDINGS, GUARANTEE_KEY, RESULTS, current, current_guarantee, old};
+use lifeboat_check::compat::keys::{Key, for_each_object};
+use lifeboat_check::format::{self, NewerFormat};
 
 const fn step(old: &'static str, new: &'static str) -> Key {
     Key::renamed("step.*", old, new)

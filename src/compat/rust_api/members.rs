@@ -3,47 +3,17 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use lifeboat_check::renamed;
+
 use crate::artifacts::RunDirectory;
 use crate::checker::RunRecord;
 use crate::exit::Exit;
-use crate::history::NodeStatus;
 use crate::matrix::{Cell, Results, RunKey, Table};
-use crate::model::{FindingKind, StreamSource, TestResult};
+use crate::model::TestResult;
 use crate::scenario::{Catalog, Scenario, ScenarioRecorder, Source, TypedStep};
 use crate::spec::Diagnostic;
 
-/// Defines methods that call their replacement, and constants for variants without fields.
-macro_rules! renamed {
-    ($type:ty: $($old:ident => $new:ident($($name:ident: $argument:ty),*) -> $result:ty;)*) => {
-        #[doc(hidden)]
-        impl $type {$(
-            #[deprecated = concat!("use `", stringify!($new), "`")]
-            pub fn $old($($name: $argument),*) -> $result {
-                Self::$new($($name),*)
-            }
-        )*}
-    };
-    ($type:ty: $($old:ident => $new:ident),*) => {
-        #[doc(hidden)]
-        #[expect(non_upper_case_globals, reason = "they were variants")]
-        impl $type {$(
-            #[deprecated = concat!("use `", stringify!($new), "`")]
-            pub const $old: Self = Self::$new;
-        )*}
-    };
-}
-
 renamed! { Exit: Broken => Failed }
-
-renamed! { FindingKind:
-    LostHead => LostPrefix, LostHole => LostMiddle, LostTail => LostSuffix, NotCarriedOut => NotRun,
-    OriginHoldsMore => MirrorBehind, ReadWrong => WrongRead, ReplicaLacks => ReplicaIncomplete,
-    ReplicasDiffer => ReplicaDivergence, Skipped => Undelivered
-}
-
-renamed! { NodeStatus: Silent => Unresponsive }
-
-renamed! { TestResult: Broken => Fail, Held => Pass }
 
 renamed! { Cell:
     verdict => result(self: &Self) -> Option<TestResult>;
@@ -58,11 +28,6 @@ renamed! { RunDirectory:
     of_another => unowned(path: PathBuf) -> Self;
 }
 
-renamed! { RunRecord:
-    broken_by => failed_by(self: &Self) -> Vec<FindingKind>;
-    verdict => result(self: &Self) -> TestResult;
-}
-
 renamed! { Scenario:
     inverted => negative_control(self: &Self) -> Self;
 }
@@ -71,10 +36,6 @@ renamed! { ScenarioRecorder:
     begin => start(path: &Path, text: &str) -> Result<(Self, Vec<String>), Diagnostic>;
     pause => push_pause(self: &mut Self, time: Duration) -> ();
     remark => push_comment(self: &mut Self, text: &str) -> ();
-}
-
-renamed! { StreamSource:
-    origins => upstreams(self: &Self) -> &[String];
 }
 
 renamed! { Table:

@@ -100,11 +100,7 @@ impl DrillContext<'_> {
     pub(crate) fn record_command_backup(&self, backup: &str, began_us: u64) {
         let streams = self.followed_streams().into_iter();
         for stream in streams.filter(|stream| !self.intent().may_be_deleted(stream)) {
-            let operation = OutsideOperation::Backup {
-                backup: backup.to_owned(),
-                began_us,
-                last_sequence: None,
-            };
+            let operation = OutsideOperation::backup(backup, began_us, None);
             self.record_outside(&stream, operation);
         }
     }
@@ -134,11 +130,11 @@ impl DrillContext<'_> {
             outside.restoring.remove(stream);
             let deleted = outside.deleted.remove(stream);
             drop(outside);
-            let operation = OutsideOperation::Restore {
-                backup: if is_saved { backup } else { OBSERVED }.to_owned(),
-                began_us: deleted.map_or(began_us, |deleted| deleted.min(began_us)),
-                ended_us: changed.get(stream).copied().flatten().unwrap_or(now),
-            };
+            let operation = OutsideOperation::restore(
+                if is_saved { backup } else { OBSERVED },
+                deleted.map_or(began_us, |deleted| deleted.min(began_us)),
+                changed.get(stream).copied().flatten().unwrap_or(now),
+            );
             self.record_outside(stream, operation);
         }
     }

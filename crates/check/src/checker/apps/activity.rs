@@ -1,0 +1,189 @@
+//! What an application has done so far. The drill waits by it, and the checker decides by it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::history::{AppConsumer, AppEvent, Backlog, PublishOutcome, Roles};
+
+#[derive(Debug, Default)]
+#[doc(hidden)]
+pub struct Activity {
+    roles: Roles,
+    pub is_running: bool,
+    /// Whether it does not run, although the drill has not stopped it.
+    pub has_exited: bool,
+    /// Accepted connections, and how many of them are open.
+    pub connections: u64,
+    open_connections: u64,
+    last_connection_us: Option<u64>,
+    pub acknowledged: u64,
+    pub delivered: u64,
+    /// The streams that have acknowledged its messages.
+    pub streams: BTreeSet<String>,
+    /// When the newest acknowledged message was sent.
+    pub(super) last_publish_us: Option<u64>,
+    pub(super) last_delivery_us: Option<u64>,
+    /// When the last step ended.
+    pub(super) awaited_us: Option<u64>,
+    consumers: BTreeMap<AppConsumer, ConsumerUse>,
+}
+
+#[derive(Debug, Default)]
+struct ConsumerUse {
+    first_seen_us: u64,
+    last_delivery_us: Option<u64>,
+    /// The last response to a delivery, of any kind.
+    last_ack_us: Option<u64>,
+    /// Whether messages need no acknowledgement of their own.
+    skips_acks: bool,
+    is_ephemeral: bool,
+    is_unsubscribed: bool,
+    is_deleted: bool,
+    backlog: Option<Backlog>,
+}
+
+impl ConsumerUse {
+    /// When the application last showed that it processes messages. A library receives them even if nothing handles them,
+    /// so only acknowledgements count where there are some.
+    fn last_work_us(&self) -> Option<u64> {
+        let ack_us = self.last_ack_us.filter(|_| !self.skips_acks);
+        ack_us.or(self.last_delivery_us)
+    }
+}
+
+/// A consumer that the application needs, and of which it has processed nothing since the last step.
+#[derive(Debug, Clone)]
+#[doc(hidden)]
+pub struct SilentConsumer {
+    pub name: AppConsumer,
+    /// Whether the application has found another consumer of the stream since.
+    pub has_successor: bool,
+    /// Whether it has received messages since its last acknowledgement.
+    pub owes_acks: bool,
+    pub(super) backlog: Option<Backlog>,
+}
+
+impl Activity {
+    /// The durable consumers that have delivered to it, and that it has not deleted.
+    pub fn durable_consumers(&self) -> Vec<AppConsumer> {
+        let consumers = self.consumers.iter();
+        let read = consumers.filter(|(_, one)| {
+            one.last_delivery_us.is_some() && !one.is_ephemeral && !one.is_deleted
+        });
+        read.map(|(name, _)| name.clone()).collect()
+    }
+
+    pub fn add(&mut self, at_us: u64, event: &AppEvent) {
+        match event {
+            AppEvent::Started(roles) => {
+                (self.roles, self.is_running, self.has_exited) = (*roles, true, false);
+            }
+            AppEvent::Stopped => self.is_running = false,
+            AppEvent::Exited { .. } => (self.is_running, self.has_exited) = (false, true),
+            AppEvent::Connected { .. } => {
+                self.connections += 1;
+                self.open_connections += 1;
+                self.last_connection_us = Some(at_us);
+            }
+            AppEvent::Disconnected => {
+                self.open_connections = self.open_connections.saturating_sub(1);
+            }
+            AppEvent::Published(publish) => {
+                if let PublishOutcome::Acknowledged(ack) = &publish.outcome {
+                    self.acknowledged += 1;
+                    self.last_publish_us = self.last_publish_us.max(Some(publish.sent_at_us));
+                    let new = ack.stream.iter().find(|one| !self.streams.contains(*one));
+                    self.streams.extend(new.cloned());
+                }
+            }
+            AppEvent::Delivered(delivery) => {
+                self.delivered += 1;
+                self.last_delivery_us = Some(at_us);
+                self.change(at_us, &delivery.consumer, |consumer| {
+                    consumer.last_delivery_us = Some(at_us);
+                    consumer.is_unsubscribed = false;
+                });
+            }
+            AppEvent::ConsumerFound(name, rules) => self.change(at_us, name, |consumer| {
+                (consumer.is_ephemeral, consumer.is_deleted) = (rules.is_ephemeral, false);
+                consumer.skips_acks = !rules.acks_each;
+            }),
+            AppEvent::Acked(ack) => {
+                self.change(at_us, &ack.consumer, |one| one.last_ack_us = Some(at_us));
+            }
+            AppEvent::Unsubscribed(name) => {
+                self.change(at_us, name, |consumer| consumer.is_unsubscribed = true);
+            }
+            AppEvent::ConsumerDeleted(name) => {
+                self.change(at_us, name, |consumer| consumer.is_deleted = true);
+            }
+            AppEvent::Backlog(name, backlog) => {
+                self.change(at_us, name, |one| one.backlog = Some(backlog.clone()));
+            }
+            AppEvent::Awaited => self.awaited_us = Some(at_us),
+            AppEvent::Moved
+            | AppEvent::AckFloor(..)
+            | AppEvent::Removed(_)
+            | AppEvent::Unrecorded { .. }
+            | AppEvent::StreamFound { .. } => {}
+        }
+    }
+
+    fn change(&mut self, at_us: u64, name: &AppConsumer, change: impl FnOnce(&mut ConsumerUse)) {
+        match self.consumers.get_mut(name) {
+            Some(consumer) => change(consumer),
+            None => change(self.consumers.entry(name.clone()).or_insert(ConsumerUse {
+                first_seen_us: at_us,
+                ..ConsumerUse::default()
+            })),
+        }
+    }
+
+    /// Whether it has a connection. Some applications connect for each message, so a new one counts too.
+    pub fn is_connected(&self) -> bool {
+        self.open_connections > 0 || self.last_connection_us > self.awaited_us
+    }
+
+    /// Whether it has to publish after the last step, and has not.
+    pub fn owes_publish(&self) -> bool {
+        self.roles.publishes.unwrap_or(self.acknowledged > 0)
+            && self.last_publish_us <= self.awaited_us
+    }
+
+    pub(super) fn consumes(&self) -> bool {
+        self.roles.consumes.unwrap_or(self.delivered > 0)
+    }
+
+    /// Whether it consumes, and has received nothing since the last step.
+    pub fn lacks_delivery(&self) -> bool {
+        self.consumes() && self.last_delivery_us <= self.awaited_us
+    }
+
+    pub fn silent_consumers(&self) -> Vec<SilentConsumer> {
+        // For each stream: when the application first saw its newest consumer, and last received a message.
+        let mut streams: BTreeMap<&str, (u64, Option<u64>)> = BTreeMap::new();
+        for (name, consumer) in &self.consumers {
+            let (newest_us, delivery_us) = streams.entry(&name.stream).or_default();
+            *newest_us = consumer.first_seen_us.max(*newest_us);
+            *delivery_us = consumer.last_delivery_us.max(*delivery_us);
+        }
+        let consumers = self.consumers.iter().filter(|_| self.consumes());
+        let silent = consumers.filter_map(|(name, consumer)| {
+            let (newest_us, delivery_us) = streams[name.stream.as_str()];
+            let has_successor = newest_us > consumer.last_delivery_us.unwrap_or(u64::MAX);
+            // Libraries replace an ordered consumer by another ephemeral one.
+            let is_successor = consumer.is_ephemeral
+                && consumer.first_seen_us == newest_us
+                && delivery_us.is_some_and(|delivery_us| delivery_us < newest_us);
+            let is_given_up = consumer.is_deleted
+                || (consumer.is_ephemeral && (consumer.is_unsubscribed || has_successor));
+            let is_needed = (consumer.last_delivery_us.is_some() || is_successor) && !is_given_up;
+            (is_needed && consumer.last_work_us() <= self.awaited_us).then(|| SilentConsumer {
+                name: name.clone(),
+                has_successor,
+                owes_acks: consumer.last_work_us() < consumer.last_delivery_us,
+                backlog: consumer.backlog.clone(),
+            })
+        });
+        silent.collect()
+    }
+}

@@ -1,0 +1,83 @@
+//! The record of one run of a drill, which is stored in its artifacts and used by all reports.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+use serde::{Deserialize, Serialize};
+
+use super::finding::CheckReport;
+use crate::model::{ExpectedResult, FindingKind, TestResult};
+
+/// One run of a drill.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct RunRecord {
+    /// Name of the scenario.
+    pub scenario: String,
+    /// Guarantee that the drill tests.
+    pub guarantee: String,
+    /// Digest of the scenario without its descriptions and known failures.
+    pub drill_digest: String,
+    /// Start time (RFC 3339).
+    pub began_at: String,
+    /// Version of the server.
+    pub server: String,
+    /// SHA-256 of the server binary.
+    pub server_sha256: String,
+    /// Where the nodes ran: `process` or `container`.
+    pub runtime: String,
+    /// Seed of all random choices.
+    pub seed: u64,
+    /// Result, findings and metrics.
+    pub report: CheckReport,
+    /// Expected result on this server version.
+    pub expected: ExpectedResult,
+    /// Duration of the whole run.
+    pub elapsed_seconds: f64,
+    /// Directory with the history, logs and configurations.
+    pub artifacts: PathBuf,
+}
+
+impl RunRecord {
+    /// Returns the result of the run.
+    pub fn result(&self) -> TestResult {
+        self.report.result
+    }
+
+    /// Whether the result is the expected one.
+    pub fn is_as_expected(&self) -> bool {
+        self.expected.is_met_by(self.result(), &self.failed_by())
+    }
+
+    /// Explains why the known failure does not excuse the run.
+    #[doc(hidden)]
+    pub fn objection(&self) -> Option<String> {
+        self.expected.objection(&self.failed_by())
+    }
+
+    /// Explains an unexpected result.
+    #[doc(hidden)]
+    pub fn difference(&self) -> String {
+        match self.objection() {
+            Some(objection) => format!("not excused: {objection}"),
+            None => format!("expected {}", self.expected.result),
+        }
+    }
+
+    /// Makes `pass` the only expected result.
+    #[doc(hidden)]
+    pub fn reject_known_failure(&mut self) {
+        if self.result() == TestResult::Pass {
+            self.expected.sometimes |= self.expected.result != TestResult::Pass;
+        } else if self.is_as_expected() {
+            self.expected = self.expected.clone().not_excused("--fail-on-known is set");
+        }
+    }
+
+    /// Returns the kinds of findings that made the drill fail, without duplicates.
+    pub fn failed_by(&self) -> Vec<FindingKind> {
+        let findings = self.report.findings.iter();
+        let failures = findings.filter(|finding| finding.result == TestResult::Fail);
+        let kinds: BTreeSet<_> = failures.map(|finding| finding.kind).collect();
+        kinds.into_iter().collect()
+    }
+}

@@ -1,0 +1,256 @@
+//! The account of a drill: the settings with which it starts, what the scenario intends, and what clients find at the end.
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+
+use super::outcome::PubAck;
+use lifeboat_archive::model::{ConsumerPosition, Fingerprint};
+
+/// A fact about the streams and consumers of the account.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum AccountFact {
+    /// A stream as the scenario intends it.
+    Intended(IntendedStream),
+    /// A stream as the servers report it. Recorded only if all steps succeeded.
+    Stream {
+        /// Name of the stream.
+        stream: String,
+        /// The response.
+        found: Lookup<Map<String, Value>>,
+    },
+    /// A consumer of an existing stream, as the servers report it.
+    Consumer {
+        /// Name of the stream.
+        stream: String,
+        /// Name of the consumer.
+        consumer: String,
+        /// The response.
+        found: Lookup<ConsumerState>,
+    },
+    /// A probe message was published to a stream, or awaited from it or from one of its consumers. Probe messages are in no
+    /// other event.
+    Probed {
+        /// Name of the stream.
+        stream: String,
+        /// Name of the consumer.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        consumer: Option<String>,
+        /// The outcome.
+        outcome: ProbeOutcome,
+    },
+    /// The account has streams that the scenario does not declare.
+    Undeclared {
+        /// Their names.
+        streams: Vec<String>,
+    },
+    /// A stream was created whose settings the checkers need.
+    StreamCreated {
+        /// Name of the stream.
+        stream: String,
+        /// The requested configuration.
+        config: Map<String, Value>,
+        /// Whether its messages can be checked.
+        is_judged: bool,
+        /// The most bytes in the payload of a message of the workload.
+        payload_bytes: u64,
+    },
+    /// A consumer of such a stream was created.
+    ConsumerCreated {
+        /// Name of the stream.
+        stream: String,
+        /// Name of the consumer.
+        consumer: String,
+        /// The requested configuration.
+        config: Map<String, Value>,
+        /// It does not have to deliver the messages up to this sequence.
+        starts_after: u64,
+        /// Whether it is left to other clients than the workload.
+        is_external: bool,
+    },
+    /// A stream starts with this message of a backup.
+    InitialMessage {
+        /// Name of the stream.
+        stream: String,
+        /// The message.
+        message: Fingerprint,
+        /// Its age at this moment.
+        age_us: u64,
+        /// The header `Nats-TTL`.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        ttl: Option<String>,
+    },
+    /// A consumer starts at its position in that backup.
+    InitialConsumer {
+        /// Name of the stream.
+        stream: String,
+        /// The position.
+        position: ConsumerPosition,
+    },
+    /// The workload received two consumer sequences that do not follow each other. Recorded only for consumers that do not
+    /// repeat every delivery soon.
+    DeliveryGap {
+        /// Name of the stream.
+        stream: String,
+        /// Name of the consumer.
+        consumer: String,
+        /// The consumer sequence before the gap.
+        last: u64,
+        /// The one after it. Not set when the workload stops.
+        next: Option<u64>,
+    },
+    /// The scenario limits the messages that are acknowledged after the fault, and then lost.
+    MaxDestroyed {
+        /// The limit.
+        messages: u64,
+    },
+    /// The drill does not judge something, or has changed a definition.
+    OutOfScope {
+        /// What and why.
+        text: String,
+    },
+}
+
+/// A stream as the scenario declares it, changed by its steps and its expectations.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct IntendedStream {
+    /// Name of the stream.
+    pub name: String,
+    /// Whether it exists.
+    pub presence: Presence,
+    /// The configuration, with the defaults of the server.
+    pub config: Map<String, Value>,
+    /// Other correct values of fields, from steps whose effect is unknown.
+    pub alternatives: Vec<(String, Value)>,
+    /// Whether enough replicas remain to elect a leader.
+    pub has_quorum: bool,
+    /// Whether it accepts messages, as far as its configuration allows.
+    pub accepts_messages: bool,
+    /// Its consumers.
+    pub consumers: Vec<IntendedConsumer>,
+}
+
+impl IntendedStream {
+    /// A stream without consumers that exists and works.
+    #[doc(hidden)]
+    pub fn new(name: String, config: Map<String, Value>) -> Self {
+        Self {
+            name,
+            presence: Presence::Present,
+            config,
+            alternatives: Vec::new(),
+            has_quorum: true,
+            accepts_messages: true,
+            consumers: Vec::new(),
+        }
+    }
+}
+
+/// A consumer as the scenario intends it.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct IntendedConsumer {
+    /// Name of the consumer.
+    pub name: String,
+    /// Whether it exists.
+    pub presence: Presence,
+    /// Whether it has no client, so that all messages of the stream are its backlog.
+    pub is_idle: bool,
+    /// Whether it started at its position in a backup, so that earlier messages are not its backlog.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_restored: bool,
+    /// The configuration, with the defaults of the server.
+    pub config: Map<String, Value>,
+}
+
+impl IntendedConsumer {
+    /// A new consumer that a client reads.
+    #[doc(hidden)]
+    pub fn new(name: String, presence: Presence, config: Map<String, Value>) -> Self {
+        Self {
+            name,
+            presence,
+            is_idle: false,
+            is_restored: false,
+            config,
+        }
+    }
+}
+
+/// Whether a stream or consumer should exist.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Presence {
+    /// It exists.
+    Present,
+    /// It was deleted on purpose.
+    Deleted,
+    /// Both are correct: its deletion got no response, or disks were rolled back afterwards.
+    Either,
+}
+
+/// The response to a request for a stream or consumer.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Lookup<T> {
+    /// It exists.
+    Exists(T),
+    /// The servers report that it does not exist.
+    Missing,
+    /// No server responded.
+    Unknown {
+        /// The last error.
+        reason: String,
+    },
+}
+
+/// The configuration and the backlog of a consumer.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ConsumerState {
+    /// The configuration.
+    pub config: Map<String, Value>,
+    /// The last sequence that it has delivered or skipped.
+    pub delivered: u64,
+    /// Number of its deliveries. A purge moves the position without one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deliveries: Option<u64>,
+    /// Number of messages that are undelivered or unacknowledged.
+    pub backlog: u64,
+    /// Number of messages of the stream at that moment.
+    pub messages: u64,
+    /// First sequence of the stream.
+    pub first_sequence: u64,
+    /// Last sequence of the stream.
+    pub last_sequence: u64,
+}
+
+/// What became of a probe message.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum ProbeOutcome {
+    /// The stream acknowledged it.
+    Acknowledged(PubAck),
+    /// The mirror stored it, or the consumer delivered a message.
+    Received,
+    /// The configuration allows no probe: for example, the stream is sealed or full.
+    NotApplicable {
+        /// The reason.
+        reason: String,
+    },
+    /// The servers responded with errors until the time limit.
+    Rejected {
+        /// The last error.
+        reason: String,
+    },
+    /// No response arrived in time, or the probe could not be sent.
+    Unknown {
+        /// The reason.
+        reason: String,
+    },
+}

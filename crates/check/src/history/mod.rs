@@ -1,0 +1,40 @@
+//! The history of a drill: its events in order, written to disk as they happen and read back by checkers.
+
+mod account;
+mod app;
+mod bucket;
+mod client;
+mod disk;
+mod event;
+mod file;
+mod loss_scope;
+mod observation;
+mod outcome;
+mod outside;
+mod packed;
+mod timed_event;
+mod wire;
+
+pub use account::{
+    AccountFact, ConsumerState, IntendedConsumer, IntendedStream, Lookup, Presence, ProbeOutcome,
+};
+pub use app::{
+    AppAck, AppConsumer, AppDelivery, AppEvent, AppPublish, AppRemoval, Backlog, ConsumerRules,
+    Roles,
+};
+pub use bucket::{BucketObject, BucketValue};
+pub use client::ClientEvent;
+pub use disk::DiskEvent;
+pub use event::{Event, STANDBY};
+pub(crate) use file::visit_history;
+pub use file::{HistoryError, HistoryWriter, read_history, read_partial_history};
+pub use loss_scope::LossScope;
+pub use observation::{
+    NodeObservation, NodeStatus, Observation, ReplicaObservation, StreamObservation, WorkloadStatus,
+};
+pub use outcome::{AckOutcome, PubAck, PublishOutcome, StepResult};
+#[doc(hidden)]
+pub use outside::OBSERVED;
+pub use outside::OutsideOperation;
+pub(crate) use packed::number_of;
+pub use timed_event::TimedEvent;

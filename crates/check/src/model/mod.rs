@@ -1,0 +1,19 @@
+//! Plain values that scenarios, histories, checkers and reports share.
+
+mod consumer_rules;
+mod finding;
+mod guarantee;
+mod routing;
+mod stream_source;
+mod test_result;
+
+pub use finding::{FindingKind, Safety};
+pub use guarantee::{GUARANTEES, Guarantee};
+pub use stream_source::StreamSource;
+pub use test_result::{ExpectedResult, TestResult};
+
+#[doc(hidden)]
+pub use {
+    consumer_rules::ConsumerRules,
+    routing::{Routing, Transform, intersection, matches},
+};
