@@ -18,6 +18,7 @@ mod compat;
 mod config_files;
 mod connect;
 mod containers;
+mod definition_files;
 mod definitions;
 mod docs;
 mod drill_init;

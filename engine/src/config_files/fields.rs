@@ -24,6 +24,7 @@ pub(super) fn convert_fields(
     };
     let mut notes = Vec::new();
     for (field, value) in config.iter_mut().filter(|(field, _)| *field != "name") {
+        convert_whole_numbers(value);
         let invalid = |reason| ConfigFilesError::InvalidFile {
             path: path.to_owned(),
             field: field.clone(),
@@ -50,6 +51,23 @@ pub(super) fn convert_fields(
         }
     }
     Ok(notes)
+}
+
+/// Turns numbers such as `1.048576e+07` into integers, at any depth. Helm renders all from a million on like this, and no
+/// field of a configuration has a fraction.
+pub(super) fn convert_whole_numbers(value: &mut Value) {
+    match value {
+        Value::Number(number) if number.is_f64() => {
+            // Rust prints no exponent, and no fraction of zero.
+            let digits = number.as_f64().unwrap_or(f64::NAN).to_string();
+            if let Ok(whole) = digits.parse::<i64>() {
+                *number = whole.into();
+            }
+        }
+        Value::Array(items) => items.iter_mut().for_each(convert_whole_numbers),
+        Value::Object(fields) => fields.values_mut().for_each(convert_whole_numbers),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+    }
 }
 
 /// Checks a field of a consumer configuration, and returns its value as servers take it.

@@ -6,6 +6,7 @@ use std::path::Path;
 use serde_json::{Map, Value, json};
 
 use super::error::Result;
+use super::fields::convert_whole_numbers;
 use super::file::{ConfigFile, invalid};
 use crate::jetstream::config_fields::{CONSUMER_FIELDS, FieldType, STREAM_FIELDS, intended_field};
 use lifeboat_archive::is_valid_name;
@@ -81,10 +82,12 @@ pub(super) fn convert(
             continue;
         }
         let name = document["metadata"]["name"].as_str().unwrap_or("(unnamed)");
+        let mut spec = document["spec"].as_object().cloned().unwrap_or_default();
+        spec.values_mut().for_each(convert_whole_numbers);
         let resource = Resource {
             path,
             label: format!("{kind} {name}"),
-            spec: document["spec"].as_object().cloned().unwrap_or_default(),
+            spec,
         };
         for field in ["account", "jsDomain"] {
             if resource.spec.get(field).is_some_and(|value| value != "") {

@@ -1,0 +1,41 @@
+//! The forms of definition files that other tools write. These tests need no server.
+
+use std::fs;
+
+use lifeboat_engine::config_files::{SavedConfigs, read};
+use serde_json::{Value, json};
+
+fn read_text(name: &str, text: &str) -> Result<SavedConfigs, String> {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join(name);
+    fs::write(&path, text).unwrap();
+    read(&path).map_err(|error| error.to_string())
+}
+
+fn only_stream(name: &str, text: &str) -> Result<Value, String> {
+    let saved = read_text(name, text)?;
+    Ok(saved.streams().next().unwrap().1.into())
+}
+
+#[test]
+fn whole_numbers_can_have_an_exponent() {
+    let resource = |kind: &str, spec: &str| {
+        let text = format!("apiVersion: jetstream.nats.io/v1beta2\nkind: {kind}\nspec: {spec}");
+        only_stream("chart.yaml", &text)
+    };
+    let spec = "{ bucket: b, history: 5.0, maxValueSize: 1.048576e+07, maxBytes: 1.073741824e+10 }";
+    let bucket = resource("KeyValue", spec).unwrap();
+    assert_eq!(bucket["max_msgs_per_subject"], json!(5));
+    assert_eq!(bucket["max_msg_size"], json!(10 << 20));
+    assert_eq!(bucket["max_bytes"], json!(10_u64 << 30));
+    let spec = "{ name: S, maxMsgs: 1e+06, mirror: { name: O, optStartSeq: 2e+06 } }";
+    let mirror = resource("Stream", spec).unwrap();
+    assert_eq!(mirror["max_msgs"], json!(1_000_000));
+    assert_eq!(mirror["mirror"]["opt_start_seq"], json!(2_000_000));
+    let stream = only_stream("s.json", r#"{ "name": "S", "max_age": 8.64e+13 }"#).unwrap();
+    assert_eq!(stream["max_age"], json!(86_400_000_000_000_u64));
+    for number in ["1.5", "1e+30"] {
+        let error = resource("Stream", &format!("{{ name: S, maxBytes: {number} }}"));
+        assert!(error.unwrap_err().contains("spec.maxBytes: "));
+    }
+}
