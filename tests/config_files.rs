@@ -322,7 +322,7 @@ async fn rejects_changed_files_before_creating_streams() {
             "{\"durable_name\":\"a\"}",
             "stream_name: missing; name the file stream_STREAM_consumer_a.json",
         ),
-        ("stream_Z.json", "not JSON", "content: not a JSON object"),
+        ("stream_Z.json", "not JSON", "content: not valid JSON"),
     ] {
         fs::write(saved.join(name), content).unwrap();
         let called = apply(&fresh, &saved, &[]).expect_code(2);

@@ -39,3 +39,58 @@ fn whole_numbers_can_have_an_exponent() {
         assert!(error.unwrap_err().contains("spec.maxBytes: "));
     }
 }
+
+#[test]
+fn lists_define_the_same_as_single_files() {
+    let orders = json!({ "name": "ORDERS", "subjects": ["orders.>"] });
+    let audit = json!({ "config": { "name": "AUDIT" }, "state": { "messages": 1 } });
+    let billing = json!({ "stream_name": "ORDERS", "config": { "durable_name": "billing" } });
+    let ephemeral = json!({ "stream_name": "ORDERS", "name": "x", "config": { "name": "x" } });
+    let resource = json!({
+        "apiVersion": "jetstream.nats.io/v1beta2", "kind": "Stream", "spec": { "name": "AUDIT" }
+    });
+    let page = |stream: &Value| json!({ "total": 2, "streams": [stream] });
+    let consumers = json!({ "total": 2, "consumers": [billing, ephemeral] });
+    for (text, note) in [
+        (json!([billing, orders, audit]).to_string(), ""),
+        (json!([orders, resource, billing]).to_string(), ""),
+        (format!("{orders:#}\n{audit}\n[{billing}]\n[]"), ""),
+        (
+            json!({ "streams": [orders, audit], "consumers": [billing] }).to_string(),
+            "",
+        ),
+        (format!("{orders}{audit}{consumers}"), "is not durable"),
+        (
+            format!("{}{}{billing}", page(&orders), page(&audit)),
+            "lists 1 of 2",
+        ),
+    ] {
+        let saved = read_text("all.json", &text).unwrap();
+        let streams = saved.streams().map(|(name, _)| name.to_owned());
+        let consumers = (saved.consumers()).map(|(stream, name, _)| format!("{stream}/{name}"));
+        let names: Vec<_> = streams.chain(consumers).collect();
+        assert_eq!(names, ["AUDIT", "ORDERS", "ORDERS/billing"], "{text}");
+        let notes = saved.notes.concat();
+        assert!(notes.contains(note), "{notes}");
+        assert_eq!(notes.is_empty(), note.is_empty(), "{notes}");
+    }
+}
+
+#[test]
+fn an_error_in_a_list_names_its_item() {
+    for (text, expected) in [
+        (r#"[{"name":"A"},{}]"#, "all.json: item 2: name: missing"),
+        (r#"[{"name":"A"},{"name":"A"}]"#, "item 2: name: another"),
+        (r#"[{"name":"A","max_age":true}]"#, "item 1: max_age: "),
+        (r#"{"name":"A","max_age":true}"#, "all.json: max_age: "),
+        (r#"["A","B"]"#, "item 1: content: a name, not a config"),
+        ("[1]", "item 1: content: not a JSON object"),
+        ("[{\"name\":\"A\"},\n]", "trailing comma at line 2"),
+        ("[]", "no configurations in"),
+        (r#"{"total":0,"streams":null}"#, "no configurations in"),
+        (" ", "content: empty"),
+    ] {
+        let error = read_text("all.json", text).unwrap_err();
+        assert!(error.contains(expected), "{text}: {error}");
+    }
+}

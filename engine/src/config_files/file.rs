@@ -105,9 +105,7 @@ fn text_of<'a>(record: &'a Map<String, Value>, field: &str) -> Option<&'a str> {
 }
 
 /// Reads the configuration of a stream or consumer.
-pub(super) fn read(path: &Path) -> Result<ConfigFile> {
-    let mut record: Map<String, Value> = serde_json::from_str(&read_text(path)?)
-        .map_err(|error| invalid(path, "content", &format!("not a JSON object: {error}")))?;
+pub(super) fn from_record(path: &Path, mut record: Map<String, Value>) -> Result<ConfigFile> {
     if record.contains_key("checksum") {
         return read_with_checksum(path, &record);
     }
@@ -220,6 +218,10 @@ mod tests {
         })
     }
 
+    fn read(path: &Path) -> Result<ConfigFile> {
+        from_record(path, serde_json::from_str(&read_text(path)?).unwrap())
+    }
+
     fn read_record(record: &Value) -> Result<ConfigFile> {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("stream_X.json");
@@ -240,7 +242,7 @@ mod tests {
         assert!(write(&path, &json!({})).is_err());
         let path = directory.path().join(consumer_file("A_B", "C"));
         write(&path, &json!({ "durable_name": "C" })).unwrap();
-        let ConfigFile::Consumer { stream, name, .. } = super::read(&path).unwrap() else {
+        let ConfigFile::Consumer { stream, name, .. } = self::read(&path).unwrap() else {
             panic!("not a consumer");
         };
         assert_eq!((stream.as_deref(), &*name), (Some("A_B"), "C"));
@@ -262,7 +264,6 @@ mod tests {
             record("consumer", &edited)
         };
         for (record, field) in [
-            (json!([1]), "content"),
             (edited("type", json!("kv")), "type"),
             (edited("time", json!("today")), "time"),
             (edited("checksum", json!(1)), "checksum"),

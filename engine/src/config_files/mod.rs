@@ -7,6 +7,7 @@ mod error;
 mod fields;
 mod file;
 mod from_backup;
+mod json;
 mod nack;
 mod plan;
 mod positions;

@@ -69,7 +69,7 @@ pub(super) fn convert(
     let mut files = Vec::new();
     for document in documents.iter().filter(|document| !document.is_null()) {
         let kind = document["kind"].as_str().unwrap_or("document");
-        if let Some(items) = document["items"].as_array() {
+        if let Some(items) = document["items"].as_array().or(document.as_array()) {
             files.extend(convert(path, items, notes)?);
             continue;
         }

@@ -12,6 +12,7 @@ use super::fields::convert_fields;
 use super::file::{
     self, ConfigFile, POSITIONS_FILE, Positions, consumer_file, invalid, read_positions,
 };
+use super::json::{self, Item};
 use super::{from_backup, nack};
 use crate::backup::BackupError;
 use lifeboat_archive::model::config::{ConfigKind, config_to_create};
@@ -62,7 +63,7 @@ pub fn read_all(paths: &[impl AsRef<Path>]) -> Result<SavedConfigs> {
         let before = reader.files.len();
         reader.read_path(path)?;
         let mut found = reader.files[before..].iter();
-        if found.all(|(file, _)| matches!(file, ConfigFile::Template)) {
+        if found.all(|(file, ..)| matches!(file, ConfigFile::Template)) {
             let message = format!("no configurations in {}", path.display());
             return Err(ConfigFilesError::NothingFound(message));
         }
@@ -73,9 +74,9 @@ pub fn read_all(paths: &[impl AsRef<Path>]) -> Result<SavedConfigs> {
         positions,
     } = reader;
     // The stream of a consumer can follow from the files of the streams.
-    files.sort_by_key(|(file, _)| matches!(file, ConfigFile::Consumer { .. }));
-    for (file, path) in files {
-        saved.add(&path, file)?;
+    files.sort_by_key(|(file, ..)| matches!(file, ConfigFile::Consumer { .. }));
+    for (file, path, item) in files {
+        saved.add(&path, file).map_err(|error| item.locate(error))?;
     }
     for ((stream, name), consumer) in &mut saved.consumers {
         let position = positions.get(stream).and_then(|names| names.get(name));
@@ -87,7 +88,7 @@ pub fn read_all(paths: &[impl AsRef<Path>]) -> Result<SavedConfigs> {
 #[derive(Default)]
 struct Reader {
     saved: SavedConfigs,
-    files: Vec<(ConfigFile, PathBuf)>,
+    files: Vec<(ConfigFile, PathBuf, Item)>,
     positions: Positions,
 }
 
@@ -147,12 +148,10 @@ impl Reader {
         let is_json = has_extension(path, &["json"]);
         let notes = &mut self.saved.notes;
         let files = if is_json {
-            match serde_json::from_str::<Value>(&text) {
-                Ok(one) if one.get("apiVersion").is_some() => nack::convert(path, &[one], notes)?,
-                Ok(_) | Err(_) => vec![file::read(path)?],
-            }
+            json::read(path, &text, notes)?
         } else if text.contains(nack::GROUP) {
-            nack::convert(path, &nack::parse_yaml(path, &text)?, notes)?
+            let resources = nack::convert(path, &nack::parse_yaml(path, &text)?, notes)?;
+            Vec::from_iter(resources.into_iter().map(|file| (file, Item::default())))
         } else {
             let (path, group) = (path.display(), nack::GROUP);
             notes.push(format!(
@@ -160,13 +159,17 @@ impl Reader {
             ));
             Vec::new()
         };
-        (self.files).extend(files.into_iter().map(|file| (file, path.to_owned())));
+        for (file, item) in files {
+            self.files.push((file, path.to_owned(), item));
+        }
         Ok(())
     }
 
     fn read_backup(&mut self, path: &Path) -> Result<()> {
         let backup = from_backup::read(path)?;
-        self.files.extend(backup.files);
+        for (file, path) in backup.files {
+            self.files.push((file, path, Item::default()));
+        }
         self.saved.missing.extend(backup.missing);
         self.saved.data_files.extend(backup.streams);
         Ok(())
@@ -222,7 +225,7 @@ impl SavedConfigs {
             return Err(ConfigFilesError::InvalidFile {
                 path: path.to_owned(),
                 field: String::from("name"),
-                reason: String::from("another file or resource has the same name"),
+                reason: String::from("another file, item or resource has the same name"),
             });
         }
         Ok(())
