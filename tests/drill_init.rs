@@ -90,3 +90,43 @@ fn an_error_leaves_nothing_and_overwrites_nothing() {
         ["0.json"]
     );
 }
+
+/// Writes the drills for streams with these numbers of replicas and of reserved GiB, on servers with 10 GiB.
+fn init_with_limits(lifeboat: &Lifeboat, streams: &[(usize, u64)]) {
+    let streams = streams.iter().enumerate().map(|(number, (replicas, size))| {
+        json!({ "name": format!("S{number}"), "num_replicas": replicas, "max_bytes": size << 30 })
+    });
+    define(lifeboat, &streams.collect::<Vec<_>>());
+    let config = lifeboat.scenario("nats.conf", "jetstream { max_file_store: 10Gi }");
+    let files = ["--definitions", "our streams", "--server-config", &config];
+    let _written = (lifeboat.call(&[&["drill", "init", "d"], &files[..]].concat())).expect_code(0);
+}
+
+fn drill_file(lifeboat: &Lifeboat, name: &str) -> Option<toml::Table> {
+    let text = fs::read_to_string(lifeboat.home.path().join(format!("d/{name}.toml")));
+    Some(text.ok()?.parse().unwrap())
+}
+
+#[rstest::rstest]
+#[case(&[(1, 4), (1, 4), (1, 4), (3, 0)], 3)]
+#[case(&[(1, 4), (1, 4), (3, 2)], 3)]
+#[case(&[(1, 4), (1, 4)], 1)]
+#[case(&[(1, 9), (1, 9), (1, 9), (1, 9)], 4)]
+#[case(&[(3, 6), (3, 6), (1, 3)], 6)]
+fn no_node_gets_more_than_it_can_reserve(#[case] streams: &[(usize, u64)], #[case] nodes: i64) {
+    let lifeboat = Lifeboat::new();
+    init_with_limits(&lifeboat, streams);
+    let cluster = drill_file(&lifeboat, "lost-cluster").unwrap();
+    assert_eq!(cluster["cluster"]["nodes"].as_integer(), Some(nodes));
+    let drills = ["lost-node", "lost-single-replica"].map(|name| drill_file(&lifeboat, name));
+    for drill in drills.iter().flatten() {
+        let mut reserved = std::collections::BTreeMap::new();
+        for stream in drill["stream"].as_array().unwrap() {
+            let number: usize = stream["name"].as_str().unwrap()[1..].parse().unwrap();
+            for node in stream["nodes"].as_array().unwrap() {
+                *reserved.entry(node.as_str()).or_insert(0) += streams[number].1;
+            }
+        }
+        assert!(reserved.values().all(|size| *size <= 10), "{drill}");
+    }
+}

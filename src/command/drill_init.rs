@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use lifeboat_archive::model::NameFilter;
 use lifeboat_engine::config_files::{SaveOptions, save};
-use lifeboat_harness::{DEFAULT_VERSION, KNOWN_VERSIONS, choose_version};
+use lifeboat_harness::{DEFAULT_VERSION, KNOWN_VERSIONS, ServerConfig, choose_version};
 use semver::Version;
 
 use super::output::{report_missing, report_notes};
@@ -16,7 +16,7 @@ use super::{Failure, Outcome, connect};
 use crate::cli::DrillInit;
 use crate::exit::Exit;
 use crate::model::quote_path;
-use crate::scenario::{Source, StarterFile, System, starter_files};
+use crate::scenario::{Source, StarterFile, StoreLimits, System, starter_files};
 use crate::ui;
 
 /// The directory for the definitions of a live system.
@@ -57,6 +57,7 @@ pub(super) async fn run(options: DrillInit) -> Outcome {
     let system = System {
         definitions,
         server_config,
+        store_limits: store_limits(options.server_config.as_deref()),
         next_version: next_version(&version),
         version,
     };
@@ -80,6 +81,20 @@ pub(super) async fn run(options: DrillInit) -> Outcome {
         "\nRun them, then replace the scripts with your own:\n  lifeboat {command}"
     ));
     Ok(report_missing(&missing))
+}
+
+/// An unreadable file is no error yet, because it can need variables that only the runs of the drills have.
+fn store_limits(config: Option<&Path>) -> StoreLimits {
+    let limits = config.map(|path| ServerConfig::read(path).and_then(StoreLimits::of));
+    limits.transpose().map_or_else(
+        |error| {
+            report_notes(&[format!(
+                "streams are placed without regard to the store limits: {error}"
+            )]);
+            StoreLimits::default()
+        },
+        Option::unwrap_or_default,
+    )
 }
 
 fn next_version(current: &Version) -> Version {

@@ -159,7 +159,11 @@ async fn put_stream(
 ) -> Result<Config, String> {
     let create = || try_put_stream(connection, stream, nodes);
     let created = repeat(within, create, is_invalid_stream).await;
-    created.map_err(|error| format!("stream {} was not created: {error}", stream.name))
+    let place = match placed_config(stream, nodes) {
+        Some(_) => format!(" on its `nodes` ({})", stream.nodes.join(", ")),
+        None => String::new(),
+    };
+    created.map_err(|error| format!("stream {} was not created{place}: {error}", stream.name))
 }
 
 fn is_invalid_stream(error: &RequestError) -> bool {

@@ -18,7 +18,7 @@ pub(crate) use file::load_unfinished;
 pub use file::{Scenario, load, schema};
 pub(crate) use negative_control::Control;
 pub use recorder::{ScenarioRecorder, TypedStep};
-pub(crate) use starter::{StarterFile, System, starter_files};
+pub(crate) use starter::{StarterFile, StoreLimits, System, starter_files};
 
 #[cfg(test)]
 mod tests;

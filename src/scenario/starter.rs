@@ -1,5 +1,7 @@
 //! The first drills for a user's system, with the scripts and the workflow that they need.
 
+mod capacity;
+
 use std::collections::BTreeSet;
 use std::path::Path;
 
@@ -8,6 +10,8 @@ use toml::Value;
 
 use super::file::load_unfinished;
 use crate::spec::{Diagnostic, StreamSpec};
+pub(crate) use capacity::StoreLimits;
+use capacity::{Capacity, Placed};
 
 const BACKUP_SCRIPT: &str = r#"#!/bin/sh
 # Saves all streams to a new directory. Replace it with your own script.
@@ -23,14 +27,13 @@ const WORKFLOW: &str = include_str!("starter/workflow.yml");
 
 /// Messages per second of all streams together, so that a small machine keeps up.
 const TOTAL_RATE: usize = 500;
-/// The node that is lost with the streams that have one replica.
-const SINGLE_NODE: &str = "n1";
 
 /// What is known of a user's system.
 pub(crate) struct System {
     /// The paths of the definitions and of the server configuration, relative to the drills.
     pub(crate) definitions: Vec<String>,
     pub(crate) server_config: Option<String>,
+    pub(crate) store_limits: StoreLimits,
     pub(crate) version: Version,
     /// The version to upgrade to.
     pub(crate) next_version: Version,
@@ -91,13 +94,13 @@ struct Drills<'a> {
 }
 
 /// The parts in which the drills differ.
-struct Drill {
+struct Drill<'a> {
     name: &'static str,
     guarantee: &'static str,
     about: &'static str,
     nodes: usize,
     /// Streams with the nodes on which they start.
-    placement: Vec<(String, Vec<String>)>,
+    placement: Vec<Placed<'a>>,
     steps: Vec<String>,
     lost: &'static str,
 }
@@ -153,33 +156,38 @@ impl Drills<'_> {
             .max_by_key(|stream| stream.replicas)
     }
 
-    /// The smallest cluster for the streams.
-    fn nodes(&self) -> usize {
-        match self.most_replicated().map_or(1, |stream| stream.replicas) {
-            2 => 3,
-            replicas => replicas,
+    fn capacity(&self) -> Capacity<'_> {
+        Capacity {
+            streams: self.streams,
+            limits: self.system.store_limits,
         }
     }
 
-    /// The streams with one replica, all on one node.
-    fn singles(&self) -> Vec<(String, Vec<String>)> {
+    /// The number of nodes, without a spare.
+    fn nodes(&self) -> usize {
+        self.capacity().nodes()
+    }
+
+    /// The streams with one replica, each with these nodes to choose from.
+    fn singles(&self, nodes: &[usize]) -> Vec<Placed<'_>> {
         let singles = self.streams.iter().filter(|stream| stream.replicas == 1);
-        let place = |stream: &StreamSpec| (stream.name.clone(), vec![SINGLE_NODE.to_owned()]);
-        singles.map(place).collect()
+        singles.map(|stream| (stream, nodes.to_vec())).collect()
     }
 
     fn lost_node(&self) -> Option<StarterFile> {
         let stream = self
             .most_replicated()
             .filter(|stream| stream.replicas >= 3)?;
-        let mut placement = self.singles();
-        let nodes = (2..=stream.replicas + 1).map(|number| format!("n{number}"));
-        placement.push((stream.name.clone(), nodes.collect()));
+        let nodes = self.nodes() + 1;
+        let survivors: Vec<_> = (1..=nodes).filter(|node| *node != 2).collect();
+        let mut candidates = vec![(stream, (2..=nodes).collect())];
+        candidates.extend(self.singles(&survivors));
+        let placement = self.capacity().place(candidates, nodes);
         Some(self.file(&Drill {
             name: "lost-node",
             guarantee: "replica-repair",
             about: "A node is lost with its disk. A spare node takes over its replicas, and no message is lost.",
-            nodes: stream.replicas + 1,
+            nodes,
             placement,
             steps: vec![run(), lose("n2"), remove_peer(), wait_for(stream), run()],
             lost: "nothing",
@@ -187,8 +195,11 @@ impl Drills<'_> {
     }
 
     fn lost_replica(&self) -> Option<StarterFile> {
-        let placement = self.singles();
-        let mut lost: BTreeSet<_> = placement.iter().map(|(name, _)| name).collect();
+        let nodes = self.nodes() + 1;
+        let candidates = self.singles(&Vec::from_iter(1..=nodes));
+        let placement = self.capacity().place(candidates, nodes);
+        let lost = placement.iter().filter(|(_, nodes)| *nodes == [1]);
+        let mut lost: BTreeSet<_> = lost.map(|(stream, _)| &stream.name).collect();
         if lost.is_empty() || self.nodes() == 1 {
             return None;
         }
@@ -205,7 +216,7 @@ impl Drills<'_> {
         let mut steps = Vec::from(back_up());
         let comment = "Some servers create the lost streams again, empty. What they acknowledge would be deleted.";
         let stop = step(comment, "stop_workload = { only = \"publishers\" }");
-        steps.extend([lose(SINGLE_NODE), stop, remove_peer()]);
+        steps.extend([lose("n1"), stop, remove_peer()]);
         let mut comment =
             "The lost streams keep their names, and their mirrors would be ahead of the backup.";
         for name in lost {
@@ -216,9 +227,9 @@ impl Drills<'_> {
         Some(self.file(&Drill {
             name: "lost-single-replica",
             guarantee: "restore-r1",
-            about: "The node of the streams with one replica is lost. They are restored from the backup.",
-            nodes: self.nodes() + 1,
-            placement: placement.clone(),
+            about: "A node with streams that have one replica is lost. They are restored from the backup.",
+            nodes,
+            placement,
             steps,
             lost: "after-backup",
         }))
@@ -270,7 +281,7 @@ impl Drills<'_> {
         })
     }
 
-    fn file(&self, drill: &Drill) -> StarterFile {
+    fn file(&self, drill: &Drill<'_>) -> StarterFile {
         let Drill {
             name,
             guarantee,
@@ -285,8 +296,9 @@ impl Drills<'_> {
              # The contexts that your scripts name:\n# contexts = {{ prod = \"streams\", sys = \"system\" }}\n"
         )];
         if !drill.placement.is_empty() {
-            let lines = drill.placement.iter().map(|(name, nodes)| {
-                let (name, nodes) = (Value::from(&**name), Value::from(nodes.clone()));
+            let lines = drill.placement.iter().map(|(stream, nodes)| {
+                let nodes: Vec<_> = nodes.iter().map(|node| format!("n{node}")).collect();
+                let (name, nodes) = (Value::from(&*stream.name), Value::from(nodes));
                 [
                     "  { name = ",
                     &name.to_string(),
