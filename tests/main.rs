@@ -39,6 +39,7 @@ mod repository;
 mod restore_test;
 mod runbooks;
 mod salvage;
+mod script_steps;
 mod server_config;
 mod structure;
 mod support;

@@ -111,7 +111,10 @@ impl ExpectTable {
         let lost = *self.lost;
         let needs = match lost {
             LossScope::BeforeFault if !effects.injects_faults => "injects a fault",
-            LossScope::AfterBackup if !effects.restores => "restores a backup",
+            // The advisories of the servers show whether a command restores.
+            LossScope::AfterBackup if !effects.restores && !effects.runs_commands => {
+                "restores a backup"
+            }
             LossScope::AfterCopy if !effects.rolls_back => "rolls back a disk",
             LossScope::Unsynced if !effects.cuts_power => "cuts the power",
             LossScope::Nothing
