@@ -130,3 +130,21 @@ fn no_node_gets_more_than_it_can_reserve(#[case] streams: &[(usize, u64)], #[cas
         assert!(reserved.values().all(|size| *size <= 10), "{drill}");
     }
 }
+
+#[test]
+fn the_upgrade_changes_the_version() {
+    let [.., previous, newest] = lifeboat_harness::KNOWN_VERSIONS else {
+        panic!("fewer than two versions are known");
+    };
+    let [previous, newest] = [previous, newest].map(ToString::to_string);
+    for (version, from) in [("2.12.8", "2.12.8"), (&newest, &previous)] {
+        let lifeboat = Lifeboat::new();
+        define(&lifeboat, &[json!({ "name": "ORDERS" })]);
+        let files = ["--definitions", "our streams", "--server-version", version];
+        let init = [&["drill", "init", "d"], &files[..]].concat();
+        let _written = lifeboat.call(&init).expect_code(0);
+        let drill = drill_file(&lifeboat, "upgrade").unwrap();
+        assert_eq!(drill["cluster"]["node_servers"]["n1"].as_str(), Some(from));
+        assert_eq!(drill["step"][1]["upgrade"]["to"].as_str(), Some(&*newest));
+    }
+}

@@ -58,7 +58,7 @@ pub(super) async fn run(options: DrillInit) -> Outcome {
         definitions,
         server_config,
         store_limits: store_limits(options.server_config.as_deref()),
-        next_version: next_version(&version),
+        upgrade: upgrade(&version),
         version,
     };
     let mut lines = Vec::new();
@@ -97,11 +97,15 @@ fn store_limits(config: Option<&Path>) -> StoreLimits {
     )
 }
 
-fn next_version(current: &Version) -> Version {
-    let released = KNOWN_VERSIONS
-        .iter()
-        .filter(|version| version.pre.is_empty());
-    released.fold(current, Ord::max).clone()
+/// Returns the versions before and after an upgrade: to the newest known release, or else to the current one.
+fn upgrade(current: &Version) -> (Version, Version) {
+    let released = KNOWN_VERSIONS.iter().filter(|one| one.pre.is_empty());
+    let newest = released.clone().fold(current, Ord::max);
+    let from = match newest == current {
+        true => released.filter(|one| *one < current).max(),
+        false => None,
+    };
+    (from.unwrap_or(current).clone(), newest.clone())
 }
 
 fn write(path: &Path, file: &StarterFile) -> io::Result<()> {

@@ -35,8 +35,8 @@ pub(crate) struct System {
     pub(crate) server_config: Option<String>,
     pub(crate) store_limits: StoreLimits,
     pub(crate) version: Version,
-    /// The version to upgrade to.
-    pub(crate) next_version: Version,
+    /// The versions before and after the upgrade.
+    pub(crate) upgrade: (Version, Version),
 }
 
 /// A file for the directory of the drills.
@@ -99,6 +99,8 @@ struct Drill<'a> {
     guarantee: &'static str,
     about: &'static str,
     nodes: usize,
+    /// The version on which the nodes start, whichever the command selects.
+    server: Option<&'a Version>,
     /// Streams with the nodes on which they start.
     placement: Vec<Placed<'a>>,
     steps: Vec<String>,
@@ -188,6 +190,7 @@ impl Drills<'_> {
             guarantee: "replica-repair",
             about: "A node is lost with its disk. A spare node takes over its replicas, and no message is lost.",
             nodes,
+            server: None,
             placement,
             steps: vec![run(), lose("n2"), remove_peer(), wait_for(stream), run()],
             lost: "nothing",
@@ -229,6 +232,7 @@ impl Drills<'_> {
             guarantee: "restore-r1",
             about: "A node with streams that have one replica is lost. They are restored from the backup.",
             nodes,
+            server: None,
             placement,
             steps,
             lost: "after-backup",
@@ -249,6 +253,7 @@ impl Drills<'_> {
             guarantee: "account-restore",
             about: "All nodes are lost with their disks. The account is restored from the backup.",
             nodes: self.nodes(),
+            server: None,
             placement: Vec::new(),
             steps,
             lost: "after-backup",
@@ -256,12 +261,12 @@ impl Drills<'_> {
     }
 
     fn upgrade(&self) -> StarterFile {
-        let (from, to) = (&self.system.version, &self.system.next_version);
-        let mut comment = match from == to {
+        let (from, to) = &self.system.upgrade;
+        let mut comment = match *to == self.system.version {
             true => format!(
-                "No newer version than {from} is known, so this only restarts the nodes. Change `to`."
+                "No newer version than {to} is known, so this is the upgrade to it. For the next one, change `node_servers` and `to`."
             ),
-            false => format!("Run this drill with --server-version {from}."),
+            false => String::new(),
         };
         let mut steps = vec![run()];
         for node in 1..=self.nodes() {
@@ -275,6 +280,7 @@ impl Drills<'_> {
             guarantee: "replica-repair",
             about: "The servers are upgraded one at a time under load, and no message is lost.",
             nodes: self.nodes(),
+            server: Some(from),
             placement: Vec::new(),
             steps,
             lost: "nothing",
@@ -315,7 +321,11 @@ impl Drills<'_> {
             Some(path) => format!("config = {}", Value::from(&**path)),
             None => String::from("# config = \"nats-server.conf\""),
         };
-        parts.push(format!("[cluster]\nnodes = {nodes}\n{config}\n"));
+        let server = drill.server.map_or_else(String::new, |version| {
+            let all = (1..=*nodes).map(|node| format!("n{node} = \"{version}\""));
+            format!("node_servers = {{ {} }}\n", Vec::from_iter(all).join(", "))
+        });
+        parts.push(format!("[cluster]\nnodes = {nodes}\n{server}{config}\n"));
         let rate = (TOTAL_RATE / self.streams.len().max(1)).clamp(5, 100);
         parts.push(format!(
             "# Messages per second and stream.\n[workload]\nrate = {rate}\n\n\
