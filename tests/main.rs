@@ -44,3 +44,4 @@ mod server_config;
 mod structure;
 mod support;
 mod terminal;
+mod total_loss;

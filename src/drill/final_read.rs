@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use lifeboat_harness::Error as HarnessError;
+use lifeboat_harness::{Error as HarnessError, Node, NodeState};
 use lifeboat_wait::{Probe, until};
 
 use super::absence::is_stream_absent;
@@ -31,7 +31,7 @@ pub(super) struct SettledStream {
     pub(super) nodes: Vec<String>,
     /// Whether its replicas became complete and equal.
     pub(super) is_settled: bool,
-    /// Whether the servers report that it does not exist.
+    /// Whether the running servers show that it does not exist.
     pub(super) is_missing: bool,
 }
 
@@ -59,25 +59,30 @@ pub(super) async fn settle(
     for stream in (streams.iter()).filter(|stream| context.intent().has_stream(&stream.name)) {
         let name = &stream.name;
         let is_absent = is_stream_absent(context, name).await;
-        let is_settled = !is_absent && wait_until_equal(context, stream).await;
+        // Stopped servers change nothing, however long the drill waits.
+        let can_settle = !is_absent && !context.cluster().running().is_empty();
+        let is_settled = can_settle && wait_until_equal(context, stream).await;
         record_bounds(context, name).await;
         if stream.has_standby {
             record_first_cluster(context, stream).await;
         }
         let members = match context.cluster().stream_members(name).await {
             Ok(members) => Some(running_members(context.cluster(), &members)),
-            Err(HarnessError::Rejected { err_code, .. }) if err_code == STREAM_NOT_FOUND => {
-                context.record(Event::StreamMissing {
-                    stream: name.clone(),
-                });
-                None
-            }
+            Err(HarnessError::Rejected { err_code, .. }) if err_code == STREAM_NOT_FOUND => None,
             Err(error) => {
                 context.note(format!("the replicas of {name} are unknown: {error}"));
                 Some(find_copies(context, name).await)
             }
         };
-        let (is_missing, nodes) = (members.is_none(), members.unwrap_or_default());
+        let is_missing = match &members {
+            Some(nodes) => nodes.is_empty() && is_in_no_memory(context, stream).await,
+            None => true,
+        };
+        if is_missing {
+            let stream = name.clone();
+            context.record(Event::StreamMissing { stream });
+        }
+        let nodes = members.unwrap_or_default();
         let mut others = holders(context.cluster(), name).await.unwrap_or_default();
         others.retain(|node| !nodes.contains(node));
         if !others.is_empty() {
@@ -138,6 +143,22 @@ async fn find_copies(context: &DrillContext<'_>, stream: &str) -> Vec<String> {
         context.note(format!("no replica of {stream} was found: {timed_out}"));
         Vec::new()
     })
+}
+
+/// Whether a stream is in memory, and no server has it. The disks decide this for the other streams, after the servers have
+/// stopped.
+async fn is_in_no_memory(context: &DrillContext<'_>, stream: &StreamSpec) -> bool {
+    if !stream.in_memory {
+        return false;
+    }
+    for cluster in context.clusters.all() {
+        let is_paused = |node: &Node<'_>| matches!(node.state(), Ok(NodeState::Paused));
+        let copies = holders(cluster, &stream.name).await;
+        if cluster.nodes().iter().any(is_paused) || !copies.is_ok_and(|all| all.is_empty()) {
+            return false;
+        }
+    }
+    true
 }
 
 /// Records the first and last sequence that the leader reports. Evicted messages are outside of them.

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
-use lifeboat_harness::StoreArea;
+use lifeboat_harness::{Cluster, StoreArea};
 use serde_json::{Map, Value};
 
 use super::final_read::SettledStream;
@@ -22,7 +22,16 @@ pub(super) async fn read_replicas(
     streams: &[SettledStream],
     probes: &[Digest],
 ) {
-    for SettledStream { spec, nodes, .. } in streams {
+    for SettledStream {
+        spec,
+        nodes,
+        is_missing,
+        ..
+    } in streams
+    {
+        if nodes.is_empty() && !is_missing {
+            search_disks(context, &spec.name).await;
+        }
         let reads = nodes
             .iter()
             .map(|node| read_replica(context, spec, node, probes));
@@ -45,6 +54,41 @@ pub(super) async fn read_replicas(
     }
 }
 
+/// Looks for a stream of which no running server had a replica. If no disk has it, it is gone, even if the servers could not
+/// say so without a meta leader.
+async fn search_disks(context: &DrillContext<'_>, stream: &str) {
+    for cluster in context.clusters.all() {
+        let area = stream_area(cluster, stream);
+        for node in cluster.nodes() {
+            let name = node.name();
+            let target = context.artifacts.store(stream, name);
+            match node.copy_store(&area, &target).await {
+                Ok(false) => {}
+                Ok(true) => {
+                    return context.note(format!(
+                        "{name} served no replica of {stream}, but its disk has one"
+                    ));
+                }
+                Err(error) => {
+                    return context.note(format!(
+                        "the disk of {name} could not be searched for {stream}: {error}"
+                    ));
+                }
+            }
+        }
+    }
+    context.note(format!("no disk has {stream}"));
+    let stream = stream.to_owned();
+    context.record(Event::StreamMissing { stream });
+}
+
+fn stream_area(cluster: &Cluster, stream: &str) -> StoreArea {
+    StoreArea::Stream {
+        account: cluster.credentials().account.clone(),
+        stream: stream.to_owned(),
+    }
+}
+
 /// Records the messages of a replica. Returns their number, and its defects.
 async fn read_replica(
     context: &DrillContext<'_>,
@@ -53,10 +97,7 @@ async fn read_replica(
     probes: &[Digest],
 ) -> Result<(u64, Vec<String>), String> {
     let (stream, cluster) = (spec.name.clone(), context.cluster());
-    let area = StoreArea::Stream {
-        account: cluster.credentials().account.clone(),
-        stream: stream.clone(),
-    };
+    let area = stream_area(cluster, &stream);
     let target = context.artifacts.store(&stream, node);
     let taken = cluster.node(node).take_store(&area, &target).await;
     if !taken.map_err(|error| error.to_string())? {

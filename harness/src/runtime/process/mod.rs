@@ -7,6 +7,7 @@ mod server;
 use std::collections::BTreeMap;
 use std::fs;
 use std::io;
+use std::io::ErrorKind::{NotADirectory, NotFound};
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::{Path, PathBuf};
 use std::process::Child;
@@ -236,8 +237,13 @@ impl Host for ProcessHost {
 
     async fn copy_store(&self, key: NodeKey, area: &StoreArea, to: &Path) -> Result<bool> {
         let from = self.area(key, area);
-        if !from.is_dir() {
-            return Ok(false);
+        // A disk that can't be read may still have the part.
+        match fs::metadata(&from) {
+            Ok(found) if found.is_dir() => {}
+            Err(error) if !matches!(error.kind(), NotFound | NotADirectory) => {
+                return Err(io_error(format!("reading {}", from.display()))(error));
+            }
+            Ok(_) | Err(_) => return Ok(false),
         }
         let to = to.to_owned();
         // Stores can be large. Do not block the async runtime of the caller.
