@@ -2,6 +2,8 @@
 
 mod tls;
 
+pub(crate) use tls::crypto_provider;
+
 use std::net::SocketAddr;
 use std::time::Duration;
 

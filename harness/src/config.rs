@@ -14,7 +14,7 @@ pub(crate) const SYSTEM_ACCOUNT: &str = "SYS";
 const ROUTE_USER: &str = "route";
 /// Seconds until a server closes a connection without login. The default of two is too short for busy machines, and for
 /// tests with high latency.
-const LOGIN_TIMEOUT: u32 = 180;
+pub(crate) const LOGIN_TIMEOUT: u32 = 180;
 /// The address that servers advertise to other regions. It refuses connections: a server that waits for one would not
 /// try the configured addresses, which are those of proxies.
 const NO_GATEWAY: &str = "127.0.0.1:1";

@@ -63,6 +63,7 @@ mod config_usage;
 mod disk_faults;
 mod error;
 mod leaf_nodes;
+mod login;
 mod meta_group;
 mod monitor;
 mod node;
@@ -102,6 +103,7 @@ pub use compat::*;
 pub use config::Credentials;
 pub use config_usage::ConfigUsage;
 pub use error::{BinaryError, Error, Result};
+pub use login::{LoginProblem, ProxyLogin, ProxyTls};
 pub use monitor::{
     AccountView, GroupView, Health, JetStreamView, MetaView, Monitor, PeerView, StreamState,
     StreamView,

@@ -10,6 +10,7 @@ use tokio::sync::watch;
 use crate::builder::ClusterBuilder;
 use crate::cluster::Cluster;
 use crate::error::{Result, io_error};
+use crate::login::ProxyLogin;
 use crate::node::Node;
 use crate::proxy::{ACCEPT_RETRY_DELAY, Route};
 use crate::runtime_thread::RuntimeThread;
@@ -26,6 +27,7 @@ type NewTap = Arc<dyn Fn() -> Box<dyn Tap> + Send + Sync>;
 #[derive(Debug)]
 pub struct TappedProxies {
     addresses: Vec<SocketAddr>,
+    login: Option<Arc<ProxyLogin>>,
     routes: watch::Sender<Vec<Route>>,
     /// Not the thread of a cluster, so that taps do not delay the traffic between servers.
     _thread: RuntimeThread,
@@ -41,21 +43,38 @@ impl TappedProxies {
         count: usize,
         new_tap: impl Fn() -> Box<dyn Tap> + Send + Sync + 'static,
     ) -> Result<Self> {
+        Self::open(count, None, Arc::new(new_tap)).await
+    }
+
+    /// Like [`Self::bind`], for clients with logins of their own. Taps see the replaced login, and no TLS.
+    ///
+    /// # Errors
+    /// [`Error::Io`](crate::Error::Io) if no port is free.
+    pub async fn bind_with_login(
+        count: usize,
+        login: ProxyLogin,
+        new_tap: impl Fn() -> Box<dyn Tap> + Send + Sync + 'static,
+    ) -> Result<Self> {
+        Self::open(count, Some(Arc::new(login)), Arc::new(new_tap)).await
+    }
+
+    async fn open(count: usize, login: Option<Arc<ProxyLogin>>, new_tap: NewTap) -> Result<Self> {
         let thread = RuntimeThread::start().map_err(io_error("starting a thread"))?;
-        let new_tap: NewTap = Arc::new(new_tap);
         let (routes, mut addresses) = (watch::Sender::new(Vec::new()), Vec::new());
         for first in 0..count {
             let (receiver, new_tap) = (routes.subscribe(), Arc::clone(&new_tap));
+            let login = login.clone();
             let bound = thread.run(async move {
                 let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
                 let address = listener.local_addr()?;
-                tokio::spawn(serve(listener, first, receiver, new_tap));
+                tokio::spawn(serve(listener, first, receiver, login, new_tap));
                 Ok::<_, io::Error>(address)
             });
             addresses.push(bound.await.map_err(io_error("binding a port"))?);
         }
         Ok(Self {
             addresses,
+            login,
             routes,
             _thread: thread,
         })
@@ -63,10 +82,11 @@ impl TappedProxies {
 
     /// Returns the URLs for clients.
     pub fn urls(&self) -> Vec<String> {
-        let addresses = self.addresses.iter();
-        addresses
-            .map(|address| format!("nats://{address}"))
-            .collect()
+        let url = |address: &SocketAddr| match &self.login {
+            Some(login) => login.url(*address),
+            None => format!("nats://{address}"),
+        };
+        self.addresses.iter().map(url).collect()
     }
 
     /// Makes the addresses lead to these nodes, which may be of another cluster, and closes the connections to all others.
@@ -101,6 +121,7 @@ async fn serve(
     listener: TcpListener,
     mut turn: usize,
     routes: watch::Receiver<Vec<Route>>,
+    login: Option<Arc<ProxyLogin>>,
     new_tap: NewTap,
 ) {
     loop {
@@ -115,8 +136,9 @@ async fn serve(
         };
         turn = index + 1;
         let (route, mut routes, tap) = (route.clone(), routes.clone(), new_tap());
+        let login = login.clone();
         tokio::spawn(async move {
-            let relay = route.clone().relay(client, tap);
+            let relay = route.clone().relay(client, tap, login.as_deref());
             tokio::select! {
                 biased;
                 _moved = routes.wait_for(|routes| !routes.contains(&route)) => {}

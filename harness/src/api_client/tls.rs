@@ -11,11 +11,14 @@ use async_nats::ConnectError;
 use async_nats::rustls::crypto::{CryptoProvider, ring};
 use async_nats::rustls::{ClientConfig, Error, RootCertStore};
 
-/// Returns a configuration with the provider that the program has installed, or else with ring.
-pub(super) fn client_config(roots: RootCertStore) -> io::Result<ClientConfig> {
+/// Returns the provider that the program has installed, or else ring.
+pub(crate) fn crypto_provider() -> Arc<CryptoProvider> {
     let provider = CryptoProvider::get_default().cloned();
-    let provider = provider.unwrap_or_else(|| Arc::new(ring::default_provider()));
-    let builder = ClientConfig::builder_with_provider(provider)
+    provider.unwrap_or_else(|| Arc::new(ring::default_provider()))
+}
+
+pub(super) fn client_config(roots: RootCertStore) -> io::Result<ClientConfig> {
+    let builder = ClientConfig::builder_with_provider(crypto_provider())
         .with_safe_default_protocol_versions()
         .map_err(io::Error::other)?;
     Ok(builder.with_root_certificates(roots).with_no_client_auth())

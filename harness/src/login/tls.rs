@@ -1,0 +1,70 @@
+//! The certificate with which proxies end the TLS of their clients.
+
+use std::sync::Arc;
+use std::{fmt, io};
+
+use tokio_rustls::TlsAcceptor;
+use tokio_rustls::rustls::ServerConfig;
+use tokio_rustls::rustls::client::verify_server_name;
+use tokio_rustls::rustls::pki_types::pem::PemObject as _;
+use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use tokio_rustls::rustls::server::ParsedCertificate;
+
+use crate::api_client::crypto_provider;
+
+/// The names of the loopback interface, in the order in which URLs use them.
+const HOSTS: [&str; 2] = ["127.0.0.1", "localhost"];
+
+/// The TLS of a [`ProxyLogin`](crate::ProxyLogin). It asks for no certificates of clients.
+#[derive(Clone)]
+pub struct ProxyTls {
+    pub(super) acceptor: TlsAcceptor,
+    pub(super) host: &'static str,
+    pub(super) is_first: bool,
+}
+
+impl ProxyTls {
+    /// Uses a chain of certificates and its private key, both as PEM. URLs have the host `127.0.0.1`, or `localhost` if
+    /// the certificate is valid only for that.
+    ///
+    /// # Errors
+    /// If either is invalid, or they do not belong together.
+    pub fn from_pem(certificates: &[u8], key: &[u8]) -> io::Result<Self> {
+        // The errors of the parser can quote the key.
+        let chain = CertificateDer::pem_slice_iter(certificates).collect::<Result<Vec<_>, _>>();
+        let chain = chain.ok().filter(|chain| !chain.is_empty());
+        let chain = chain.ok_or_else(|| io::Error::other("expected a certificate as PEM"))?;
+        let key = PrivateKeyDer::from_pem_slice(key)
+            .map_err(|_| io::Error::other("expected a private key as PEM, without a password"))?;
+        let is_valid_for = |host: &&str| {
+            let (own, name) = (
+                ParsedCertificate::try_from(&chain[0]),
+                ServerName::try_from(*host),
+            );
+            matches!((own, name), (Ok(own), Ok(name)) if verify_server_name(&own, &name).is_ok())
+        };
+        let host = HOSTS.into_iter().find(is_valid_for).unwrap_or(HOSTS[0]);
+        let config = ServerConfig::builder_with_provider(crypto_provider())
+            .with_safe_default_protocol_versions()
+            .and_then(|builder| builder.with_no_client_auth().with_single_cert(chain, key));
+        Ok(Self {
+            acceptor: Arc::new(config.map_err(io::Error::other)?).into(),
+            host,
+            is_first: false,
+        })
+    }
+
+    /// Expects the handshake before the `INFO`, like a server with `handshake_first`.
+    #[must_use]
+    pub fn handshake_first(mut self) -> Self {
+        self.is_first = true;
+        self
+    }
+}
+
+impl fmt::Debug for ProxyTls {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut fields = f.debug_struct("ProxyTls");
+        fields.field("host", &self.host).finish_non_exhaustive()
+    }
+}
