@@ -7,6 +7,7 @@
 )]
 
 mod action;
+mod app_logins;
 mod apps;
 mod archives;
 mod audit;

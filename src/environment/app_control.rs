@@ -6,11 +6,12 @@ use futures_util::future::join_all;
 use lifeboat_wait::{Probe, until};
 use tokio::sync::oneshot;
 
-use super::apps::App;
+use super::apps::{App, proxy_login};
 use super::commands::RunningCommand;
 use super::context::DrillContext;
 use super::step_error::{Outcome, failed, not_run};
 use crate::history::AppEvent;
+use crate::spec::AppSpec;
 
 /// The time between SIGTERM and SIGKILL.
 const GRACE: Duration = Duration::from_secs(10);
@@ -38,11 +39,9 @@ impl DrillContext<'_> {
 
     /// Starts all applications, and waits until they have connected.
     pub(crate) async fn start_apps(&self) -> Result<(), String> {
-        let addresses = self.clusters.all().map(|one| one.nodes().len()).max();
         let mut apps = Vec::new();
         for spec in &self.setup.apps {
-            let app = App::bind(spec, addresses.unwrap_or(1), &self.recorder.history).await;
-            let app = app.and_then(|app| app.lead_to(&self.cluster().nodes()).map(|()| app));
+            let app = self.bind_app(spec).await;
             apps.push(app.map_err(|error| format!("app {}: {error}", spec.name))?);
         }
         let apps = self.apps.get_or_init(|| apps).iter();
@@ -51,13 +50,29 @@ impl DrillContext<'_> {
         started.map_err(|error| error.reason().to_owned())
     }
 
+    async fn bind_app(&self, spec: &AppSpec) -> Result<App, String> {
+        let (login, authority) = proxy_login(spec, self.cluster(), &self.setup.directory)?;
+        let authority = authority.map(|pem| self.artifacts.write_authority(&spec.name, &pem));
+        let login = (
+            login,
+            authority.transpose().map_err(|error| error.to_string())?,
+        );
+        let addresses = self.clusters.all().map(|one| one.nodes().len()).max();
+        let app = App::bind(spec, addresses.unwrap_or(1), login, &self.recorder.history).await;
+        let app = app.and_then(|app| app.lead_to(&self.cluster().nodes()).map(|()| app));
+        app.map_err(|error| error.to_string())
+    }
+
     pub(crate) async fn start_app(&self, name: &str) -> Outcome {
         let app = self.app(name)?;
         if app.is_running() {
             return Err(not_run(format!("app {name} is already running")));
         }
         let (spec, before) = (&app.spec, app.activity(|activity| activity.connections));
-        let command = self.start_command(&format!("app-{name}"), &spec.command, &app.urls())?;
+        let authority = app.authority.iter();
+        let paths = Vec::from_iter(authority.map(|path| (String::from("NATS_CA"), path.clone())));
+        let label = format!("app-{name}");
+        let command = self.start_command(&label, &spec.command, &app.urls(), &paths)?;
         app.record(AppEvent::Started(spec.roles));
         app.supervise(|stopped, record| supervise(command, stopped, record));
         let connected = until(spec.within, || async {
@@ -71,8 +86,12 @@ impl DrillContext<'_> {
             Ok(false) => String::from("exited before it connected to $NATS_URL"),
             Err(_) => format!("did not connect to $NATS_URL within {:?}", spec.within),
         };
+        let hint = app.login_hint().await;
+        let hint = hint.map_or_else(String::new, |hint| {
+            format!(" (a connection failed: {hint})")
+        });
         Err(failed(format!(
-            "app {name} {problem}; see commands/app-{name}.log in the artifacts"
+            "app {name} {problem}{hint}; see commands/app-{name}.log in the artifacts"
         )))
     }
 

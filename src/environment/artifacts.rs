@@ -88,6 +88,13 @@ impl Artifacts {
         self.root.join("commands").join(format!("{label}.log"))
     }
 
+    /// Writes the certificate of the CA that an application has to trust. Returns its absolute path.
+    pub(super) fn write_authority(&self, app: &str, pem: &str) -> Result<PathBuf, ArtifactsError> {
+        let path = self.root.join(format!("app-{app}-ca.pem"));
+        let written = fs::write(&path, pem).and_then(|()| std::path::absolute(&path));
+        written.map_err(ArtifactsError::at(&path))
+    }
+
     /// A directory for the files of commands.
     pub(super) fn work(&self) -> PathBuf {
         self.root.join("work")

@@ -27,6 +27,28 @@ pub(crate) struct AppTable {
     /// Time limit to connect after a start, and to work again after the last step [default: 60s]
     #[serde(default)]
     within: Within,
+    /// Require TLS, with a new certificate whose CA is in `$NATS_CA` [default: if another field for TLS is set]
+    tls: Option<At<bool>>,
+    /// PEM file with a server certificate that the application trusts, instead of a new one
+    #[schemars(title = "path")]
+    tls_certificate: Option<At<String>>,
+    /// PEM file with the private key of that certificate
+    #[schemars(title = "path")]
+    tls_key: Option<At<String>>,
+    /// Expect the TLS handshake before the greeting of the server, like `handshake_first`
+    #[serde(default)]
+    tls_first: bool,
+    /// Accept any login from every user of this machine, who can then read all streams
+    #[serde(default)]
+    allow_other_users: bool,
+}
+
+/// The TLS of an application's addresses.
+#[derive(Debug, Clone)]
+pub(crate) struct AppTls {
+    /// The paths of the certificate and its key, as the scenario has them. Without them, the drill creates both.
+    pub(crate) files: Option<(String, String)>,
+    pub(crate) is_first: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -35,6 +57,8 @@ pub(crate) struct AppSpec {
     pub(crate) command: String,
     pub(crate) roles: Roles,
     pub(crate) within: Duration,
+    pub(crate) tls: Option<AppTls>,
+    pub(crate) allows_other_users: bool,
 }
 
 impl AppTable {
@@ -60,8 +84,30 @@ impl AppTable {
                     consumes: table.consumes,
                 },
                 within: *table.within,
+                tls: table.resolve_tls()?,
+                allows_other_users: table.allow_other_users,
             });
         }
         Ok(apps)
+    }
+
+    fn resolve_tls(&self) -> Result<Option<AppTls>> {
+        let files = match (&self.tls_certificate, &self.tls_key) {
+            (Some(certificate), Some(key)) => Some(((**certificate).clone(), (**key).clone())),
+            (Some(one), None) | (None, Some(one)) => {
+                return Err(one.error("set both `tls_certificate` and `tls_key`, or neither"));
+            }
+            (None, None) => None,
+        };
+        let (is_implied, is_first) = (files.is_some() || self.tls_first, self.tls_first);
+        match &self.tls {
+            Some(tls) if !**tls && is_implied => {
+                Err(tls.error("the other fields for TLS need it: remove them, or `tls = false`"))
+            }
+            tls => {
+                let is_set = is_implied || tls.as_deref() == Some(&true);
+                Ok(is_set.then_some(AppTls { files, is_first }))
+            }
+        }
     }
 }

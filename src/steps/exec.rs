@@ -68,7 +68,7 @@ impl Action for Exec {
         let label = format!("exec-{}", context.next_command());
         let restores = self.restores.as_ref().map(|name| name.as_str());
         let began_us = context.begin_command(restores.is_some()).await;
-        let ended = match context.start_command(&label, &self.command, &urls) {
+        let ended = match context.start_command(&label, &self.command, &urls, &[]) {
             Ok(command) => self.finish(context, &label, command).await,
             Err(error) => Err(error),
         };

@@ -1,8 +1,11 @@
 //! An application: its addresses, and its process while it runs.
 
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
-use lifeboat_harness::{Node, TappedProxies};
+use lifeboat_harness::{Node, ProxyLogin, TappedProxies};
+use lifeboat_wait::{Probe, until};
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
@@ -11,8 +14,13 @@ use crate::checker::Activity;
 use crate::history::{AppEvent, HistoryWriter};
 use crate::spec::AppSpec;
 
+/// How long the proxies may take to read the last bytes of a process that has exited.
+const CLOSED_WITHIN: Duration = Duration::from_secs(2);
+
 pub(crate) struct App {
     pub(crate) spec: AppSpec,
+    /// The file with the CA of its addresses, if the drill has created one.
+    pub(crate) authority: Option<PathBuf>,
     recording: Arc<Recording>,
     /// Unset at the end of the drill.
     proxies: Mutex<Option<TappedProxies>>,
@@ -29,13 +37,16 @@ impl App {
     pub(crate) async fn bind(
         spec: &AppSpec,
         addresses: usize,
+        (login, authority): (ProxyLogin, Option<PathBuf>),
         history: &Arc<HistoryWriter>,
     ) -> lifeboat_harness::Result<Self> {
-        let recording = Recording::new(&spec.name, history);
+        let recording = Recording::new(spec, history);
         let shared = Arc::clone(&recording);
-        let proxies = TappedProxies::bind(addresses, move || shared.tap()).await?;
+        let proxies =
+            TappedProxies::bind_with_login(addresses, login, move || shared.tap()).await?;
         Ok(Self {
             spec: spec.clone(),
+            authority,
             recording,
             proxies: Mutex::new(Some(proxies)),
             process: Mutex::default(),
@@ -62,6 +73,18 @@ impl App {
 
     pub(crate) fn is_running(&self) -> bool {
         self.activity(|activity| activity.is_running)
+    }
+
+    /// Describes a connection that may explain why the application did not log in.
+    pub(crate) async fn login_hint(&self) -> Option<String> {
+        let _closed = until(CLOSED_WITHIN, || async {
+            match !self.is_running() && self.recording.has_open_taps() {
+                true => Probe::Pending(String::new()),
+                false => Probe::Ready(()),
+            }
+        })
+        .await;
+        self.recording.login_hint()
     }
 
     /// Runs `process` as a task. It gets a signal to stop, and a function that records an event.

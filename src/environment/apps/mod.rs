@@ -1,6 +1,8 @@
 //! The applications of a drill. Each has its own addresses, so that its traffic can be recorded.
 
 mod app;
+mod login;
 mod recording;
 
 pub(crate) use app::App;
+pub(crate) use login::proxy_login;

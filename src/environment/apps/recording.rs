@@ -1,11 +1,14 @@
 //! Records the traffic of an application in the history.
 
+use std::mem::discriminant;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use lifeboat_harness::Tap;
+use lifeboat_harness::{LoginProblem, Tap};
 
+use super::login::{explain, is_refusal};
 use crate::checker::Activity;
 use crate::history::{AppEvent, Event, HistoryWriter};
+use crate::spec::AppSpec;
 use crate::traffic::{Requests, Session};
 
 /// The most events of an application's traffic. Checkers keep the whole history in memory.
@@ -13,7 +16,7 @@ const MAX_EVENTS: u64 = 3_000_000;
 
 /// What the connections of an application share.
 pub(super) struct Recording {
-    app: String,
+    spec: AppSpec,
     history: Arc<HistoryWriter>,
     state: Mutex<State>,
 }
@@ -23,18 +26,22 @@ struct State {
     requests: Requests,
     activity: Activity,
     events: u64,
+    open_taps: usize,
+    /// Why connections were not logged in, each cause once.
+    login_problems: Vec<LoginProblem>,
 }
 
 impl Recording {
-    pub(super) fn new(app: &str, history: &Arc<HistoryWriter>) -> Arc<Self> {
+    pub(super) fn new(spec: &AppSpec, history: &Arc<HistoryWriter>) -> Arc<Self> {
         Arc::new(Self {
-            app: app.to_owned(),
+            spec: spec.clone(),
             history: Arc::clone(history),
             state: Mutex::default(),
         })
     }
 
     pub(super) fn tap(self: &Arc<Self>) -> Box<dyn Tap> {
+        self.state().open_taps += 1;
         Box::new(Connection {
             recording: Arc::clone(self),
             session: Session::default(),
@@ -49,6 +56,33 @@ impl Recording {
         read(&self.state().activity)
     }
 
+    /// Whether a connection is open, even without a login.
+    pub(super) fn has_open_taps(&self) -> bool {
+        self.state().open_taps > 0
+    }
+
+    /// Describes why a connection was not logged in, unless the history has a cause already.
+    pub(super) fn login_hint(&self) -> Option<String> {
+        let problems = &self.state().login_problems;
+        let clearest = (problems.iter()).min_by_key(|one| **one == LoginProblem::Abandoned);
+        let clearest = clearest.filter(|_| !problems.iter().any(is_refusal));
+        clearest.map(|problem| explain(problem, &self.spec))
+    }
+
+    fn add_login_problem(&self, problem: &LoginProblem) {
+        let state = &mut *self.state();
+        let mut known = state.login_problems.iter();
+        if known.any(|known| discriminant(known) == discriminant(problem)) {
+            return;
+        }
+        state.login_problems.push(problem.clone());
+        if is_refusal(problem) {
+            let cause = explain(problem, &self.spec);
+            let reason = format!("a connection could not be followed: {cause}");
+            self.write(&mut state.activity, AppEvent::Unrecorded { reason });
+        }
+    }
+
     /// Records the requests that have no response, after the last connection has ended.
     pub(super) fn finish(&self) {
         self.follow(|requests, sink| requests.give_up_until(u64::MAX, sink));
@@ -56,7 +90,7 @@ impl Recording {
 
     fn write(&self, activity: &mut Activity, what: AppEvent) {
         activity.add(self.history.now_us(), &what);
-        let app = self.app.clone();
+        let app = self.spec.name.clone();
         self.history.record(Event::App { app, what });
     }
 
@@ -65,6 +99,7 @@ impl Recording {
             requests,
             activity,
             events,
+            ..
         } = &mut *self.state();
         read(requests, &mut |what| {
             *events += 1;
@@ -101,10 +136,15 @@ impl Tap for Connection {
     fn client_receives(&mut self, bytes: &[u8]) {
         (self.recording).follow(|requests, sink| self.session.receive(bytes, requests, sink));
     }
+
+    fn login_failed(&mut self, problem: &LoginProblem) {
+        self.recording.add_login_problem(problem);
+    }
 }
 
 impl Drop for Connection {
     fn drop(&mut self) {
         self.recording.follow(|_, sink| self.session.close(sink));
+        self.recording.state().open_taps -= 1;
     }
 }

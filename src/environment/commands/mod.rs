@@ -5,6 +5,8 @@ mod output;
 mod process;
 mod variables;
 
+use std::path::PathBuf;
+
 pub(crate) use contexts::{CliContext, write_contexts};
 pub(crate) use process::RunningCommand;
 
@@ -14,15 +16,18 @@ use output::OutputLog;
 
 impl DrillContext<'_> {
     /// Starts a shell command in the directory of the scenario. It reaches the current cluster at `urls`. Its output is
-    /// appended to `commands/LABEL.log` in the artifacts.
+    /// appended to `commands/LABEL.log` in the artifacts. `paths` are more variables.
     pub(crate) fn start_command(
         &self,
         label: &str,
         command: &str,
         urls: &[String],
+        paths: &[(String, PathBuf)],
     ) -> Outcome<RunningCommand> {
         let start = || {
-            let surroundings = self.surroundings(urls)?;
+            let mut surroundings = self.surroundings(urls)?;
+            let paths = paths.iter().map(|(name, path)| (name.into(), path.into()));
+            surroundings.variables.extend(paths);
             let clusters = self.clusters.all();
             let logins = clusters.flat_map(|one| [one.credentials(), one.system_credentials()]);
             let secrets = logins.map(|login| login.password.clone()).collect();

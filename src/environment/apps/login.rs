@@ -1,0 +1,119 @@
+//! How an application logs in at its addresses, and why it could not.
+
+use std::path::Path;
+
+use lifeboat_archive::files;
+use lifeboat_harness::{Cluster, LoginProblem, ProxyLogin, ProxyTls};
+use rcgen::{
+    BasicConstraints, CertificateParams, CertifiedIssuer, DnType, ExtendedKeyUsagePurpose, IsCa,
+    KeyPair, KeyUsagePurpose,
+};
+use time::{Duration, OffsetDateTime};
+
+use crate::spec::AppSpec;
+
+/// Returns the login of an application's addresses, and the certificate of their CA as PEM if that is new. Paths are relative to
+/// `directory`.
+pub(crate) fn proxy_login(
+    spec: &AppSpec,
+    cluster: &Cluster,
+    directory: &Path,
+) -> Result<(ProxyLogin, Option<String>), String> {
+    let mut login = ProxyLogin::new(cluster.credentials()).keep(cluster.system_credentials());
+    if spec.allows_other_users {
+        login = login.allow_other_users();
+    }
+    let Some(settings) = &spec.tls else {
+        return Ok((login, None));
+    };
+    let (mut tls, authority) = match &settings.files {
+        Some((certificate, key)) => (read_certificate(directory, certificate, key)?, None),
+        None => {
+            let created = create_certificate();
+            let (tls, authority) =
+                created.map_err(|error| format!("cannot create a certificate: {error}"))?;
+            (tls, Some(authority))
+        }
+    };
+    if settings.is_first {
+        tls = tls.handshake_first();
+    }
+    Ok((login.tls(tls), authority))
+}
+
+fn read_certificate(directory: &Path, certificate: &str, key: &str) -> Result<ProxyTls, String> {
+    let read = |field: &str, path: &str| {
+        let path = directory.join(path);
+        files::read(&path)
+            .map_err(|error| format!("`{field}`: cannot read {}: {error}", path.display()))
+    };
+    let (chain, secret) = (read("tls_certificate", certificate)?, read("tls_key", key)?);
+    ProxyTls::from_pem(&chain, &secret).map_err(|error| {
+        format!("cannot use `tls_certificate` {certificate} with `tls_key` {key}: {error}")
+    })
+}
+
+/// Creates a CA, and a certificate for the loopback interface. Their keys are never written.
+fn create_certificate() -> Result<(ProxyTls, String), Box<dyn std::error::Error>> {
+    let new = |name: &str, hosts: &[&str]| {
+        let mut params =
+            CertificateParams::new(Vec::from_iter(hosts.iter().map(|&one| one.into())))?;
+        params.distinguished_name.push(DnType::CommonName, name);
+        // Some systems reject certificates that are valid for years.
+        params.not_before = OffsetDateTime::now_utc() - Duration::DAY;
+        params.not_after = params.not_before + Duration::days(365);
+        Ok::<_, rcgen::Error>(params)
+    };
+    let mut authority = new("Lifeboat drill CA", &[])?;
+    authority.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+    authority.key_usages = vec![KeyUsagePurpose::KeyCertSign];
+    let authority = CertifiedIssuer::self_signed(authority, KeyPair::generate()?)?;
+    let mut server = new("Lifeboat drill", &["127.0.0.1", "localhost"])?;
+    server.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
+    // Python requires it from 3.13 on.
+    server.use_authority_key_identifier_extension = true;
+    let key = KeyPair::generate()?;
+    let certificate = server.signed_by(&key, &authority)?.pem();
+    let tls = ProxyTls::from_pem(certificate.as_bytes(), key.serialize_pem().as_bytes())?;
+    Ok((tls, authority.pem()))
+}
+
+/// Whether a problem shows that the drill turned a client of the application away. Health checks and stopped clients also
+/// abandon connections, and other users are not the application.
+pub(super) fn is_refusal(problem: &LoginProblem) -> bool {
+    !matches!(problem, LoginProblem::Abandoned | LoginProblem::OtherUser)
+}
+
+/// Describes what a client did, and what helps.
+pub(super) fn explain(problem: &LoginProblem, spec: &AppSpec) -> String {
+    let tls = spec.tls.as_ref().map(|tls| {
+        let trust = match &tls.files {
+            Some((certificate, _)) => {
+                format!(
+                    "that it trusts {certificate}, that this is valid for 127.0.0.1 or localhost"
+                )
+            }
+            None => String::from("that it trusts the CA in $NATS_CA"),
+        };
+        format!("check {trust}, and that `tls_first` matches its own setting")
+    });
+    let advice = tls.unwrap_or_else(|| String::from("if it requires TLS, set `tls = true`"));
+    match problem {
+        LoginProblem::Abandoned => format!("it ended before its login; {advice}"),
+        LoginProblem::OtherProtocol => String::from(
+            "it did not begin with the CONNECT of the NATS protocol; WebSocket and MQTT are not supported",
+        ),
+        LoginProblem::UnexpectedTls => String::from(
+            "it began a TLS handshake; set `tls = true`, or `tls_first = true` if it does not wait for the greeting",
+        ),
+        LoginProblem::MissingTls => {
+            String::from("it did not use TLS; remove the fields for TLS from its [[app]]")
+        }
+        LoginProblem::TlsFailed(reason) => format!("its TLS handshake failed ({reason}); {advice}"),
+        LoginProblem::OtherUser => String::from(
+            "it has its own login, and runs as another user or not on Linux; let it use $NATS_USER and \
+             $NATS_PASSWORD, or set `allow_other_users = true`",
+        ),
+        other => format!("{other:?}"),
+    }
+}
