@@ -105,6 +105,11 @@ impl Artifacts {
         self.root.join("stores").join(name).join(node)
     }
 
+    /// A copy of a node's store, for a command. No stream has a dot in its name.
+    pub(super) fn lent_store(&self, node: &str) -> PathBuf {
+        self.store("exec.d", node)
+    }
+
     /// A copy of a node's disk, to roll back to.
     pub(crate) fn disk_copy(&self, name: &str, node: &str) -> PathBuf {
         self.root.join("copies").join(name).join(node)

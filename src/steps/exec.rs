@@ -26,6 +26,8 @@ pub(crate) struct Exec {
     backup: Option<At<String>>,
     /// Backup that it restores
     restores: Option<At<String>>,
+    /// Stopped or paused nodes whose stores it reads or replaces, in `$LIFEBOAT_STORE_DIR`
+    store: Option<At<Nodes>>,
     /// Time limit [default: 60s]
     #[serde(default)]
     within: Within,
@@ -51,6 +53,7 @@ impl Action for Exec {
             let message = "a command that has to fail makes and restores no backup: remove `fails`";
             return Err(name.error(message));
         }
+        self.store.iter().try_for_each(|nodes| scope.nodes(nodes))?;
         if let Some(name) = &self.backup {
             scope.add_command_backup(name)?;
         }
@@ -65,13 +68,20 @@ impl Action for Exec {
         if urls.is_empty() {
             urls = context.cluster().client_urls();
         }
+        let stores = match &self.store {
+            Some(nodes) => context.lend_stores(nodes).await?,
+            None => Vec::new(),
+        };
+        let paths = context.store_variables(&stores);
         let label = format!("exec-{}", context.next_command());
         let restores = self.restores.as_ref().map(|name| name.as_str());
         let began_us = context.begin_command(restores.is_some()).await;
-        let ended = match context.start_command(&label, &self.command, &urls, &[]) {
+        let ended = match context.start_command(&label, &self.command, &urls, &paths) {
             Ok(command) => self.finish(context, &label, command).await,
             Err(error) => Err(error),
         };
+        // A command that fails has still changed the disk.
+        let ended = ended.and(context.return_stores(stores).await);
         if let (Some(name), Ok(())) = (&self.backup, &ended) {
             context.record_command_backup(name, began_us);
         }

@@ -3,6 +3,7 @@
 mod contexts;
 mod output;
 mod process;
+mod stores;
 mod variables;
 
 use std::path::PathBuf;

@@ -15,13 +15,15 @@ use crate::environment::context::DrillContext;
 use crate::model::quote_path;
 
 /// Inherited variables with these prefixes could lead to other servers, or to another lab.
-const REMOVED: [&str; 5] = [
+const REMOVED: [&str; 6] = [
+    STORE_DIR,
     "LIFEBOAT_SYS_",
     "NATS_",
     "LIFEBOAT_NODE_",
     "LIFEBOAT_BACKUP_",
     "LIFEBOAT_RECOVERY_",
 ];
+pub(super) const STORE_DIR: &str = "LIFEBOAT_STORE_DIR";
 const PROGRAM: &str = "lifeboat";
 
 /// For both CLIs, variables override the address and login of a context, even of one that `--context` names. This wrapper
@@ -127,7 +129,7 @@ impl DrillContext<'_> {
     }
 }
 
-fn variable(prefix: &str, name: &str) -> String {
+pub(super) fn variable(prefix: &str, name: &str) -> String {
     format!("{prefix}{}", name.to_uppercase().replace('-', "_"))
 }
 
