@@ -1,5 +1,6 @@
 //! Renders stored artifacts as one self-contained HTML file.
 
+mod app_progress;
 mod apps;
 mod artifacts;
 mod chart;

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use super::app_progress::AppProgress;
 use super::format::us_to_seconds;
 use crate::checker::{HistoryIndex, WriteOutage, recovery_span, write_outage};
-use crate::history::{Event, PublishOutcome, StepResult, TimedEvent};
+use crate::history::{AppEvent, Event, PublishOutcome, StepResult, TimedEvent};
 use crate::scenario::Scenario;
 
 /// A second in microseconds.
@@ -84,6 +85,8 @@ impl Column {
 pub(super) struct ConsumerProgress {
     pub(super) stream: String,
     pub(super) consumer: String,
+    /// Which applications read it, and how. Not set for the workload.
+    pub(super) readers: Option<String>,
     /// Messages that the stream acknowledged to publishers. Empty for streams without publishers, such as
     /// mirrors.
     pub(super) published: Vec<(f64, u64)>,
@@ -194,7 +197,15 @@ fn publishes(events: &[TimedEvent], end_us: u64) -> PublishCounts {
     let width = width.map_or(end_us / MAX_COLUMNS + 1, |seconds| seconds * SECOND);
     let mut columns = vec![Column::default(); to_usize(end_us / width) + 1];
     for event in events {
-        let Event::PublishFinished { outcome, .. } = &event.event else {
+        let outcome = if let Event::PublishFinished { outcome, .. } = &event.event {
+            outcome
+        } else if let Event::App {
+            what: AppEvent::Published(publish),
+            ..
+        } = &event.event
+        {
+            &publish.outcome
+        } else {
             continue;
         };
         let Some(column) = columns.get_mut(to_usize(event.at_us / width)) else {
@@ -241,17 +252,33 @@ fn consumers(
             published.insert(stream.name, times.collect());
         }
     }
-    let consumed = consumed.into_iter();
-    consumed
-        .map(|((stream, consumer), times)| ConsumerProgress {
-            stream: stream.to_owned(),
-            consumer: consumer.to_owned(),
-            published: published
-                .get(stream)
-                .map_or_else(Vec::new, |times| running_totals(times, end_us)),
-            consumed: running_totals(&times, end_us),
-        })
-        .collect()
+    let apps = AppProgress::new(events);
+    for (stream, times) in apps.published {
+        published.entry(stream).or_default().extend(times);
+    }
+    let progress = |stream: &str, consumer: &str, readers, times: &[u64]| ConsumerProgress {
+        stream: stream.to_owned(),
+        consumer: consumer.to_owned(),
+        readers,
+        published: published
+            .get(stream)
+            .map_or_else(Vec::new, |times| running_totals(times, end_us)),
+        consumed: running_totals(times, end_us),
+    };
+    // Only the first consumers are drawn, and applications can create many short-lived ones.
+    let mut of_apps = Vec::from_iter(apps.consumers);
+    of_apps.sort_by_key(|(_, times)| std::cmp::Reverse(times.received.len()));
+    let of_apps = of_apps.into_iter().map(|(name, times)| {
+        let apps = Vec::from_iter(times.apps).join(", ");
+        let (readers, times) = match times.acknowledged.is_empty() {
+            true => (format!("app {apps}, which only receives"), times.received),
+            false => (format!("app {apps}"), times.acknowledged),
+        };
+        progress(&name.stream, &name.name, Some(readers), &times)
+    });
+    let own = consumed.iter();
+    let own = own.map(|((stream, consumer), times)| progress(stream, consumer, None, times));
+    of_apps.chain(own).collect()
 }
 
 /// Counts times in intervals. Returns the running totals, each at the end of its interval.
@@ -280,6 +307,8 @@ fn to_usize(number: u64) -> usize {
 #[cfg(test)]
 mod tests {
     use std::path::Path;
+
+    use serde_json::json;
 
     use super::*;
     use crate::history::AckOutcome;
@@ -531,6 +560,36 @@ replicas = 3
         let before = own.consumed.iter().filter(|(at, _)| *at < 1.2);
         assert_eq!(before.map(|(_, count)| *count).max(), Some(0));
         assert!(own.consumed.is_sorted_by(|a, b| a.0 <= b.0 && a.1 <= b.1));
+    }
+
+    #[test]
+    fn includes_the_messages_of_applications() {
+        let consumer = json!({ "stream": "S", "name": "worker" });
+        let (payload, mut outcome) = (Digest::of(b""), PublishOutcome::acknowledged(1));
+        if let PublishOutcome::Acknowledged(ack) = &mut outcome {
+            ack.stream = Some(String::from("S"));
+        }
+        let publish = |sent: u64| json!({ "published": { "sent_at_us": sent, "subject": "s", "payload": payload, "outcome": outcome } });
+        let delivery = json!({ "delivered": { "consumer": consumer, "sequence": 1, "attempt": 1, "subject": "s", "payload": payload } });
+        let ack = json!({ "acked": { "consumer": consumer, "sequence": 1, "is_final": true } });
+        // One message is delivered twice. After a restore, an equal one gets its sequence.
+        let (first, second) = (publish(0), publish(5));
+        let events = [
+            &first, &delivery, &ack, &delivery, &ack, &delivery, &second, &ack,
+        ];
+        let events = (1..).zip(events).map(|(at_us, what)| {
+            let (app, what) = (
+                String::from("shop"),
+                serde_json::from_value(what.clone()).unwrap(),
+            );
+            at(at_us, Event::App { app, what })
+        });
+        let timeline = Timeline::new(&Vec::from_iter(events), None);
+        assert_eq!(timeline.publishes.columns[0].acknowledged, 2);
+        let own = &timeline.consumers[0];
+        assert_eq!(own.readers.as_deref(), Some("app shop"));
+        let totals = [&own.published, &own.consumed].map(|points| points.last().unwrap().1);
+        assert_eq!(totals, [2, 2]);
     }
 
     #[test]

@@ -139,6 +139,7 @@ pub(super) fn consumers(axis: &TimeAxis, consumers: &[ConsumerProgress]) -> Mark
         @for progress in consumers.iter().take(MAX_CONSUMERS) {
             figcaption .track-name {
                 b { (progress.consumer) } " on " (progress.stream)
+                @if let Some(readers) = &progress.readers { ", read by " (readers) }
                 @if progress.published.is_empty() { " (not published to by clients)" }
             }
             (consumer(axis, progress))
