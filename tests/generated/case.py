@@ -1,0 +1,189 @@
+"""Draws a case, and writes it as a scenario with its scripts."""
+
+from __future__ import annotations
+
+import json
+import shlex
+import sys
+from dataclasses import asdict, dataclass, replace
+from pathlib import Path
+from random import Random
+
+from account import Account, Json, Stream, draw_account
+from mistakes import KINDS, Mistakes
+from runbook import EARLIER_BACKUP, Runbook, draw_runbook
+
+APP = {"app": "app"}
+# A drill waits long for missing replicas, so this mistake is half as frequent.
+ROTATION = [*KINDS, *(kind for kind in KINDS if kind != "less-replicated")]
+
+
+@dataclass
+class Case:
+    account: Account
+    runbook: Runbook
+
+    def describe(self) -> str:
+        account, runbook = self.account, self.runbook
+        words = [
+            runbook.variant or runbook.style,
+            f"R{account.nodes}",
+            ("stopped " if runbook.stops_clients else "running ")
+            + ("application" if account.has_app else "workload"),
+            " ".join(
+                s.name + "*" * s.is_created_by_app + "!" * (s.name == runbook.target)
+                for s in account.streams
+            ),
+        ]
+        return ", ".join(words)
+
+
+def draw_case(seed: int, number: int) -> Case:
+    """Even numbers are right runbooks. Odd ones have each kind of mistake in turn."""
+    rng = Random(f"{seed}/{number}")
+    kind = ROTATION[number // 2 % len(ROTATION)]
+    while True:
+        account = draw_account(rng)
+        right = draw_runbook(rng, account)
+        if number % 2 == 0:
+            return Case(account, right)
+        if wrong := list(KINDS[kind](Mistakes(account, right))):
+            # Variants that fit many streams would crowd out the others.
+            variant = rng.choice(sorted({each.variant for each in wrong}))
+            runbook = rng.choice([each for each in wrong if each.variant == variant])
+            return Case(account, replace(runbook, kind=kind))
+
+
+def write_case(case: Case, directory: Path) -> None:
+    (directory / "case.json").write_text(json.dumps(asdict(case), indent=2) + "\n")
+    (directory / "scenario.toml").write_text(scenario(case))
+    preamble = [
+        "set -eux",
+        "directory=$PWD",
+        f'tool() {{ {python("tools")} "$@"; }}',
+        f'witness() {{ (cd "$directory" && {python("witness")} "$@"); }}',
+        'cd "$LIFEBOAT_WORK"',
+    ]
+    scripts = {"backup": case.runbook.backup, "restore": case.runbook.restore}
+    if case.runbook.has_earlier_backup:
+        scripts["earlier-backup"] = EARLIER_BACKUP
+    for name, lines in scripts.items():
+        (directory / f"{name}.sh").write_text("\n".join([*preamble, *lines, ""]))
+
+
+def python(module: str) -> str:
+    path = Path(__file__).resolve().with_name(f"{module}.py")
+    # Only the application needs packages, and Python starts faster without them.
+    return shlex.join([sys.executable, *([] if module == "app" else ["-S"]), str(path)])
+
+
+def scenario(case: Case) -> str:
+    account, runbook = case.account, case.runbook
+    fields: Json = {
+        "name": "generated",
+        "guarantee": "account-restore",
+        "about": "All disks are lost, and a generated runbook restores the account.",
+        "cluster": {"nodes": account.nodes},
+        "workload": {"rate": 0 if account.has_app else account.rate, "size": "128B"},
+        "expect": {"lost": "after-backup", "min_acknowledged": 1},
+    }
+    if runbook.recovery_seconds:
+        fields["expect"]["recovery_time"] = f"{runbook.recovery_seconds}s"
+    if runbook.fails_over:
+        fields["recovery_cluster"] = {"nodes": account.nodes}
+    if account.has_app:
+        command = f"exec {python('app')}"
+        fields["app"] = [{"name": "app", "command": command, "within": "15s"}]
+    if declared := [s for s in account.streams if not s.is_created_by_app]:
+        fields["stream"] = [declare_stream(account, stream) for stream in declared]
+    fields["step"] = steps(account, runbook)
+    lines = []
+    for key, value in fields.items():
+        if isinstance(value, list):
+            lines += [f"{key} = [", *(f"  {toml(each)}," for each in value), "]"]
+        else:
+            lines.append(f"{key} = {toml(value)}")
+    return "\n".join([*lines, ""])
+
+
+def toml(value: object) -> str:
+    if isinstance(value, dict):
+        return "{" + ", ".join(f"{k} = {toml(v)}" for k, v in value.items()) + "}"
+    if isinstance(value, list):
+        return "[" + ", ".join(map(toml, value)) + "]"
+    return json.dumps(value)
+
+
+def declare_stream(account: Account, stream: Stream) -> Json:
+    config = dict(stream.config)
+    fields: Json = {"name": stream.name, "replicas": config.pop("num_replicas")}
+    if stream.kind == "objects":
+        return {**fields, "objects": True}
+    if stream.kind == "mirror":
+        return {**fields, "mirror": config["mirror"]["name"]}
+    fields.update(subjects=config.pop("subjects"), config=config)
+    if stream.keys:
+        fields["keys"] = stream.keys
+    readers = "external_consumers" if account.has_app else "consumers"
+    for consumer in stream.consumers:
+        if consumer.mode != "ordered" and not consumer.is_created_by_app:
+            key = "idle_consumers" if consumer.mode == "idle" else readers
+            fields.setdefault(key, []).append(
+                {"name": consumer.name, **consumer.config}
+            )
+    return fields
+
+
+def steps(account: Account, runbook: Runbook) -> list[Json]:
+    def witness(moment: str) -> Json:
+        return {"exec": {"command": f"{python('witness')} {moment}"}}
+
+    def script(name: str, **label: str) -> Json:
+        labels = label if runbook.has_labels else {}
+        return {"exec": {"command": f"sh {name}.sh", **labels}}
+
+    def for_each(kind: str, step: str, **fields: object) -> list[Json]:
+        streams = [] if account.has_app else account.streams
+        return [
+            {step: {"bucket": s.bucket, **fields}} for s in streams if s.kind == kind
+        ]
+
+    pauses_consumers = not account.has_app and account.has_backlog
+    pauses_consumers &= any(
+        c.mode == "pull" for s in account.streams for c in s.consumers
+    )
+    result: list[Json] = []
+    if account.has_app:
+        result.append({"wait_app": {**APP, "published": 5}})
+    result += for_each("objects", "put_objects", objects=2, size="4KiB")
+    result.append({"run": "500ms"})
+    if runbook.has_earlier_backup:
+        result += [script("earlier-backup", backup="earlier"), {"run": "500ms"}]
+    result += for_each("objects", "put_objects", objects=4, size="150KiB")
+    # Acknowledgements of the last 2 s before a backup may be repeated, but not these.
+    result += [witness("early"), {"run": "1200ms"}]
+    if pauses_consumers:
+        result.append({"stop_workload": {"only": "consumers"}})
+    result += [{"run": "1s"}, witness("before"), script("backup", backup="nightly")]
+    if pauses_consumers and not runbook.stops_clients:
+        result.append({"start_workload": {"only": "consumers"}})
+    result.append({"run": "500ms"})
+    if runbook.stops_clients:
+        only = {"only": "publishers"} if pauses_consumers else {}
+        result.append({"stop_app": APP} if account.has_app else {"stop_workload": only})
+        result.append(witness("stopped"))
+    result.append({"kill_all": {"wipe": True}})
+    result.append({"fail_over": {}} if runbook.fails_over else {"start_all": {}})
+    result += [{"wait_ready": {}}, script("restore", restores="nightly")]
+    result.append(witness("after"))
+    if runbook.stops_clients:
+        result.append({"start_app": APP} if account.has_app else {"start_workload": {}})
+    result.append({"run": f"{int(runbook.final_seconds * 1000)}ms"})
+    if (
+        any(s.keeps_everything and s.consumers for s in account.streams)
+        and account.has_app
+    ):
+        result.append(witness("end"))
+    return (
+        result + for_each("objects", "read_objects") + for_each("bucket", "read_bucket")
+    )
