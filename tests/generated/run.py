@@ -25,6 +25,7 @@ from mistakes import KINDS
 
 PASS, FAIL, INCONCLUSIVE = 0, 10, 11
 TIME_LIMIT_SECONDS = 300
+CAUSES = ("error", "  fail:", "  inconclusive:")
 # The largest share of the cases that may have each verdict. An error means that a
 # runbook did not run to its end, or that a right one did harm.
 ALLOWED = {
@@ -102,7 +103,8 @@ def run_case(lifeboat: str, seed: int, number: int, out: Path) -> Outcome:
     )
     if verdict in ("false alarm", "error"):
         lines = (directory / "output.txt").read_text().splitlines()
-        report += "".join(f"\n       {line}" for line in lines[-12:] if line)
+        causes = [line.strip() for line in lines if line.startswith(CAUSES)]
+        report += "".join(f"\n       {line}" for line in causes or lines[-3:])
     return Outcome(number, kind, verdict, report)
 
 
