@@ -75,6 +75,10 @@ class Account:
         return any(stream.kind == kind for stream in self.streams)
 
     @property
+    def replaces_objects(self) -> bool:
+        return self.has_app and self.has("objects")
+
+    @property
     def has_ordered_consumer(self) -> bool:
         return any(c.mode == "ordered" for s in self.streams for c in s.consumers)
 

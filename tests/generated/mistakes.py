@@ -140,7 +140,7 @@ class Mistakes:
                     yield self.without_consumers("left to the application", s)
         for s in self.mirrors:
             yield self.append("mirror starts late", s, "recreate-mirror")
-        for s in self.originals:
+        for s in [] if self.account.replaces_objects else self.originals:
             if s.keeps_everything and any(c.mode == "ordered" for c in s.consumers):
                 # The client needs some heartbeats to notice that its consumer is gone.
                 changes = {"stops_clients": False, "final_seconds": 5}

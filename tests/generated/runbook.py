@@ -73,8 +73,11 @@ def draw_runbook(rng: Random, account: Account) -> Runbook:
         restore=styles[style],
         has_earlier_backup=has_earlier_backup,
         has_labels=has_earlier_backup or rng.random() < 0.9,
-        # An ordered consumer would continue at a sequence that is used again.
-        stops_clients=account.has_ordered_consumer or rng.random() < 0.5,
+        # An ordered consumer would continue at a sequence that is used again. A restore
+        # exits with 11 if a client purges the chunks that it still has to compare.
+        stops_clients=account.has_ordered_consumer
+        or rng.random() < 0.5
+        or account.replaces_objects,
         fails_over=account.nodes == 1 and rng.random() < 0.15,
         recovery_seconds=rng.choice([None, 60]),
     )
