@@ -105,8 +105,8 @@ pub use config_usage::ConfigUsage;
 pub use error::{BinaryError, Error, Result};
 pub use login::{LoginProblem, ProxyLogin, ProxyTls};
 pub use monitor::{
-    AccountView, GroupView, Health, JetStreamView, MetaView, Monitor, PeerView, StreamState,
-    StreamView,
+    AccountView, ConsumerView, GroupView, Health, JetStreamView, MetaView, Monitor, PeerView,
+    StreamState, StreamView,
 };
 pub use node::Node;
 pub use node_state::NodeState;

@@ -118,9 +118,23 @@ pub struct StreamView {
     /// not know the group yet.
     #[serde(default)]
     pub cluster: Option<GroupView>,
+    /// Its consumers with a replica on this node.
+    #[serde(default)]
+    pub consumer_detail: Vec<ConsumerView>,
 }
 
-/// The Raft group of a stream as seen by one node.
+/// The replica of a consumer on one node.
+#[derive(Debug, Clone, Deserialize)]
+#[non_exhaustive]
+pub struct ConsumerView {
+    /// The name of the consumer.
+    pub name: String,
+    /// Its Raft group as seen by this node. `None` on a standalone server.
+    #[serde(default)]
+    pub cluster: Option<GroupView>,
+}
+
+/// The Raft group of a stream or consumer as seen by one node.
 #[derive(Debug, Clone, Deserialize)]
 #[non_exhaustive]
 pub struct GroupView {

@@ -191,11 +191,11 @@ pub mod judge {
     }
 
     pub fn losses(rules: &Rules, events: &[TimedEvent]) -> Vec<StreamLosses> {
-        current::losses(rules, &HistoryIndex::new(events))
+        current::losses(&current::Model::new(rules, &HistoryIndex::new(events)))
     }
 
     pub fn recovery_span(lost: LossScope, events: &[TimedEvent]) -> Option<(u64, u64)> {
-        current::recovery_span(lost, &Default::default(), &HistoryIndex::new(events))
+        current::waited_span(lost, &HistoryIndex::new(events))
     }
 
     pub fn write_gap(events: &[TimedEvent]) -> Option<WriteGap> {

@@ -43,7 +43,8 @@ pub(super) async fn read_account<'a>(
     for (_, stream) in &intended {
         record(context, AccountFact::Intended(stream.clone()));
     }
-    if intended.is_empty() || !context.intent().is_finished() {
+    if (intended.is_empty() && !context.setup.streams.is_empty()) || !context.intent().is_finished()
+    {
         return Vec::new();
     }
     let connection = match context.connection().await {

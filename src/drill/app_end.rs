@@ -10,9 +10,9 @@ use lifeboat_wait::{Probe, until};
 
 use super::absence::is_stream_absent;
 use super::final_read::{PATIENCE, SettledStream, record_bounds};
-use super::replica_read_api::read_leader;
+use super::replica_read_api;
 use crate::checker::{Activity, SilentConsumer};
-use crate::environment::{App, DrillContext};
+use crate::environment::{App, DrillContext, replicas_equal, running_members};
 use crate::history::{AppConsumer, AppEvent, Backlog, ConsumerRules, Event};
 
 /// A consumer without a backlog gets this time to have one, because publishers may just be resuming.
@@ -70,7 +70,7 @@ async fn await_app(context: &DrillContext<'_>, app: &App) {
         .await;
 }
 
-/// Records up to which sequence a consumer has delivered all of its messages, if its settings promise that.
+/// Records the settings of a consumer, and up to which sequence it is done.
 async fn record_ack_floor(context: &DrillContext<'_>, app: &App, name: AppConsumer) {
     let found = until(PATIENCE, || async {
         let Ok(connection) = context.connection().await else {
@@ -87,15 +87,10 @@ async fn record_ack_floor(context: &DrillContext<'_>, app: &App, name: AppConsum
     match found.await {
         Ok(Some(info)) => {
             let rules = ConsumerRules::from_config(&info.config);
-            let policy = info.config.get("deliver_policy");
-            let is_selective = policy.is_some_and(|policy| policy == "last_per_subject");
-            if rules.acks_each && rules.max_deliver.is_none() && !is_selective {
-                app.record(AppEvent::AckFloor(
-                    name,
-                    rules.filters,
-                    info.ack_floor.stream,
-                ));
-            }
+            let floor =
+                AppEvent::AckFloor(name.clone(), rules.filters.clone(), info.ack_floor.stream);
+            app.record(AppEvent::ConsumerFound(name, rules));
+            app.record(floor);
         }
         Ok(None) => {}
         Err(timed_out) => {
@@ -136,11 +131,11 @@ async fn backlog(context: &DrillContext<'_>, silent: &SilentConsumer) -> Backlog
     }
 }
 
-/// Reads the streams that acknowledged messages of applications and are not `declared`, through their leaders.
+/// Reads the streams that applications use and that are not `declared`, like those in memory.
 pub(super) async fn read_app_streams(context: &DrillContext<'_>, declared: &[SettledStream]) {
     // They still run if the drill was aborted. It then reads no stream.
     context.end_apps().await;
-    if declared.is_empty() {
+    if declared.is_empty() && !context.setup.streams.is_empty() {
         return;
     }
     let mut streams = BTreeMap::new();
@@ -163,9 +158,10 @@ async fn read_stream(context: &DrillContext<'_>, stream: &str, app: &App) -> Res
     let found = until(PATIENCE, || async {
         match connection.stream_info(stream).await {
             Ok(info) => match context.cluster().stream_members(stream).await {
-                Ok(members) if members.leader.is_some() => {
-                    Probe::Ready(members.leader.zip(Some(info.config)))
-                }
+                Ok(members) if members.leader.is_some() => Probe::Ready(Some((
+                    running_members(context.cluster(), &members),
+                    info.config,
+                ))),
                 Ok(_) => Probe::Pending(String::from("it has no leader")),
                 Err(error) => Probe::Pending(error.to_string()),
             },
@@ -178,7 +174,7 @@ async fn read_stream(context: &DrillContext<'_>, stream: &str, app: &App) -> Res
         }
     });
     let name = stream.to_owned();
-    let Some((leader, config)) = found.await.map_err(|timed_out| timed_out.to_string())? else {
+    let Some((nodes, config)) = found.await.map_err(|timed_out| timed_out.to_string())? else {
         context.record(Event::StreamMissing { stream: name });
         return Ok(());
     };
@@ -186,6 +182,9 @@ async fn read_stream(context: &DrillContext<'_>, stream: &str, app: &App) -> Res
         stream: name,
         config: config.as_object().cloned().unwrap_or_default(),
     });
+    // The checker reports replicas that stay different.
+    let _equal = until(PATIENCE, || replicas_equal(context.cluster(), stream)).await;
     record_bounds(context, stream).await;
-    read_leader(context, stream, &leader).await
+    replica_read_api::read(context, stream, &nodes).await;
+    Ok(())
 }

@@ -1,16 +1,14 @@
-//! Reads replicas through the API, where they are in memory: the leader's messages, and the counters of the
+//! Reads replicas through the API, where they are in memory or only applications use them: the leader's messages, and the counters of the
 //! other replicas.
 
 use futures_util::StreamExt as _;
 
 use crate::environment::DrillContext;
 use crate::history::Event;
-use crate::spec::StreamSpec;
 use lifeboat_engine::jetstream::read_messages;
 
 /// Reads the replicas of a stream from the running servers.
-pub(super) async fn read(context: &DrillContext<'_>, stream: &StreamSpec, nodes: &[String]) {
-    let name = &stream.name;
+pub(super) async fn read(context: &DrillContext<'_>, name: &str, nodes: &[String]) {
     let leader = match context.members(name).await {
         Ok(members) => members.leader,
         Err(error) => {
@@ -29,7 +27,7 @@ pub(super) async fn read(context: &DrillContext<'_>, stream: &StreamSpec, nodes:
         };
         if let Err(reason) = outcome {
             context.record(Event::ReplicaUnreadable {
-                stream: name.clone(),
+                stream: name.to_owned(),
                 node: node.clone(),
                 reason,
             });
@@ -37,11 +35,7 @@ pub(super) async fn read(context: &DrillContext<'_>, stream: &StreamSpec, nodes:
     }
 }
 
-pub(super) async fn read_leader(
-    context: &DrillContext<'_>,
-    stream: &str,
-    node: &str,
-) -> Result<(), String> {
+async fn read_leader(context: &DrillContext<'_>, stream: &str, node: &str) -> Result<(), String> {
     let connection = context.connection().await;
     let connection = connection.map_err(|error| error.reason().to_owned())?;
     let stored = connection.stored_sequences(stream).await;

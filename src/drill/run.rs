@@ -26,7 +26,7 @@ use crate::environment::{
     DrillContext, DrillSettings, LoadCounters, ProgressListener, Publisher, Recorder,
     RunningWorkload, Servers, create_streams,
 };
-use crate::history::{AccountFact, Event, HistoryError, HistoryWriter};
+use crate::history::{Event, HistoryError, HistoryWriter};
 use crate::scenario::{Scenario, Source};
 use crate::spec::Diagnostic;
 use lifeboat_archive::model::count;
@@ -127,8 +127,7 @@ where
         seed,
         at: began_at.clone(),
     });
-    if let Some(messages) = source.scenario.expect.max_destroyed {
-        let fact = AccountFact::MaxDestroyed { messages };
+    for fact in source.scenario.expect.facts() {
         history.record(Event::Account { fact });
     }
     let stage = Stage {
@@ -160,7 +159,7 @@ where
     let source = recorded.as_ref().unwrap_or(source);
     let scenario = &source.scenario;
     listener.stage("checking the history");
-    let (report, recovery) = check_history(rules(scenario), artifacts.history()).await?;
+    let (report, details) = check_history(rules(scenario), artifacts.history()).await?;
     let expected = scenario.expected_result(&server.version, &report);
     let record = RunRecord {
         scenario: scenario.name.clone(),
@@ -176,7 +175,7 @@ where
         elapsed_seconds: started.elapsed().as_secs_f64(),
         artifacts: artifacts.root().to_owned(),
     };
-    artifacts.conclude(&record, recovery)?;
+    artifacts.conclude(&record, &details)?;
     Ok(record)
 }
 
@@ -262,7 +261,7 @@ impl Stage<'_> {
         let correct = Box::pin(read_account(&context, &streams)).await;
         for stream in streams.iter().filter(|stream| !stream.is_missing) {
             if stream.spec.in_memory {
-                replica_read_api::read(&context, &stream.spec, &stream.nodes).await;
+                replica_read_api::read(&context, &stream.spec.name, &stream.nodes).await;
             }
         }
         let probes = Box::pin(probe_account(&context, &streams, &correct)).await;

@@ -4,10 +4,10 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use serde_json::json;
+use serde::Serialize;
 
 use crate::artifacts::{create_run_directory, write_json};
-use crate::checker::{AppMetrics, RecoveryMetrics, RunRecord};
+use crate::checker::{Details, RunRecord};
 use crate::spec::{DEFINITIONS_COPY, Setup};
 use lifeboat_check::format::with_format;
 
@@ -127,15 +127,17 @@ impl Artifacts {
     pub(crate) fn conclude(
         &self,
         record: &RunRecord,
-        (recovery, apps): (RecoveryMetrics, Vec<AppMetrics>),
+        details: &Details,
     ) -> Result<(), ArtifactsError> {
-        let path = self.root.join("result.json");
-        let result = serde_json::to_value(with_format(record)).map_err(io::Error::from);
-        let mut result = result.map_err(ArtifactsError::at(&path))?;
-        result["recovery"] = json!(recovery);
-        if !apps.is_empty() {
-            result["apps"] = json!(apps);
+        #[derive(Serialize)]
+        struct Stored<'a> {
+            #[serde(flatten)]
+            record: &'a RunRecord,
+            #[serde(flatten)]
+            details: &'a Details,
         }
+        let path = self.root.join("result.json");
+        let result = with_format(Stored { record, details });
         write_json(&path, &result).map_err(ArtifactsError::at(&path))?;
         if !record.is_as_expected() {
             return Ok(());

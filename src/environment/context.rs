@@ -30,7 +30,7 @@ pub(crate) struct DrillContext<'a> {
     pub(crate) publishers: Vec<Publisher>,
     pub(crate) continuous: ContinuousBackup,
     pub(super) apps: OnceLock<Vec<App>>,
-    pub(super) observation: tokio::sync::Mutex<Observation>,
+    pub(super) observation: tokio::sync::Mutex<Observed>,
     changes: AtomicU64,
     names: Mutex<Names>,
     intent: Mutex<Intent>,
@@ -61,6 +61,14 @@ struct Names {
 pub(crate) struct NamedBackup {
     pub(crate) stream: String,
     pub(crate) path: PathBuf,
+}
+
+/// What the nodes reported last.
+#[derive(Default)]
+pub(super) struct Observed {
+    pub(super) cluster: Observation,
+    /// The consumers with a leader, each after the name of its stream.
+    pub(super) consumers: std::collections::BTreeSet<(String, String)>,
 }
 
 /// Whether the event changes something. Notes, observations and beginnings do not.

@@ -9,12 +9,13 @@ use super::format::{date, optional_seconds, parse_time, pluralize, result_class,
 use super::timeline::{StepSpan, Timeline};
 use super::{apps, logs, losses, metrics, replicas, timeline_panels};
 use crate::checker::{
-    CheckReport, Finding, HistoryIndex, RecoveryMetrics, RunRecord, StreamIndex, check,
-    losses as find_losses, measure_apps,
+    CheckReport, Coverage, Finding, HistoryIndex, Model, RunRecord, StreamIndex, judge,
+    losses as find_losses,
 };
 use crate::drill::rules;
 use crate::history::{Event, StepResult, TimedEvent};
 use crate::matrix::RetestedFailure;
+use crate::model::TestResult;
 use crate::report::headline;
 use crate::scenario::Catalog;
 
@@ -38,27 +39,29 @@ pub(super) fn render(run: &RunArtifacts) -> Markup {
     let index = HistoryIndex::new(&run.events);
     let timeline = Timeline::new(&run.events, run.scenario.as_ref());
     let cluster = ClusterTimeline::new(&run.events, timeline.end);
-    let report = check_report(run);
     let started_at = parse_time(&info.started_at);
     let record = run.record.as_ref();
     let result = record.map_or("no result", |record| record.result().name());
     let title = format!("{} on nats-server {}: {result}", info.scenario, info.server);
     let summary = record.map(headline);
     let rules = run.scenario.as_ref().map(rules);
-    let app_metrics = rules.as_ref().map(|rules| measure_apps(rules, &index));
-    let app_metrics = app_metrics.unwrap_or_default();
+    let model = rules.as_ref().map(|rules| Model::new(rules, &index));
+    let (checked, details) = model.as_ref().map(judge).unzip();
+    let details = details.unwrap_or_default();
+    // An interrupted run has no stored report.
+    let report = record.map(|record| record.report.clone()).or(checked);
     // The section of the applications lists their losses.
-    let lost_by_apps: u64 = app_metrics.iter().map(|app| app.lost).sum();
+    let lost_by_apps: u64 = details.apps.iter().map(|app| app.lost).sum();
     let has_other_losses =
         |report: &&CheckReport| lost_by_apps == 0 || report.metrics.lost > lost_by_apps;
-    let recovery = rules.map(|rules| RecoveryMetrics::measure(&rules, &index));
     let body = html! {
         (problems(run))
-        @if let Some(report) = &report { (metrics::section(report, recovery.unwrap_or_default())) }
+        @if let Some(report) = &report { (metrics::section(report, details.recovery.unwrap_or_default())) }
         @if let Some(record) = record { (findings(&record.report.findings)) }
-        (apps::section(&app_metrics))
+        @if record.is_some() { (coverage(&details.coverage)) }
+        (apps::section(&details.apps))
         (timeline_panels::section(&timeline, cluster.as_ref()))
-        @if let Some(report) = report.as_ref().filter(has_other_losses) { (lost_messages(run, &index, report)) }
+        @if let Some(report) = report.as_ref().filter(has_other_losses) { (lost_messages(run, &index, model.as_ref(), report)) }
         (replicas::section(&index))
         (steps(&timeline))
         (logs::section(&run.logs, started_at, ready_us(&run.events), &timeline))
@@ -76,12 +79,6 @@ pub(super) fn render(run: &RunArtifacts) -> Markup {
         source: &run.directory,
     }
     .render()
-}
-
-/// Returns the stored check report. For an interrupted run, checks the history for its metrics.
-fn check_report(run: &RunArtifacts) -> Option<CheckReport> {
-    let stored = run.record.as_ref().map(|record| record.report.clone());
-    stored.or_else(|| Some(check(&rules(run.scenario.as_ref()?), &run.events)))
 }
 
 fn ready_us(events: &[TimedEvent]) -> Option<u64> {
@@ -201,11 +198,38 @@ fn findings(findings: &[Finding]) -> Markup {
     }
 }
 
-fn lost_messages(run: &RunArtifacts, index: &HistoryIndex<'_>, report: &CheckReport) -> Markup {
-    let Some(scenario) = &run.scenario else {
+/// Renders what was checked of each stream, consumer and application, and what was not.
+fn coverage(parts: &[Coverage]) -> Markup {
+    html! {
+        @if !parts.is_empty() {
+            section id="coverage" {
+                h2 { "What was checked" }
+                (table(
+                    &html! { th { "Part" } th { "Result" } th { "Checked" } th { "Not checked" } },
+                    &html! { @for part in parts {
+                        tr {
+                            td { (part.name) }
+                            td .nowrap .bad[part.result == TestResult::Fail] { (part.result) }
+                            td { (part.checked) }
+                            td { (part.unchecked.join("; ")) }
+                        }
+                    } },
+                ))
+            }
+        }
+    }
+}
+
+fn lost_messages(
+    run: &RunArtifacts,
+    index: &HistoryIndex<'_>,
+    model: Option<&Model<'_>>,
+    report: &CheckReport,
+) -> Markup {
+    let Some((scenario, model)) = run.scenario.as_ref().zip(model) else {
         return html! {};
     };
-    let losses = find_losses(&rules(scenario), index);
+    let losses = find_losses(model);
     let streams = scenario.setup.streams.iter();
     let names = streams.map(|stream| stream.name.as_str());
     let is_unread = |name: &&str| index.streams.get(name).is_none_or(StreamIndex::is_unread);

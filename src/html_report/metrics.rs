@@ -1,6 +1,5 @@
 //! The metrics of a run, and how they differ from those of its history, which is checked again.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use maud::{Markup, html};
@@ -10,7 +9,7 @@ use super::document::metric;
 use super::format::{number, optional_seconds};
 use super::losses;
 use crate::checker::{
-    CheckReport, FindingKind, HistoryIndex, Metrics, RecoveryMetrics, check, recovery_span,
+    CheckReport, FindingKind, HistoryIndex, Metrics, RecoveryMetrics, check, waited_span,
 };
 use crate::drill::rules;
 use crate::model::TestResult;
@@ -86,11 +85,7 @@ pub(super) fn differences(run: &RunArtifacts) -> Vec<String> {
     };
     let mut checked = check(&rules(scenario), &run.events);
     // Earlier releases ended the recovery time with the last step that waited for it.
-    let waited = recovery_span(
-        scenario.expect.lost,
-        &BTreeMap::new(),
-        &HistoryIndex::new(&run.events),
-    );
+    let waited = waited_span(scenario.expect.lost, &HistoryIndex::new(&run.events));
     let waited =
         waited.map(|(from, to)| Duration::from_micros(to.saturating_sub(from)).as_secs_f64());
     if time(waited) == time(record.report.metrics.recovery_seconds) {

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use super::app_progress::AppProgress;
 use super::format::us_to_seconds;
-use crate::checker::{HistoryIndex, WriteOutage, recovery_span, write_outage};
-use crate::history::{AppEvent, Event, PublishOutcome, StepResult, TimedEvent};
+use crate::checker::{HistoryIndex, Model, WriteOutage, recovery_span, write_outage};
+use crate::history::{AckOutcome, AppEvent, Event, PublishOutcome, StepResult, TimedEvent};
 use crate::scenario::Scenario;
 
 /// A second in microseconds.
@@ -110,7 +110,7 @@ impl Timeline {
             ..Self::default()
         };
         let rules = scenario.map(crate::drill::rules);
-        let recovery = rules.and_then(|rules| recovery_span(rules.lost, &rules.streams, &index));
+        let recovery = rules.and_then(|rules| recovery_span(&Model::new(&rules, &index)));
         timeline.recovery = recovery.map(|(from, to)| (us_to_seconds(from), us_to_seconds(to)));
         // The number of faults before the current step.
         let mut earlier_faults = 0;
@@ -242,13 +242,14 @@ fn consumers(
         }
     }
     for stream in index.streams.values() {
-        for ((consumer, _), acks) in &stream.acks {
-            let times = consumed.entry((stream.name, consumer)).or_default();
-            times.extend(acks.first().map(|event| events[*event].at_us));
+        let mut known = std::collections::BTreeSet::new();
+        for &(event, consumer, id, outcome) in &stream.acks {
+            if outcome == AckOutcome::Confirmed && known.insert((consumer, id)) {
+                (consumed.entry((stream.name, consumer)).or_default()).push(events[event].at_us);
+            }
         }
-        if !stream.acknowledged.is_empty() {
-            let messages = stream.acknowledged.iter();
-            let times = messages.map(|message| message.acked_at_us);
+        if stream.of_workload().next().is_some() {
+            let times = stream.of_workload().map(|message| message.acked_at_us);
             published.insert(stream.name, times.collect());
         }
     }
@@ -311,7 +312,6 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::history::AckOutcome;
     use crate::scenario::load;
     use lifeboat_archive::model::Digest;
 

@@ -1,6 +1,6 @@
 //! Describes in words what each application did in a drill.
 
-use crate::checker::{AppMetrics, RunRecord};
+use crate::checker::{AppMetrics, Details, RunRecord};
 use lifeboat_archive::model::count;
 
 /// The most ranges of lost messages in a text. `result.json` has more.
@@ -17,7 +17,7 @@ pub(super) fn paragraphs(run: &RunRecord) -> Vec<String> {
         lines.extend(answers.map(|(topic, answer)| format!("  {topic}: {answer}")));
         lines.join("\n")
     };
-    let apps = AppMetrics::read(&run.artifacts);
+    let apps = Details::read(&run.artifacts).apps;
     apps.iter().map(paragraph).collect()
 }
 

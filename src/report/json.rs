@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use schemars::{JsonSchema, Schema, schema_for};
 use serde::Serialize;
 
-use crate::checker::{AppMetrics, Finding, RecoveryMetrics, RunRecord};
+use crate::checker::{AppMetrics, Coverage, Details, Finding, RecoveryMetrics, RunRecord};
 use crate::matrix::{Comparison, RetestedFailure, Table};
 use crate::model::TestResult;
 use crate::restore_test::RestoreTest;
@@ -63,14 +63,21 @@ struct RunOutput {
     /// The applications. The numbers of the run include their messages.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     apps: Vec<AppMetrics>,
+    /// What was checked of each stream, consumer and application, and what was not.
+    #[serde(default)]
+    coverage: Vec<Coverage>,
 }
 
 impl RunsOutput {
     pub(crate) fn new(runs: &[RunRecord]) -> Self {
-        let output = |run| RunOutput {
-            run: run_document(run),
-            recovery: RecoveryMetrics::read(&run.artifacts),
-            apps: AppMetrics::read(&run.artifacts),
+        let output = |run: &RunRecord| {
+            let details = Details::read(&run.artifacts);
+            RunOutput {
+                run: run_document(run),
+                recovery: details.recovery,
+                apps: details.apps,
+                coverage: details.coverage,
+            }
         };
         Self {
             runs: runs.iter().map(output).collect(),
@@ -134,7 +141,7 @@ pub struct RunDocument {
     pub redelivered: u64,
     /// Streams without a readable replica. Their losses are unknown.
     pub unread_streams: u64,
-    /// Recovery time: from the first fault until the stream had recovered.
+    /// Recovery time: from the first fault until streams, consumers and applications worked again.
     pub recovery_seconds: Option<f64>,
     /// Recovery point: the same number as `lost`.
     pub recovery_point_messages: u64,

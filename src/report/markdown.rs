@@ -3,9 +3,10 @@
 use comfy_table::presets::ASCII_MARKDOWN;
 use comfy_table::{ContentArrangement, Row, Table};
 
+use super::coverage::unchecked;
 use super::restore_test::{recovery_time, remarks, restore_test_table};
 use super::text::{counts, retested, runs_table};
-use crate::checker::RunRecord;
+use crate::checker::{Details, RunRecord};
 use crate::restore_test::RestoreTest;
 
 /// Formats runs: the counts, the table, and the findings of runs with unexpected results.
@@ -15,6 +16,11 @@ pub fn runs_markdown(runs: &[RunRecord]) -> String {
         markdown_table(&runs_table(runs)),
     ];
     parts.extend(markdown_list(&retested(runs)));
+    let gaps = runs.iter().flat_map(|run| {
+        let gaps = unchecked(run, &Details::read(&run.artifacts).coverage).into_iter();
+        gaps.map(|gap| format!("{} on {}: not checked: {gap}", run.scenario, run.server))
+    });
+    parts.extend(markdown_list(&gaps.collect::<Vec<_>>()));
     for run in runs.iter().filter(|run| !run.is_as_expected()) {
         let findings = run.report.findings.iter();
         let lines: Vec<_> = findings

@@ -12,7 +12,7 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use super::audit::AuditView;
-use crate::checker::{RecoveryMetrics, RunRecord};
+use crate::checker::{Details, RunRecord};
 use crate::compat::drill_data::metrics::{OldMetric, old_guarantee_label};
 use crate::model::TestResult;
 use crate::restore_test::RestoreTest;
@@ -154,7 +154,7 @@ pub fn runs_as_metrics(runs: &[RunRecord]) -> Result<String, fmt::Error> {
         let is_read = metrics.unread_streams == 0;
         set(&lost, &labels, is_read.then_some(count(metrics.lost)));
         set(&recovery, &labels, metrics.recovery_seconds);
-        if let Some(more) = RecoveryMetrics::read(&run.artifacts).filter(|_| is_read) {
+        if let Some(more) = Details::read(&run.artifacts).recovery.filter(|_| is_read) {
             set(&point, &labels, more.recovery_point_seconds);
             set(&destroyed, &labels, count(more.destroyed_in_recovery));
         }

@@ -8,6 +8,7 @@ mod backup;
 mod catalogue;
 mod cluster;
 mod comparison;
+mod coverage;
 mod explore;
 mod json;
 mod junit;

@@ -3,7 +3,7 @@
 use comfy_table::{CellAlignment, ColumnConstraint, Table};
 
 use super::text_table;
-use crate::checker::{RecoveryMetrics, RunRecord};
+use crate::checker::{Details, RunRecord};
 use crate::matrix::RetestedFailure;
 use crate::model::{TestResult, quote_path};
 use lifeboat_archive::model::count;
@@ -40,6 +40,8 @@ pub fn headline(run: &RunRecord) -> String {
 pub fn summary(runs: &[RunRecord]) -> String {
     let mut parts = vec![runs_table(runs).to_string()];
     parts.extend(runs.iter().filter_map(findings));
+    let is_alone = runs.len() == 1;
+    parts.extend((runs.iter()).filter_map(|run| super::coverage::paragraph(run, is_alone)));
     parts.extend(runs.iter().filter_map(regional_outages));
     parts.extend(runs.iter().filter_map(recovery_point));
     parts.extend(runs.iter().flat_map(super::apps::paragraphs));
@@ -160,16 +162,17 @@ fn regional_outages(run: &RunRecord) -> Option<String> {
 
 /// Returns the recovery point if messages are lost, and the number of messages of other clients if there are some.
 fn recovery_point(run: &RunRecord) -> Option<String> {
-    let metrics = RecoveryMetrics::read(&run.artifacts)?;
+    let metrics = Details::read(&run.artifacts).recovery?;
     let destroyed = metrics.destroyed_in_recovery;
     let before = run.report.metrics.lost.saturating_sub(destroyed);
     let messages = |number| count(number, "message");
-    let point = (metrics.recovery_point_seconds.filter(|_| before > 0)).map(|seconds| {
-        format!(
-            "recovery point {} ({} from before the fault)",
-            seconds_text(seconds),
-            messages(before)
-        )
+    let point = (before > 0).then(|| {
+        let time = metrics.recovery_point_seconds.map(seconds_text);
+        let point = time.map_or_else(
+            || String::from("no recovery point"),
+            |time| format!("recovery point {time}"),
+        );
+        format!("{point} ({} from before the fault)", messages(before))
     });
     let destroyed = (destroyed > 0).then(|| {
         format!(

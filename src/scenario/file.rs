@@ -164,8 +164,14 @@ impl File {
             span: 0..0,
             message: message.to_owned(),
         };
-        if self.stream.is_empty() && self.definitions.is_none() && !is_unfinished {
-            return Err(missing("a drill needs a stream: add a [[stream]] table"));
+        if self.stream.is_empty()
+            && self.definitions.is_none()
+            && self.app.is_empty()
+            && !is_unfinished
+        {
+            return Err(missing(
+                "a drill needs a stream: add a [[stream]] table, or an [[app]] that creates one",
+            ));
         }
         if let (Some(with_data), None) = (&self.with_data, &self.definitions) {
             return Err(with_data.error("`with_data` needs `definitions` with a backup"));

@@ -11,7 +11,7 @@ use serde::Deserialize;
 use super::at::{At, Result};
 use super::scope::Effects;
 use super::values::Time;
-use crate::history::LossScope;
+use crate::history::{AccountFact, LossScope};
 use crate::model::{ExpectedResult, FindingKind, TestResult};
 use loss_bound::LossBound;
 
@@ -27,18 +27,52 @@ pub(crate) struct ExpectTable {
     /// Number of replicas of every stream at the end [default: as configured]
     #[schemars(range(min = 1, max = crate::spec::MAX_REPLICAS))]
     pub(crate) replicas: Option<At<u64>>,
-    /// Longest time from the first fault until the stream is complete again
+    /// Longest time from the first fault until streams, consumers and applications work again
     recovery_time: Option<At<Time>>,
     /// Longest time without an acknowledged message
     write_outage: Option<Time>,
     /// Most messages that are acknowledged after the fault, and then destroyed by the recovery [default: any]
     max_destroyed: Option<u64>,
+    /// Which acknowledged messages consumers may deliver again: `after-backup`, or `any` [default: after-backup]
+    #[serde(default)]
+    repeats: Repeats,
+    /// What may stay unchecked in a drill that passes: `nothing`, `anything`, or a list of streams [default: anything]
+    unchecked: Option<Unchecked>,
     /// Fewest acknowledged messages for a result [default: 100]
     #[schemars(range(min = 1, max = MAX_MIN_ACKNOWLEDGED))]
     min_acknowledged: Option<At<u64>>,
     /// Known failures of server versions
     #[serde(default)]
     known: Vec<KnownFailure>,
+}
+
+/// The acknowledged messages that consumers may deliver again.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+enum Repeats {
+    /// Those whose acknowledgement a restore or an expected loss has undone.
+    #[default]
+    AfterBackup,
+    /// All.
+    Any,
+}
+
+/// What may stay unchecked.
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(
+    untagged,
+    expecting = "expected `nothing`, `anything`, or a list of streams"
+)]
+enum Unchecked {
+    Word(UncheckedWord),
+    Streams(Vec<String>),
+}
+
+#[derive(Debug, Clone, Copy, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+enum UncheckedWord {
+    Nothing,
+    Anything,
 }
 
 /// A result other than `pass` that is known for some server versions.
@@ -100,6 +134,9 @@ pub struct Expectations {
     pub recovery_time: Option<Duration>,
     pub write_outage: Option<Duration>,
     pub(crate) max_destroyed: Option<u64>,
+    allows_repeats: bool,
+    /// Set if everything has to be checked but these streams.
+    must_check_except: Option<Vec<String>>,
     /// With fewer acknowledged messages the result is inconclusive.
     pub min_acknowledged: u64,
     pub known: Vec<KnownFailure>,
@@ -142,6 +179,12 @@ impl ExpectTable {
             recovery_time: self.recovery_time.as_ref().map(|time| ***time),
             write_outage: self.write_outage.map(|time| *time),
             max_destroyed: self.max_destroyed,
+            allows_repeats: self.repeats == Repeats::Any,
+            must_check_except: match &self.unchecked {
+                None | Some(Unchecked::Word(UncheckedWord::Anything)) => None,
+                Some(Unchecked::Word(UncheckedWord::Nothing)) => Some(Vec::new()),
+                Some(Unchecked::Streams(names)) => Some(names.clone()),
+            },
             min_acknowledged,
             known: self.known.clone(),
         })
@@ -149,6 +192,16 @@ impl ExpectTable {
 }
 
 impl Expectations {
+    /// The expectations that checkers find in the history.
+    pub(crate) fn facts(&self) -> impl Iterator<Item = AccountFact> {
+        let facts = [
+            (self.max_destroyed).map(|messages| AccountFact::MaxDestroyed { messages }),
+            self.allows_repeats.then_some(AccountFact::RepeatsAllowed),
+            (self.must_check_except.clone()).map(|except| AccountFact::MustCheck { except }),
+        ];
+        facts.into_iter().flatten()
+    }
+
     /// The expected result on a server version: pass, unless a failure is known. Pre-releases count as their
     /// release.
     pub fn result_for(&self, server: &Version) -> ExpectedResult {

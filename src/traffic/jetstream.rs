@@ -11,12 +11,15 @@ pub(super) struct AckSubject {
     pub(super) consumer: AppConsumer,
     pub(super) attempt: u64,
     pub(super) sequence: u64,
+    /// The consumer sequence.
+    pub(super) number: Option<u64>,
+    pub(super) time_ns: Option<i64>,
 }
 
 pub(super) const ACK_PREFIX: &[u8] = b"$JS.ACK.";
 
 impl AckSubject {
-    /// Parses what follows [`ACK_PREFIX`]: `stream.consumer.attempt.sequence` and three more numbers. The long form has a
+    /// Parses what follows [`ACK_PREFIX`]: `stream.consumer.attempt.sequence.number.time.pending`. The long form has a
     /// domain and an account before them.
     pub(super) fn parse(subject: &[u8]) -> Option<Self> {
         let tokens = || subject.split(|byte| *byte == b'.');
@@ -33,6 +36,8 @@ impl AckSubject {
             },
             attempt: number(tokens.next()?)?,
             sequence: number(tokens.next()?)?,
+            number: number(tokens.next()?),
+            time_ns: number(tokens.next()?),
         })
     }
 }
@@ -42,9 +47,15 @@ impl AckSubject {
 pub(super) enum Purpose {
     /// A publish to a stream, or a request to another client.
     Publish,
-    FindConsumer,
+    FindConsumer {
+        is_requested: bool,
+    },
+    ConfigureStream,
     DeleteConsumer(AppConsumer),
-    Remove(AppRemoval),
+    Remove {
+        removal: AppRemoval,
+        with_stream: bool,
+    },
     Other,
 }
 
@@ -67,17 +78,27 @@ impl Purpose {
         };
         let body = || serde_json::from_slice::<RemovalRequest>(request.payload).unwrap_or_default();
         let removal = |stream: &str, filter: Option<String>, first, last| {
-            Self::Remove(AppRemoval {
+            let removal = AppRemoval {
                 stream: stream.to_owned(),
                 filter: filter.filter(|filter| !filter.is_empty()),
                 first,
                 last,
-            })
+                is_rollup: false,
+            };
+            let with_stream = operation.starts_with(&["STREAM", "DELETE"]);
+            Self::Remove {
+                removal,
+                with_stream,
+            }
         };
         match operation {
             // Buckets of another domain.
             ["$KV" | "$O", ..] => Self::Publish,
-            ["CONSUMER", "CREATE" | "DURABLE" | "INFO", ..] => Self::FindConsumer,
+            ["CONSUMER", verb @ ("CREATE" | "DURABLE" | "INFO"), ..] => Self::FindConsumer {
+                is_requested: *verb != "INFO",
+            },
+            ["STREAM", "CREATE" | "UPDATE", _] => Self::ConfigureStream,
+            ["STREAM", "DELETE", stream] => removal(stream, None, 0, u64::MAX),
             ["CONSUMER", "DELETE", stream, name] => Self::DeleteConsumer(AppConsumer {
                 stream: (*stream).to_owned(),
                 name: (*name).to_owned(),
@@ -138,7 +159,7 @@ impl Response {
 }
 
 /// Returns the consumer that a response describes.
-pub(super) fn found_consumer(payload: &[u8]) -> Option<AppEvent> {
+pub(super) fn found_consumer(payload: &[u8], is_requested: bool) -> Option<AppEvent> {
     #[derive(Deserialize)]
     struct Info {
         stream_name: String,
@@ -150,6 +171,22 @@ pub(super) fn found_consumer(payload: &[u8]) -> Option<AppEvent> {
         stream: info.stream_name,
         name: info.name,
     };
-    let rules = ConsumerRules::from_config(&info.config);
+    let rules = ConsumerRules {
+        is_requested,
+        ..ConsumerRules::from_config(&info.config)
+    };
     Some(AppEvent::ConsumerFound(consumer, rules))
+}
+
+/// Returns the stream that a response to its creation or update describes.
+pub(super) fn configured_stream(payload: &[u8]) -> Option<AppEvent> {
+    #[derive(Deserialize)]
+    struct Info {
+        config: Map<String, Value>,
+    }
+    let Info { config } = serde_json::from_slice(payload).ok()?;
+    Some(AppEvent::StreamConfigured {
+        stream: config.get("name")?.as_str()?.to_owned(),
+        config: Some(config),
+    })
 }

@@ -2,6 +2,7 @@
 
 mod frames;
 mod jetstream;
+mod publishes;
 mod requests;
 mod session;
 

@@ -4,10 +4,10 @@
 use std::collections::hash_map::Entry;
 use std::collections::{HashMap, VecDeque};
 
-use super::frames::{FrameError, Message, text};
-use super::jetstream::{Purpose, Response, found_consumer};
-use crate::history::{AppEvent, AppPublish, AppRemoval, PublishOutcome};
-use lifeboat_archive::model::Digest;
+use super::frames::{FrameError, Message};
+use super::jetstream::{Purpose, Response, configured_stream, found_consumer};
+use super::publishes::{Batches, Publish, Sink};
+use crate::history::{AppEvent, AppRemoval, PublishOutcome};
 
 /// The most bytes of waiting requests.
 pub(super) const MAX_BYTES: usize = 64 << 20;
@@ -16,9 +16,6 @@ const GIVEN_UP_AFTER_US: u64 = 120_000_000;
 /// The number of requests that still wait for a stream after another client has responded.
 const MAX_ANSWERED: usize = 4096;
 
-/// Receives the events.
-pub(super) type Sink<'a> = &'a mut dyn FnMut(AppEvent);
-
 #[derive(Debug, Default)]
 pub(crate) struct Requests {
     /// By the subject of the response.
@@ -26,6 +23,7 @@ pub(crate) struct Requests {
     /// The subjects of the requests to which another client has responded, oldest first.
     answered: VecDeque<Box<[u8]>>,
     bytes: usize,
+    batches: Batches,
 }
 
 #[derive(Debug)]
@@ -40,18 +38,18 @@ struct Request {
 
 #[derive(Debug, PartialEq, Eq)]
 enum Kind {
-    Publish(Publish),
-    FindConsumer,
-    Remove(AppRemoval),
-}
-
-#[derive(Debug, PartialEq, Eq)]
-struct Publish {
-    subject: String,
-    payload: Digest,
-    id: Option<String>,
-    ttl: Option<String>,
-    rollup: Option<String>,
+    /// A message, or those of a batch.
+    Publish(Vec<Publish>),
+    /// The creation of a consumer, or else its lookup.
+    FindConsumer {
+        is_requested: bool,
+    },
+    ConfigureStream,
+    /// A removal of messages, perhaps with their stream.
+    Remove {
+        removal: AppRemoval,
+        with_stream: bool,
+    },
 }
 
 impl Requests {
@@ -62,44 +60,53 @@ impl Requests {
         message: &Message<'_>,
         sink: Sink<'_>,
     ) -> Result<(), FrameError> {
-        let (kind, reply) = match (Purpose::of(message), message.reply) {
-            (Purpose::Publish, Some(reply)) => (Kind::Publish(Publish::of(message)), reply),
-            (Purpose::FindConsumer, Some(reply)) => (Kind::FindConsumer, reply),
-            (Purpose::Remove(removal), Some(reply)) => (Kind::Remove(removal), reply),
-            (Purpose::Remove(removal), None) => {
-                sink(AppEvent::Removed(removal));
-                return Ok(());
+        if self.bytes + self.batches.bytes > MAX_BYTES {
+            self.give_up_until(now_us.saturating_sub(GIVEN_UP_AFTER_US), sink);
+            if self.bytes + self.batches.bytes > MAX_BYTES / 2 {
+                return Err("too many requests wait for a response");
             }
-            (Purpose::DeleteConsumer(consumer), _) => {
+        }
+        let (kind, texts) = match Purpose::of(message) {
+            Purpose::Publish => match self.batches.add(now_us, message, sink) {
+                Some((messages, bytes)) => (Kind::Publish(messages), bytes),
+                None => return Ok(()),
+            },
+            Purpose::FindConsumer { is_requested } => (Kind::FindConsumer { is_requested }, 0),
+            Purpose::ConfigureStream => (Kind::ConfigureStream, 0),
+            Purpose::Remove {
+                removal,
+                with_stream,
+            } => {
+                let texts = message.subject.len() + message.payload.len();
+                (
+                    Kind::Remove {
+                        removal,
+                        with_stream,
+                    },
+                    texts,
+                )
+            }
+            Purpose::DeleteConsumer(consumer) => {
                 sink(AppEvent::ConsumerDeleted(consumer));
                 return Ok(());
             }
-            (Purpose::Publish | Purpose::FindConsumer | Purpose::Other, _) => return Ok(()),
-        };
-        let texts = match &kind {
-            Kind::Remove(_) => message.payload.len(),
-            Kind::Publish(_) | Kind::FindConsumer => message.headers.len(),
+            Purpose::Other => return Ok(()),
         };
         let mut request = Request {
             sent_at_us: now_us,
-            bytes: size_of::<Request>() + reply.len() + message.subject.len() + texts,
+            bytes: size_of::<Request>() + message.reply.map_or(0, <[u8]>::len) + texts,
             is_answered: false,
             is_ambiguous: false,
             kind,
         };
+        let Some(reply) = message.reply else {
+            request.give_up(sink);
+            return Ok(());
+        };
         if let Some(earlier) = self.take(reply).filter(|earlier| !earlier.is_answered) {
-            request.is_ambiguous = earlier.is_ambiguous || earlier.kind != request.kind;
+            request.is_ambiguous = earlier.is_ambiguous || !request.kind.repeats(&earlier.kind);
             if request.is_ambiguous {
                 earlier.give_up(sink);
-            } else {
-                // The response can be that of the first attempt.
-                request.sent_at_us = earlier.sent_at_us;
-            }
-        }
-        if self.bytes + request.bytes > MAX_BYTES {
-            self.give_up_until(now_us.saturating_sub(GIVEN_UP_AFTER_US), sink);
-            if self.bytes > MAX_BYTES / 2 {
-                return Err("too many requests wait for a response");
             }
         }
         self.bytes += request.bytes;
@@ -119,13 +126,18 @@ impl Requests {
         let is_refused = message.has_no_responders();
         let response = || Response::parse(message.payload);
         match request.kind {
-            Kind::FindConsumer => found_consumer(message.payload).into_iter().for_each(sink),
-            Kind::Remove(removal) => {
+            Kind::FindConsumer { is_requested } => found_consumer(message.payload, is_requested)
+                .into_iter()
+                .for_each(sink),
+            Kind::ConfigureStream => configured_stream(message.payload)
+                .into_iter()
+                .for_each(sink),
+            Kind::Remove { .. } => {
                 if !is_refused && !response().is_some_and(|response| response.is_error()) {
-                    sink(AppEvent::Removed(removal));
+                    request.give_up(sink);
                 }
             }
-            Kind::Publish(publish) => {
+            Kind::Publish(messages) => {
                 let response = response();
                 let is_duplicate = response.as_ref().is_some_and(|one| one.duplicate);
                 let reason = is_refused.then(|| String::from("no responders"));
@@ -134,11 +146,9 @@ impl Requests {
                     Some(PublishOutcome::Acknowledged(_)) if request.is_ambiguous => {
                         return Err("several publishes wait for a response on one subject");
                     }
-                    Some(outcome) => {
-                        publish.finish(request.sent_at_us, outcome, is_duplicate, sink)
-                    }
+                    Some(outcome) => finish(messages, &outcome, is_duplicate, sink),
                     None => {
-                        request.kind = Kind::Publish(publish);
+                        request.kind = Kind::Publish(messages);
                         self.keep_answered(message.subject, request);
                     }
                 }
@@ -170,6 +180,7 @@ impl Requests {
 
     /// Reports that the outcome of the requests that were sent until a time is unknown.
     pub(crate) fn give_up_until(&mut self, until_us: u64, sink: Sink<'_>) {
+        self.batches.give_up_until(until_us, sink);
         let old = (self.waiting).extract_if(|_, request| request.sent_at_us <= until_us);
         let mut old: Vec<_> = old.map(|(_, request)| request).collect();
         old.sort_by_key(|request| request.sent_at_us);
@@ -181,47 +192,54 @@ impl Requests {
 }
 
 impl Request {
+    /// Records what it may have done without a response.
     fn give_up(self, sink: Sink<'_>) {
         match self.kind {
-            Kind::Publish(publish) if !self.is_answered => {
-                let reason = String::from("no response");
-                let outcome = PublishOutcome::Unknown { reason };
-                publish.finish(self.sent_at_us, outcome, false, sink);
+            Kind::Publish(messages) if !self.is_answered => {
+                messages
+                    .into_iter()
+                    .for_each(|one| one.finish(None, false, sink));
             }
-            Kind::Remove(removal) => sink(AppEvent::Removed(removal)),
-            Kind::Publish(_) | Kind::FindConsumer => {}
+            Kind::Remove {
+                removal,
+                with_stream,
+            } => {
+                let stream = with_stream.then(|| removal.stream.clone());
+                sink(AppEvent::Removed(removal));
+                if let Some(stream) = stream {
+                    sink(AppEvent::StreamConfigured {
+                        stream,
+                        config: None,
+                    });
+                }
+            }
+            Kind::Publish(_) | Kind::FindConsumer { .. } | Kind::ConfigureStream => {}
         }
     }
 }
 
-impl Publish {
-    fn of(message: &Message<'_>) -> Self {
-        Self {
-            subject: text(message.subject),
-            payload: Digest::of(message.payload),
-            id: message.header("Nats-Msg-Id").map(text),
-            ttl: message.header("Nats-TTL").map(text),
-            rollup: message.header("Nats-Rollup").map(text),
+impl Kind {
+    fn repeats(&mut self, earlier: &Self) -> bool {
+        match (self, earlier) {
+            (Self::Publish(own), Self::Publish(earlier)) => {
+                own.len() == earlier.len()
+                    && own
+                        .iter_mut()
+                        .zip(earlier)
+                        .all(|(own, earlier)| own.repeats(earlier))
+            }
+            (own, earlier) => own == earlier,
         }
     }
+}
 
-    fn finish(self, sent_at_us: u64, outcome: PublishOutcome, is_duplicate: bool, sink: Sink<'_>) {
-        if let (Some(rollup), PublishOutcome::Acknowledged(ack)) = (&self.rollup, &outcome) {
-            sink(AppEvent::Removed(AppRemoval {
-                stream: ack.stream.clone().unwrap_or_default(),
-                filter: (!rollup.eq_ignore_ascii_case("all")).then(|| self.subject.clone()),
-                first: 0,
-                last: ack.sequence - 1,
-            }));
+/// Records messages with their outcome. An acknowledgement has the sequence of the last one.
+fn finish(messages: Vec<Publish>, outcome: &PublishOutcome, is_duplicate: bool, sink: Sink<'_>) {
+    for (later, message) in (0..messages.len() as u64).rev().zip(messages) {
+        let mut own = outcome.clone();
+        if let PublishOutcome::Acknowledged(ack) = &mut own {
+            ack.sequence = ack.sequence.saturating_sub(later);
         }
-        sink(AppEvent::Published(AppPublish {
-            sent_at_us,
-            subject: self.subject,
-            payload: self.payload,
-            id: self.id,
-            ttl: self.ttl,
-            is_duplicate,
-            outcome,
-        }));
+        message.finish(Some(own), is_duplicate, sink);
     }
 }

@@ -6,7 +6,8 @@ use serde::Deserialize;
 
 use super::frames::{Frame, FrameError, FrameReader, Message, number, text};
 use super::jetstream::{ACK_PREFIX, AckSubject};
-use super::requests::{Requests, Sink};
+use super::publishes::Sink;
+use super::requests::Requests;
 use crate::history::{AppAck, AppConsumer, AppDelivery, AppEvent};
 use lifeboat_archive::model::Digest;
 
@@ -155,6 +156,8 @@ impl State {
             consumer: subject.consumer,
             sequence: subject.sequence,
             attempt: subject.attempt,
+            number: subject.number,
+            time_ns: subject.time_ns,
             subject: text(message.subject),
             payload: (!is_omitted).then(|| Digest::of(message.payload)),
         }));

@@ -256,3 +256,30 @@ fn removals_count_unless_a_server_refuses_them() {
     let (purge, rollup) = (r#"remove Some("a.*") 0-4"#, r#"remove Some("k") 0-6"#);
     assert_eq!(events, [purge, rollup, "remove None 3-3"]);
 }
+
+#[test]
+fn a_batch_is_acknowledged_without_its_end_marker() {
+    let (mut atomic, mut fast) = (Wire::default(), Wire::default());
+    for (number, commit, reply) in [
+        (1, "", ""),
+        (2, "", ""),
+        (3, "Nats-Batch-Commit: eob\r\n", "r "),
+    ] {
+        let headers = format!(
+            "NATS/1.0\r\nNats-Batch-Id: b\r\nNats-Batch-Sequence: {number}\r\n{commit}\r\n"
+        );
+        let size = headers.len();
+        atomic.send(format!(
+            "HPUB s.{number} {reply}{size} {size}\r\n{headers}\r\n"
+        ));
+        let operation = [0, 1, 3][number - 1];
+        fast.send(format!(
+            "PUB s.{number} r.b.10.fail.{number}.{operation}.$FI 0\r\n\r\n"
+        ));
+    }
+    atomic.respond("r", STORED);
+    fast.respond("r.b.10.fail.3.3.$FI", STORED);
+    let stored = |number, sequence| format!("s.{number} {} at {sequence}", Digest::of(b""));
+    assert_eq!(atomic.finish(), [stored(1, 6), stored(2, 7)]);
+    assert_eq!(fast.finish(), [String::from("s.1 unknown"), stored(2, 7)]);
+}

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 pub const KEY: &str = "format";
 
-/// The newest format of scenarios, histories, results, matrices and explorations. Format 2 adds the comparison of the account,
+/// The newest format of scenarios, results, matrices and explorations. Format 2 adds the comparison of the account,
 /// with its events and findings, and the bounds of known failures.
 pub const NEWEST: u64 = 2;
 

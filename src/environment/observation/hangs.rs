@@ -95,7 +95,7 @@ impl DrillContext<'_> {
 
     /// Returns the nodes that missed the last poll but still serve their stacks, with these stacks.
     async fn stacks_of_unresponsive(&self) -> Vec<(String, String)> {
-        let mut nodes = self.observation.lock().await.nodes.clone();
+        let mut nodes = self.observation.lock().await.cluster.nodes.clone();
         nodes.retain(|seen| seen.state == NodeStatus::Unresponsive);
         let requests = nodes.into_iter().map(async |seen| {
             let monitor = self.cluster().node(&seen.node).monitor().ok()?;

@@ -51,7 +51,7 @@ pub struct Metrics {
     pub redelivered: u64,
     /// Streams without a readable replica. Their losses are unknown.
     pub unread_streams: u64,
-    /// Recovery time: from the first fault until the stream had recovered.
+    /// Recovery time: from the first fault until streams, consumers and applications worked again.
     pub recovery_seconds: Option<f64>,
     /// Write outage: the longest time without an acknowledged publish.
     pub write_outage_seconds: Option<f64>,
@@ -73,7 +73,7 @@ pub struct CheckReport {
 
 impl CheckReport {
     /// Creates a report without findings.
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self {
             result: TestResult::Pass,
             findings: Vec::new(),
@@ -82,24 +82,24 @@ impl CheckReport {
     }
 
     /// Adds a violated expectation.
-    pub(super) fn fail(&mut self, kind: FindingKind, text: String) {
+    pub(crate) fn fail(&mut self, kind: FindingKind, text: String) {
         let result = TestResult::Fail;
         self.findings.push(Finding { kind, result, text });
     }
 
     /// Adds a fact that does not change the result.
-    pub(super) fn mention(&mut self, kind: FindingKind, text: String) {
+    pub(crate) fn mention(&mut self, kind: FindingKind, text: String) {
         let result = TestResult::Pass;
         self.findings.push(Finding { kind, result, text });
     }
 
     /// Adds a step that did not run, or did not finish.
-    pub(super) fn not_run(&mut self, text: String) {
+    pub(crate) fn not_run(&mut self, text: String) {
         self.inconclusive(FindingKind::NotRun, text);
     }
 
     /// Adds a check that could not run.
-    pub(super) fn not_checked(&mut self, text: String) {
+    pub(crate) fn not_checked(&mut self, text: String) {
         self.inconclusive(FindingKind::NotChecked, text);
     }
 
@@ -109,7 +109,7 @@ impl CheckReport {
     }
 
     /// Sorts the findings. The result is that of the worst finding, or `pass` without findings.
-    pub(super) fn finish(mut self) -> Self {
+    pub(crate) fn finish(mut self) -> Self {
         let findings = &mut self.findings;
         findings.sort_by_key(|finding| {
             (

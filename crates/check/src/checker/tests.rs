@@ -8,10 +8,13 @@ use super::*;
 use crate::history::{
     AckOutcome, BucketObject, BucketValue, ClientEvent, PubAck, PublishOutcome, STANDBY,
 };
+use crate::history::{Event, LossScope, StepResult, TimedEvent};
+use crate::model::StreamSource;
 use crate::model::TestResult;
 use lifeboat_archive::model::{
     ConsumerPosition, Digest, Fingerprint, Retention, RetentionPolicy, SequencePair,
 };
+use std::time::Duration;
 
 const S: &str = "S";
 const C: &str = "c";
@@ -209,7 +212,7 @@ fn messages_of_other_clients_are_counted_and_compared_between_replicas() {
     };
     let (rules, events) = (rules(LossScope::Nothing, 2), end(unchanged));
     assert_eq!(check(&rules, &events).findings, []);
-    let measured = RecoveryMetrics::measure(&rules, &HistoryIndex::new(&events));
+    let measured = RecoveryMetrics::measure(&Model::new(&rules, &HistoryIndex::new(&events)));
     assert_eq!(measured.foreign_messages, 4);
     let changes: [Change; 2] = [
         |stored| drop(stored.remove(3)),
@@ -228,7 +231,7 @@ fn recovery_point_is_the_age_of_the_oldest_message_that_the_fault_destroyed() {
     history.publish(7..=8).restore(3).publish(9..=9);
     let (rules, events) = (rules(LossScope::AfterBackup, 1), history.end(&[unchanged]));
     assert_eq!(check(&rules, &events).metrics.lost, 5);
-    let measured = RecoveryMetrics::measure(&rules, &HistoryIndex::new(&events));
+    let measured = RecoveryMetrics::measure(&Model::new(&rules, &HistoryIndex::new(&events)));
     assert_eq!(measured.destroyed_in_recovery, 2);
     // An event takes a microsecond: two more of message 4, eight of the next two, and two of the step.
     assert_eq!(measured.recovery_point_seconds, Some(12e-6));
@@ -272,7 +275,7 @@ fn check_history(
 /// Fails unless [`losses`] returns the messages that the report counts as lost, with the same kinds.
 fn expect_equal_losses(rules: &Rules, events: &[TimedEvent], report: &CheckReport) {
     use FindingKind::{LostMiddle, LostPrefix, LostSuffix};
-    let lost: Vec<_> = losses(rules, &HistoryIndex::new(events))
+    let lost: Vec<_> = losses(&Model::new(rules, &HistoryIndex::new(events)))
         .into_iter()
         .flat_map(|stream| stream.lost)
         .collect();

@@ -8,7 +8,7 @@
 use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
-use super::Rules;
+use super::rules::Rules;
 use crate::history::{
     AccountFact, AckOutcome, Event, LossScope, ProbeOutcome, PubAck, PublishOutcome, TimedEvent,
     number_of,
@@ -24,7 +24,7 @@ const OTHER: u32 = u32::MAX;
 
 /// What a first reading of a history has found.
 #[derive(Debug)]
-pub(super) struct Survey {
+pub(crate) struct Survey {
     streams: HashMap<String, StreamSurvey>,
     has_fault: bool,
     /// Whether the history has only events for which flawless messages do not matter.
@@ -101,7 +101,7 @@ fn message_of(event: &Event) -> Option<(&String, &String)> {
 )]
 impl Survey {
     /// Returns nothing if the scenario removes or copies messages, or expects some to be missing.
-    pub(super) fn new(rules: &Rules) -> Option<Self> {
+    pub(crate) fn new(rules: &Rules) -> Option<Self> {
         let streams = rules.streams.iter().map(|(name, rules)| {
             let is_plain = rules.source.is_published() && !rules.retention.removes_messages();
             let consumers = rules.consumers.clone();
@@ -123,7 +123,7 @@ impl Survey {
         .filter(|_| matches!(rules.lost, LossScope::Nothing | LossScope::Unsynced))
     }
 
-    pub(super) fn add(&mut self, timed: &TimedEvent) {
+    pub(crate) fn add(&mut self, timed: &TimedEvent) {
         self.is_plain = self.is_plain && self.try_add(timed).is_some();
     }
 
@@ -153,6 +153,9 @@ impl Survey {
                 | AccountFact::Probed { .. }
                 | AccountFact::Undeclared { .. }
                 | AccountFact::MaxDestroyed { .. }
+                | AccountFact::RepeatsAllowed
+                | AccountFact::MustCheck { .. }
+                | AccountFact::ConsumersObserved { .. }
                 | AccountFact::OutOfScope { .. } => {}
                 _ => return None,
             },
@@ -176,13 +179,13 @@ impl Survey {
     }
 
     /// Decides which messages are left out. Returns nothing if the history does not allow that.
-    pub(super) fn finish(mut self) -> Option<Self> {
+    pub(crate) fn finish(mut self) -> Option<Self> {
         self.streams.values_mut().for_each(StreamSurvey::finish);
         self.is_plain.then_some(self)
     }
 
     /// Returns an event of the same history as the checkers get it.
-    pub(super) fn thin(&self, mut timed: TimedEvent) -> Option<TimedEvent> {
+    pub(crate) fn thin(&self, mut timed: TimedEvent) -> Option<TimedEvent> {
         if let Event::ReplicaRead {
             stream, messages, ..
         } = &mut timed.event
@@ -201,8 +204,8 @@ impl Survey {
     }
 
     /// The number of messages that are left out of each stream.
-    pub(super) fn thinned(&self) -> impl Iterator<Item = u64> {
-        self.streams.values().map(|stream| stream.thinned)
+    pub(crate) fn thinned(&self) -> impl Iterator<Item = (&str, u64)> {
+        (self.streams.iter()).map(|(name, stream)| (name.as_str(), stream.thinned))
     }
 }
 

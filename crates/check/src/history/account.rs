@@ -105,6 +105,18 @@ pub enum AccountFact {
         /// The limit.
         messages: u64,
     },
+    /// The scenario allows that consumers deliver acknowledged messages again.
+    RepeatsAllowed,
+    /// The result is inconclusive if something was not checked.
+    MustCheck {
+        /// The streams that need not be checked completely.
+        except: Vec<String>,
+    },
+    /// The consumers with a leader changed. Like other reports of nodes, it only dates a recovery.
+    ConsumersObserved {
+        /// Each with the name of its stream first.
+        consumers: Vec<(String, String)>,
+    },
     /// The drill does not judge something, or has changed a definition.
     OutOfScope {
         /// What and why.

@@ -52,10 +52,16 @@ pub enum AppEvent {
     Awaited,
     /// The state of a consumer of which it has processed nothing since the last step.
     Backlog(AppConsumer, Backlog),
-    /// The filters and the final ack floor of a consumer that it has read, and that repeats each delivery until it is
-    /// acknowledged.
+    /// The filters and the final ack floor of a durable consumer that it has read.
     AckFloor(AppConsumer, Vec<String>, u64),
-    /// The configuration of a stream that acknowledged its messages, and that the scenario does not declare.
+    /// It created, updated or deleted a stream.
+    StreamConfigured {
+        /// Name of the stream.
+        stream: String,
+        /// The configuration, with the defaults of the server. Not set after a deletion.
+        config: Option<Map<String, Value>>,
+    },
+    /// The final configuration of a stream that it uses, and that the scenario does not declare.
     StreamFound {
         /// Name of the stream.
         stream: String,
@@ -94,6 +100,23 @@ pub struct AppPublish {
     pub subject: String,
     #[doc(hidden)]
     pub payload: Digest,
+    /// Digests of its headers as it was sent, and without those of conditions and batches, which servers can remove. Not set if
+    /// a server changes them in other ways.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[doc(hidden)]
+    pub headers: Option<[Digest; 2]>,
+    /// Whether it increments a counter, so that the stream stores the sum.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[doc(hidden)]
+    pub is_counter: bool,
+    /// The time of a single schedule (RFC 3339), at which the stream removes it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[doc(hidden)]
+    pub due: Option<String>,
+    /// Whether a fast batch acknowledged it without a sequence. Its outcome counts as unknown.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[doc(hidden)]
+    pub is_unplaced: bool,
     /// The header `Nats-Msg-Id`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[doc(hidden)]
@@ -132,6 +155,14 @@ pub struct AppDelivery {
     pub attempt: u64,
     #[doc(hidden)]
     pub subject: String,
+    /// The consumer sequence.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[doc(hidden)]
+    pub number: Option<u64>,
+    /// When the stream stored the message, in nanoseconds since 1970.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[doc(hidden)]
+    pub time_ns: Option<i64>,
     /// Not set if the consumer delivers only headers.
     #[doc(hidden)]
     pub payload: Option<Digest>,
@@ -161,6 +192,10 @@ pub struct AppRemoval {
     pub first: u64,
     #[doc(hidden)]
     pub last: u64,
+    /// Whether the message after `last` replaced them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[doc(hidden)]
+    pub is_rollup: bool,
 }
 
 /// The part of a consumer's configuration that decides which messages it needs, and for how long.
@@ -175,6 +210,21 @@ pub struct ConsumerRules {
     pub acks_each: bool,
     #[doc(hidden)]
     pub max_deliver: Option<u64>,
+    #[serde(default)]
+    #[doc(hidden)]
+    pub ack_policy: String,
+    /// The last sequence that it skips, if its configuration shows that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[doc(hidden)]
+    pub starts_after: Option<u64>,
+    /// Whether it delivers only the last message of each subject from before its creation.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[doc(hidden)]
+    pub is_selective: bool,
+    /// Whether the application asked for these settings, and did not just look them up.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[doc(hidden)]
+    pub is_requested: bool,
 }
 
 impl ConsumerRules {
@@ -186,6 +236,12 @@ impl ConsumerRules {
             filters: rules.filters().map(str::to_owned).collect(),
             acks_each: rules.ack_policy() == "explicit",
             max_deliver: rules.limit("max_deliver"),
+            ack_policy: rules.ack_policy().to_owned(),
+            starts_after: ["all", "by_start_sequence"]
+                .contains(&rules.deliver_policy())
+                .then(|| rules.skipped_sequences()),
+            is_selective: rules.deliver_policy() == "last_per_subject",
+            is_requested: false,
         }
     }
 }

@@ -17,9 +17,12 @@ use super::packed::Packer;
 use super::timed_event::TimedEvent;
 use super::wire::Input;
 use crate::compat::history::parse_event;
-use crate::format::{NEWEST, check_format};
+use crate::format::check_format_up_to;
 use lifeboat_archive::files;
 
+/// The newest format of histories. Format 3 adds the headers, streams and consumer sequences of applications, and the
+/// observations of consumers.
+const FORMAT: u64 = 3;
 /// Frequent events are written in batches of this size.
 const BUFFER_BYTES: usize = 256 << 10;
 /// After this many lines, the events of messages are packed.
@@ -159,7 +162,7 @@ impl HistoryWriter {
             began: Instant::now(),
             inner: Mutex::new(Inner {
                 file: BufWriter::with_capacity(BUFFER_BYTES, file),
-                format: Some(NEWEST),
+                format: Some(FORMAT),
                 failed: None,
                 plain_lines: PLAIN_LINES,
                 packer: Packer::default(),
@@ -252,7 +255,7 @@ pub(crate) fn visit_history(
             break;
         }
         if number == 1 {
-            check_format(&line).map_err(failed)?;
+            check_format_up_to(&line, FORMAT).map_err(failed)?;
         }
         if let Err(source) = visit_line(&line, &mut packer, visit) {
             let error = HistoryError::Line {

@@ -17,13 +17,13 @@ pub struct Activity {
     last_connection_us: Option<u64>,
     pub acknowledged: u64,
     pub delivered: u64,
-    /// The streams that have acknowledged its messages.
+    /// The streams that it has created, or that acknowledged or delivered its messages.
     pub streams: BTreeSet<String>,
     /// When the newest acknowledged message was sent.
-    pub(super) last_publish_us: Option<u64>,
-    pub(super) last_delivery_us: Option<u64>,
+    pub(crate) last_publish_us: Option<u64>,
+    pub(crate) last_delivery_us: Option<u64>,
     /// When the last step ended.
-    pub(super) awaited_us: Option<u64>,
+    pub(crate) awaited_us: Option<u64>,
     consumers: BTreeMap<AppConsumer, ConsumerUse>,
 }
 
@@ -59,7 +59,7 @@ pub struct SilentConsumer {
     pub has_successor: bool,
     /// Whether it has received messages since its last acknowledgement.
     pub owes_acks: bool,
-    pub(super) backlog: Option<Backlog>,
+    pub(crate) backlog: Option<Backlog>,
 }
 
 impl Activity {
@@ -97,6 +97,9 @@ impl Activity {
             }
             AppEvent::Delivered(delivery) => {
                 self.delivered += 1;
+                if !self.streams.contains(&delivery.consumer.stream) {
+                    self.streams.insert(delivery.consumer.stream.clone());
+                }
                 self.last_delivery_us = Some(at_us);
                 self.change(at_us, &delivery.consumer, |consumer| {
                     consumer.last_delivery_us = Some(at_us);
@@ -120,6 +123,9 @@ impl Activity {
                 self.change(at_us, name, |one| one.backlog = Some(backlog.clone()));
             }
             AppEvent::Awaited => self.awaited_us = Some(at_us),
+            AppEvent::StreamConfigured { stream, .. } => {
+                self.streams.insert(stream.clone());
+            }
             AppEvent::Moved
             | AppEvent::AckFloor(..)
             | AppEvent::Removed(_)
@@ -143,13 +149,16 @@ impl Activity {
         self.open_connections > 0 || self.last_connection_us > self.awaited_us
     }
 
-    /// Whether it has to publish after the last step, and has not.
-    pub fn owes_publish(&self) -> bool {
+    pub(crate) fn publishes(&self) -> bool {
         self.roles.publishes.unwrap_or(self.acknowledged > 0)
-            && self.last_publish_us <= self.awaited_us
     }
 
-    pub(super) fn consumes(&self) -> bool {
+    /// Whether it has to publish after the last step, and has not.
+    pub fn owes_publish(&self) -> bool {
+        self.publishes() && self.last_publish_us <= self.awaited_us
+    }
+
+    pub(crate) fn consumes(&self) -> bool {
         self.roles.consumes.unwrap_or(self.delivered > 0)
     }
 

@@ -1,13 +1,12 @@
 //! The metrics of an application.
 
-use std::path::Path;
 use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::losses::Losses;
 use super::resumption::AppCheck;
+use crate::checker::state::{Model, Reason};
 use crate::history::{AppEvent, PublishOutcome};
 
 /// The most ranges of lost messages that are listed.
@@ -77,22 +76,20 @@ fn seconds(microseconds: u64) -> f64 {
 }
 
 impl AppMetrics {
-    /// Reads them from the artifacts of a run.
-    pub fn read(artifacts: &Path) -> Vec<Self> {
-        #[derive(Deserialize)]
-        struct Stored {
-            apps: Vec<AppMetrics>,
-        }
-        let text = std::fs::read(artifacts.join("result.json")).unwrap_or_default();
-        serde_json::from_slice::<Stored>(&text).map_or_else(|_| Vec::new(), |stored| stored.apps)
-    }
-
-    pub(super) fn of(app: &AppCheck<'_>, losses: &Losses<'_>) -> Self {
+    pub(crate) fn of(app: &AppCheck<'_>, model: &Model<'_>) -> Self {
+        let mut lost_ranges = lost_ranges(app.name, model);
+        let lost = lost_ranges.iter().map(|range| range.messages).sum();
+        lost_ranges.truncate(MAX_RANGES);
+        let mut streams = app
+            .activity
+            .streams
+            .iter()
+            .filter_map(|name| model.stream(name));
         let mut metrics = Self {
             name: app.name.to_owned(),
-            lost: losses.of(app.name).count() as u64,
-            is_complete: !(losses.unread.iter()).any(|one| app.activity.streams.contains(*one)),
-            lost_ranges: lost_ranges(app, losses),
+            lost,
+            is_complete: !streams.any(|one| one.stream.is_unread()),
+            lost_ranges,
             was_disrupted: app.disrupted_us.is_some(),
             ..Self::default()
         };
@@ -167,22 +164,40 @@ fn resumption(app: &AppCheck<'_>, operations: &[(u64, u64)]) -> (Option<f64>, Op
     (again.map(seconds), longest.map(seconds))
 }
 
-fn lost_ranges(app: &AppCheck<'_>, losses: &Losses<'_>) -> Vec<LostRange> {
-    let lost: Vec<_> = losses.of(app.name).collect();
-    let ranges = lost.chunk_by(|one, next| {
-        (one.stream, one.is_allowed, one.position + 1)
-            == (next.stream, next.is_allowed, next.position)
-    });
-    let ranges = ranges.take(MAX_RANGES).map(|range| {
-        let sequences = || range.iter().map(|lost| lost.message.ack.sequence);
-        LostRange {
-            stream: range[0].stream.to_owned(),
-            messages: range.len() as u64,
-            first_sequence: sequences().min().unwrap_or_default(),
-            last_sequence: sequences().max().unwrap_or_default(),
-            first_subject: range[0].message.publish.subject.clone(),
-            is_allowed: range[0].is_allowed,
+fn lost_ranges(app: &str, model: &Model<'_>) -> Vec<LostRange> {
+    let mut ranges: Vec<LostRange> = Vec::new();
+    for check in model.streams() {
+        let mut lost = check
+            .absences()
+            .filter(|(.., reason)| reason.is_loss())
+            .peekable();
+        // Why the previous message of the application is lost.
+        let mut previous = None;
+        for (order, message) in check.stream.acknowledged.iter().enumerate() {
+            let reason = lost
+                .next_if(|(own, ..)| *own == order)
+                .map(|(.., reason)| reason);
+            if message.app().is_none_or(|(own, _)| own != app) {
+                continue;
+            }
+            let continues = std::mem::replace(&mut previous, reason) == reason;
+            match (reason, ranges.last_mut().filter(|_| continues)) {
+                (None, _) => {}
+                (Some(_), Some(range)) => {
+                    range.messages += 1;
+                    range.first_sequence = range.first_sequence.min(message.sequence);
+                    range.last_sequence = range.last_sequence.max(message.sequence);
+                }
+                (Some(reason), None) => ranges.push(LostRange {
+                    stream: check.stream.name.to_owned(),
+                    messages: 1,
+                    first_sequence: message.sequence,
+                    last_sequence: message.sequence,
+                    first_subject: message.subject.to_owned(),
+                    is_allowed: reason == Reason::ExpectedLoss,
+                }),
+            }
         }
-    });
-    ranges.collect()
+    }
+    ranges
 }

@@ -12,20 +12,20 @@ use crate::history::{AppEvent, AppPublish, Backlog, Event, OutsideOperation, Pub
 use crate::model::matches as matches_subject;
 use lifeboat_archive::model::count;
 
-pub(super) struct AppCheck<'a> {
-    pub(super) name: &'a str,
+pub(crate) struct AppCheck<'a> {
+    pub(crate) name: &'a str,
     index: &'a HistoryIndex<'a>,
-    pub(super) events: &'a [(u64, &'a AppEvent)],
+    pub(crate) events: &'a [(u64, &'a AppEvent)],
     /// Until the drill stopped it at the end.
-    pub(super) activity: Activity,
+    pub(crate) activity: Activity,
     /// When the drill stopped it at the end.
-    pub(super) end_us: u64,
+    pub(crate) end_us: u64,
     /// The end of the last fault, restore, failover or restart.
-    pub(super) disrupted_us: Option<u64>,
+    pub(crate) disrupted_us: Option<u64>,
 }
 
 impl<'a> AppCheck<'a> {
-    pub(super) fn all(index: &'a HistoryIndex<'a>) -> impl Iterator<Item = Self> {
+    pub(crate) fn all(index: &'a HistoryIndex<'a>) -> impl Iterator<Item = Self> {
         let apps = index.apps.events.iter();
         apps.map(move |(name, events)| {
             let (mut activity, mut end_us) = (Activity::default(), 0);
@@ -50,7 +50,7 @@ impl<'a> AppCheck<'a> {
         })
     }
 
-    pub(super) fn check(&self, report: &mut CheckReport) {
+    pub(crate) fn check(&self, report: &mut CheckReport) {
         let (name, activity) = (self.name, &self.activity);
         let (mut exits, mut gaps) = (Vec::new(), BTreeSet::new());
         for (_, event) in self.events {
@@ -163,16 +163,12 @@ impl<'a> AppCheck<'a> {
     }
 
     /// Its publishes to streams. Requests to other clients look the same if they get no response.
-    pub(super) fn publishes(&self) -> impl Iterator<Item = &'a AppPublish> {
+    pub(crate) fn publishes(&self) -> impl Iterator<Item = &'a AppPublish> {
         let declared = self.index.streams.values();
         let declared = declared.filter_map(|one| Some(&one.account.intended?.config));
-        let configs = declared.chain(
-            self.index
-                .apps
-                .streams
-                .values()
-                .filter_map(|one| one.config),
-        );
+        let of_apps =
+            (self.index.streams.values()).filter_map(|one| one.app_config.or(one.requested_config));
+        let configs = declared.chain(of_apps);
         let filters = configs.filter_map(|config| config.get("subjects")?.as_array());
         let filters: Vec<_> = filters.flatten().filter_map(Value::as_str).collect();
         self.events.iter().filter_map(move |(_, event)| {
@@ -186,11 +182,12 @@ impl<'a> AppCheck<'a> {
     }
 }
 
+/// When the last fault, restore or failover ended.
 #[expect(
     clippy::wildcard_enum_match_arm,
     reason = "most events disrupt nothing"
 )]
-fn last_disruption(index: &HistoryIndex<'_>) -> Option<u64> {
+pub(crate) fn last_disruption(index: &HistoryIndex<'_>) -> Option<u64> {
     let times = index.events.iter().filter_map(|timed| match &timed.event {
         Event::FaultInjected { .. }
         | Event::RestoreFinished { .. }

@@ -18,8 +18,12 @@ impl Run {
         run.app(json!({ "connected": { "node": "n1" } }))
     }
 
+    fn now(&self) -> u64 {
+        self.0.last().map_or(0, |last| last.at_us + 10)
+    }
+
     fn event(mut self, mut event: Value) -> Self {
-        event["at_us"] = json!(self.0.len() * 10);
+        event["at_us"] = json!(self.now());
         self.0.push(serde_json::from_value(event).unwrap());
         self
     }
@@ -32,7 +36,7 @@ impl Run {
 
     fn publish_with(self, sequence: u64, payload: &str, more: &Value) -> Self {
         let mut publish = json!({
-            "sent_at_us": self.0.len() * 10 - 5,
+            "sent_at_us": self.now() - 5,
             "subject": "s",
             "payload": Digest::of(payload.as_bytes()),
             "outcome": { "acknowledged": { "sequence": sequence, "stream": "S" } },
@@ -234,4 +238,151 @@ fn deliveries_do_not_count_once_acknowledgements_have_stopped() {
     let end = |run: Run| run.backlog("c", &json!({ "messages": 1 })).findings();
     assert_eq!(end(run()), "app-stalled");
     assert_eq!(end(run().ack("c", 2, false)), "");
+}
+
+impl Run {
+    fn wait(mut self, seconds: u64) -> Self {
+        let at_us = self.0.last().unwrap().at_us + seconds * 1_000_000;
+        self = self.event(json!({ "event": "remark", "text": "" }));
+        self.0.last_mut().unwrap().at_us = at_us;
+        self
+    }
+
+    /// Another program has backed up or restored the stream just now.
+    fn outside(self, operation: &str) -> Self {
+        let now = self.now();
+        let times = json!({ "backup": "b", "began_us": now, "ended_us": now });
+        self.event(json!({ "event": "outside", "stream": "S", "operation": { operation: times } }))
+            .wait(0)
+    }
+
+    fn find_with(self, name: &str, config: &Value) -> Self {
+        let rules = crate::history::ConsumerRules::from_config(config.as_object().unwrap());
+        self.app(json!({ "consumer-found": [consumer(name), rules] }))
+    }
+
+    /// The kinds of findings about messages and consumers.
+    fn violations(self, config: &Value, stored: &[(u64, &str)]) -> String {
+        let kinds = self.check(LossScope::AfterBackup, config, stored).1;
+        let kinds = kinds.split(' ').filter(|kind| *kind != "not-checked");
+        kinds.collect::<Vec<_>>().join(" ")
+    }
+}
+
+#[test]
+fn only_a_successor_of_the_same_life_replaces_a_value() {
+    let run = || {
+        let run = Run::start()
+            .publish(1, "a")
+            .publish(2, "b")
+            .outside("backup");
+        run.publish(3, "c").outside("restore")
+    };
+    let history = |values: u64| json!({ "max_msgs_per_subject": values });
+    assert_eq!(run().violations(&history(1), &[(2, "b")]), "");
+    assert_eq!(run().violations(&history(1), &[(3, "c")]), "");
+    assert_eq!(run().violations(&history(1), &[]), "app-lost");
+    // The backup saw how `c` evicted `a`, but not `c` itself.
+    assert_eq!(run().violations(&history(2), &[(2, "b")]), "");
+    assert_eq!(
+        run().publish(3, "d").violations(&history(1), &[(3, "d")]),
+        ""
+    );
+    // The bucket came back empty, and has passed its old sequences since.
+    let again = || {
+        run()
+            .publish(1, "d")
+            .publish(2, "e")
+            .publish(3, "f")
+            .publish(4, "g")
+    };
+    assert_eq!(again().violations(&history(1), &[(4, "g")]), "app-lost");
+    assert_eq!(
+        again().violations(&json!({ "max_msgs": 1 }), &[(4, "g")]),
+        "app-lost"
+    );
+}
+
+#[test]
+fn a_restore_explains_only_the_repeats_after_its_backup() {
+    let run = || {
+        let run = Run::start()
+            .find("c", false)
+            .publish(1, "x")
+            .deliver("c", 1, "x")
+            .ack("c", 1, true);
+        let run = run
+            .wait(5)
+            .publish(2, "y")
+            .outside("backup")
+            .deliver("c", 2, "y")
+            .ack("c", 2, true);
+        run.wait(5).outside("restore")
+    };
+    let end = |run: Run| run.violations(&Value::Null, &[(1, "x"), (2, "y")]);
+    assert_eq!(end(run().deliver("c", 2, "y")), "");
+    assert_eq!(end(run().deliver("c", 1, "x")), "redelivered");
+    let own_choice = run().app(json!({ "consumer-deleted": consumer("c") }));
+    assert_eq!(end(own_choice.deliver("c", 1, "x")), "");
+}
+
+#[test]
+fn an_ordered_consumer_must_not_skip_reused_sequences() {
+    let run = |start: u64| {
+        let run = Run::start()
+            .find_with("c", &json!({}))
+            .publish(1, "x")
+            .deliver("c", 1, "x")
+            .outside("backup");
+        let run = run
+            .publish(2, "y")
+            .deliver("c", 2, "y")
+            .outside("restore")
+            .publish(2, "z")
+            .publish(3, "w");
+        run.find_with(
+            "d",
+            &json!({ "deliver_policy": "by_start_sequence", "opt_start_seq": start }),
+        )
+    };
+    let end = |run: Run| {
+        run.deliver("d", 3, "w")
+            .violations(&Value::Null, &[(1, "x"), (2, "z"), (3, "w")])
+    };
+    assert_eq!(end(run(2).deliver("d", 2, "z")), "");
+    assert_eq!(end(run(3)), "undelivered");
+}
+
+#[test]
+fn headers_and_created_streams_of_applications_are_compared() {
+    let run = |headers: &[u8]| {
+        let headers = [Digest::of(headers); 2];
+        Run::start().publish_with(1, "x", &json!({ "headers": headers }))
+    };
+    let end = |run: Run| run.violations(&Value::Null, &[(1, "x")]);
+    assert_eq!(end(run(b"x")), "");
+    assert_eq!(end(run(b"other")), "altered");
+    let stream = |replicas: u64| json!({ "stream": "S", "config": { "num_replicas": replicas } });
+    let found = |replicas| {
+        (run(b"x").app(json!({ "stream-configured": stream(3) })))
+            .app(json!({ "stream-found": stream(replicas) }))
+    };
+    assert_eq!(end(found(3)), "");
+    assert_eq!(end(found(1)), "misconfigured");
+}
+
+#[test]
+fn a_gap_is_inconclusive_only_if_the_scenario_forbids_it() {
+    let run = |fact: Value| {
+        let run = Run::start().publish(1, "x").awaited().publish(2, "y");
+        let run = run
+            .event(json!({ "event": "account", "fact": { "undeclared": { "streams": ["T"] } } }));
+        let mut event = json!({ "event": "account" });
+        event["fact"] = fact;
+        run.event(event).findings()
+    };
+    let except = |streams: &[&str]| json!({ "must-check": { "except": streams } });
+    assert_eq!(run(json!("repeats-allowed")), "undeclared");
+    assert_eq!(run(except(&["T"])), "undeclared");
+    assert_eq!(run(except(&[])), "not-checked undeclared");
 }

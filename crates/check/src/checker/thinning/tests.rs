@@ -91,7 +91,15 @@ fn a_thinned_history_passes_only_if_the_whole_one_does_with_the_same_metrics() {
     let (rules, recorded) = recording();
     let mut survey = Survey::new(&rules).unwrap();
     recorded.iter().for_each(|event| survey.add(event));
-    assert!(survey.finish().unwrap().thinned().sum::<u64>() > 20);
+    assert!(
+        survey
+            .finish()
+            .unwrap()
+            .thinned()
+            .map(|(_, number)| number)
+            .sum::<u64>()
+            > 20
+    );
     let (mut confirmed, mut failed) = (0, 0);
     for seed in 0..1000 {
         let (mut events, mut random) = (recorded.clone(), Rng::with_seed(seed));

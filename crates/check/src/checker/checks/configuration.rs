@@ -1,0 +1,108 @@
+//! Compares the configurations of streams and consumers with the intended ones, by the rules of `config apply`.
+
+use std::time::Duration;
+
+use serde_json::{Map, Value};
+
+use crate::history::IntendedStream;
+use lifeboat_archive::model::{Change, consumer_differences, stream_differences};
+
+type Config = Map<String, Value>;
+
+/// Where a consumer or a source starts. A recovery has to change that; the messages that arrive show whether it is correct.
+const START: [&str; 3] = ["deliver_policy", "opt_start_seq", "opt_start_time"];
+/// The check of the replicas counts them, which shows more than their configured number.
+const REPLICAS: &str = "num_replicas";
+/// The fields in nanoseconds.
+const DURATIONS: [&str; 5] = [
+    "ack_wait",
+    "duplicate_window",
+    "inactive_threshold",
+    "max_age",
+    "subject_delete_marker_ttl",
+];
+
+/// Describes the fields in which a stream differs from the intended one.
+pub fn stream_changes(intended: &IntendedStream, found: &Config) -> Vec<String> {
+    let found = comparable(found.clone());
+    let differences = |config: Config| stream_differences(&comparable(config), &found);
+    let is_alternative = |change: &Change| {
+        let mut alternatives = intended.alternatives.iter();
+        alternatives.any(|(field, value)| {
+            let mut config = intended.config.clone();
+            config.insert(field.clone(), value.clone());
+            *field == change.field && differences(config).iter().all(|one| one.field != *field)
+        })
+    };
+    let changes = differences(intended.config.clone());
+    let changes = changes.iter().filter(|change| !is_alternative(change));
+    changes.map(describe).collect()
+}
+
+/// Describes the fields in which a stream differs from the one that an application created.
+pub(super) fn app_stream_changes(requested: &Config, found: &Config) -> Vec<String> {
+    let [requested, found] = [requested, found].map(|config| {
+        let mut own = comparable(config.clone());
+        own.extend(
+            config
+                .get(REPLICAS)
+                .map(|count| (REPLICAS.to_owned(), count.clone())),
+        );
+        own
+    });
+    stream_differences(&requested, &found)
+        .iter()
+        .map(describe)
+        .collect()
+}
+
+/// Describes the fields in which a consumer differs from the intended one. `stream` is the configuration of its stream.
+pub(crate) fn consumer_changes(intended: &Config, found: &Config, stream: &Config) -> Vec<String> {
+    let changes = consumer_differences(&comparable(intended.clone()), &comparable(found.clone()));
+    let mut changes: Vec<_> = changes.iter().map(describe).collect();
+    // Without a number of its own, a consumer has the replicas of its stream. It never has more.
+    let own = |config: &Config| config.get(REPLICAS)?.as_u64().filter(|count| *count > 0);
+    let most = own(stream).unwrap_or(1);
+    let [intended, found] = [intended, found].map(|one| own(one).unwrap_or(most).min(most));
+    if found < intended {
+        changes.push(format!("{REPLICAS} is {found}, expected {intended}"));
+    }
+    changes
+}
+
+/// Removes what other checks cover, and the order of subjects and sources.
+fn comparable(mut config: Config) -> Config {
+    config.retain(|field, _| field != REPLICAS && !START.contains(&field.as_str()));
+    for field in ["mirror", "sources", "subjects"] {
+        match config.get_mut(field) {
+            Some(Value::Array(items)) => {
+                items.iter_mut().for_each(remove_start);
+                items.sort_by_key(|item| item.get("name").unwrap_or(item).to_string());
+            }
+            Some(upstream) => remove_start(upstream),
+            None => {}
+        }
+    }
+    config
+}
+
+fn remove_start(upstream: &mut Value) {
+    if let Value::Object(fields) = upstream {
+        fields.retain(|field, _| !START.contains(&field.as_str()));
+    }
+}
+
+fn describe(change: &Change) -> String {
+    let text = |value: &Value| {
+        let nanoseconds = value
+            .as_u64()
+            .filter(|_| DURATIONS.contains(&change.field.as_str()));
+        match nanoseconds.map(Duration::from_nanos) {
+            Some(duration) => humantime::format_duration(duration).to_string(),
+            None if value.is_null() => String::from("the default"),
+            None => value.to_string(),
+        }
+    };
+    let (found, intended) = (text(&change.old), text(&change.new));
+    format!("{} is {found}, expected {intended}", change.field)
+}

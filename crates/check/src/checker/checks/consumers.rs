@@ -1,0 +1,384 @@
+//! Checks the consumers, whichever client reads them: each delivers every stored message that its settings select, and none
+//! again that was acknowledged. Those of the workload end at the last sequence of the stream.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
+
+use super::replicas::name_of;
+use crate::checker::finding::{CheckReport, FindingKind};
+use crate::checker::index::{Client, EventNumber, Key, LAG_US};
+use crate::checker::state::{Certainty, Consumer, Delivery, StreamCheck};
+use crate::history::{Lookup, LossScope};
+use lifeboat_archive::model::{Fingerprint, count};
+
+/// How long a former leader can still deliver messages after a fault, and forget them then.
+const UNSETTLED_US: u64 = 10_000_000;
+
+impl<'a> StreamCheck<'a> {
+    pub(crate) fn check_consumer(&self, consumer: &Consumer<'a>, report: &mut CheckReport) {
+        self.check_repeats(consumer, report);
+        self.check_initial_position(consumer, report);
+        let account = &self.stream.account;
+        if account.is_consumer_deleted(consumer.name) || account.is_consumer_missing(consumer.name)
+        {
+            return;
+        }
+        self.check_undelivered(consumer, report);
+        if consumer.is_of_workload {
+            self.check_position(consumer.name, report);
+        }
+    }
+
+    fn label(&self, consumer: &Consumer<'_>) -> String {
+        format!("consumer {} of {}", consumer.name, self.stream.name)
+    }
+
+    fn report_repeats(&self, text: String, report: &mut CheckReport) {
+        match self.index.allows_repeats {
+            true => report.mention(FindingKind::Redelivered, text),
+            false => report.fail(FindingKind::Redelivered, text),
+        }
+    }
+
+    /// Checks that no message was delivered again after the consumer had its acknowledgement. A restore, a disk rollback or a
+    /// power failure can undo acknowledgements, and the repeats that follow are correct.
+    fn check_repeats(&self, consumer: &Consumer<'a>, report: &mut CheckReport) {
+        let mut repeats = Vec::new();
+        for delivery in consumer
+            .deliveries
+            .iter()
+            .filter(|_| !consumer.is_ephemeral())
+        {
+            let mut acks = consumer.acks.get(&delivery.key).into_iter().flatten();
+            let ack = acks.rfind(|(event, how)| {
+                *event < delivery.event && self.has_arrived(*event, *how, delivery)
+            });
+            let Some(&(acked, _)) = ack else {
+                continue;
+            };
+            report.metrics.redelivered += 1;
+            let is_undone_by_restore = consumer.restores.iter().any(|restore| {
+                acked < restore.end
+                    && restore.start < delivery.event
+                    && restore.position.must_deliver(delivery.sequence)
+            });
+            let is_requested =
+                (consumer.deleted.iter()).any(|event| (acked..delivery.event).contains(event));
+            if !is_undone_by_restore
+                && !is_requested
+                && !self.state.lives.is_rolled_back(acked, delivery.event)
+            {
+                repeats.push(delivery);
+            }
+        }
+        if let Some(first) = repeats.first() {
+            let text = format!(
+                "{}: it received {} again that it had acknowledged ({} at sequence {})",
+                self.label(consumer),
+                count(repeats.len() as u64, "message"),
+                first.name,
+                first.sequence
+            );
+            self.report_repeats(text, report);
+        }
+    }
+
+    /// Whether the server had an acknowledgement before a later delivery. Without a confirmation, the attempts show that: after
+    /// a lost one they increase. Around a fault, a server can also forget the delivery.
+    fn has_arrived(&self, ack: EventNumber, certainty: Certainty, later: &Delivery<'_>) -> bool {
+        let Certainty::Sent(attempt) = certainty else {
+            return certainty == Certainty::Confirmed;
+        };
+        let [acked_us, later_us] = [ack, later.event].map(|event| self.index.events[event].at_us);
+        let unsettled = acked_us.saturating_sub(UNSETTLED_US)..acked_us.saturating_add(LAG_US);
+        later.attempt <= attempt
+            && later_us >= unsettled.end
+            && !(self.index.faults.iter()).any(|fault| unsettled.contains(&fault.start_us))
+    }
+
+    /// Checks that a consumer did not go back to a stored message that it had acknowledged before the initial backup.
+    fn check_initial_position(&self, consumer: &Consumer<'a>, report: &mut CheckReport) {
+        let stream = self.stream;
+        let Some(position) = stream.settings.initial_positions.get(consumer.name) else {
+            return;
+        };
+        let floor = position.ack_floor.stream;
+        let is_initial = |key| {
+            (stream.recorded(key)).is_some_and(|one| matches!(one.client, Client::Initial { .. }))
+        };
+        let has_repeated =
+            (consumer.deliveries.iter()).any(|one| one.sequence <= floor && is_initial(one.key));
+        let has_returned = matches!(stream.account.consumers.get(consumer.name),
+            Some(Lookup::Exists(state)) if state.delivered < floor && state.first_sequence <= floor);
+        if (has_repeated || has_returned) && self.rules.lost != LossScope::BeforeFault {
+            let text = format!(
+                "{}: it had acknowledged the backup's messages up to sequence {floor}, and starts before that again",
+                self.label(consumer)
+            );
+            self.report_repeats(text, report);
+        }
+    }
+
+    /// Returns the sequences that a consumer has passed. The workload reads to the end of the stream, and applications stop
+    /// anywhere.
+    fn passed(&self, consumer: &Consumer<'a>) -> Option<RangeInclusive<u64>> {
+        if consumer.is_of_workload {
+            // Later messages were stored after the consumer had ended.
+            let end = self.stream.positions.get(consumer.name);
+            return Some(0..=end.map_or(u64::MAX, |end| end.last_sequence));
+        }
+        let is_recorded = !self.index.apps.has_gaps;
+        let first = consumer
+            .deliveries
+            .first()
+            .filter(|_| is_recorded)?
+            .sequence;
+        let start = match consumer.rules().and_then(|rules| rules.starts_after) {
+            _ if consumer.declared.is_some() => 0,
+            Some(after) if !consumer.is_ephemeral() => after.saturating_add(1),
+            Some(_) | None => first,
+        };
+        let stored =
+            (consumer.deliveries.iter()).filter(|one| self.state.stored.contains(&one.key));
+        let newest = stored.map(|one| one.sequence).max().unwrap_or(0);
+        // A delivery that did not arrive stays above the ack floor until it is repeated.
+        let end = match consumer.floor {
+            Some(floor) if consumer.attempts().is_none() => floor,
+            floor => newest.max(floor.unwrap_or(0)),
+        };
+        // An application that deletes its consumer chooses where the next one starts.
+        let start = match consumer.deleted.last() {
+            Some(deleted) => {
+                (consumer.deliveries.iter())
+                    .find(|one| one.event > *deleted)?
+                    .sequence
+            }
+            None => start,
+        };
+        (start <= end).then_some(start..=end)
+    }
+
+    /// Checks that the consumer delivered the stored messages that it has passed. After a restore, it must also deliver those
+    /// again that were not acknowledged in the backup.
+    fn check_undelivered(&self, consumer: &Consumer<'a>, report: &mut CheckReport) {
+        let Some(passed) = self.passed(consumer) else {
+            return;
+        };
+        let restore = consumer
+            .restores
+            .last()
+            .filter(|_| !consumer.is_ephemeral());
+        let is_selective =
+            consumer.declared.is_none() && consumer.rules().is_some_and(|own| own.is_selective);
+        let is_due = |message: &&'a Fingerprint| {
+            let is_newer = || (self.sent_event(message)).is_some_and(|sent| sent > consumer.since);
+            self.stream.settings.is_due(consumer.name, message)
+                && consumer.matches(&message.subject)
+                && (!is_selective || is_newer())
+        };
+        let is_undelivered = |message: &&'a Fingerprint| {
+            let key = self.delivered_key(consumer, message);
+            consumer.received.get(&key).is_none_or(|last| {
+                restore.is_some_and(|restore| {
+                    restore.position.must_deliver(message.sequence)
+                        && last.event < restore.start
+                        && !(restore.is_lower_bound && consumer.is_done_with(key))
+                })
+            })
+        };
+        let stored = self
+            .state
+            .by_sequence
+            .range(passed)
+            .map(|(_, message)| *message);
+        let undelivered: Vec<_> = stored.filter(is_undelivered).filter(is_due).collect();
+        let Some(first) = undelivered.first() else {
+            let starts_later = consumer
+                .declared
+                .is_some_and(|one| one.rules.deliver_policy() != "all");
+            if consumer.deliveries.is_empty() && starts_later {
+                let text = format!("{}: no message came after its start", self.label(consumer));
+                report.mention(FindingKind::OutOfScope, text);
+            }
+            return;
+        };
+        let messages = count(undelivered.len() as u64, "stored message");
+        let what = match consumer.is_of_workload {
+            true => format!("it never received {messages} ({}", name_of(first)),
+            false => format!(
+                "it has passed {messages} that no application received ({}",
+                first.subject
+            ),
+        };
+        let text = format!(
+            "{}: {what} at sequence {})",
+            self.label(consumer),
+            first.sequence
+        );
+        match self.missed_because(consumer, &undelivered) {
+            Some(setting) => {
+                let text = format!("{text}; the deliveries did not arrive, and {setting}");
+                report.mention(FindingKind::MissedDelivery, text);
+            }
+            None => report.fail(FindingKind::Undelivered, text),
+        }
+    }
+
+    /// Returns the key of a stored message. If replicas differ in one of another client, that of the delivered version.
+    fn delivered_key(&self, consumer: &Consumer<'a>, message: &'a Fingerprint) -> Key<'a> {
+        let own = self.key_of(message);
+        let versions = self.replicas.values().filter_map(|replica| {
+            let found =
+                (replica.messages).binary_search_by_key(&message.sequence, |one| one.sequence);
+            Some(self.key_of(replica.messages[found.ok()?]))
+        });
+        let mut versions = versions.take_while(|_| matches!(own, Key::Foreign(..)));
+        (versions.find(|key| consumer.received.contains_key(key))).unwrap_or(own)
+    }
+
+    /// When a recorded client sent a stored message.
+    fn sent_event(&self, message: &'a Fingerprint) -> Option<EventNumber> {
+        let of_workload = self
+            .stream
+            .sent
+            .get(message.id.as_str())
+            .map(|sent| sent.event);
+        of_workload.or_else(|| Some(self.stream.recorded(self.key_of(message))?.sent_event))
+    }
+
+    /// Returns why deliveries that did not arrive were not repeated, if enough of them explain these messages.
+    fn missed_because(&self, consumer: &Consumer<'_>, messages: &[&Fingerprint]) -> Option<String> {
+        let missing = messages.len() as u64;
+        if let Some((attempts, rules)) = consumer.attempts().zip(consumer.rules())
+            && missing.saturating_mul(attempts) <= consumer.missed
+        {
+            return Some(match rules.acks_each {
+                true => format!("they are not delivered again, because max_deliver is {attempts}"),
+                false => format!(
+                    "they are not delivered again, because ack_policy is {}",
+                    rules.ack_policy
+                ),
+            });
+        }
+        let are_pending = match self.stream.positions.get(consumer.name) {
+            Some(end) => {
+                consumer
+                    .declared
+                    .is_some_and(|own| own.rules.redelivers_late())
+                    && messages
+                        .iter()
+                        .all(|one| one.sequence > end.position.ack_floor.stream)
+            }
+            None => {
+                !consumer.is_of_workload
+                    && consumer.floor.is_none()
+                    && consumer.attempts() != Some(1)
+            }
+        };
+        (are_pending && missing <= consumer.missed)
+            .then(|| String::from("the drill did not wait until ack_wait had passed"))
+    }
+
+    /// Checks the final position. At the end of a drill, consumers have acknowledged all messages, so no stored message
+    /// must be above the ack floor. The floor can stay below the last sequence of the stream if messages expired.
+    fn check_position(&self, consumer: &str, report: &mut CheckReport) {
+        let stream = self.stream;
+        let name = stream.name;
+        let Some(end) = stream.positions.get(consumer) else {
+            report.not_checked(format!(
+                "consumer {consumer} of {name}: its final position is unknown"
+            ));
+            return;
+        };
+        let last_sequences: BTreeSet<u64> = stream
+            .replicas
+            .values()
+            .filter_map(|replica| replica.messages.last())
+            .map(|message| message.sequence)
+            .collect();
+        // If the last messages can have been deleted, only the leader knows the last sequence.
+        let has_deletions =
+            self.stream_rules.retention.removes_messages() || stream.has_deletions();
+        let reported = stream.bounds.filter(|_| has_deletions);
+        let reported = reported.map(|(_, last)| last);
+        let last_stored = last_sequences.last().copied();
+        let last = last_stored.max(reported);
+        let Some(last) = last.filter(|last| *last > 0) else {
+            if self.needs_messages() {
+                report.not_checked(format!(
+                    "consumer {consumer} of {name}: its position was not checked, because no replica stores a message"
+                ));
+            }
+            return;
+        };
+        let (delivered, ack_floor) = (end.position.delivered.stream, end.position.ack_floor.stream);
+        let rules = stream.settings.consumers.get(consumer).map(|one| one.rules);
+        let is_incomplete = match rules {
+            None => last_stored.is_some_and(|last| last.min(end.last_sequence) > ack_floor),
+            Some(rules) => {
+                // Its ack floor stays below a message that it does not deliver again in time.
+                let can_miss = rules.gives_up_after().is_some() || rules.redelivers_late();
+                let reached = if can_miss { delivered } else { ack_floor };
+                let mut stored = stream.replicas.values().flat_map(|one| &one.messages);
+                stored.any(|one| {
+                    reached < one.sequence
+                        && one.sequence <= end.last_sequence
+                        && stream.settings.is_due(consumer, one)
+                })
+            }
+        };
+        let position = delivered.max(ack_floor);
+        if position > last.max(rules.map_or(0, |rules| rules.skipped_sequences())) {
+            let text = format!(
+                "consumer {consumer} of {name}: its position is {position}, but the last sequence of the stream is \
+                 {last}"
+            );
+            report.fail(FindingKind::Position, text);
+        } else if end.undelivered > 0 || is_incomplete {
+            let text = format!(
+                "consumer {consumer} of {name}: it ended with {} and its ack floor at {ack_floor}, expected {last}",
+                count(end.undelivered, "undelivered message")
+            );
+            report.fail(FindingKind::Position, text);
+        }
+    }
+
+    /// Checks the idle consumers whose backlog is only a part of the stream.
+    pub(crate) fn check_partial_backlogs(&self, report: &mut CheckReport) {
+        let (stream, settings) = (self.stream, &self.stream.settings);
+        let intended = stream
+            .account
+            .intended
+            .iter()
+            .flat_map(|one| &one.consumers);
+        for name in intended
+            .filter(|one| one.is_idle)
+            .map(|one| one.name.as_str())
+        {
+            let is_partial = settings.initial_positions.contains_key(name)
+                || (settings.consumers.get(name)).is_some_and(|one| !one.rules.delivers_all());
+            let (true, Some(Lookup::Exists(state))) =
+                (is_partial, stream.account.consumers.get(name))
+            else {
+                continue;
+            };
+            let stored = self.replicas.values().flat_map(|replica| &replica.messages);
+            let due = stored
+                .filter(|one| one.sequence <= state.last_sequence && settings.is_due(name, one));
+            let due: BTreeMap<_, _> = due.map(|one| (one.sequence, name_of(one))).collect();
+            if let Some((first, id)) = due.first_key_value()
+                && *first <= state.delivered
+                && state.backlog < due.len() as u64
+            {
+                let text = format!(
+                    "consumer {name} of {}: it has no client, but its backlog is {} of its {} (it has passed {id} at \
+                     sequence {first})",
+                    stream.name,
+                    state.backlog,
+                    count(due.len() as u64, "message")
+                );
+                report.fail(FindingKind::Position, text);
+            }
+        }
+    }
+}

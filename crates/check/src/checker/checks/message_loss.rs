@@ -1,0 +1,216 @@
+//! Checks that every acknowledged message of any client is stored on all replicas, unless the model has a reason for its
+//! absence.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::checker::finding::{CheckReport, FindingKind};
+use crate::checker::index::{AckedMessage, Client, Key, StreamIndex};
+use crate::checker::state::{ExpectedState, Reason, StreamCheck};
+use lifeboat_archive::model::count;
+
+impl<'a> StreamCheck<'a> {
+    pub(crate) fn check_message_loss(&self, report: &mut CheckReport) {
+        let (mut of_workload, mut initial, mut of_apps) =
+            (Vec::new(), Vec::new(), BTreeMap::<_, Vec<_>>::new());
+        for (_, message, reason) in self.absences() {
+            let metrics = &mut report.metrics;
+            *match reason {
+                Reason::Lost | Reason::ExpectedLoss => &mut metrics.lost,
+                Reason::Deleted => &mut metrics.removed,
+                Reason::Replaced | Reason::Evicted | Reason::Expired | Reason::Consumed => {
+                    &mut metrics.evicted
+                }
+            } += 1;
+            match message.client {
+                _ if reason != Reason::Lost => {}
+                Client::Workload => of_workload.push(message),
+                Client::Initial { .. } => initial.push(message),
+                Client::App(app, _) => of_apps.entry(app).or_default().push(message),
+            }
+        }
+        let name = self.stream.name;
+        for (kind, lost) in group_by_loss_kind(self.stream, of_workload, |key| self.is_kept(key)) {
+            let text = format!(
+                "stream {name}: no replica stores {}",
+                describe("acknowledged message", &lost)
+            );
+            self.report_loss(kind, &text, &lost, report);
+        }
+        for (app, lost) in of_apps {
+            let text = format!(
+                "app {app}: stream {name} lacks {}",
+                describe("acknowledged message", &lost)
+            );
+            self.report_loss(FindingKind::AppLost, &text, &lost, report);
+        }
+        if !initial.is_empty() {
+            let (number, range) = (count(initial.len() as u64, "message"), range_of(&initial));
+            let text = format!(
+                "stream {name}: no replica stores {number} of the backup with which it started{range}"
+            );
+            report.fail(FindingKind::LostPrefix, text);
+        }
+        self.check_present(report);
+    }
+
+    fn report_loss(
+        &self,
+        kind: FindingKind,
+        text: &str,
+        lost: &[&AckedMessage<'_>],
+        report: &mut CheckReport,
+    ) {
+        let (stream, mut text) = (self.stream, text.to_owned());
+        if let Some((backup, saved)) = stream.outside_backup().zip(stream.restored_backup())
+            && lost.iter().all(|one| one.acked_event < saved.event)
+        {
+            text = format!("{text}, from before {backup} began");
+        }
+        let storage = (stream.account.intended).and_then(|stream| stream.config.get("storage"));
+        if self.stream_rules.replicas == 1 && storage.is_some_and(|kind| kind == "memory") {
+            text.push_str("; its only replica is in memory, which a restart clears");
+        }
+        if matches!(kind, FindingKind::LostSuffix | FindingKind::AppLost)
+            && self.has_unread_majority(report)
+        {
+            report.metrics.lost -= lost.len() as u64;
+            report.not_checked(format!(
+                "{text}, but a majority of its replicas was not read"
+            ));
+        } else {
+            report.fail(kind, text);
+        }
+    }
+
+    /// Whether the drill ended early, while the replicas that it could not read were enough to acknowledge a message.
+    fn has_unread_majority(&self, report: &CheckReport) -> bool {
+        let replicas = self.stream.replicas.values();
+        let read = replicas.filter(|replica| replica.is_complete || replica.reported.is_some());
+        let expected = self.stream_rules.replicas;
+        !self.stream.is_missing
+            && expected.saturating_sub(read.count()) > expected / 2
+            && (report.findings.iter()).any(|finding| finding.kind == FindingKind::NotRun)
+    }
+
+    /// Checks messages that at least one replica stores: the others store them too, unless they should be missing.
+    fn check_present(&self, report: &mut CheckReport) {
+        let (name, acknowledged) = (self.stream.name, self.stream.acknowledged.iter());
+        let present = acknowledged.filter(|message| self.state.stored.contains(&message.key));
+        let (deleted, others): (Vec<_>, Vec<_>) = present
+            .map(|message| (message, self.expected_state(message)))
+            .partition(|(_, state)| *state == ExpectedState::Deleted);
+        // An equal message without a response can have got the same sequence.
+        let is_certain = |one: &AckedMessage<'_>| {
+            one.app().is_none_or(|(_, own)| {
+                !own.is_duplicate
+                    && !own.is_counter
+                    && !self.index.apps.unknown.contains_key(&own.payload)
+            })
+        };
+        let not_lost =
+            (others.iter()).filter(|(one, state)| *state == ExpectedState::Lost && is_certain(one));
+        let not_lost: Vec<_> = not_lost.map(|(message, _)| *message).collect();
+        if !not_lost.is_empty() {
+            report.metrics.unexpected += not_lost.len() as u64;
+            let text = format!(
+                "stream {name}: it still stores {} whose loss the scenario expects",
+                describe("message", &not_lost)
+            );
+            report.fail(FindingKind::Unexpected, text);
+        }
+        for (node, replica) in self.replicas {
+            let keys: BTreeSet<_> = replica
+                .messages
+                .iter()
+                .map(|one| self.key_of(one))
+                .collect();
+            let others = others.iter().map(|(message, _)| *message);
+            let missing: Vec<_> = others
+                .filter(|message| {
+                    !keys.contains(&message.key) && self.removal_of(message).is_none()
+                })
+                .collect();
+            if !missing.is_empty() {
+                let text = format!(
+                    "stream {name}: the replica on {node} lacks {} that other replicas store",
+                    describe("acknowledged message", &missing)
+                );
+                report.fail(FindingKind::ReplicaIncomplete, text);
+            }
+            let deleted = deleted.iter().map(|(message, _)| *message);
+            let not_deleted: Vec<_> = deleted
+                .filter(|message| keys.contains(&message.key))
+                .collect();
+            if !not_deleted.is_empty() {
+                report.metrics.unexpected += not_deleted.len() as u64;
+                let text = format!(
+                    "stream {name}: the replica on {node} still stores {}",
+                    describe("purged or deleted message", &not_deleted)
+                );
+                report.fail(FindingKind::Unexpected, text);
+            }
+        }
+    }
+}
+
+/// Returns a function that classifies lost messages by where they are missing: before all stored messages, after
+/// them, or in between. Each kind of loss has its typical causes.
+pub(crate) fn loss_kinds<'a>(
+    stream: &StreamIndex<'a>,
+    is_stored: impl Fn(Key<'a>) -> bool,
+) -> Box<dyn Fn(&AckedMessage<'_>) -> FindingKind> {
+    let acknowledged =
+        (stream.acknowledged.iter()).filter(|one| !matches!(one.client, Client::Initial { .. }));
+    let mut stored = acknowledged.filter(|message| is_stored(message.key));
+    let lowest = stored.clone().map(|message| message.sequence).min();
+    let highest = stored.clone().map(|message| message.sequence).max();
+    let first = stored.next().map(|message| message.acked_event);
+    let last = stored.next_back().map(|message| message.acked_event);
+    let last = last.or(first);
+    Box::new(move |message| match (first, last) {
+        (Some(first), _) if message.acked_event < first => FindingKind::LostPrefix,
+        // Acknowledgements of concurrent publishes arrive in any order.
+        (Some(first), _) if message.sent_event < first && Some(message.sequence) < lowest => {
+            FindingKind::LostPrefix
+        }
+        (_, Some(last)) if message.acked_event < last => FindingKind::LostMiddle,
+        (_, Some(last)) if message.sent_event < last && Some(message.sequence) < highest => {
+            FindingKind::LostMiddle
+        }
+        _ => FindingKind::LostSuffix,
+    })
+}
+
+/// Groups lost messages by where they are missing.
+pub(crate) fn group_by_loss_kind<'a>(
+    stream: &StreamIndex<'a>,
+    lost: Vec<&'a AckedMessage<'a>>,
+    is_stored: impl Fn(Key<'a>) -> bool,
+) -> BTreeMap<FindingKind, Vec<&'a AckedMessage<'a>>> {
+    if lost.is_empty() {
+        return BTreeMap::new();
+    }
+    let kind_of = loss_kinds(stream, is_stored);
+    let mut kinds: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for message in lost {
+        kinds.entry(kind_of(message)).or_default().push(message);
+    }
+    kinds
+}
+
+/// Describes messages by their number, and by the name and sequence of the first and the last one.
+pub(crate) fn describe(noun: &str, messages: &[&AckedMessage<'_>]) -> String {
+    count(messages.len() as u64, noun) + &range_of(messages)
+}
+
+fn range_of(messages: &[&AckedMessage<'_>]) -> String {
+    // Acknowledgements of concurrent publishes arrive in any order.
+    let sent = |message: &&&AckedMessage<'_>| message.sent_event;
+    let place =
+        |message: &AckedMessage<'_>| format!("{} at sequence {}", message.name(), message.sequence);
+    match (messages.iter().min_by_key(sent)).zip(messages.iter().max_by_key(sent)) {
+        None => String::new(),
+        Some((only, _)) if messages.len() == 1 => format!(" ({})", place(only)),
+        Some((first, last)) => format!(" ({} to {})", place(first), place(last)),
+    }
+}

@@ -1,0 +1,278 @@
+//! Checks mirrors and streams with sources: each must store the messages of its upstreams that its filters select and its
+//! limits keep, and no others. Messages that a mirror still stores after its upstream lost them are no violation, and are counted.
+
+use std::collections::BTreeMap;
+
+use super::message_loss::{describe, group_by_loss_kind};
+use super::replicas::{Violation, change_of, changed_headers};
+use crate::checker::finding::{CheckReport, FindingKind};
+use crate::checker::index::{AckedMessage, Client, EventNumber, Key, SentMessage};
+use crate::checker::state::{CopyLimits, StreamCheck};
+use crate::model::StreamSource;
+use lifeboat_archive::model::{Fingerprint, RetentionPolicy, count};
+
+impl<'a> StreamCheck<'a> {
+    pub(crate) fn check_mirror(&self, report: &mut CheckReport) {
+        let change_on_delivery =
+            |message: &Fingerprint| Some(self.difference_to_upstream(message)?.1);
+        self.check_deliveries(change_on_delivery, report);
+        if self.stream.is_unread() {
+            return;
+        }
+        let expected = self.upstream_positions();
+        let violations_of = |message: &'a Fingerprint| {
+            let key = self.key_of(message);
+            let difference = match key {
+                Key::Id(_) => (self.difference_to_upstream(message))
+                    .map(|(kind, text)| (kind, format!(": {text}"))),
+                // Servers add a header with the upstream to sourced messages.
+                Key::Recorded(_) | Key::Foreign(..) => {
+                    let mut origins = self
+                        .upstreams()
+                        .filter(|_| !self.is_sourced())
+                        .chain([*self]);
+                    let sent = origins.find_map(|origin| origin.stream.recorded(key));
+                    changed_headers(
+                        sent.filter(|sent| !self.has_copy_of(sent, message)),
+                        message,
+                    )
+                }
+            };
+            let position = expected.get(&key);
+            let other_position = position.and_then(|(sequence, time_ns)| {
+                if *sequence != message.sequence {
+                    let text = format!(", at {sequence} upstream");
+                    Some((FindingKind::Reordered, text))
+                } else if *time_ns != message.time_ns {
+                    let text = String::from(": different timestamp than upstream");
+                    Some((FindingKind::Altered, text))
+                } else {
+                    None
+                }
+            });
+            [difference, other_position]
+        };
+        self.check_content(violations_of, report);
+        self.compare_with_upstreams(report);
+        self.check_delivered_are_stored(report);
+        self.check_purged(report);
+    }
+
+    /// Checks that purged messages were not copied again.
+    fn check_purged(&self, report: &mut CheckReport) {
+        let stream = self.stream;
+        let is_confirmed = |event| {
+            stream.purges.iter().any(|(purge, _)| *purge > event)
+                && stream.uncertain_deletions.is_empty()
+        };
+        let is_final = |event| {
+            is_confirmed(event)
+                && stream.delete_events.last() < Some(&event)
+                && !self.can_undo(event)
+        };
+        let purged = stream.clients.purged.iter();
+        let returned: Vec<_> = purged
+            .filter(|(id, event)| self.state.stored.contains(&Key::Id(id)) && is_final(**event))
+            .collect();
+        if let Some((id, _)) = returned.first() {
+            report.metrics.unexpected += returned.len() as u64;
+            let messages = count(returned.len() as u64, "message");
+            let text = format!(
+                "stream {}: it stores {messages} that a step purged ({id})",
+                stream.name
+            );
+            report.fail(FindingKind::Unexpected, text);
+        }
+    }
+
+    /// Returns how a message violates the expectations: it was not published to an upstream, or it was altered.
+    fn difference_to_upstream(&self, message: &Fingerprint) -> Option<Violation> {
+        let id = message.id.as_str();
+        let mut sent = self
+            .upstreams()
+            .filter_map(|upstream| Some((upstream.stream, upstream.stream.sent.get(id)?)));
+        let Some((upstream, sent)) = sent.next() else {
+            return Some((FindingKind::Unexpected, String::from("never published")));
+        };
+        if let Some(reason) = upstream.rejected.get(id) {
+            let text = format!("rejected by {}: {reason}", upstream.name);
+            return Some((FindingKind::Unexpected, text));
+        }
+        // Servers add a header with the upstream to sourced messages.
+        let is_acknowledged_here = || {
+            upstream.acknowledged.iter().any(|one| {
+                (one.sequence, one.id) == (message.sequence, id)
+                    && one.acked_by == Some(self.stream.name)
+            })
+        };
+        let has_wrong_headers = sent.headers != message.headers
+            && !upstream.clients.has_mirrored_headers(message)
+            && !matches!(self.stream_rules.source, StreamSource::Sources(_))
+            && (!self.stream.is_after_promotion(message.sequence) || is_acknowledged_here());
+        let subjects = self
+            .stream
+            .settings
+            .routing
+            .copied(upstream.name, sent.subject);
+        let subject = subjects.iter().find(|one| **one == message.subject);
+        let Some(subject) = subject.or(subjects.first()) else {
+            return Some((
+                FindingKind::Unexpected,
+                String::from("no filter selects it"),
+            ));
+        };
+        let change = change_of(
+            &SentMessage { subject, ..*sent },
+            message,
+            has_wrong_headers,
+        )?;
+        Some((FindingKind::Altered, change.to_owned()))
+    }
+
+    /// Returns the sequence and timestamp that each message must have in a mirror. Streams with sources have their
+    /// own sequences, so there is nothing to compare.
+    fn upstream_positions(&self) -> BTreeMap<Key<'a>, (u64, i64)> {
+        if !matches!(self.stream_rules.source, StreamSource::Mirror(_)) {
+            return BTreeMap::new();
+        }
+        // After its promotion, a mirror numbers its messages itself.
+        let promotion = self.stream.promotion;
+        let last_mirrored = promotion.map_or(u64::MAX, |promotion| promotion.last_sequence);
+        let messages = self.upstreams().flat_map(|upstream| {
+            let messages = upstream
+                .replicas
+                .values()
+                .flat_map(|replica| &replica.messages);
+            let messages = messages.filter(move |message| message.sequence <= last_mirrored);
+            messages.map(move |one| (upstream.key_of(one), (one.sequence, one.time_ns)))
+        });
+        messages.collect()
+    }
+
+    /// Checks that the stream stores all acknowledged messages that its upstreams store.
+    fn compare_with_upstreams(&self, report: &mut CheckReport) {
+        let (name, mut compared) = (self.stream.name, 0);
+        for origin in self.upstreams() {
+            let upstream = origin.stream;
+            if upstream.is_unread() {
+                report.not_checked(format!(
+                    "stream {name}: it was not compared with {}, of which no replica was read completely",
+                    upstream.name
+                ));
+                continue;
+            }
+            let is_stored = |message: &&AckedMessage<'_>| self.state.stored.contains(&message.key);
+            let acknowledged = upstream.acknowledged.iter().filter(|one| match one.client {
+                Client::Workload => true,
+                // A source has other sequences, so only the payload identifies a message.
+                Client::App(..) => !self.is_sourced() || upstream.payload_of(one).is_some(),
+                Client::Initial { .. } => false,
+            });
+            let (expected, lost): (Vec<_>, Vec<_>) =
+                acknowledged.partition(|message| origin.state.stored.contains(&message.key));
+            compared += expected.len() as u64;
+            // What a promoted mirror stores itself was never upstream.
+            if self.stream.promotion.is_none() {
+                report.metrics.ahead += lost.into_iter().filter(is_stored).count() as u64;
+            }
+            let limits = CopyLimits::new(*self, upstream);
+            let missing = expected.into_iter().filter(|message| !is_stored(message));
+            let missing = missing.filter(|one| !self.subjects_here(upstream, one).is_empty());
+            let mut missing: Vec<_> = missing
+                .filter(|one| limits.removal_of(one).is_none())
+                .collect();
+            report.metrics.behind += missing.len() as u64;
+            if let Some(promotion) = self.stream.promotion
+                && !self.stream.has_tail
+            {
+                // The mirror can't have what its upstream stored later. It is not lost either.
+                missing.retain(|message| message.sequence <= promotion.last_sequence);
+            }
+            for (kind, messages) in
+                group_by_loss_kind(upstream, missing, |key| self.state.stored.contains(&key))
+            {
+                let location = if kind == FindingKind::LostPrefix {
+                    "before its first message"
+                } else if kind == FindingKind::LostSuffix {
+                    "after its last message"
+                } else {
+                    "in the middle"
+                };
+                let text = format!(
+                    "stream {name}: it lacks {} that {} stores, {location}",
+                    describe("acknowledged message", &messages),
+                    upstream.name
+                );
+                report.fail(FindingKind::MirrorBehind, text);
+            }
+        }
+        self.check_compared(compared, report);
+    }
+
+    /// With too few messages to compare, the drill shows nothing.
+    fn check_compared(&self, compared: u64, report: &mut CheckReport) {
+        let (name, needed) = (self.stream.name, self.rules.min_acknowledged);
+        // Interest and work-queue streams delete what their consumers acknowledged.
+        let keeps_messages = |name: &String| {
+            let rules = self.rules.streams.get(name);
+            // The limits of a defined stream are not the choice of the scenario.
+            let is_defined = self.stream.settings.created.is_some() && compared > 0;
+            rules.is_none_or(|rules| {
+                rules.retention.policy == RetentionPolicy::Limits
+                    && !(is_defined && rules.retention.removes_messages())
+            })
+        };
+        let mut names = self.stream_rules.source.upstreams().iter();
+        let has_upstreams = self.stream.promotion.is_none()
+            && !self.upstreams().any(|one| one.stream.is_deleted())
+            && self.needs_messages();
+        if compared < needed && has_upstreams && names.all(keeps_messages) {
+            report.not_checked(format!(
+                "stream {name}: its upstreams store only {}; the drill needs at least {needed}",
+                count(compared, "acknowledged message")
+            ));
+        }
+    }
+
+    /// Checks that the stream still stores all messages that its consumers received. This does not apply to a
+    /// stream that was deleted or restored, or to what a disk rollback or a power failure may undo.
+    fn check_delivered_are_stored(&self, report: &mut CheckReport) {
+        let stream = self.stream;
+        if stream.is_missing || !stream.delete_events.is_empty() || !stream.restores.is_empty() {
+            return;
+        }
+        let deliveries = self
+            .state
+            .consumers
+            .values()
+            .flat_map(|one| &one.deliveries);
+        let mut lost: BTreeMap<_, _> = deliveries
+            .filter(|one| !self.state.stored.contains(&one.key))
+            .filter(|one| !self.state.lives.is_rolled_back(one.event, EventNumber::MAX))
+            .map(|one| (one.key, one))
+            .collect();
+        let mut kept = BTreeMap::new();
+        for upstream in self.upstreams().filter(|_| !lost.is_empty()) {
+            let limits = CopyLimits::new(*self, upstream.stream);
+            let messages = upstream.stream.acknowledged.iter();
+            kept.extend(messages.map(|one| (one.key, limits.removal_of(one).is_none())));
+        }
+        // Without an acknowledgement, the age of a message and its place in the upstream are unknown.
+        let keeps_all = !self.stream_rules.retention.removes_messages();
+        lost.retain(|key, _| {
+            let is_kept = || {
+                keeps_all && matches!(key, Key::Id(id) if !stream.clients.purged.contains_key(id))
+            };
+            kept.get(key).copied().unwrap_or_else(is_kept)
+        });
+        if let Some(first) = lost.values().next() {
+            let (id, sequence) = (first.name, first.sequence);
+            let text = format!(
+                "stream {}: no replica stores {} that its consumers received ({id} at sequence {sequence})",
+                stream.name,
+                count(lost.len() as u64, "message")
+            );
+            report.fail(FindingKind::LostMiddle, text);
+        }
+    }
+}

@@ -1,0 +1,258 @@
+//! Checks that apply to all streams: the replicas are readable, undamaged and equal, and store each message once.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::checker::finding::{CheckReport, FindingKind};
+use crate::checker::index::{AckedMessage, Key, SentMessage};
+use crate::checker::state::StreamCheck;
+use lifeboat_archive::model::{Fingerprint, count};
+
+/// What is wrong with a message. The text follows its id and sequence.
+pub(crate) type Violation = (FindingKind, String);
+
+impl<'a> StreamCheck<'a> {
+    /// Checks that each replica is readable and undamaged, and that the stream has the expected number of them.
+    pub(crate) fn check_readability(&self, report: &mut CheckReport) {
+        let (stream, expected) = (self.stream, self.stream_rules.replicas);
+        let name = stream.name;
+        let mut readable = 0;
+        for (node, replica) in &stream.replicas {
+            if let Some(reason) = replica.unreadable {
+                report.not_checked(format!(
+                    "stream {name}: the replica on {node} could not be read: {reason}"
+                ));
+            } else if replica.is_complete || replica.reported.is_some() {
+                readable += 1;
+            } else {
+                report.not_checked(format!(
+                    "stream {name}: the replica on {node} was only partly read"
+                ));
+            }
+            for defect in replica.defects {
+                let text = format!("stream {name}: the replica on {node} is damaged: {defect}");
+                report.fail(FindingKind::Damaged, text);
+            }
+        }
+        if stream.is_missing {
+            // A drill can delete a stream, so that a mirror replaces it.
+            if stream.successor.is_none()
+                && (self.is_declared() || stream.requested_config.is_some())
+            {
+                let hint = (stream.outside_backup()).map_or_else(String::new, |backup| {
+                    format!("; the runbook had to restore it from {backup}")
+                });
+                let text =
+                    format!("stream {name}: it no longer exists, according to the servers{hint}");
+                report.fail(FindingKind::ReplicaCount, text);
+            }
+        } else if stream.replicas.is_empty() {
+            report.not_checked(format!("stream {name}: no replica was found"));
+        } else if readable != expected && stream.replicas.len() != expected && self.is_declared() {
+            let nodes: Vec<_> = stream.replicas.keys().copied().collect();
+            let text = format!(
+                "stream {name}: it has {} ({}), expected {expected}",
+                count(nodes.len() as u64, "replica"),
+                nodes.join(", ")
+            );
+            report.fail(FindingKind::ReplicaCount, text);
+        }
+        if stream.is_unread() {
+            report.metrics.unread_streams += 1;
+            report.not_checked(format!(
+                "stream {name}: no replica was read completely, so its messages were not checked"
+            ));
+        }
+    }
+
+    /// Checks that consumers received the messages that were published. `change_of` returns how a message differs.
+    pub(crate) fn check_deliveries(
+        &self,
+        change_of: impl Fn(&Fingerprint) -> Option<String>,
+        report: &mut CheckReport,
+    ) {
+        let deliveries = self.stream.deliveries.iter();
+        let altered: Vec<_> = deliveries
+            .filter(|delivery| !self.index.is_foreign(delivery.message))
+            .filter(|delivery| self.stream.settings.has_payloads(delivery.consumer))
+            .filter_map(|delivery| Some((delivery, change_of(delivery.message)?)))
+            .collect();
+        report.metrics.altered += altered.len() as u64;
+        if let Some((delivery, change)) = altered.first() {
+            let text = format!(
+                "stream {}: consumers received {} ({} at sequence {} to {}: {change})",
+                self.stream.name,
+                count(altered.len() as u64, "altered message"),
+                delivery.message.id,
+                delivery.message.sequence,
+                delivery.consumer
+            );
+            report.fail(FindingKind::Altered, text);
+        }
+    }
+
+    /// Checks the messages of each replica. Counts the violations on a node, and adds a finding for each kind with
+    /// the first one as an example.
+    pub(crate) fn check_content<const N: usize>(
+        &self,
+        violations_of: impl Fn(&'a Fingerprint) -> [Option<Violation>; N],
+        report: &mut CheckReport,
+    ) {
+        use FindingKind::{Altered, Duplicated, Reordered, Unexpected};
+        for (node, replica) in self.replicas {
+            let mut violations: BTreeMap<FindingKind, Vec<String>> = BTreeMap::new();
+            let mut keys = BTreeSet::new();
+            for &message in &replica.messages {
+                let key = self.key_of(message);
+                if matches!(key, Key::Foreign(..)) {
+                    continue;
+                }
+                let is_duplicate = !keys.insert(key);
+                let duplicate = is_duplicate.then(|| (Duplicated, String::new()));
+                let others = violations_of(message).into_iter().flatten();
+                for (kind, text) in duplicate.into_iter().chain(others) {
+                    let name = if matches!(key, Key::Id(_)) {
+                        &message.id
+                    } else {
+                        &message.subject
+                    };
+                    let text = format!("{name} at sequence {}{text}", message.sequence);
+                    violations.entry(kind).or_default().push(text);
+                }
+            }
+            let metrics = &mut report.metrics;
+            let texts = [
+                (Duplicated, &mut metrics.duplicated, "duplicate message"),
+                (Altered, &mut metrics.altered, "altered message"),
+                (Unexpected, &mut metrics.unexpected, "unexpected message"),
+                (Reordered, &mut metrics.reordered, "reordered message"),
+            ]
+            .map(|(kind, metric, noun)| {
+                let messages = violations.get(&kind)?;
+                let total = messages.len() as u64;
+                *metric += total;
+                let stored = format!("{} ({})", count(total, noun), messages[0]);
+                Some((kind, stored))
+            });
+            for (kind, stored) in texts.into_iter().flatten() {
+                let name = self.stream.name;
+                let text = format!("stream {name}: the replica on {node} stores {stored}");
+                report.fail(kind, text);
+            }
+        }
+    }
+
+    /// Checks that all replicas store the same messages.
+    pub(crate) fn compare_replicas(&self, report: &mut CheckReport) {
+        // Servers stop one after the other, and messages expire in the meantime. Expired messages are checked one
+        // by one elsewhere, so the comparison starts at the highest first sequence.
+        let first_sequences = self.replicas.values().map(|replica| {
+            let first = replica.messages.first();
+            first.map_or(u64::MAX, |message| message.sequence)
+        });
+        let start = match self.stream_rules.retention.age_ns {
+            Some(_) => first_sequences.max().unwrap_or_default(),
+            None => 0,
+        };
+        let mut replicas = self.replicas.iter().map(|(node, replica)| {
+            let messages = replica.messages.iter().copied();
+            let messages = messages.filter(|message| message.sequence >= start);
+            (node, messages.collect::<Vec<_>>())
+        });
+        let Some((first_node, expected)) = replicas.next() else {
+            return;
+        };
+        for (node, messages) in replicas.filter(|(_, messages)| *messages != expected) {
+            let mut pairs = expected.iter().zip(&messages);
+            let difference = match pairs.find(|(expected, message)| expected != message) {
+                None => format!("{} and {} messages", expected.len(), messages.len()),
+                Some((a, b)) if (&a.id, a.sequence) == (&b.id, b.sequence) => {
+                    format!(
+                        "{} at sequence {} has different content",
+                        name_of(a),
+                        a.sequence
+                    )
+                }
+                Some((a, b)) => format!(
+                    "{} at sequence {} and {} at sequence {}",
+                    name_of(a),
+                    a.sequence,
+                    name_of(b),
+                    b.sequence
+                ),
+            };
+            let text = format!(
+                "stream {}: the replicas on {first_node} and {node} differ: {difference}",
+                self.stream.name
+            );
+            report.fail(FindingKind::ReplicaDivergence, text);
+        }
+    }
+
+    /// Compares the reported states of replicas that cannot be read from disk with a replica that was read.
+    pub(crate) fn compare_reported_states(&self, report: &mut CheckReport) {
+        let Some((read_node, replica)) = self.replicas.first_key_value() else {
+            return;
+        };
+        let read = replica.stored_state();
+        for (node, replica) in &self.stream.replicas {
+            let Some(reported) = replica.reported else {
+                continue;
+            };
+            // The first sequence of an empty stream can differ, and so can the last one if the last message was
+            // deleted. Messages can expire between the report and the read.
+            let expires = self.stream_rules.retention.age_ns.is_some();
+            let differs = (!expires && reported.messages != read.messages)
+                || (read.messages > 0
+                    && ((!expires && reported.first != read.first) || reported.last < read.last));
+            if differs {
+                let text = format!(
+                    "stream {}: {node} reports {} (sequences {} to {}), but the replica on {read_node} stores {} \
+                     ({} to {})",
+                    self.stream.name,
+                    count(reported.messages, "message"),
+                    reported.first,
+                    reported.last,
+                    read.messages,
+                    read.first,
+                    read.last
+                );
+                report.fail(FindingKind::ReplicaDivergence, text);
+            }
+        }
+    }
+}
+
+/// Returns the id of a message. Those of other clients may have none.
+pub(crate) fn name_of(message: &Fingerprint) -> &str {
+    match message.id.as_str() {
+        "" => "a message without id",
+        id => id,
+    }
+}
+
+/// Returns how a message differs from the published one.
+pub(crate) fn change_of(
+    sent: &SentMessage<'_>,
+    message: &Fingerprint,
+    keeps_headers: bool,
+) -> Option<&'static str> {
+    if sent.subject != message.subject {
+        Some("different subject")
+    } else if keeps_headers && sent.headers != message.headers {
+        Some("different headers")
+    } else if sent.payload != message.payload {
+        Some("different payload")
+    } else {
+        None
+    }
+}
+
+/// Returns the violation if a message of an application is stored with other headers. The rest of it has identified it.
+pub(super) fn changed_headers(
+    sent: Option<&AckedMessage<'_>>,
+    message: &Fingerprint,
+) -> Option<Violation> {
+    let (_, publish) = sent?.app().filter(|(_, publish)| !publish.is_duplicate)?;
+    (!publish.headers?.contains(&message.headers))
+        .then(|| (FindingKind::Altered, String::from(": different headers")))
+}

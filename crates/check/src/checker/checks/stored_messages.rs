@@ -1,0 +1,164 @@
+//! Checks the streams to which clients publish: each message is stored unchanged at its acknowledged sequence.
+
+use std::collections::BTreeMap;
+
+use super::replicas::{change_of, changed_headers};
+use crate::checker::finding::{CheckReport, FindingKind};
+use crate::checker::index::{AckedMessage, EventNumber, Key};
+use crate::checker::state::StreamCheck;
+use crate::history::STANDBY;
+use lifeboat_archive::model::{Fingerprint, count};
+
+impl<'a> StreamCheck<'a> {
+    /// Counts the outcomes of the workload's publishes. With too few acknowledgements, the drill shows nothing. What only
+    /// applications publish to can be quiet, and the coverage says so.
+    pub(crate) fn count_publishes(&self, report: &mut CheckReport) {
+        let (stream, needed) = (self.stream, self.rules.min_acknowledged);
+        report.metrics.acknowledged += stream.of_workload().count() as u64 + stream.thinned;
+        report.metrics.rejected += stream.rejected.len() as u64;
+        report.metrics.unknown += stream.unknown.len() as u64;
+        let acknowledged = stream.published();
+        if acknowledged < needed && self.needs_messages() {
+            report.not_checked(format!(
+                "stream {}: only {} acknowledged; the drill needs at least {needed}",
+                stream.name,
+                count(acknowledged, "message")
+            ));
+        }
+    }
+
+    pub(crate) fn check_published(&self, report: &mut CheckReport) {
+        let stream = self.stream;
+        let change_on_delivery = |message: &Fingerprint| match stream.sent.get(message.id.as_str())
+        {
+            Some(sent) => change_of(sent, message, self.keeps_headers(message)).map(str::to_owned),
+            None => Some(String::from("never published")),
+        };
+        self.check_deliveries(change_on_delivery, report);
+        let acknowledged = stream.of_workload();
+        let acknowledged: BTreeMap<_, _> =
+            acknowledged.map(|message| (message.id, *message)).collect();
+        let mut delivered_times = BTreeMap::new();
+        for message in stream.deliveries.iter().map(|delivery| delivery.message) {
+            let key = (message.id.as_str(), message.sequence);
+            delivered_times.entry(key).or_insert(message.time_ns);
+        }
+        let violations_of = |message: &'a Fingerprint| {
+            if let key @ Key::Recorded(_) = self.key_of(message) {
+                let sent = stream
+                    .recorded(key)
+                    .filter(|sent| !self.has_copy_of(sent, message));
+                return [changed_headers(sent, message), None, None];
+            }
+            let id = message.id.as_str();
+            let sent = stream.sent.get(id);
+            let delivered = delivered_times.get(&(id, message.sequence));
+            let is_from_tail = self.is_from_tail(message);
+            let has_other_time = delivered.is_some_and(|time| *time != message.time_ns);
+            let other_time =
+                (has_other_time && !is_from_tail).then_some("different timestamp than on delivery");
+            let change = sent.and_then(|sent| {
+                change_of(sent, message, self.keeps_headers(message)).or(other_time)
+            });
+            let unexpected = match sent {
+                Some(_) => stream
+                    .rejected
+                    .get(id)
+                    .map(|reason| format!(": rejected: {reason}")),
+                None => Some(String::from(": never published")),
+            };
+            let acknowledged = acknowledged.get(id);
+            let position = acknowledged.and_then(|own| match self.other_stream(own) {
+                Some(other) => {
+                    let text = format!(", acknowledged by {other}");
+                    Some((FindingKind::Duplicated, text))
+                }
+                // The promoted mirror gave its messages the sequences that they still have.
+                None if own.sequence != message.sequence
+                    && !(is_from_tail && own.acked_by.is_none()) =>
+                {
+                    let text = format!(", acknowledged at {}", own.sequence);
+                    Some((FindingKind::Reordered, text))
+                }
+                None => None,
+            });
+            [
+                change.map(|change| (FindingKind::Altered, format!(": {change}"))),
+                unexpected.map(|reason| (FindingKind::Unexpected, reason)),
+                position,
+            ]
+        };
+        self.check_content(violations_of, report);
+        self.check_first_cluster(report);
+    }
+
+    /// Returns which stream acknowledged a message, if it is another one than that whose replicas were read: the promoted
+    /// mirror, or the stream of the first cluster, which returned after the failover.
+    fn other_stream(&self, message: &AckedMessage<'_>) -> Option<String> {
+        if let Some(stream) = message.acked_by {
+            let failed_back = self.stream.failed_back;
+            let is_returned = failed_back.is_some_and(|event| message.acked_event < event);
+            return (!is_returned).then(|| stream.to_owned());
+        }
+        let promotion = self.standby_promotion()?;
+        let first = self.stream.acknowledged.first()?;
+        let domain = message.domain?;
+        let is_first = first.acked_event < promotion && first.domain == Some(domain);
+        (is_first && message.sent_event > promotion).then(|| format!("the domain {domain}"))
+    }
+
+    /// Whether a message of an application can have come back from a region that returned, with a header of its origin.
+    pub(super) fn has_copy_of(&self, sent: &AckedMessage<'_>, message: &Fingerprint) -> bool {
+        let is_moved = sent.sequence != message.sequence || self.stream.has_tail;
+        is_moved || self.stream.is_after_promotion(message.sequence)
+    }
+
+    /// Whether a message must have the headers with which it was sent. One that has passed a mirror has others.
+    fn keeps_headers(&self, message: &Fingerprint) -> bool {
+        let was_mirror = self.stream.failed_back.is_some() || self.standby_promotion().is_some();
+        !(self.is_from_tail(message)
+            || was_mirror && self.stream.clients.has_mirrored_headers(message))
+    }
+
+    /// Returns when the standby of the stream was promoted.
+    fn standby_promotion(&self) -> Option<EventNumber> {
+        let mut restores = self.stream.restores.iter();
+        let promotion = restores.find(|restore| restore.backup == STANDBY)?;
+        Some(promotion.start)
+    }
+
+    /// Whether a promoted standby or mirror may have received a message later, from the returned region. It then has a new
+    /// sequence, and a header with its origin.
+    fn is_from_tail(&self, message: &Fingerprint) -> bool {
+        let stream = self.stream;
+        let sent = stream.sent.get(message.id.as_str());
+        if let (Some(sent), Some(failed_back)) = (sent, stream.failed_back)
+            && sent.event < failed_back
+        {
+            return stream.is_after_promotion(message.sequence);
+        }
+        let (Some(sent), Some(promotion)) = (sent, stream.restores.last()) else {
+            return false;
+        };
+        let backup = stream.restored_backup();
+        stream.has_tail
+            && sent.event < promotion.start
+            && backup.is_some_and(|backup| message.sequence > backup.last_sequence)
+    }
+
+    /// Checks that the first cluster takes no messages after a standby was promoted.
+    fn check_first_cluster(&self, report: &mut CheckReport) {
+        let stream = self.stream;
+        let newest = stream.newest_in_first_cluster;
+        let sent = newest.and_then(|id| stream.sent.get(id));
+        if let (Some(promotion), Some(id), Some(sent)) = (self.standby_promotion(), newest, sent)
+            && sent.event > promotion
+        {
+            let text = format!(
+                "stream {}: the first cluster also stores messages that were published after the failover, up to {id}",
+                stream.name
+            );
+            report.fail(FindingKind::Duplicated, text);
+        }
+    }
+}

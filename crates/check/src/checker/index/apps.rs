@@ -1,0 +1,120 @@
+//! Adds the events of applications to the streams that they concern.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::events::{AckedMessage, Client, EventNumber, Key};
+use super::{HistoryIndex, parse_time_ns};
+use crate::history::{AppEvent, AppPublish, PublishOutcome};
+use crate::model::Routing;
+use lifeboat_archive::model::Digest;
+
+/// The events of all applications.
+#[derive(Debug, Default)]
+pub(crate) struct AppIndex<'a> {
+    /// The events of each application, with their times.
+    pub(crate) events: BTreeMap<&'a str, Vec<(u64, &'a AppEvent)>>,
+    /// The subjects of all their publishes, whatever the outcome.
+    pub(crate) subjects: BTreeSet<&'a str>,
+    /// The number of their publishes without an outcome, by payload.
+    pub(crate) unknown: BTreeMap<Digest, u64>,
+    /// Whether some of their traffic was not recorded.
+    pub(crate) has_gaps: bool,
+    /// The stream, sequence and id of each acknowledged message that has one.
+    ids: BTreeSet<(&'a str, u64, &'a str)>,
+}
+
+impl<'a> HistoryIndex<'a> {
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "the other events concern no stream"
+    )]
+    pub(super) fn add_app_event(&mut self, event: EventNumber, app: &'a str, what: &'a AppEvent) {
+        let at_us = self.events[event].at_us;
+        self.apps.events.entry(app).or_default().push((at_us, what));
+        let consumer = match what {
+            AppEvent::Delivered(delivery) => &delivery.consumer,
+            AppEvent::Acked(ack) => &ack.consumer,
+            AppEvent::ConsumerFound(name, _)
+            | AppEvent::ConsumerDeleted(name)
+            | AppEvent::AckFloor(name, ..) => name,
+            AppEvent::Published(publish) => {
+                return self.add_app_publish((event, at_us), app, publish);
+            }
+            AppEvent::Removed(removal) => {
+                return self.stream(&removal.stream).removals.add(event, removal);
+            }
+            AppEvent::StreamConfigured { stream, config } => {
+                let stream = self.stream(stream);
+                stream
+                    .delete_events
+                    .extend(config.is_none().then_some(event));
+                (stream.requested_config, stream.is_deleted_by_app) =
+                    (config.as_ref(), config.is_none());
+                return;
+            }
+            AppEvent::StreamFound { stream, config } => {
+                let stream = self.stream(stream);
+                (stream.app_config, stream.settings.routing) = (Some(config), Routing::of(config));
+                return;
+            }
+            AppEvent::Unrecorded { .. } => return self.apps.has_gaps = true,
+            _ => return,
+        };
+        (self.stream(&consumer.stream).app_events).push((event, app, &consumer.name, what));
+    }
+
+    fn add_app_publish(&mut self, at: (EventNumber, u64), app: &'a str, publish: &'a AppPublish) {
+        self.apps.subjects.insert(&publish.subject);
+        let ack = match &publish.outcome {
+            PublishOutcome::Acknowledged(ack) => ack,
+            PublishOutcome::Rejected { .. } => return,
+            PublishOutcome::Unknown { .. } => {
+                return *self.apps.unknown.entry(publish.payload).or_default() += 1;
+            }
+        };
+        let (Some(stream), id) = (&ack.stream, publish.id.as_deref().unwrap_or_default()) else {
+            return;
+        };
+        let is_new = id.is_empty() || self.apps.ids.insert((stream, ack.sequence, id));
+        if publish.is_duplicate && !is_new {
+            return;
+        }
+        // The original of a duplicate was sent at an unknown time.
+        let sent_at_us = if publish.is_duplicate {
+            0
+        } else {
+            publish.sent_at_us
+        };
+        let earlier = self.events[..at.0].partition_point(|event| event.at_us < sent_at_us);
+        self.stream(stream).acknowledged.push(AckedMessage {
+            key: Key::Recorded(at.0),
+            client: Client::App(app, publish),
+            domain: ack.domain.as_deref(),
+            sent_event: earlier.saturating_sub(1),
+            sent_at_us,
+            ..AckedMessage::at(at, id, &publish.subject, ack.sequence)
+        });
+    }
+
+    /// The age at which a stream removes a message because of its header `Nats-TTL` or its schedule.
+    pub(crate) fn lifetime_us(&self, message: &AckedMessage<'_>) -> Option<u64> {
+        let (ttl, due) = match message.client {
+            Client::Workload => return None,
+            Client::App(_, publish) => (publish.ttl.as_deref(), publish.due.as_deref()),
+            Client::Initial { ttl, .. } => (ttl, None),
+        };
+        let of_ttl = ttl.filter(|ttl| *ttl != "never").map(|ttl| {
+            let seconds = ttl.parse().ok().map(Duration::from_secs);
+            let ttl = seconds.or_else(|| humantime::parse_duration(ttl).ok());
+            ttl.map_or(0, |ttl| ttl.as_micros().try_into().unwrap_or(u64::MAX))
+        });
+        let of_schedule = due.map(|due| {
+            let times = parse_time_ns(due).zip(self.wall_time_ns(message.sent_at_us));
+            times.map_or(0, |(due, sent)| {
+                u64::try_from(due.saturating_sub(sent) / 1000).unwrap_or(0)
+            })
+        });
+        of_ttl.into_iter().chain(of_schedule).min()
+    }
+}

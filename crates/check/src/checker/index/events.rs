@@ -1,0 +1,223 @@
+//! What the index of a history keeps of the events of a stream.
+
+use crate::history::AppPublish;
+use lifeboat_archive::model::{ConsumerPosition, Digest, Fingerprint};
+
+/// The number of an event in its history. Checkers compare these numbers to order events.
+pub(crate) type EventNumber = usize;
+
+/// The promotion of a mirror.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Promotion {
+    /// The last sequence that the mirror had received.
+    pub(crate) last_sequence: u64,
+}
+
+/// A message that a publisher sent.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct SentMessage<'a> {
+    pub(crate) subject: &'a str,
+    pub(crate) headers: Digest,
+    pub(crate) payload: Digest,
+    pub(crate) event: EventNumber,
+    pub(crate) at_us: u64,
+}
+
+/// Identifies a message wherever it is stored or delivered.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Key<'a> {
+    /// The id of a message of the workload.
+    Id(&'a str),
+    /// The event that recorded a message of an application or of the initial backup.
+    Recorded(EventNumber),
+    /// The sequence and payload of a message whose publish was not recorded.
+    Foreign(u64, Digest),
+}
+
+/// Where a message comes from.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Client<'a> {
+    Workload,
+    App(&'a str, &'a AppPublish),
+    /// The backup with which the stream starts.
+    Initial {
+        message: &'a Fingerprint,
+        /// Its age when it was recorded.
+        age_us: u64,
+        ttl: Option<&'a str>,
+    },
+}
+
+/// A message of any client that the stream acknowledged. The server stored it between `sent_event` and `acked_event`.
+#[derive(Debug, Clone, Copy)]
+pub struct AckedMessage<'a> {
+    pub(crate) key: Key<'a>,
+    pub(crate) client: Client<'a>,
+    /// Empty if it has none.
+    pub(crate) id: &'a str,
+    pub(crate) subject: &'a str,
+    pub(crate) sequence: u64,
+    /// The promoted mirror that acknowledged it in place of the stream.
+    pub(crate) acked_by: Option<&'a str>,
+    pub(crate) domain: Option<&'a str>,
+    pub(crate) sent_event: EventNumber,
+    pub(crate) sent_at_us: u64,
+    pub(crate) acked_event: EventNumber,
+    pub acked_at_us: u64,
+}
+
+impl<'a> AckedMessage<'a> {
+    /// A message of the workload that counts as sent and acknowledged at one event, given with its time.
+    pub(crate) fn at(
+        (event, at_us): (EventNumber, u64),
+        id: &'a str,
+        subject: &'a str,
+        sequence: u64,
+    ) -> Self {
+        Self {
+            key: Key::Id(id),
+            client: Client::Workload,
+            id,
+            subject,
+            sequence,
+            acked_by: None,
+            domain: None,
+            sent_event: event,
+            sent_at_us: at_us,
+            acked_event: event,
+            acked_at_us: at_us,
+        }
+    }
+
+    pub(crate) fn is_of_workload(&self) -> bool {
+        matches!(self.client, Client::Workload)
+    }
+
+    pub(crate) fn app(&self) -> Option<(&'a str, &'a AppPublish)> {
+        let Client::App(app, publish) = self.client else {
+            return None;
+        };
+        Some((app, publish))
+    }
+
+    /// The id of a message of the workload, or else its subject.
+    pub(crate) fn name(&self) -> &'a str {
+        if self.is_of_workload() {
+            self.id
+        } else {
+            self.subject
+        }
+    }
+
+    /// Whether this stream assigned its sequence when it acknowledged it.
+    pub(crate) fn has_new_sequence(&self) -> bool {
+        self.acked_by.is_none() && self.app().is_none_or(|(_, publish)| !publish.is_duplicate)
+    }
+
+    /// The greatest age that it can have had at a time.
+    pub(crate) fn age_us(&self, at_us: u64) -> u64 {
+        let earlier = match self.client {
+            Client::Initial { age_us, .. } => age_us,
+            Client::Workload | Client::App(..) => 0,
+        };
+        at_us
+            .saturating_sub(self.sent_at_us)
+            .saturating_add(earlier)
+    }
+}
+
+/// A publish by a client in a region.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct RegionalPublish {
+    pub(crate) sent_at_us: u64,
+    pub(crate) ended_at_us: u64,
+    pub(crate) is_acknowledged: bool,
+}
+
+/// A delivery to the workload.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Delivery<'a> {
+    pub(crate) consumer: &'a str,
+    pub(crate) message: &'a Fingerprint,
+    pub(crate) attempt: u64,
+    pub(crate) event: EventNumber,
+}
+
+/// A backup of a stream.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Backup<'a> {
+    pub(crate) event: EventNumber,
+    /// It must have what was acknowledged before this event, whatever its last sequence is.
+    pub(crate) complete_before: Option<EventNumber>,
+    /// Whether it was exported from a repository.
+    pub(crate) is_point: bool,
+    pub(crate) last_sequence: u64,
+    pub(crate) consumers: &'a [ConsumerPosition],
+}
+
+/// A restore from a backup. If the stream exists, it works until the restore replaces it.
+#[derive(Debug, Clone)]
+pub(crate) struct Restore<'a> {
+    pub(crate) start: EventNumber,
+    /// Not set if the restore did not finish.
+    pub(crate) end: Option<EventNumber>,
+    /// The name of the backup.
+    pub(crate) backup: &'a str,
+    /// Set if another program made it.
+    pub(crate) outside: Option<OutsideRestore>,
+}
+
+/// What follows from a restore by another program.
+#[derive(Debug, Clone)]
+pub(crate) struct OutsideRestore {
+    /// Restored consumers may deliver messages from this event on.
+    pub(crate) deliveries_from: EventNumber,
+    /// The backup has the acknowledgements from before this event. Not set if no backup is known.
+    pub(crate) saved: Option<EventNumber>,
+}
+
+/// The replica of a stream on one node.
+#[derive(Debug, Default)]
+#[doc(hidden)]
+pub struct Replica<'a> {
+    pub messages: Vec<&'a Fingerprint>,
+    pub defects: &'a [String],
+    /// Whether all messages of the replica are in the history.
+    pub is_complete: bool,
+    /// Why the replica could not be read.
+    pub unreadable: Option<&'a str>,
+    pub read_at_us: u64,
+    /// The state that the server reported, for a replica that cannot be read from disk.
+    pub reported: Option<ReplicaState>,
+}
+
+impl Replica<'_> {
+    /// Returns the state of the messages in the history.
+    pub fn stored_state(&self) -> ReplicaState {
+        let sequence =
+            |message: Option<&&Fingerprint>| message.map_or(0, |message| message.sequence);
+        ReplicaState {
+            messages: self.messages.len() as u64,
+            first: sequence(self.messages.first()),
+            last: sequence(self.messages.last()),
+        }
+    }
+}
+
+/// The number of messages of a replica, and its first and last sequence.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ReplicaState {
+    pub messages: u64,
+    pub first: u64,
+    pub last: u64,
+}
+
+/// The position of a consumer at the end of a drill.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct FinalPosition<'a> {
+    pub(crate) position: &'a ConsumerPosition,
+    /// Number of messages that were not delivered.
+    pub(crate) undelivered: u64,
+    /// Last sequence of the stream at that moment.
+    pub(crate) last_sequence: u64,
+}

@@ -1,0 +1,130 @@
+//! Adds the final state of replicas, and the facts about the account, to the index.
+
+use super::HistoryIndex;
+use super::events::{EventNumber, Replica, ReplicaState};
+use crate::history::{AccountFact, Event};
+
+impl<'a> HistoryIndex<'a> {
+    /// Adds the final state of streams and replicas.
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "the other events are no part of it"
+    )]
+    pub(super) fn add_final_state(&mut self, at_us: u64, event: &'a Event) {
+        match event {
+            Event::StreamBounds {
+                stream,
+                first_sequence,
+                last_sequence,
+                bytes,
+            } => {
+                let stream = self.stream(stream);
+                stream.bounds = Some((*first_sequence, *last_sequence));
+                stream.bytes = *bytes;
+            }
+            Event::NewestInFirstCluster { stream, id } => {
+                self.stream(stream).newest_in_first_cluster = Some(id);
+            }
+            Event::ObjectPut { stream, .. } | Event::ObjectsRead { stream, .. } => {
+                self.stream(stream).has_object_steps = true;
+            }
+            Event::StreamMissing { stream } => self.stream(stream).is_missing = true,
+            Event::ReplicaMessage {
+                stream,
+                node,
+                message,
+            } => self.replica(stream, node).messages.push(message),
+            Event::ReplicaRead {
+                stream,
+                node,
+                messages,
+                defects,
+            } => {
+                let replica = self.replica(stream, node);
+                replica.is_complete = replica.messages.len() as u64 == *messages;
+                replica.defects = defects;
+                replica.read_at_us = at_us;
+            }
+            Event::ReplicaUnreadable {
+                stream,
+                node,
+                reason,
+            } => self.replica(stream, node).unreadable = Some(reason),
+            Event::ReplicaReported {
+                stream,
+                node,
+                messages,
+                first_sequence,
+                last_sequence,
+            } => {
+                self.replica(stream, node).reported = Some(ReplicaState {
+                    messages: *messages,
+                    first: *first_sequence,
+                    last: *last_sequence,
+                });
+            }
+            _ => {}
+        }
+    }
+
+    /// Adds the settings and the final state of the account.
+    pub(super) fn add_account_fact(&mut self, number: EventNumber, fact: &'a AccountFact) {
+        match fact {
+            AccountFact::Intended(stream) => {
+                self.stream(&stream.name).account.intended = Some(stream);
+            }
+            AccountFact::Stream { stream, found } => {
+                self.stream(stream).account.found = Some(found);
+            }
+            AccountFact::Consumer {
+                stream,
+                consumer,
+                found,
+            } => {
+                let consumers = &mut self.stream(stream).account.consumers;
+                consumers.insert(consumer, found);
+            }
+            AccountFact::Probed {
+                stream,
+                consumer,
+                outcome,
+            } => {
+                let probes = &mut self.stream(stream).account.probes;
+                probes.push((number, consumer.as_deref(), outcome));
+            }
+            AccountFact::Undeclared { streams } => self.undeclared = streams,
+            AccountFact::MaxDestroyed { messages } => self.max_destroyed = Some(*messages),
+            AccountFact::RepeatsAllowed => self.allows_repeats = true,
+            AccountFact::MustCheck { except } => self.must_check_except = Some(except),
+            AccountFact::ConsumersObserved { consumers } => {
+                self.observed_consumers.insert(number, consumers);
+            }
+            AccountFact::OutOfScope { text } => self.out_of_scope.push(text),
+            AccountFact::StreamCreated { stream, .. }
+            | AccountFact::ConsumerCreated { stream, .. }
+            | AccountFact::InitialConsumer { stream, .. }
+            | AccountFact::DeliveryGap { stream, .. } => {
+                self.stream(stream).settings.add(number, fact);
+            }
+            AccountFact::InitialMessage {
+                stream,
+                message,
+                age_us,
+                ttl,
+            } => {
+                self.initial_ids.insert(&message.id);
+                let at_us = self.events[number].at_us;
+                (self.stream(stream)).add_initial(
+                    (number, at_us),
+                    message,
+                    *age_us,
+                    ttl.as_deref(),
+                );
+            }
+        }
+    }
+
+    fn replica(&mut self, stream: &'a str, node: &'a str) -> &mut Replica<'a> {
+        self.stream(stream).replicas.entry(node).or_default()
+    }
+}

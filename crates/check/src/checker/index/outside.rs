@@ -1,0 +1,103 @@
+//! Derives from a history what the backups and restores of other programs must contain.
+//!
+//! Nothing has read such a backup. It must have what was acknowledged before it began, and every message before the newest
+//! one that it brought back. It may have more.
+
+use super::events::{Backup, EventNumber, OutsideRestore, Restore};
+use super::stream::StreamIndex;
+use super::{Fault, HistoryIndex};
+use crate::history::{OBSERVED, OutsideOperation};
+
+/// How late the state of a consumer may reach the replica that is backed up, and an advisory the history.
+pub(crate) const LAG_US: u64 = 2_000_000;
+
+impl<'a> HistoryIndex<'a> {
+    /// Returns the first event at or after a time.
+    fn event_at(&self, at_us: u64) -> EventNumber {
+        let later = self.events.partition_point(|timed| timed.at_us < at_us);
+        later.min(self.events.len().saturating_sub(1))
+    }
+
+    fn shortly_before(&self, event: EventNumber) -> EventNumber {
+        self.event_at(self.events[event].at_us.saturating_sub(LAG_US))
+    }
+
+    /// Without a fault, the deletion of a stream is the disaster.
+    fn add_first_disaster(&mut self, event: EventNumber) {
+        if self.faults.is_empty() {
+            self.faults.push(Fault {
+                start_event: event,
+                start_us: self.events[event].at_us,
+                end_event: Some(event),
+            });
+        }
+    }
+
+    pub(crate) fn add_outside(
+        &mut self,
+        number: EventNumber,
+        name: &'a str,
+        operation: &'a OutsideOperation,
+    ) {
+        match operation {
+            OutsideOperation::Backup {
+                backup,
+                began_us,
+                last_sequence,
+            } => {
+                let event = self.event_at(*began_us);
+                let stream = self.stream(name);
+                let last = (stream.acknowledged.iter())
+                    .rfind(|one| one.acked_event < event && one.has_new_sequence());
+                let saved = Backup {
+                    // An advisory can arrive after messages that are newer than its snapshot.
+                    complete_before: last_sequence.is_none().then_some(event),
+                    is_point: false,
+                    event,
+                    last_sequence: last_sequence.unwrap_or(last.map_or(0, |one| one.sequence)),
+                    consumers: &[],
+                };
+                stream.backups.insert(backup, saved);
+            }
+            OutsideOperation::Deletion => {
+                self.stream(name).outside_deletion = Some(number);
+                self.add_first_disaster(number);
+            }
+            OutsideOperation::Restore {
+                backup,
+                began_us,
+                ended_us,
+            } => {
+                let start = self.event_at(*began_us);
+                // A server can stop the stream before it has sent the advisory of its deletion.
+                self.add_first_disaster(start);
+                // The backup of an account can save consumers before its first stream.
+                let backups = (self.streams.values()).filter_map(|one| one.backups.get(&**backup));
+                let saved = backups.map(|backup| backup.event).min();
+                let saved = saved.map(|event| self.shortly_before(event));
+                let (deliveries_from, end) = (self.shortly_before(start), self.event_at(*ended_us));
+                let outside = OutsideRestore {
+                    deliveries_from,
+                    saved,
+                };
+                self.stream(name).restores.push(Restore {
+                    start,
+                    end: Some(end),
+                    backup,
+                    outside: Some(outside),
+                });
+            }
+        }
+    }
+}
+
+impl StreamIndex<'_> {
+    /// Describes the backup from which another program restored the stream last.
+    pub(crate) fn outside_backup(&self) -> Option<String> {
+        let last = self.restores.last().filter(|last| last.outside.is_some())?;
+        Some(match last.backup {
+            OBSERVED => String::from("its backup"),
+            name => format!("backup `{name}`"),
+        })
+    }
+}

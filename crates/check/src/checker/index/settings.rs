@@ -1,0 +1,113 @@
+//! What a history states about the settings of a stream and its consumers. It states nothing about a plain stream.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::events::EventNumber;
+use crate::history::AccountFact;
+use crate::model::{ConsumerRules, Routing};
+use lifeboat_archive::model::{ConsumerPosition, Fingerprint};
+
+#[derive(Debug, Default)]
+pub(crate) struct SettingsIndex<'a> {
+    /// When the stream was first created.
+    pub(crate) created: Option<EventNumber>,
+    pub(crate) routing: Routing,
+    pub(crate) payload_bytes: Option<u64>,
+    pub(crate) consumers: BTreeMap<&'a str, CreatedConsumer<'a>>,
+    /// The gaps in the consumer sequences that each consumer received.
+    pub(crate) gaps: BTreeMap<&'a str, Vec<Gap>>,
+    /// Whether its messages cannot be checked.
+    pub(crate) is_unjudged: bool,
+    /// The sequences and times of the messages of the backup with which it starts.
+    pub(crate) initial: BTreeSet<(u64, i64)>,
+    /// The number of the streams that it sources, also in other accounts.
+    pub(crate) upstreams: usize,
+    /// The positions of the consumers in that backup.
+    pub(crate) initial_positions: BTreeMap<&'a str, &'a ConsumerPosition>,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct CreatedConsumer<'a> {
+    /// When it was first created.
+    pub(crate) event: EventNumber,
+    pub(crate) rules: ConsumerRules<'a>,
+    /// It does not have to deliver the messages up to this sequence.
+    pub(crate) starts_after: u64,
+    pub(crate) is_external: bool,
+}
+
+/// Two consumer sequences that arrived one after the other. After the last delivery, `next` is not set.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Gap {
+    pub(crate) event: EventNumber,
+    pub(crate) last: u64,
+    pub(crate) next: Option<u64>,
+}
+
+impl<'a> SettingsIndex<'a> {
+    pub(crate) fn add(&mut self, event: EventNumber, fact: &'a AccountFact) {
+        if let AccountFact::StreamCreated {
+            config,
+            is_judged,
+            payload_bytes,
+            ..
+        } = fact
+        {
+            self.created.get_or_insert(event);
+            let sources = config.get("sources").and_then(|sources| sources.as_array());
+            let sources = sources.into_iter().flatten();
+            let names = sources.map(|one| (one["name"].as_str(), one["external"].to_string()));
+            self.upstreams = names.collect::<BTreeSet<_>>().len();
+            self.payload_bytes = Some(*payload_bytes);
+            (self.routing, self.is_unjudged) = (Routing::of(config), !is_judged);
+        } else if let AccountFact::ConsumerCreated {
+            consumer,
+            config,
+            starts_after,
+            is_external,
+            ..
+        } = fact
+        {
+            let earlier = self.consumers.get(consumer.as_str());
+            let created = CreatedConsumer {
+                event: earlier.map_or(event, |earlier| earlier.event),
+                rules: ConsumerRules(config),
+                starts_after: *starts_after,
+                is_external: *is_external,
+            };
+            self.consumers.insert(consumer, created);
+        } else if let AccountFact::DeliveryGap {
+            consumer,
+            last,
+            next,
+            ..
+        } = fact
+        {
+            let (last, next) = (*last, *next);
+            (self.gaps.entry(consumer).or_default()).push(Gap { event, last, next });
+        } else if let AccountFact::InitialConsumer { position, .. } = fact {
+            self.initial_positions.insert(&position.name, position);
+        }
+    }
+
+    /// Whether a message is from the backup with which the stream starts.
+    pub(crate) fn is_initial(&self, message: &Fingerprint) -> bool {
+        self.initial.contains(&(message.sequence, message.time_ns))
+    }
+
+    /// Whether a consumer has to deliver a stored message.
+    pub(crate) fn is_due(&self, consumer: &str, message: &Fingerprint) -> bool {
+        let restored = self.initial_positions.get(consumer);
+        let restored = restored.map(|position| position.delivered.stream);
+        self.consumers.get(consumer).is_none_or(|consumer| {
+            message.sequence > restored.unwrap_or(consumer.starts_after)
+                && consumer.rules.matches(&message.subject)
+                && !consumer.rules.skips_time(message.time_ns)
+        })
+    }
+
+    /// Whether a consumer delivers messages as they are stored.
+    pub(crate) fn has_payloads(&self, consumer: &str) -> bool {
+        (self.consumers.get(consumer)).is_none_or(|one| one.rules.has_payloads())
+    }
+}

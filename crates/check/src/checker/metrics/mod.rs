@@ -1,0 +1,61 @@
+//! Measures the recovery and the write outage, and compares them with the limits of the scenario.
+
+mod losses;
+mod outage;
+mod recovery_point;
+mod recovery_time;
+mod replica_timeline;
+
+use std::time::Duration;
+
+pub use losses::{LostMessage, StreamLosses, losses};
+pub use outage::{WriteOutage, write_outage};
+pub use recovery_point::RecoveryMetrics;
+pub use recovery_time::{recovery_span, waited_span};
+
+use super::finding::{CheckReport, FindingKind};
+use super::state::Model;
+use lifeboat_archive::model::count;
+use outage::outages_by_region;
+
+/// Measures both times and compares them with their limits.
+pub(crate) fn check(model: &Model<'_>, report: &mut CheckReport) -> RecoveryMetrics {
+    let (rules, index) = (model.rules, model.index);
+    let recovery = recovery_span(model)
+        .map(|(fault, recovered)| Duration::from_micros(recovered.saturating_sub(fault)));
+    report.metrics.recovery_seconds = recovery.map(|time| time.as_secs_f64());
+    if let Some(limit) = rules.recovery_time {
+        compare("recovery time", recovery, limit, report);
+    }
+    let outage = write_outage(index)
+        .map(|outage| Duration::from_micros(outage.to_us.saturating_sub(outage.from_us)));
+    report.metrics.write_outage_seconds = outage.map(|time| time.as_secs_f64());
+    report.metrics.write_outage_by_region = outages_by_region(index);
+    if let Some(limit) = rules.write_outage {
+        compare("write outage", outage, limit, report);
+    }
+    let measured = RecoveryMetrics::measure(model);
+    if let Some(limit) = index.max_destroyed {
+        let destroyed = measured.destroyed_in_recovery;
+        if destroyed > limit {
+            let text = format!(
+                "the recovery destroyed {} that an empty or recreated stream had acknowledged after the fault; the limit \
+                 is {limit}. Stop the publishers until the restore has finished",
+                count(destroyed, "message")
+            );
+            report.fail(FindingKind::Destroyed, text);
+        }
+    }
+    measured
+}
+
+fn compare(name: &str, measured: Option<Duration>, limit: Duration, report: &mut CheckReport) {
+    match measured {
+        Some(time) if time <= limit => {}
+        Some(time) => {
+            let text = format!("the {name} was {time:.1?}; the limit is {limit:?}");
+            report.fail(FindingKind::TooSlow, text);
+        }
+        None => report.not_checked(format!("the {name} could not be measured")),
+    }
+}

@@ -1,0 +1,86 @@
+//! Measures what a recovery has cost, apart from its time.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::checker::index::{Client, Fault, HistoryIndex, StreamIndex};
+use crate::checker::state::{Model, Reason, StreamCheck};
+use crate::history::LossScope;
+
+/// More metrics of a drill.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+#[doc(hidden)]
+pub struct RecoveryMetrics {
+    /// Recovery point: the time from the acknowledgement of the oldest lost message until the fault. Not set without a
+    /// fault, if a stream could not be read, or if one has nothing left from before the fault.
+    pub recovery_point_seconds: Option<f64>,
+    /// Lost messages that were published after the fault: the recovery has destroyed them. They are part of `lost`.
+    pub destroyed_in_recovery: u64,
+    /// Stored messages that other clients than the workload have published.
+    pub foreign_messages: u64,
+}
+
+impl RecoveryMetrics {
+    pub(crate) fn measure(model: &Model<'_>) -> Self {
+        let (index, mut metrics, mut oldest_us) = (model.index, Self::default(), 0);
+        let mut is_known = !index.faults.is_empty();
+        for check in model.streams() {
+            let lost = check.absences().filter(|(.., reason)| reason.is_loss());
+            for (_, message, _) in
+                lost.filter(|(_, one, _)| !matches!(one.client, Client::Initial { .. }))
+            {
+                let power = index.power.first_after(message.sent_event);
+                let power = power.filter(|_| model.rules.lost != LossScope::AfterBackup);
+                let power = power
+                    .and_then(|start| index.faults.iter().rfind(|one| one.start_event < start));
+                let Some(fault) = power.or_else(|| disaster(index, check.stream)) else {
+                    continue;
+                };
+                if fault.end_event.is_some_and(|end| message.sent_event > end) {
+                    metrics.destroyed_in_recovery += 1;
+                } else {
+                    oldest_us = oldest_us.max(fault.start_us.saturating_sub(message.acked_at_us));
+                }
+            }
+            is_known &= !has_lost_everything(check);
+            if check.stream_rules.source.is_published() {
+                is_known &= !check.stream.is_unread();
+                metrics.foreign_messages += if check.is_declared() {
+                    check.state.foreign
+                } else {
+                    0
+                };
+            }
+        }
+        let oldest = std::time::Duration::from_micros(oldest_us);
+        metrics.recovery_point_seconds = is_known.then_some(oldest.as_secs_f64());
+        metrics
+    }
+}
+
+/// Whether a stream has lost messages from before its fault, and returned to no earlier state. The age of its oldest message
+/// would only show how long the drill had run.
+fn has_lost_everything(check: StreamCheck<'_>) -> bool {
+    let Some(fault) = disaster(check.index, check.stream) else {
+        return false;
+    };
+    let mut earlier =
+        (check.stream.acknowledged.iter()).take_while(|one| one.acked_event < fault.start_event);
+    // A queue or a bucket can rightly have none of them, if its backup has come back.
+    let has_backup =
+        check.rules.lost == LossScope::AfterBackup || check.rules.lost == LossScope::AfterCopy;
+    let is_total = |reason: Reason| reason == Reason::Lost || (reason.is_loss() && !has_backup);
+    (check.absences())
+        .any(|(_, one, reason)| one.acked_event < fault.start_event && is_total(reason))
+        && !earlier.any(|one| check.is_kept(one.key))
+}
+
+/// Returns the fault from which a stream had to recover: the first one after the backup that was restored, or else the
+/// last one.
+fn disaster<'a>(index: &'a HistoryIndex<'_>, stream: &StreamIndex<'_>) -> Option<&'a Fault> {
+    let after_backup = stream
+        .restored_backup()
+        .and_then(|backup| (index.faults.iter()).find(|fault| fault.start_event > backup.event));
+    after_backup.or(index.faults.last())
+}

@@ -1,0 +1,103 @@
+//! Finds the moment from which everything worked again: the streams, their consumers and the applications.
+
+use super::replica_timeline::StreamTimeline;
+use crate::checker::apps::{AppCheck, last_disruption};
+use crate::checker::index::HistoryIndex;
+use crate::checker::state::Model;
+use crate::history::{AppEvent, LossScope, PublishOutcome};
+
+/// A consumer that is missing this long after its stream has recovered has not returned with it. Two polls take that long.
+const WITH_STREAM_US: u64 = 1_000_000;
+
+/// Returns the times of the first fault and of the end of the recovery, in microseconds since the drill started.
+pub fn recovery_span(model: &Model<'_>) -> Option<(u64, u64)> {
+    let index = model.index;
+    // A stream that lost all its messages has not recovered, even if it accepts new ones.
+    let fault = (index.faults.first()).filter(|_| model.rules.lost != LossScope::BeforeFault)?;
+    let mut last = None;
+    for check in model.streams() {
+        let (stream, mut observations) = (check.stream, index.observations.iter());
+        let timeline = StreamTimeline::new(index, fault, stream, check.stream_rules.replicas);
+        // A stream that an application creates later has nothing to recover.
+        let until = if check.is_declared() {
+            usize::MAX
+        } else {
+            fault.end_event.unwrap_or(usize::MAX)
+        };
+        let is_observed =
+            observations.any(|(event, seen)| *event < until && seen.stream(stream.name).is_some());
+        if is_observed && !stream.is_missing && !timeline.stays_degraded() {
+            let recovered_us = timeline.recovered_at_us()?;
+            last = last.max(Some(consumers_back_at(index, stream.name, recovered_us)));
+        }
+    }
+    let mut last = last.or(index.recovered_at_us)?;
+    let disrupted_us = last_disruption(index).unwrap_or(fault.start_us);
+    for app in AppCheck::all(index).filter(|app| app.activity.is_running) {
+        last = last.max(app_back_at(model, &app, disrupted_us)?);
+    }
+    Some((fault.start_us, last))
+}
+
+/// Returns the times of the first fault and of the last step that found a stream recovered.
+pub fn waited_span(lost: LossScope, index: &HistoryIndex<'_>) -> Option<(u64, u64)> {
+    let fault = (index.faults.first()).filter(|_| lost != LossScope::BeforeFault)?;
+    Some((fault.start_us, index.recovered_at_us?))
+}
+
+/// Returns when the consumers of a recovered stream had their leaders. Other checks report one that never returns.
+fn consumers_back_at(index: &HistoryIndex<'_>, stream: &str, recovered_us: u64) -> u64 {
+    let all = index.observed_consumers.iter();
+    let all: Vec<_> = all
+        .map(|(event, seen)| (index.events[*event].at_us, *seen))
+        .collect();
+    let current = all
+        .partition_point(|(at_us, _)| *at_us <= recovered_us)
+        .saturating_sub(1);
+    let (fault, end) = (index.faults.first(), all.last());
+    let before = all
+        .iter()
+        .take_while(|(at_us, _)| fault.is_some_and(|fault| *at_us < fault.start_us));
+    let needed = (end.into_iter().flat_map(|(_, seen)| *seen))
+        .filter(|one| one.0 == stream && before.clone().any(|(_, seen)| seen.contains(one)));
+    let returns = needed.filter_map(|consumer| {
+        let mut later = all[current..].iter();
+        let (since_us, _) = later.find(|(_, seen)| !seen.contains(consumer))?;
+        let (back_us, _) = later.find(|(_, seen)| seen.contains(consumer))?;
+        (*since_us <= recovered_us.saturating_add(WITH_STREAM_US)).then_some(*back_us)
+    });
+    returns.fold(recovered_us, u64::max)
+}
+
+/// Returns when an application had published and consumed after the last disruption, as far as it does that.
+fn app_back_at(model: &Model<'_>, app: &AppCheck<'_>, disrupted_us: u64) -> Option<u64> {
+    let mut later = app.events.iter().filter(|(at_us, _)| *at_us > disrupted_us);
+    let published = later.clone().find(|(_, event)| {
+        matches!(event, AppEvent::Published(own)
+            if own.sent_at_us > disrupted_us && matches!(own.outcome, PublishOutcome::Acknowledged(_)))
+    });
+    let connected = later
+        .clone()
+        .find(|(_, event)| matches!(event, AppEvent::Connected { .. }));
+    let delivered = later.find_map(|(at_us, event)| {
+        let AppEvent::Delivered(delivery) = event else {
+            return None;
+        };
+        // If it got a new message at once, it had been waiting for one since it connected.
+        let stored_us = delivery.time_ns.zip(model.index.wall_time_ns(0));
+        let stored_us =
+            stored_us.and_then(|(own, start)| u64::try_from(own.saturating_sub(start) / 1000).ok());
+        let was_idle = stored_us
+            .is_some_and(|own| own > disrupted_us && own.saturating_add(WITH_STREAM_US) > *at_us);
+        let ready_us = connected.map_or(disrupted_us, |(own, _)| *own).min(*at_us);
+        Some(if was_idle { ready_us } else { *at_us })
+    });
+    let published = match app.activity.publishes() {
+        true => published?.0,
+        false => 0,
+    };
+    match app.activity.consumes() {
+        true => Some(published.max(delivered?)),
+        false => Some(published),
+    }
+}

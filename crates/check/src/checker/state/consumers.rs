@@ -1,0 +1,249 @@
+//! The model of a consumer: what it has to deliver, what its clients received and acknowledged, and where restores put it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::checker::index::{AckedMessage, Client, CreatedConsumer, EventNumber, Key, StreamIndex};
+use crate::history::ConsumerRules;
+use crate::model::matches;
+use lifeboat_archive::model::ConsumerPosition;
+
+/// A delivery to any client.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Delivery<'a> {
+    pub(crate) key: Key<'a>,
+    pub(crate) event: EventNumber,
+    pub(crate) sequence: u64,
+    pub(crate) attempt: u64,
+    /// The id of a message of the workload, or else its subject.
+    pub(crate) name: &'a str,
+}
+
+/// How well a client knows that the consumer is done with a message.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Certainty {
+    Confirmed,
+    /// It did not wait for a confirmation of this attempt, or needs no acknowledgement.
+    Sent(u64),
+    Unknown,
+}
+
+/// The restore of a consumer.
+#[derive(Debug)]
+pub(crate) struct ConsumerRestore {
+    pub(crate) start: EventNumber,
+    /// The old consumer can accept acknowledgements until then.
+    pub(crate) end: EventNumber,
+    /// The position in the backup.
+    pub(crate) position: ConsumerPosition,
+    /// Whether the consumer may have been restored at a later position.
+    pub(crate) is_lower_bound: bool,
+}
+
+/// A consumer. The ephemeral ones by which a library continues an ordered consumer count as one.
+#[derive(Debug, Default)]
+pub(crate) struct Consumer<'a> {
+    pub(crate) name: &'a str,
+    /// Its settings, if the scenario states them.
+    pub(crate) declared: Option<CreatedConsumer<'a>>,
+    pub(crate) is_of_workload: bool,
+    /// The settings with which it was first seen, and those that an application requested later.
+    pub(super) rules: Vec<ConsumerRules>,
+    /// When it was created, or first seen.
+    pub(crate) since: EventNumber,
+    /// When an application deleted it.
+    pub(crate) deleted: Vec<EventNumber>,
+    pub(crate) deliveries: Vec<Delivery<'a>>,
+    /// The last delivery of each message.
+    pub(crate) received: BTreeMap<Key<'a>, Delivery<'a>>,
+    pub(crate) acks: BTreeMap<Key<'a>, Vec<(EventNumber, Certainty)>>,
+    /// The deliveries that the server made and no client received. A message that the server skips is none of them.
+    pub(crate) missed: u64,
+    /// The messages that were removed because all their deliveries were missed, by the events of their acknowledgements.
+    pub(crate) dropped: Vec<EventNumber>,
+    pub(crate) restores: Vec<ConsumerRestore>,
+    /// Its ack floor when the applications had shown that they work.
+    pub(crate) floor: Option<u64>,
+    /// The deliveries to applications that wait for an acknowledgement, by sequence.
+    pub(super) open: BTreeMap<u64, Delivery<'a>>,
+    /// The consumer sequences that applications received since the consumer last counted from an earlier one.
+    pub(super) numbers: BTreeSet<u64>,
+}
+
+impl<'a> Consumer<'a> {
+    pub(crate) fn rules(&self) -> Option<&ConsumerRules> {
+        self.rules.first()
+    }
+
+    pub(crate) fn is_ephemeral(&self) -> bool {
+        self.declared.is_none() && self.rules().is_some_and(|rules| rules.is_ephemeral)
+    }
+
+    /// Whether only clients without a record can have read it.
+    pub(crate) fn is_unrecorded(&self) -> bool {
+        self.declared.is_some_and(|own| own.is_external) && self.deliveries.is_empty()
+    }
+
+    pub(crate) fn matches(&self, subject: &str) -> bool {
+        let mut filters = self.rules.iter().map(|rules| &rules.filters);
+        filters.all(|all| all.is_empty() || all.iter().any(|one| matches(one, subject)))
+    }
+
+    /// After how many deliveries that did not arrive it gives up a message.
+    pub(crate) fn attempts(&self) -> Option<u64> {
+        match self.rules() {
+            Some(rules) if rules.acks_each => rules.max_deliver,
+            None if self.is_of_workload || !self.acks.is_empty() => None,
+            Some(_) | None => Some(1),
+        }
+    }
+
+    /// Whether it needs a message no longer, because of what its clients did or missed.
+    pub(crate) fn is_done_with(&self, key: Key<'a>) -> bool {
+        let last = self.received.get(&key).zip(self.attempts());
+        self.acks.contains_key(&key)
+            || last.is_some_and(|(last, most)| last.attempt.saturating_add(self.missed) >= most)
+    }
+
+    /// Whether it existed at an event of a message. The declared consumers are as old as the initial messages.
+    pub(crate) fn existed_at(&self, message: &AckedMessage<'_>, event: EventNumber) -> bool {
+        match message.client {
+            Client::Initial { .. } => self.declared.is_some(),
+            Client::Workload | Client::App(..) => self.since <= event,
+        }
+    }
+
+    /// Whether an interest stream has to keep a message for it.
+    pub(crate) fn keeps(&self, message: &AckedMessage<'_>, sequence: Option<u64>) -> bool {
+        let starts_after = self.declared.map_or(0, |own| own.starts_after);
+        self.existed_at(message, message.sent_event)
+            && (matches!(message.client, Client::Initial { .. })
+                || sequence.is_none_or(|own| own > starts_after))
+            && self.deleted.is_empty()
+            && !self.is_ephemeral()
+    }
+
+    pub(super) fn acknowledge(&mut self, key: Key<'a>, event: EventNumber, certainty: Certainty) {
+        self.acks.entry(key).or_default().push((event, certainty));
+    }
+
+    /// `is_acked` is true if the client acknowledges the message without a record of its own.
+    pub(super) fn deliver(&mut self, delivery: Delivery<'a>, is_acked: bool) {
+        self.deliveries.push(delivery);
+        self.received.insert(delivery.key, delivery);
+        if is_acked || self.rules().is_some_and(|rules| rules.ack_policy == "none") {
+            self.acknowledge(
+                delivery.key,
+                delivery.event,
+                Certainty::Sent(delivery.attempt),
+            );
+        }
+    }
+
+    /// Adds an acknowledgement of an application. With the policy `all`, it includes the earlier messages.
+    pub(super) fn add_app_ack(&mut self, sequence: u64, event: EventNumber) {
+        let includes_all = self.rules().is_some_and(|rules| rules.ack_policy == "all");
+        let first = if includes_all { 0 } else { sequence };
+        let done: Vec<_> = self
+            .open
+            .extract_if(first..=sequence, |_, _| true)
+            .collect();
+        for (_, delivery) in done {
+            self.acknowledge(delivery.key, event, Certainty::Sent(delivery.attempt));
+        }
+    }
+
+    /// Counts the gaps between the consumer sequences so far, which can arrive in any order.
+    pub(super) fn count_gaps(&mut self) {
+        let numbers = std::mem::take(&mut self.numbers);
+        if let Some((first, last)) = numbers.first().zip(numbers.last()) {
+            self.missed = self
+                .missed
+                .saturating_add(last - first - (numbers.len() as u64 - 1));
+        }
+    }
+
+    /// Returns the sequence up to which its clients had acknowledged all deliveries between two events.
+    fn ack_floor(&self, from: EventNumber, to: EventNumber) -> u64 {
+        let (mut highest, mut open) = (0, u64::MAX);
+        for delivery in self
+            .deliveries
+            .iter()
+            .filter(|one| (from..to).contains(&one.event))
+        {
+            let mut acks = self.acks.get(&delivery.key).into_iter().flatten();
+            match acks.any(|(event, how)| {
+                (delivery.event..to).contains(event) && *how != Certainty::Unknown
+            }) {
+                true => highest = delivery.sequence.max(highest),
+                false => open = delivery.sequence.min(open),
+            }
+        }
+        highest.min(open.saturating_sub(1))
+    }
+
+    /// Finds its restores: from backups that contain it, and at saved positions.
+    pub(super) fn find_restores(&mut self, stream: &StreamIndex<'_>) {
+        let restores = stream.restores.iter().filter_map(|restore| {
+            let (start, position) = match &restore.outside {
+                Some(outside) => {
+                    // An earlier restore has numbered the messages again.
+                    let (to, starts) =
+                        (outside.saved?, stream.restores.iter().map(|one| one.start));
+                    let floor =
+                        self.ack_floor(starts.filter(|start| *start < to).max().unwrap_or(0), to);
+                    (
+                        outside.deliveries_from,
+                        ConsumerPosition::after(self.name, floor),
+                    )
+                }
+                None => {
+                    let mut saved = stream.backups.get(restore.backup)?.consumers.iter();
+                    (
+                        restore.start,
+                        saved.find(|one| one.name == self.name)?.clone(),
+                    )
+                }
+            };
+            Some(ConsumerRestore {
+                start,
+                end: restore.end.unwrap_or(restore.start),
+                position,
+                is_lower_bound: restore.outside.is_some(),
+            })
+        });
+        let recreated = stream.recreated_consumers.iter();
+        let recreated = recreated.filter(|(_, position)| position.name == self.name);
+        let recreated = recreated.map(|(event, position)| ConsumerRestore {
+            start: *event,
+            end: *event,
+            position: position.clone(),
+            is_lower_bound: false,
+        });
+        let mut all: Vec<_> = restores.chain(recreated).collect();
+        all.sort_by_key(|restore| restore.start);
+        self.restores = all;
+    }
+
+    /// Counts the gaps that the workload has recorded.
+    pub(super) fn count_recorded_gaps(&mut self, stream: &StreamIndex<'_>) {
+        let end = stream.positions.get(self.name);
+        let end = end.map_or(0, |end| end.position.delivered.consumer.saturating_add(1));
+        let initial = stream.settings.initial_positions.get(self.name);
+        let initial = initial.map_or(0, |position| position.delivered.consumer);
+        let mut previous = 0;
+        for gap in stream.settings.gaps.get(self.name).into_iter().flatten() {
+            let next = gap.next.unwrap_or(end);
+            // A restored consumer continues to count from its saved position.
+            let restore =
+                (self.restores.iter()).rfind(|one| (previous..gap.event).contains(&one.start));
+            let last = match restore {
+                Some(restore) if next <= gap.last => restore.position.delivered.consumer,
+                Some(_) | None => gap.last.max(initial),
+            };
+            self.missed = self
+                .missed
+                .saturating_add(next.saturating_sub(last).saturating_sub(1));
+            previous = gap.event;
+        }
+    }
+}

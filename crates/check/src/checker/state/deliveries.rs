@@ -1,0 +1,170 @@
+//! Replays what the workload and the applications did with the consumers of a stream.
+
+use std::collections::BTreeMap;
+
+use super::consumers::{Certainty, Consumer, Delivery};
+use super::identity::{Identities, Sighting};
+use crate::checker::index::{EventNumber, HistoryIndex, Key, StreamIndex};
+use crate::checker::rules::StreamRules;
+use crate::history::{AckOutcome, AppEvent, ConsumerRules};
+use lifeboat_archive::model::Fingerprint;
+
+type Consumers<'a> = BTreeMap<&'a str, Consumer<'a>>;
+
+fn entry<'c, 'a>(
+    all: &'c mut Consumers<'a>,
+    name: &'a str,
+    since: EventNumber,
+) -> &'c mut Consumer<'a> {
+    all.entry(name).or_insert_with(|| Consumer {
+        name,
+        since,
+        ..Consumer::default()
+    })
+}
+
+/// Replays what the clients of a stream's consumers did. `stored` has its messages by sequence.
+pub(crate) fn consumers_of<'a>(
+    index: &'a HistoryIndex<'a>,
+    stream: &'a StreamIndex<'a>,
+    of_workload: Option<&'a StreamRules>,
+    identities: &mut Identities<'a>,
+    stored: &BTreeMap<u64, &'a Fingerprint>,
+) -> Consumers<'a> {
+    let mut all = Consumers::new();
+    for (name, declared) in &stream.settings.consumers {
+        let consumer = entry(&mut all, name, declared.event);
+        consumer.declared = Some(*declared);
+        consumer
+            .rules
+            .push(ConsumerRules::from_config(declared.rules.0));
+    }
+    for name in of_workload.iter().flat_map(|rules| &rules.consumers) {
+        entry(&mut all, name, 0).is_of_workload = true;
+    }
+    let mut identify =
+        |seen: Sighting<'a>| identities.delivered(seen, stored.get(&seen.sequence).copied());
+    for one in &stream.deliveries {
+        let (message, is_foreign) = (one.message, index.is_foreign(one.message));
+        let seen = Sighting {
+            payload: stream
+                .settings
+                .has_payloads(one.consumer)
+                .then_some(message.payload),
+            ..Sighting::of(message, one.event)
+        };
+        let delivery = Delivery {
+            key: if is_foreign {
+                identify(seen)
+            } else {
+                Key::Id(&message.id)
+            },
+            event: one.event,
+            sequence: message.sequence,
+            attempt: one.attempt,
+            name: if is_foreign {
+                &message.subject
+            } else {
+                &message.id
+            },
+        };
+        // The workload records acknowledgements by id, which messages of other clients can lack or share.
+        entry(&mut all, one.consumer, 0).deliver(delivery, is_foreign);
+    }
+    for &(event, name, id, outcome) in &stream.acks {
+        let certainty = match outcome {
+            AckOutcome::Confirmed => Certainty::Confirmed,
+            AckOutcome::Unknown => Certainty::Unknown,
+        };
+        entry(&mut all, name, 0).acknowledge(Key::Id(id), event, certainty);
+    }
+    add_apps(&mut all, stream, identify);
+    for consumer in all.values_mut() {
+        consumer.deliveries.sort_by_key(|delivery| delivery.event);
+        consumer.count_gaps();
+        consumer.find_restores(stream);
+        consumer.count_recorded_gaps(stream);
+    }
+    all
+}
+
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "the other events concern no consumer"
+)]
+fn add_apps<'a>(
+    all: &mut Consumers<'a>,
+    stream: &'a StreamIndex<'a>,
+    mut identify: impl FnMut(Sighting<'a>) -> Key<'a>,
+) {
+    // The consumer that each ephemeral one continues, and the newest one of each application and filter.
+    let (mut continued, mut newest) = (BTreeMap::new(), BTreeMap::new());
+    for &(event, app, name, what) in &stream.app_events {
+        if let AppEvent::ConsumerFound(_, rules) = what
+            && rules.is_ephemeral
+            && !all.contains_key(name)
+            && !continued.contains_key(name)
+        {
+            let previous = newest.entry((app, &rules.filters)).or_insert(name);
+            let follows = |one: &Consumer<'_>| {
+                (one.deliveries.iter().rev()).any(|own| Some(own.sequence) == rules.starts_after)
+            };
+            match all.get_mut(previous).filter(|one| follows(one)) {
+                Some(consumer) => consumer.count_gaps(),
+                None => *previous = name,
+            }
+            continued.insert(name, *previous);
+        }
+        let consumer = entry(all, continued.get(name).unwrap_or(&name), event);
+        match what {
+            AppEvent::ConsumerFound(_, rules) => {
+                let is_new = rules.is_requested
+                    && consumer
+                        .rules
+                        .iter()
+                        .all(|own| own.filters != rules.filters);
+                consumer
+                    .rules
+                    .extend((is_new || consumer.rules.is_empty()).then(|| rules.clone()));
+            }
+            AppEvent::Delivered(one) => {
+                let delivery = Delivery {
+                    key: identify(Sighting {
+                        sequence: one.sequence,
+                        subject: &one.subject,
+                        payload: one.payload,
+                        id: None,
+                        time_ns: one.time_ns,
+                        event,
+                    }),
+                    event,
+                    sequence: one.sequence,
+                    attempt: one.attempt,
+                    name: &one.subject,
+                };
+                consumer.deliver(delivery, false);
+                consumer.open.insert(one.sequence, delivery);
+                if one
+                    .number
+                    .is_some_and(|number| consumer.numbers.contains(&number))
+                {
+                    consumer.count_gaps();
+                }
+                consumer.numbers.extend(one.number);
+            }
+            AppEvent::Acked(ack) if ack.is_final => consumer.add_app_ack(ack.sequence, event),
+            AppEvent::ConsumerDeleted(_) => consumer.deleted.push(event),
+            AppEvent::AckFloor(_, filters, floor) => {
+                consumer.floor = Some(*floor);
+                consumer
+                    .rules
+                    .extend(consumer.rules.is_empty().then(|| ConsumerRules {
+                        filters: filters.clone(),
+                        acks_each: true,
+                        ..ConsumerRules::default()
+                    }));
+            }
+            _ => {}
+        }
+    }
+}

@@ -1,0 +1,20 @@
+//! The model of a drill's streams and consumers: what each has to contain, whichever client wrote or read it.
+//!
+//! It is computed once from the index. All checks and metrics read it, so they agree about every message.
+
+mod absence;
+mod consumers;
+mod copy_limits;
+mod deletions;
+mod deliveries;
+mod identity;
+mod lives;
+mod reason;
+mod stream;
+
+pub(crate) use consumers::{Certainty, Consumer, Delivery};
+pub(crate) use copy_limits::CopyLimits;
+pub(crate) use lives::{ExpectedState, Write};
+pub use reason::Reason;
+pub use stream::Model;
+pub(crate) use stream::StreamCheck;

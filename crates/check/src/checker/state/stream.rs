@@ -1,0 +1,248 @@
+//! Builds the model of each stream, and gives the checks one view of it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::consumers::Consumer;
+use super::deliveries::consumers_of;
+use super::identity::{Identities, Origin, key_of};
+use super::lives::Lives;
+use super::reason::Reason;
+use crate::checker::index::{AckedMessage, EventNumber, HistoryIndex, Key, Replica, StreamIndex};
+use crate::checker::rules::{Rules, StreamRules};
+use crate::model::StreamSource;
+use lifeboat_archive::model::{Digest, Fingerprint, Retention, upstreams};
+
+/// The streams that a scenario declares, and those that its applications use.
+#[doc(hidden)]
+pub struct Model<'a> {
+    pub(crate) rules: &'a Rules,
+    pub(crate) index: &'a HistoryIndex<'a>,
+    pub(crate) streams: BTreeMap<&'a str, StreamState<'a>>,
+}
+
+pub(crate) struct StreamState<'a> {
+    rules: StreamRules,
+    /// The completely read replicas by node.
+    replicas: BTreeMap<&'a str, &'a Replica<'a>>,
+    /// The keys of the messages without an id of the workload, by sequence and payload.
+    keys: BTreeMap<(u64, Digest), Key<'a>>,
+    /// The messages that any of these replicas stores.
+    pub(crate) stored: BTreeSet<Key<'a>>,
+    /// The messages that any replica stores, by sequence.
+    pub(crate) by_sequence: BTreeMap<u64, &'a Fingerprint>,
+    /// The number of stored messages of other clients than the workload, without those of the initial backup.
+    pub(crate) foreign: u64,
+    pub(crate) lives: Lives,
+    pub(crate) consumers: BTreeMap<&'a str, Consumer<'a>>,
+    /// The messages that count for the limit of each subject, by sequence.
+    pub(crate) successors: BTreeMap<String, BTreeMap<u64, Successor>>,
+    /// The acknowledged messages that are not stored, by their position in the index. Empty if no replica was read.
+    pub(crate) absences: Vec<(usize, Reason)>,
+}
+
+/// A message that can have replaced older ones of its subject.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Successor {
+    /// The event from which the stream had to store it.
+    pub(super) due: EventNumber,
+    /// Whether it is stored, had to be, or was removed for a reason. Otherwise a backup may have missed it, although it had
+    /// evicted the oldest value of its key. It then can't explain why the key has no value at all.
+    pub(super) is_firm: bool,
+}
+
+/// A stream with everything that is known about it.
+#[derive(Clone, Copy)]
+pub(crate) struct StreamCheck<'a> {
+    pub(crate) model: &'a Model<'a>,
+    pub(crate) rules: &'a Rules,
+    pub(crate) index: &'a HistoryIndex<'a>,
+    pub(crate) stream_rules: &'a StreamRules,
+    pub(crate) stream: &'a StreamIndex<'a>,
+    pub(crate) replicas: &'a BTreeMap<&'a str, &'a Replica<'a>>,
+    pub(crate) state: &'a StreamState<'a>,
+}
+
+impl<'a> Model<'a> {
+    /// Builds everything but the explanations of absent messages.
+    pub(crate) fn unexplained(rules: &'a Rules, index: &'a HistoryIndex<'a>) -> Self {
+        let streams = index.streams.values().filter_map(|stream| {
+            let declared = rules.streams.get(stream.name).cloned();
+            Some((stream, declared.or_else(|| rules_of_app_stream(stream))?))
+        });
+        let mut streams: Vec<_> = streams.collect();
+        streams.sort_by_key(|(_, rules)| rules.source.upstreams().len());
+        let mut model = Self {
+            rules,
+            index,
+            streams: BTreeMap::new(),
+        };
+        for (stream, rules) in streams {
+            let state = model.state_of(stream, rules);
+            model.streams.insert(stream.name, state);
+        }
+        model
+    }
+
+    fn state_of(&self, stream: &'a StreamIndex<'a>, rules: StreamRules) -> StreamState<'a> {
+        let (index, is_sourced) = (self.index, matches!(rules.source, StreamSource::Sources(_)));
+        let has_copies = stream.has_tail || stream.copied_after.is_some();
+        let names = rules.source.upstreams().iter();
+        let upstreams = names.filter_map(|name| index.streams.get(name.as_str()));
+        let origins: Vec<_> = (upstreams.map(|stream| (stream, is_sourced)))
+            .chain([(stream, false)])
+            .map(|(stream, is_source)| Origin {
+                stream,
+                keeps_sequences: !is_source,
+                renumbers: is_source || has_copies,
+            })
+            .collect();
+        let is_upstream = |key| self.streams.values().any(|one| one.stored.contains(&key));
+        let mut identities = Identities::new(index, stream, &origins, is_upstream);
+        let replicas = stream.complete_replicas();
+        let messages = replicas.values().flat_map(|replica| &replica.messages);
+        let mut places: Vec<_> = messages
+            .map(|one| (key_of(index, &identities.found, one), one.sequence))
+            .collect();
+        places.sort_unstable();
+        let is_in_place =
+            |one: &AckedMessage<'_>| places.binary_search(&(one.key, one.sequence)).is_ok();
+        let lives = Lives::new(self.rules.lost, index, stream, &is_in_place);
+        let messages = stream
+            .replicas
+            .values()
+            .flat_map(|replica| &replica.messages);
+        let by_sequence = messages.map(|one| (one.sequence, *one)).collect();
+        StreamState {
+            consumers: consumers_of(
+                index,
+                stream,
+                self.rules.streams.get(stream.name),
+                &mut identities,
+                &by_sequence,
+            ),
+            stored: places.into_iter().map(|(key, _)| key).collect(),
+            keys: identities.found,
+            foreign: index.count_foreign(stream),
+            successors: BTreeMap::new(),
+            absences: Vec::new(),
+            rules,
+            replicas,
+            by_sequence,
+            lives,
+        }
+    }
+
+    /// Returns nothing if the history contains no event of the stream.
+    pub(crate) fn stream(&self, name: &str) -> Option<StreamCheck<'_>> {
+        let state = self.streams.get(name)?;
+        Some(StreamCheck {
+            model: self,
+            rules: self.rules,
+            index: self.index,
+            stream_rules: &state.rules,
+            stream: self.index.streams.get(name)?,
+            replicas: &state.replicas,
+            state,
+        })
+    }
+
+    pub(crate) fn streams(&self) -> impl Iterator<Item = StreamCheck<'_>> {
+        self.streams.keys().filter_map(|name| self.stream(name))
+    }
+}
+
+/// Returns the rules of a stream that only applications use, from its configuration.
+fn rules_of_app_stream(stream: &StreamIndex<'_>) -> Option<StreamRules> {
+    let config = stream.app_config.or(stream.requested_config);
+    let replicas = config.and_then(|config| config.get("num_replicas")?.as_u64());
+    let is_copy = config.is_some_and(|config| upstreams(config).next().is_some());
+    let is_used =
+        config.is_some() || !stream.acknowledged.is_empty() || !stream.app_events.is_empty();
+    is_used.then(|| StreamRules {
+        replicas: replicas
+            .and_then(|count| count.try_into().ok())
+            .unwrap_or(1),
+        consumers: Vec::new(),
+        retention: config.map(Retention::from_config).unwrap_or_default(),
+        source: match is_copy {
+            true => StreamSource::Sources(Vec::new()),
+            false => StreamSource::Publishers,
+        },
+    })
+}
+
+impl<'a> StreamCheck<'a> {
+    pub(crate) fn is_declared(&self) -> bool {
+        self.rules.streams.contains_key(self.stream.name)
+    }
+
+    /// Whether it is an object bucket whose objects no step reads, because it is defined or an application uses it.
+    pub(crate) fn is_unused_bucket(&self) -> bool {
+        let stream = self.stream;
+        let has_other_use = stream.settings.created.is_some() || !stream.acknowledged.is_empty();
+        self.stream_rules.source == StreamSource::Objects
+            && has_other_use
+            && !stream.has_object_steps
+    }
+
+    /// Whether `min_acknowledged` applies to it alone.
+    pub(crate) fn needs_messages(&self) -> bool {
+        let has_workload = self
+            .upstreams()
+            .chain([*self])
+            .any(|one| !one.stream.sent.is_empty());
+        has_workload || (self.index.apps.events.is_empty() && !self.index.checks_only_backups())
+    }
+
+    pub(crate) fn is_sourced(&self) -> bool {
+        matches!(self.stream_rules.source, StreamSource::Sources(_))
+    }
+
+    pub(crate) fn upstreams(&self) -> impl Iterator<Item = Self> + use<'a> {
+        let (model, names) = (self.model, self.stream_rules.source.upstreams().iter());
+        names.filter_map(|name| model.stream(name))
+    }
+
+    pub(crate) fn key_of(&self, stored: &'a Fingerprint) -> Key<'a> {
+        key_of(self.index, &self.state.keys, stored)
+    }
+
+    /// Whether the stream stores a message, or the promoted mirror that replaced it.
+    pub(crate) fn is_kept(&self, key: Key<'a>) -> bool {
+        let successor = || self.model.streams.get(self.stream.successor?);
+        self.state.stored.contains(&key) || successor().is_some_and(|one| one.stored.contains(&key))
+    }
+
+    /// The acknowledged messages that are not stored, each with its position among all and the reason.
+    pub(crate) fn absences(
+        &self,
+    ) -> impl Iterator<Item = (usize, &'a AckedMessage<'a>, Reason)> + use<'a> {
+        let (all, absences) = (&self.stream.acknowledged, self.state.absences.iter());
+        absences.map(|&(order, reason)| (order, &all[order], reason))
+    }
+
+    /// Returns the subjects under which the stream can store a message of itself or of an upstream.
+    pub(crate) fn subjects_here(
+        &self,
+        origin: &StreamIndex<'_>,
+        message: &AckedMessage<'_>,
+    ) -> Vec<String> {
+        let subject = origin.subject_of(message);
+        match origin.name == self.stream.name {
+            true => vec![subject.into_owned()],
+            false => self.stream.settings.routing.copied(origin.name, &subject),
+        }
+    }
+
+    /// When the last replica was read.
+    pub(crate) fn read_at_us(&self) -> u64 {
+        let read = self.replicas.values().map(|replica| replica.read_at_us);
+        read.max().unwrap_or_default()
+    }
+
+    /// Returns the first and last sequence of the stream, as reported by its leader or else as stored by the replicas.
+    pub(crate) fn bounds(&self) -> Option<(u64, u64)> {
+        let mut stored = self.state.by_sequence.keys().copied();
+        (self.stream.bounds).or_else(|| stored.clone().next().zip(stored.next_back()))
+    }
+}

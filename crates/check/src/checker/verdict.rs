@@ -1,0 +1,151 @@
+//! Runs all checks on a history, and decides its result.
+
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+
+use super::apps::AppMetrics;
+use super::coverage::Coverage;
+use super::finding::{CheckReport, Finding, FindingKind};
+use super::index::HistoryIndex;
+use super::metrics::RecoveryMetrics;
+use super::rules::Rules;
+use super::state::{Model, StreamCheck};
+use super::{apps, checks, coverage, metrics};
+use crate::history::{Event, LossScope, StepResult, TimedEvent};
+use crate::model::{Safety, TestResult};
+use lifeboat_archive::model::count;
+
+/// What `result.json` has beside the [`RunRecord`](super::RunRecord), which can get no more fields.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+#[doc(hidden)]
+pub struct Details {
+    /// Not set in the results of the first releases.
+    pub recovery: Option<RecoveryMetrics>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub apps: Vec<AppMetrics>,
+    pub coverage: Vec<Coverage>,
+}
+
+impl Details {
+    /// Reads them from the artifacts of a run, as far as it has some.
+    pub fn read(artifacts: &Path) -> Self {
+        let text = std::fs::read(artifacts.join("result.json")).unwrap_or_default();
+        serde_json::from_slice(&text).unwrap_or_default()
+    }
+}
+
+/// The report of a drill, and what is stored beside it.
+pub type Checked = (CheckReport, Details);
+
+/// Checks the history of a drill.
+pub fn check(rules: &Rules, events: &[TimedEvent]) -> CheckReport {
+    judge(&Model::new(rules, &HistoryIndex::new(events))).0
+}
+
+/// Checks and measures a drill.
+pub fn judge(model: &Model<'_>) -> Checked {
+    let mut report = CheckReport::new();
+    check_steps(model.index.events, &mut report);
+    check_scope(model, &mut report);
+    checks::check(model, &mut report);
+    let apps = apps::check(model, &mut report);
+    let recovery = Some(metrics::check(model, &mut report));
+    let mut findings = report.findings.iter();
+    if findings.any(|finding| finding.kind == FindingKind::NotRun) {
+        ignore_liveness(model.rules.lost, &mut report.findings);
+    }
+    let coverage = coverage::check(model, &mut report);
+    (
+        report.finish(),
+        Details {
+            recovery,
+            apps,
+            coverage,
+        },
+    )
+}
+
+/// Mentions what the drill does not judge. If that is all streams, it shows nothing.
+fn check_scope(model: &Model<'_>, report: &mut CheckReport) {
+    let (rules, index) = (model.rules, model.index);
+    for text in &index.out_of_scope {
+        report.mention(FindingKind::OutOfScope, (*text).to_owned());
+    }
+    let is_unjudged = |name: &String| {
+        model
+            .stream(name)
+            .is_some_and(|one| one.stream.settings.is_unjudged || one.is_unused_bucket())
+    };
+    let published: u64 = model.streams().map(|one| one.stream.published()).sum();
+    let has_messages = published > 0 || !index.initial_ids.is_empty();
+    let has_objects = |one: StreamCheck<'_>| one.stream.has_object_steps;
+    if index.apps.events.is_empty() && rules.streams.is_empty() {
+        report.not_checked(String::from(
+            "the scenario has no stream, so no loss can be detected",
+        ));
+    } else if !has_messages && rules.streams.keys().all(is_unjudged) {
+        report.not_checked(String::from(
+            "the messages of no stream can be checked, so no loss can be detected",
+        ));
+    } else if published < rules.min_acknowledged
+        && index.initial_ids.is_empty()
+        && !model
+            .streams()
+            .any(|one| one.needs_messages() || has_objects(one))
+        && !index.apps.events.is_empty()
+    {
+        report.not_checked(format!(
+            "the streams acknowledged only {} in all; the drill needs at least {}",
+            count(published, "message"),
+            rules.min_acknowledged
+        ));
+    }
+}
+
+/// Makes findings that do not concern safety inconclusive. If a step did not run, the cluster may not have reached
+/// the state that the scenario expects, but safety violations are still failures.
+fn ignore_liveness(lost: LossScope, findings: &mut [Finding]) {
+    for finding in findings {
+        let is_safety = match finding.kind.safety() {
+            Safety::Always => true,
+            Safety::UnlessLossExpected => lost == LossScope::Nothing,
+            Safety::No => false,
+        };
+        if !is_safety && finding.result == TestResult::Fail {
+            finding.result = TestResult::Inconclusive;
+        }
+    }
+}
+
+/// Adds findings for steps that failed or did not run, and for servers that panicked or hung.
+fn check_steps(events: &[TimedEvent], report: &mut CheckReport) {
+    let mut running = None;
+    for timed in events {
+        if let Event::StepStarted { text, .. } = &timed.event {
+            running = Some(text.as_str());
+        } else if let Event::StepFinished { result, .. } = &timed.event {
+            let step = running.take().unwrap_or("a step");
+            match result {
+                StepResult::Done | StepResult::Withdrawn { .. } => {}
+                StepResult::Failed { reason } => {
+                    report.fail(FindingKind::StepFailed, format!("{step}: {reason}"));
+                }
+                StepResult::NotRun { reason } => report.not_run(format!("{step}: {reason}")),
+            }
+        } else if let Event::ServerPanicked { node, text } = &timed.event {
+            let text = format!("the server on {node} exited with a panic: {text}");
+            report.fail(FindingKind::ServerPanicked, text);
+        } else if let Event::ServerHung { node, seconds } = &timed.event {
+            let text =
+                format!("the server on {node} hung: a request waited {seconds} s for a lock");
+            report.fail(FindingKind::ServerHung, text);
+        } else if let Event::DrillAborted { reason } = &timed.event {
+            report.not_run(reason.clone());
+        }
+    }
+    if let Some(step) = running {
+        report.not_run(format!("{step}: the step did not finish"));
+    }
+}

@@ -1,0 +1,45 @@
+//! Describes in words what a drill has checked, and what it has not.
+
+use crate::checker::{Coverage, Details, RunRecord};
+
+/// The most lines of each kind for a run. `result.json` and the HTML report have all.
+const MAX_LINES: usize = 12;
+
+/// Lists what was not checked, and `with_checked` also what was.
+pub(super) fn paragraph(run: &RunRecord, with_checked: bool) -> Option<String> {
+    let parts = Details::read(&run.artifacts).coverage;
+    let checked = (parts.iter()).filter(|part| with_checked && !part.checked.is_empty());
+    let checked = checked.map(|part| format!("{} ({}): {}", part.name, part.result, part.checked));
+    let lists = [
+        ("checked", checked.collect()),
+        ("not checked", unchecked(run, &parts)),
+    ];
+    let lists = (lists.into_iter()).filter(|(_, lines): &(_, Vec<_>)| !lines.is_empty());
+    let lists = lists.map(|(title, mut lines)| {
+        if let more @ 1.. = lines.len().saturating_sub(MAX_LINES) {
+            lines.truncate(MAX_LINES);
+            lines.push(format!(
+                "… and {more} more, see result.json in the artifacts"
+            ));
+        }
+        format!(
+            "{} on {}: {title}\n  {}",
+            run.scenario,
+            run.server,
+            lines.join("\n  ")
+        )
+    });
+    Some(lists.collect::<Vec<_>>().join("\n\n")).filter(|text| !text.is_empty())
+}
+
+/// Returns what was not checked, unless a finding says so.
+pub(super) fn unchecked(run: &RunRecord, parts: &[Coverage]) -> Vec<String> {
+    let gaps =
+        (parts.iter()).flat_map(|part| part.unchecked.iter().map(move |text| (&part.name, text)));
+    let is_finding = |name: &str, text: &str| {
+        (run.report.findings.iter())
+            .any(|one| one.text.starts_with(name) && one.text.ends_with(text))
+    };
+    let gaps = gaps.filter(|(name, text)| !is_finding(name, text));
+    gaps.map(|(name, text)| format!("{name}: {text}")).collect()
+}
