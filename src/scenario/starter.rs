@@ -9,6 +9,7 @@ use semver::Version;
 use toml::Value;
 
 use super::file::load_unfinished;
+use crate::model::StreamSource;
 use crate::spec::{Diagnostic, StreamSpec};
 pub(crate) use capacity::StoreLimits;
 use capacity::{Capacity, Placed};
@@ -287,6 +288,26 @@ impl Drills<'_> {
         })
     }
 
+    /// A step for each object bucket, because the workload puts no objects. `fields` follow the name of the bucket.
+    fn object_steps(&self, name: &str, fields: &str) -> Vec<String> {
+        let buckets = (self.streams.iter()).filter(|stream| stream.source == StreamSource::Objects);
+        let buckets = buckets.filter_map(|stream| stream.name.strip_prefix("OBJ_"));
+        let text = |bucket| format!("{name} = {{ bucket = {}{fields} }}", Value::from(bucket));
+        buckets.map(|bucket| step("", &text(bucket))).collect()
+    }
+
+    /// The expectation that everything is checked that can be.
+    fn unchecked(&self) -> String {
+        let gaps = self.streams.iter().filter(|stream| stream.has_gaps());
+        match Vec::from_iter(gaps.map(|stream| stream.name.as_str())) {
+            gaps if gaps.is_empty() => String::from("unchecked = \"nothing\""),
+            gaps => format!(
+                "# The workload can't check everything of these streams. `lifeboat drill check` says why.\nunchecked = {}",
+                Value::from(gaps)
+            ),
+        }
+    }
+
     fn file(&self, drill: &Drill<'_>) -> StarterFile {
         let Drill {
             name,
@@ -331,13 +352,16 @@ impl Drills<'_> {
             "# Messages per second and stream.\n[workload]\nrate = {rate}\n\n\
              # Your application, which finds the cluster in $NATS_URL:\n# [[app]]\n# name = \"worker\"\n# command = \"./worker\"\n"
         ));
+        parts.extend(self.object_steps("put_objects", ", objects = 5, size = \"1KiB\""));
         parts.extend(drill.steps.iter().cloned());
+        parts.extend(self.object_steps("read_objects", ""));
+        let unchecked = self.unchecked();
         let destroyed = match *lost {
             "nothing" => "",
             _ => "max_destroyed = 0\n",
         };
         parts.push(format!(
-            "[expect]\nlost = \"{lost}\"\n{destroyed}min_acknowledged = 10\n# recovery_time = \"2m\"\n"
+            "[expect]\nlost = \"{lost}\"\n{unchecked}\n{destroyed}min_acknowledged = 10\n# recovery_time = \"2m\"\n"
         ));
         StarterFile {
             name: format!("{name}.toml"),

@@ -37,6 +37,8 @@ pub(crate) struct StreamDetails {
     pub(super) consumers: BTreeMap<String, ConsumerSettings>,
     /// Why its messages are not checked.
     pub(crate) unjudged: Option<String>,
+    /// Whether a source or a filter gets no message of the workload.
+    pub(super) is_partly_reached: bool,
     /// What else the drill leaves out or changes.
     pub(super) notes: Vec<String>,
 }
@@ -50,6 +52,13 @@ impl StreamSpec {
             && details.consumers.is_empty()
             && details.routing.is_identity()
             && self.external_consumers.is_empty()
+    }
+
+    /// Whether the workload leaves some of its messages or consumers unchecked.
+    pub(crate) fn has_gaps(&self) -> bool {
+        self.details.unjudged.is_some()
+            || self.details.is_partly_reached
+            || !self.external_consumers.is_empty()
     }
 
     /// Describes what the drill does not judge.
@@ -329,6 +338,7 @@ fn copied_source(
         let reason = format!("its upstream {}", absent.join(", and "));
         details.unjudged.get_or_insert(reason);
     } else if details.unjudged.is_none() {
+        details.is_partly_reached = !absent.is_empty();
         let absent = absent.iter();
         (details.notes).extend(absent.map(|why| format!("one source is not checked: {why}")));
         if subjects_of(config).next().is_some() {

@@ -71,6 +71,10 @@ impl StreamSpec {
             subjects.get(usize::try_from(index).ok()?).cloned()
         };
         match self.keys {
+            // These keys are never written again, so that no later value can hide their loss.
+            Some(_) if self.details.is_defined && number.isqrt().pow(2) == number => {
+                format!("{}once-{number}", self.subject)
+            }
             None => in_turn(number).unwrap_or_else(|| self.subject.clone()),
             Some(keys) if subjects.is_empty() => format!("{}{}", self.subject, number % keys),
             Some(keys) => (in_turn(number / 2).filter(|_| number % 2 == 1))
@@ -146,6 +150,7 @@ pub(crate) fn choose_subjects(streams: &mut [StreamSpec]) {
             format!("no message of the workload can match the filter {filter} of consumer {name}")
         });
         let notes: Vec<_> = notes.collect();
+        stream.details.is_partly_reached |= !notes.is_empty();
         stream.details.notes.extend(notes);
     }
 }
