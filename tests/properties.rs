@@ -4,6 +4,7 @@ mod archive;
 mod checker;
 mod hostile;
 mod html_report;
+mod recorded;
 mod scenario;
 mod streams;
 

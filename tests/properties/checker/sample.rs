@@ -1,19 +1,19 @@
 //! The recorded histories, and what they state about each message and stream.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File};
-use std::io::{BufRead as _, BufReader};
+use std::fs;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
-use flate2::read::GzDecoder;
-use lifeboat::checker::{Rules, StreamRules};
+use lifeboat::checker::Rules;
 use lifeboat::history::{
     DiskEvent, Event, LossScope, PubAck, PublishOutcome, TimedEvent, read_history,
 };
 use lifeboat::model::StreamSource;
 use lifeboat_archive::model::Fingerprint;
 use serde_json::Value;
+
+use crate::properties::recorded::{self, files};
 
 /// The history of a drill that passed. Positions in it are indexes of `events`.
 pub(super) struct Sample {
@@ -62,20 +62,15 @@ fn directory() -> PathBuf {
 
 /// The committed histories, and those of the passed runs in the directory `LIFEBOAT_MUTATE_RUNS`.
 pub(super) fn samples() -> impl Iterator<Item = Sample> {
-    let files = |pattern: PathBuf| {
-        let paths = glob::glob(pattern.to_str().unwrap()).unwrap();
-        let paths: Vec<_> = paths.map(Result::unwrap).collect();
-        assert!(!paths.is_empty(), "no file matches {}", pattern.display());
-        paths
-    };
-    let committed = files(directory().join("*.toml")).into_iter().map(|path| {
-        let file = File::open(path.with_extension("jsonl.gz")).unwrap();
-        let lines = BufReader::new(GzDecoder::new(file)).lines();
-        let events = lines.map(|line| serde_json::from_str(&line.unwrap()).unwrap());
-        Sample::new(path.file_stem().unwrap().as_ref(), &path, events.collect())
+    let committed = files(&directory().join("*.toml")).into_iter().map(|path| {
+        Sample::new(
+            path.file_stem().unwrap().as_ref(),
+            &path,
+            recorded::events(&path),
+        )
     });
     let runs = std::env::var_os("LIFEBOAT_MUTATE_RUNS").into_iter();
-    let results = runs.flat_map(move |runs| files(Path::new(&runs).join("*/result.json")));
+    let results = runs.flat_map(move |runs| files(&Path::new(&runs).join("*/result.json")));
     committed.chain(results.filter_map(|path| {
         let record: Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
         let run = path.parent().unwrap();
@@ -87,23 +82,12 @@ pub(super) fn samples() -> impl Iterator<Item = Sample> {
 }
 
 fn rules(path: &Path) -> Rules {
-    let scenario = lifeboat::scenario::load(path, &fs::read_to_string(path).unwrap()).unwrap();
-    let streams = scenario.setup.streams.into_iter().map(|stream| {
-        let rules = StreamRules {
-            replicas: stream.replicas,
-            consumers: stream.consumers,
-            retention: stream.retention,
-            source: stream.source,
-        };
-        (stream.name, rules)
-    });
     Rules {
-        lost: scenario.expect.lost,
         // A mutation can change the measured times, about which this test knows nothing.
         recovery_time: None,
         write_outage: None,
         min_acknowledged: 1,
-        streams: streams.collect(),
+        ..recorded::rules(path)
     }
 }
 
