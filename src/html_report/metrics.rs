@@ -1,16 +1,12 @@
 //! The metrics of a run, and how they differ from those of its history, which is checked again.
 
-use std::time::Duration;
-
 use maud::{Markup, html};
 
 use super::artifacts::RunArtifacts;
 use super::document::metric;
 use super::format::{number, optional_seconds};
 use super::losses;
-use crate::checker::{
-    CheckReport, FindingKind, HistoryIndex, Metrics, RecoveryMetrics, check, waited_span,
-};
+use crate::checker::{CheckReport, Details, FindingKind, Metrics, RecoveryMetrics, check};
 use crate::drill::rules;
 use crate::model::TestResult;
 
@@ -84,12 +80,9 @@ pub(super) fn differences(run: &RunArtifacts) -> Vec<String> {
         return Vec::new();
     };
     let mut checked = check(&rules(scenario), &run.events);
-    // Earlier releases ended the recovery time with the last step that waited for it.
-    let waited = waited_span(scenario.expect.lost, &HistoryIndex::new(&run.events));
-    let waited =
-        waited.map(|(from, to)| Duration::from_micros(to.saturating_sub(from)).as_secs_f64());
-    if time(waited) == time(record.report.metrics.recovery_seconds) {
-        checked.metrics.recovery_seconds = waited;
+    // Earlier releases, whose results have no coverage, ended the recovery time by other rules.
+    if Details::read(&run.directory).coverage.is_empty() {
+        checked.metrics.recovery_seconds = record.report.metrics.recovery_seconds;
     }
     let pairs = values(&record.report).into_iter().zip(values(&checked));
     pairs

@@ -67,7 +67,6 @@ impl<'a> StreamCheck<'a> {
             ExpectedState::Deleted => Reason::Deleted,
             ExpectedState::Lost => Reason::ExpectedLoss,
             ExpectedState::Stored => self.removal_of(message).unwrap_or(Reason::Lost),
-            ExpectedState::Any if self.deletion_of(message).is_some() => Reason::Deleted,
             ExpectedState::Any => self.removal_of(message).unwrap_or(Reason::ExpectedLoss),
         }
     }
