@@ -556,7 +556,7 @@ fn recorded_runs_are_not_repeated(#[case] release: &str, #[case] scenario: &str)
 #[case::scenario_of_a_lab("newer.toml", "format = 3", "lab up --scenario newer.toml")]
 #[case::history(
     "history.jsonl",
-    "{\"format\":3,\"at_us\":1,\"event\":\"ready\"}\n",
+    "{\"format\":4,\"at_us\":1,\"event\":\"ready\"}\n",
     "report ."
 )]
 #[case::result("result.json", "{\"format\":3}", "report .")]
@@ -581,7 +581,11 @@ fn a_newer_format_is_unsupported(#[case] file: &str, #[case] content: &str, #[ca
     let path = lifeboat.scenario(file, content);
     let called = lifeboat.call(&command.split(' ').collect::<Vec<_>>());
     let error = called.expect_code(16).stderr;
-    let format = if file == "restore-test.json" { 2 } else { 3 };
+    let format = match file {
+        "restore-test.json" => 2,
+        "history.jsonl" => 4,
+        _ => 3,
+    };
     let unsupported = format!("unsupported format {format}");
     for text in [file, &unsupported, "upgrade Lifeboat"] {
         assert!(error.contains(text), "{error}");
