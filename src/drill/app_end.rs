@@ -12,7 +12,7 @@ use super::absence::is_stream_absent;
 use super::final_read::{PATIENCE, SettledStream, record_bounds};
 use super::replica_read_api;
 use crate::checker::{Activity, SilentConsumer};
-use crate::environment::{App, DrillContext, replicas_equal, running_members};
+use crate::environment::{App, DrillContext, has_copied_all, replicas_equal, running_members};
 use crate::history::{AppConsumer, AppEvent, Backlog, ConsumerRules, Event};
 
 /// A consumer without a backlog gets this time to have one, because publishers may just be resuming.
@@ -86,13 +86,13 @@ async fn record_ack_floor(context: &DrillContext<'_>, app: &App, name: AppConsum
     });
     match found.await {
         Ok(Some(info)) => {
-            let rules = ConsumerRules::from_config(&info.config);
+            let rules = ConsumerRules::with_config(info.config, false);
             let floor =
                 AppEvent::AckFloor(name.clone(), rules.filters.clone(), info.ack_floor.stream);
             app.record(AppEvent::ConsumerFound(name, rules));
             app.record(floor);
         }
-        Ok(None) => {}
+        Ok(None) => app.record(AppEvent::Backlog(name, Backlog::Missing)),
         Err(timed_out) => {
             let reason = format!(
                 "the position of {} of {} is unknown: {timed_out}",
@@ -178,11 +178,13 @@ async fn read_stream(context: &DrillContext<'_>, stream: &str, app: &App) -> Res
         context.record(Event::StreamMissing { stream: name });
         return Ok(());
     };
+    let config = config.as_object().cloned().unwrap_or_default();
+    // The checker reports copies that stay behind, and replicas that stay different.
+    let _caught_up = until(PATIENCE, || has_copied_all(&connection, stream, &config)).await;
     app.record(AppEvent::StreamFound {
         stream: name,
-        config: config.as_object().cloned().unwrap_or_default(),
+        config,
     });
-    // The checker reports replicas that stay different.
     let _equal = until(PATIENCE, || replicas_equal(context.cluster(), stream)).await;
     record_bounds(context, stream).await;
     replica_read_api::read(context, stream, &nodes).await;

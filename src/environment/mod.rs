@@ -36,8 +36,8 @@ pub(crate) use context::{DrillContext, NamedBackup};
 pub(crate) use faults::{freeze, names_of, thaw};
 pub(crate) use intent::changed_fields;
 pub(crate) use observation::{
-    have_same_end, holders, is_caught_up, is_complete, leader_state, newest_in_first_cluster,
-    replicas_complete, replicas_equal, running_members,
+    has_copied_all, have_same_end, holders, is_caught_up, is_complete, leader_state,
+    newest_in_first_cluster, replicas_complete, replicas_equal, running_members,
 };
 pub(crate) use progress_checker::ProgressChecker;
 pub(crate) use server_config::{ConfiguredSetup, another_key, encryption_key, store_keys};

@@ -171,9 +171,9 @@ pub(super) fn found_consumer(payload: &[u8], is_requested: bool) -> Option<AppEv
         stream: info.stream_name,
         name: info.name,
     };
-    let rules = ConsumerRules {
-        is_requested,
-        ..ConsumerRules::from_config(&info.config)
+    let rules = match is_requested {
+        true => ConsumerRules::with_config(info.config, true),
+        false => ConsumerRules::from_config(&info.config),
     };
     Some(AppEvent::ConsumerFound(consumer, rules))
 }

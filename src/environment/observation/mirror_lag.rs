@@ -2,12 +2,14 @@
 //! is also zero when replication has stopped, so messages are compared.
 
 use lifeboat_wait::Probe;
+use serde_json::{Map, Value};
 
 use super::replica_health::{leader_state, replicas_complete};
 use crate::environment::context::DrillContext;
 use crate::environment::workload::connect;
+use crate::model::Routing;
 use crate::spec::StreamSpec;
-use lifeboat_archive::model::StoredMessage;
+use lifeboat_archive::model::{Retention, StoredMessage, upstreams};
 use lifeboat_engine::jetstream::{Connection, RequestError};
 
 /// Whether a stream has `replicas` complete replicas, and the last messages of its upstreams. Its standby, if it has one,
@@ -69,11 +71,16 @@ pub(crate) async fn is_caught_up(context: &DrillContext<'_>, stream: &StreamSpec
         Ok(connection) => connection,
         Err(error) => return Probe::Pending(error.reason().to_owned()),
     };
+    let own = Follower {
+        name: &stream.name,
+        upstreams: stream.source.upstreams().len(),
+        removes_messages: stream.retention.removes_messages(),
+    };
     for upstream in stream.source.upstreams() {
         let patterns = context.stream(upstream).map(StreamSpec::stored_patterns);
         for pattern in patterns.unwrap_or_default() {
             for copied in stream.details.routing.copied(upstream, &pattern) {
-                match find_lag(&connection, (stream, &copied), (upstream, &pattern)).await {
+                match find_lag(&connection, (own, &copied), (upstream, &pattern)).await {
                     Ok(None) => {}
                     Ok(Some(lag)) => return Probe::Pending(lag),
                     Err(error) => return Probe::Pending(error.to_string()),
@@ -84,13 +91,47 @@ pub(crate) async fn is_caught_up(context: &DrillContext<'_>, stream: &StreamSpec
     Probe::Ready(())
 }
 
+/// The same for a stream that the scenario does not declare.
+pub(crate) async fn has_copied_all(
+    connection: &Connection,
+    name: &str,
+    config: &Map<String, Value>,
+) -> Probe<()> {
+    let own = Follower {
+        name,
+        upstreams: upstreams(config).count(),
+        removes_messages: Retention::from_config(config).removes_messages(),
+    };
+    let has_only_copies = Routing::of(config).is_identity() && !config.contains_key("subjects");
+    for upstream in upstreams(config) {
+        let lag = match has_only_copies {
+            true => find_lag(connection, (own, ">"), (upstream, ">")).await,
+            false => reported_lag(connection, name, upstream).await,
+        };
+        match lag {
+            Ok(None) => {}
+            Ok(Some(lag)) => return Probe::Pending(lag),
+            Err(error) => return Probe::Pending(error.to_string()),
+        }
+    }
+    Probe::Ready(())
+}
+
+/// A mirror, or a stream with sources.
+#[derive(Clone, Copy)]
+struct Follower<'a> {
+    name: &'a str,
+    upstreams: usize,
+    removes_messages: bool,
+}
+
 /// Compares the last messages of a subject in the upstream and of the subject that it has in the stream.
 async fn find_lag(
     connection: &Connection,
-    (stream, own_subject): (&StreamSpec, &str),
+    (stream, own_subject): (Follower<'_>, &str),
     (upstream, subject): (&str, &str),
 ) -> Result<Option<String>, RequestError> {
-    let name = &stream.name;
+    let name = stream.name;
     let last = match connection.last_message(upstream, subject).await {
         Err(error) if error.is_stream_not_found() => return Ok(None),
         response => response?,
@@ -99,14 +140,8 @@ async fn find_lag(
     let own = connection.last_message(name, own_subject).await?;
     // The stream may have removed the message, or store those of another upstream under the same subject.
     let is_unknown = match &own {
-        Some(own) => {
-            let has_several = stream.source.upstreams().len() > 1;
-            has_several && source_of(own).is_some_and(|source| source != upstream)
-        }
-        None => {
-            stream.retention.removes_messages()
-                || connection.stream_info(name).await?.state.first_seq > 1
-        }
+        Some(own) => stream.upstreams > 1 && source_of(own).is_some_and(|one| one != upstream),
+        None => stream.removes_messages || connection.stream_info(name).await?.state.first_seq > 1,
     };
     if is_unknown {
         return reported_lag(connection, name, upstream).await;

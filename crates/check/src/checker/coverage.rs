@@ -13,6 +13,9 @@ use crate::history::{AppEvent, Lookup};
 use crate::model::{StreamSource, TestResult};
 use lifeboat_archive::model::count;
 
+const UNKNOWN_CONFIGURATION: &str =
+    "its configuration, because the scenario does not declare it and no application created it";
+
 /// What a drill has checked of a stream, a consumer or an application.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[doc(hidden)]
@@ -163,6 +166,9 @@ fn of_stream(check: StreamCheck<'_>) -> Coverage {
             "the losses of other clients, because the drill saw no publish of {messages}"
         ));
     }
+    if !check.is_declared() && stream.requests.is_empty() && !stream.is_deleted() {
+        part.unchecked.push(String::from(UNKNOWN_CONFIGURATION));
+    }
     if stream.settings.upstreams > check.stream_rules.source.upstreams().len() {
         part.unchecked.push(String::from(
             "a source, because it is no stream of the drill",
@@ -219,7 +225,7 @@ fn why_empty(check: StreamCheck<'_>) -> String {
         (_, Some((_, reason))) => reason.to_owned(),
         (StreamSource::Objects, _) => String::from("no step or application put an object"),
         (StreamSource::Publishers, _) => String::from("it acknowledged none in the drill"),
-        _ if !check.is_declared() => {
+        (StreamSource::Sources(all), _) if all.is_empty() && !check.is_declared() => {
             String::from("it copies other streams, and the scenario does not declare it")
         }
         (StreamSource::Mirror(_) | StreamSource::Sources(_), _) => {
@@ -244,7 +250,9 @@ fn of_consumer(
     let received = consumer.map_or(0, |own| own.received.len() as u64);
     let is_of_workload = consumer.is_some_and(|own| own.is_of_workload);
     let received = received + if is_of_workload { stream.thinned } else { 0 };
-    let is_compared = matches!(account.consumers.get(name), Some(Lookup::Exists(_)));
+    let is_requested = consumer.is_some_and(|own| !own.requests.is_empty());
+    let is_compared = matches!(account.consumers.get(name), Some(Lookup::Exists(_)))
+        || (is_requested && consumer.is_some_and(|own| own.found.is_some()));
     let configuration = if is_compared {
         "; its configuration"
     } else {
@@ -264,13 +272,23 @@ fn of_consumer(
         );
     } else if intended.is_some_and(|own| own.is_idle) && is_compared {
         part.checked = format!("its backlog{configuration}");
-    } else if intended.is_some() || is_of_workload {
+    } else if intended.is_some() || is_of_workload || is_requested {
         part.checked = configuration.trim_start_matches("; ").to_owned();
         part.unchecked.push(String::from(
             "its position, because it delivered nothing to the workload or an application",
         ));
     } else {
         return None;
+    }
+    if intended.is_none()
+        && !is_of_workload
+        && consumer.is_some_and(|own| own.deleted.is_empty())
+        && !is_compared
+    {
+        part.unchecked.push(String::from(match is_requested {
+            true => "its configuration, because it was not found at the end",
+            false => UNKNOWN_CONFIGURATION,
+        }));
     }
     Some(part)
 }

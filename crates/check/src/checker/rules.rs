@@ -18,7 +18,8 @@ pub struct Rules {
     pub write_outage: Option<Duration>,
     /// Minimum number of acknowledged messages per stream. With fewer, the drill is inconclusive.
     pub min_acknowledged: u64,
-    /// Expectations of each stream, by name.
+    /// Expectations of each stream, by name. A stream of another account than that of the drill is `ACCOUNT/NAME`, here and in
+    /// the history.
     pub streams: BTreeMap<String, StreamRules>,
 }
 

@@ -50,9 +50,9 @@ pub enum AppEvent {
     },
     /// The last step has ended. The application has to show now that it works.
     Awaited,
-    /// The state of a consumer of which it has processed nothing since the last step.
+    /// The state of a consumer of which it has processed nothing since the last step, or that is missing at the end.
     Backlog(AppConsumer, Backlog),
-    /// The filters and the final ack floor of a durable consumer that it has read.
+    /// The filters and the final ack floor of a durable consumer that it has created or read.
     AckFloor(AppConsumer, Vec<String>, u64),
     /// It created, updated or deleted a stream.
     StreamConfigured {
@@ -225,6 +225,10 @@ pub struct ConsumerRules {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[doc(hidden)]
     pub is_requested: bool,
+    /// All settings of a durable consumer, when it was requested and at the end.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[doc(hidden)]
+    pub config: Option<Map<String, Value>>,
 }
 
 impl ConsumerRules {
@@ -242,6 +246,18 @@ impl ConsumerRules {
                 .then(|| rules.skipped_sequences()),
             is_selective: rules.deliver_policy() == "last_per_subject",
             is_requested: false,
+            config: None,
+        }
+    }
+
+    /// Also keeps the configuration of a durable consumer, for a comparison.
+    #[doc(hidden)]
+    pub fn with_config(config: Map<String, Value>, is_requested: bool) -> Self {
+        let rules = Self::from_config(&config);
+        Self {
+            is_requested,
+            config: (!rules.is_ephemeral).then_some(config),
+            ..rules
         }
     }
 }

@@ -4,11 +4,13 @@ mod consumer_rules;
 mod finding;
 mod guarantee;
 mod routing;
+mod stream_id;
 mod stream_source;
 mod test_result;
 
 pub use finding::{FindingKind, Safety};
 pub use guarantee::{GUARANTEES, Guarantee};
+pub(crate) use stream_id::StreamId;
 pub use stream_source::StreamSource;
 pub use test_result::{ExpectedResult, TestResult};
 

@@ -2,6 +2,7 @@
 
 use serde_json::{Map, Value};
 
+use super::stream_id::StreamId;
 use lifeboat_archive::model::{SubjectPattern, upstream_configs};
 
 /// Whether a subject matches a pattern.
@@ -192,6 +193,14 @@ impl Routing {
             own: own.map(Transform::of),
             upstreams: upstreams.collect(),
         }
+    }
+
+    /// Identifies the upstreams by the account of their stream, too.
+    pub(crate) fn beside(mut self, stream: StreamId<'_>) -> Self {
+        for (name, _) in &mut self.upstreams {
+            *name = stream.neighbour(name);
+        }
+        self
     }
 
     fn transforms(&self) -> impl Iterator<Item = &Transform> {

@@ -36,6 +36,7 @@ struct ConsumerUse {
     /// Whether messages need no acknowledgement of their own.
     skips_acks: bool,
     is_ephemeral: bool,
+    is_requested: bool,
     is_unsubscribed: bool,
     is_deleted: bool,
     backlog: Option<Backlog>,
@@ -63,11 +64,13 @@ pub struct SilentConsumer {
 }
 
 impl Activity {
-    /// The durable consumers that have delivered to it, and that it has not deleted.
+    /// The durable consumers that it has created or read, and not deleted.
     pub fn durable_consumers(&self) -> Vec<AppConsumer> {
         let consumers = self.consumers.iter();
         let read = consumers.filter(|(_, one)| {
-            one.last_delivery_us.is_some() && !one.is_ephemeral && !one.is_deleted
+            (one.is_requested || one.last_delivery_us.is_some())
+                && !one.is_ephemeral
+                && !one.is_deleted
         });
         read.map(|(name, _)| name.clone()).collect()
     }
@@ -109,6 +112,7 @@ impl Activity {
             AppEvent::ConsumerFound(name, rules) => self.change(at_us, name, |consumer| {
                 (consumer.is_ephemeral, consumer.is_deleted) = (rules.is_ephemeral, false);
                 consumer.skips_acks = !rules.acks_each;
+                consumer.is_requested |= rules.is_requested;
             }),
             AppEvent::Acked(ack) => {
                 self.change(at_us, &ack.consumer, |one| one.last_ack_us = Some(at_us));

@@ -164,11 +164,7 @@ impl<'a> AppCheck<'a> {
 
     /// Its publishes to streams. Requests to other clients look the same if they get no response.
     pub(crate) fn publishes(&self) -> impl Iterator<Item = &'a AppPublish> {
-        let declared = self.index.streams.values();
-        let declared = declared.filter_map(|one| Some(&one.account.intended?.config));
-        let of_apps =
-            (self.index.streams.values()).filter_map(|one| one.app_config.or(one.requested_config));
-        let configs = declared.chain(of_apps);
+        let configs = self.index.streams.values().filter_map(|one| one.config());
         let filters = configs.filter_map(|config| config.get("subjects")?.as_array());
         let filters: Vec<_> = filters.flatten().filter_map(Value::as_str).collect();
         self.events.iter().filter_map(move |(_, event)| {

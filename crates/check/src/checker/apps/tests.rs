@@ -371,6 +371,89 @@ fn headers_and_created_streams_of_applications_are_compared() {
     assert_eq!(end(found(1)), "misconfigured");
 }
 
+impl Run {
+    fn configure(self, max_deliver: u64, is_requested: bool) -> Self {
+        let config = json!({ "durable_name": "c", "max_deliver": max_deliver });
+        let config = config.as_object().unwrap().clone();
+        let rules = crate::history::ConsumerRules::with_config(config, is_requested);
+        self.app(json!({ "consumer-found": [consumer("c"), rules] }))
+    }
+}
+
+#[test]
+fn a_consumer_keeps_a_configuration_that_it_had_since_the_backup() {
+    let run = || {
+        let run = Run::start().app(json!({ "stream-found": { "stream": "S", "config": {} } }));
+        let run = run.configure(1, true).configure(2, true).publish(1, "x");
+        run.outside("backup").configure(3, true).outside("restore")
+    };
+    let end = |run: Run| run.violations(&Value::Null, &[(1, "x")]);
+    assert_eq!(end(run().configure(1, false)), "misconfigured");
+    assert_eq!(end(run().configure(2, false)), "");
+    assert_eq!(end(run().configure(3, false)), "");
+    assert_eq!(
+        end(run().configure(4, true).configure(3, false)),
+        "misconfigured"
+    );
+}
+
+#[test]
+fn an_unread_consumer_is_missing_only_if_the_backup_had_it() {
+    let end = |run: Run| {
+        let run = run.outside("restore").backlog("c", &json!("missing"));
+        run.violations(&Value::Null, &[(1, "x")])
+    };
+    let run = || Run::start().publish(1, "x");
+    assert_eq!(
+        end(run().configure(1, true).outside("backup")),
+        "consumer-missing"
+    );
+    assert_eq!(end(run().outside("backup").configure(1, true)), "");
+}
+
+impl Run {
+    /// Creates a stream, which in the end stores these sequences. The subject of each is its parity.
+    fn create(self, stream: &str, config: &Value, stored: &[u64]) -> Self {
+        let fields = json!({ "stream": stream, "config": config });
+        let mut run = (self.app(json!({ "stream-configured": fields })))
+            .app(json!({ "stream-found": fields }));
+        for sequence in stored {
+            let digest = Digest::of(b"x");
+            run = run.event(json!({ "event": "replica-message", "stream": stream, "node": "n1", "message": {
+                "sequence": sequence, "id": "", "subject": format!("{}", sequence % 2), "time_ns": 0,
+                "headers": digest, "payload": digest,
+            } }));
+        }
+        run.event(json!({ "event": "replica-read", "stream": stream, "node": "n1", "messages": stored.len(), "defects": [] }))
+    }
+}
+
+#[test]
+fn equal_streams_and_their_mirrors_are_judged_within_their_accounts() {
+    let end = |original: &[u64], copy: &[u64]| {
+        let mut run = Run::start();
+        let mirror = json!({ "mirror": { "name": "T", "filter_subject": "1" } });
+        for (account, original, copy) in [("", &[1, 2, 3][..], &[1, 3][..]), ("B/", original, copy)]
+        {
+            let stream = format!("{account}T");
+            for sequence in 1..=3 {
+                let outcome = json!({ "acknowledged": { "sequence": sequence, "stream": stream } });
+                let more = json!({ "subject": format!("{}", sequence % 2), "outcome": outcome });
+                run = run.publish_with(sequence, "x", &more);
+            }
+            run = (run.create(&stream, &json!({}), original)).create(
+                &format!("{account}M"),
+                &mirror,
+                copy,
+            );
+        }
+        run.violations(&Value::Null, &[])
+    };
+    assert_eq!(end(&[1, 2, 3], &[1, 3]), "");
+    assert_eq!(end(&[1, 2], &[1]), "app-lost");
+    assert_eq!(end(&[1, 2, 3], &[3]), "mirror-behind");
+}
+
 #[test]
 fn a_gap_is_inconclusive_only_if_the_scenario_forbids_it() {
     let run = |fact: Value| {

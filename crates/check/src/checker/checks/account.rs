@@ -3,7 +3,7 @@
 
 use serde_json::{Map, Value};
 
-use super::configuration::{app_stream_changes, consumer_changes, stream_changes};
+use super::configuration::{consumer_changes, stream_changes};
 use crate::checker::finding::{CheckReport, Finding, FindingKind};
 use crate::checker::index::{AccountIndex, HistoryIndex};
 use crate::history::{
@@ -18,16 +18,6 @@ const MAX_NAMES: usize = 10;
 pub(crate) fn check(index: &HistoryIndex<'_>, report: &mut CheckReport) {
     for stream in index.streams.values() {
         let account = &stream.account;
-        let changes = (stream.requested_config.zip(stream.app_config))
-            .map(|(own, found)| app_stream_changes(own, found));
-        if let Some(changes) = changes.filter(|changes| !changes.is_empty()) {
-            let text = format!(
-                "stream {}: {}, as an application had set it",
-                stream.name,
-                changes.join("; ")
-            );
-            report.fail(FindingKind::Misconfigured, text);
-        }
         let (Some(intended), Some(found)) = (account.intended, account.found) else {
             continue;
         };

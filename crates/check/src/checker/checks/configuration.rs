@@ -2,12 +2,14 @@
 
 use std::time::Duration;
 
-use serde_json::{Map, Value};
+use serde_json::Value;
 
+use crate::checker::finding::{CheckReport, FindingKind};
+use crate::checker::index::{Config, EventNumber};
+use crate::checker::state::{Consumer, ExpectedState, StreamCheck, Write};
 use crate::history::IntendedStream;
+use crate::model::ConsumerRules;
 use lifeboat_archive::model::{Change, consumer_differences, stream_differences};
-
-type Config = Map<String, Value>;
 
 /// Where a consumer or a source starts. A recovery has to change that; the messages that arrive show whether it is correct.
 const START: [&str; 3] = ["deliver_policy", "opt_start_seq", "opt_start_time"];
@@ -21,6 +23,73 @@ const DURATIONS: [&str; 5] = [
     "max_age",
     "subject_delete_marker_ttl",
 ];
+
+impl StreamCheck<'_> {
+    /// Compares a stream that the scenario does not declare with the one that an application created.
+    pub(super) fn check_requested_stream(&self, report: &mut CheckReport) {
+        let (name, requests) = (self.stream.name, &self.stream.requests);
+        if let Some(found) = self.stream.app_config
+            && let Some(text) = self.changes_since(requests, |own| app_stream_changes(own, found))
+        {
+            report.fail(FindingKind::Misconfigured, format!("stream {name}: {text}"));
+        }
+    }
+
+    /// The same for a consumer.
+    pub(super) fn check_requested(&self, consumer: &Consumer<'_>, report: &mut CheckReport) {
+        let (stream, requests) = (self.stream, &consumer.requests);
+        let Some(&(event, last)) = requests.last().filter(|_| consumer.declared.is_none()) else {
+            return;
+        };
+        let label = self.label(consumer);
+        // The check of the application reports a missing one that it has read.
+        let is_needed = consumer.deliveries.is_empty()
+            && ConsumerRules(last).limit("inactive_threshold").is_none()
+            && !stream.is_missing
+            && stream.delete_events.last().is_none_or(|deletion| {
+                *deletion < event
+                    || stream
+                        .restores
+                        .last()
+                        .is_some_and(|one| one.start > *deletion)
+            });
+        if consumer.is_missing && is_needed && self.must_keep(event) {
+            let text = format!("{label}: an application had created it, and it no longer exists");
+            report.fail(FindingKind::ConsumerMissing, text);
+        } else if let Some((found, config)) = consumer.found.zip(stream.config()) {
+            // Pausing it is a request of its own.
+            let changes = |own: &Config| {
+                let mut changes = consumer_changes(own, found, config);
+                changes.retain(|text| !text.starts_with("pause_until"));
+                changes
+            };
+            if let Some(text) = self.changes_since(requests, changes) {
+                report.fail(FindingKind::Misconfigured, format!("{label}: {text}"));
+            }
+        }
+    }
+
+    fn must_keep(&self, change: EventNumber) -> bool {
+        (self.state.lives).state_at(Write::at(change), EventNumber::MAX) == ExpectedState::Stored
+    }
+
+    /// Describes the differences to the last request. An earlier one is right if the scenario lets the later ones get lost.
+    fn changes_since(
+        &self,
+        requests: &[(EventNumber, &Config)],
+        changes: impl Fn(&Config) -> Vec<String>,
+    ) -> Option<String> {
+        let kept = (requests.iter()).rposition(|(event, _)| self.must_keep(*event));
+        let mut last = None;
+        for (_, config) in &requests[kept.unwrap_or(0)..] {
+            last = Some(Some(changes(config)).filter(|changes| !changes.is_empty())?);
+        }
+        Some(format!(
+            "{}, as an application had set it",
+            last?.join("; ")
+        ))
+    }
+}
 
 /// Describes the fields in which a stream differs from the intended one.
 pub fn stream_changes(intended: &IntendedStream, found: &Config) -> Vec<String> {
@@ -40,7 +109,7 @@ pub fn stream_changes(intended: &IntendedStream, found: &Config) -> Vec<String> 
 }
 
 /// Describes the fields in which a stream differs from the one that an application created.
-pub(super) fn app_stream_changes(requested: &Config, found: &Config) -> Vec<String> {
+fn app_stream_changes(requested: &Config, found: &Config) -> Vec<String> {
     let [requested, found] = [requested, found].map(|config| {
         let mut own = comparable(config.clone());
         own.extend(

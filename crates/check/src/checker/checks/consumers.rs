@@ -16,6 +16,7 @@ const UNSETTLED_US: u64 = 10_000_000;
 
 impl<'a> StreamCheck<'a> {
     pub(crate) fn check_consumer(&self, consumer: &Consumer<'a>, report: &mut CheckReport) {
+        self.check_requested(consumer, report);
         self.check_repeats(consumer, report);
         self.check_initial_position(consumer, report);
         let account = &self.stream.account;
@@ -29,7 +30,7 @@ impl<'a> StreamCheck<'a> {
         }
     }
 
-    fn label(&self, consumer: &Consumer<'_>) -> String {
+    pub(super) fn label(&self, consumer: &Consumer<'_>) -> String {
         format!("consumer {} of {}", consumer.name, self.stream.name)
     }
 

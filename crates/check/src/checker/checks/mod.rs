@@ -67,6 +67,7 @@ fn check_stream(stream: &StreamCheck<'_>, report: &mut CheckReport) {
     if is_gone {
         return;
     }
+    stream.check_requested_stream(report);
     stream.check_conditions(report);
     stream.check_batches(report);
     // Servers publish to some streams until they stop.

@@ -35,9 +35,7 @@ impl<'a> StreamCheck<'a> {
         }
         if stream.is_missing {
             // A drill can delete a stream, so that a mirror replaces it.
-            if stream.successor.is_none()
-                && (self.is_declared() || stream.requested_config.is_some())
-            {
+            if stream.successor.is_none() && (self.is_declared() || !stream.requests.is_empty()) {
                 let hint = (stream.outside_backup()).map_or_else(String::new, |backup| {
                     format!("; the runbook had to restore it from {backup}")
                 });

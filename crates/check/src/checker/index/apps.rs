@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use super::events::{AckedMessage, Client, EventNumber, Key};
 use super::{HistoryIndex, parse_time_ns};
-use crate::history::{AppEvent, AppPublish, PublishOutcome};
-use crate::model::Routing;
+use crate::history::{AppEvent, AppPublish, Backlog, PublishOutcome};
 use lifeboat_archive::model::Digest;
 
 /// The events of all applications.
@@ -37,6 +36,7 @@ impl<'a> HistoryIndex<'a> {
             AppEvent::Acked(ack) => &ack.consumer,
             AppEvent::ConsumerFound(name, _)
             | AppEvent::ConsumerDeleted(name)
+            | AppEvent::Backlog(name, Backlog::Missing)
             | AppEvent::AckFloor(name, ..) => name,
             AppEvent::Published(publish) => {
                 return self.add_app_publish((event, at_us), app, publish);
@@ -46,17 +46,17 @@ impl<'a> HistoryIndex<'a> {
             }
             AppEvent::StreamConfigured { stream, config } => {
                 let stream = self.stream(stream);
-                stream
-                    .delete_events
-                    .extend(config.is_none().then_some(event));
-                (stream.requested_config, stream.is_deleted_by_app) =
-                    (config.as_ref(), config.is_none());
-                return;
+                stream.is_deleted_by_app = config.is_none();
+                if let Some(config) = config {
+                    return stream.requests.push((event, config));
+                }
+                stream.requests.clear();
+                return stream.delete_events.push(event);
             }
             AppEvent::StreamFound { stream, config } => {
                 let stream = self.stream(stream);
-                (stream.app_config, stream.settings.routing) = (Some(config), Routing::of(config));
-                return;
+                stream.app_config = Some(config);
+                return stream.set_routing(config);
             }
             AppEvent::Unrecorded { .. } => return self.apps.has_gaps = true,
             _ => return,

@@ -1,10 +1,15 @@
 //! What the index of a history keeps of the events of a stream.
 
+use serde_json::{Map, Value};
+
 use crate::history::AppPublish;
 use lifeboat_archive::model::{ConsumerPosition, Digest, Fingerprint};
 
 /// The number of an event in its history. Checkers compare these numbers to order events.
 pub(crate) type EventNumber = usize;
+
+/// The configuration of a stream or consumer.
+pub(crate) type Config = Map<String, Value>;
 
 /// The promotion of a mirror.
 #[derive(Debug, Clone, Copy)]

@@ -100,8 +100,11 @@ impl<'a> HistoryIndex<'a> {
                 self.observed_consumers.insert(number, consumers);
             }
             AccountFact::OutOfScope { text } => self.out_of_scope.push(text),
-            AccountFact::StreamCreated { stream, .. }
-            | AccountFact::ConsumerCreated { stream, .. }
+            AccountFact::StreamCreated { stream, config, .. } => {
+                self.stream(stream).set_routing(config);
+                self.stream(stream).settings.add(number, fact);
+            }
+            AccountFact::ConsumerCreated { stream, .. }
             | AccountFact::InitialConsumer { stream, .. }
             | AccountFact::DeliveryGap { stream, .. } => {
                 self.stream(stream).settings.add(number, fact);

@@ -59,7 +59,7 @@ impl<'a> SettingsIndex<'a> {
             let names = sources.map(|one| (one["name"].as_str(), one["external"].to_string()));
             self.upstreams = names.collect::<BTreeSet<_>>().len();
             self.payload_bytes = Some(*payload_bytes);
-            (self.routing, self.is_unjudged) = (Routing::of(config), !is_judged);
+            self.is_unjudged = !is_judged;
         } else if let AccountFact::ConsumerCreated {
             consumer,
             config,

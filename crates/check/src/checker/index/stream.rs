@@ -4,23 +4,23 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-use serde_json::{Map, Value};
-
 use super::account::AccountIndex;
 use super::clients::ClientIndex;
 use super::events::{
-    AckedMessage, Backup, Client, Delivery, EventNumber, FinalPosition, Key, Promotion,
+    AckedMessage, Backup, Client, Config, Delivery, EventNumber, FinalPosition, Key, Promotion,
     RegionalPublish, Replica, Restore, SentMessage,
 };
 use super::removals::Removals;
 use super::settings::SettingsIndex;
 use crate::history::{AckOutcome, AppEvent, Presence, PublishOutcome};
+use crate::model::{Routing, StreamId};
 use lifeboat_archive::model::{ConsumerPosition, Digest, Fingerprint};
 
 /// The events of one stream.
 #[derive(Debug, Default)]
 #[doc(hidden)]
 pub struct StreamIndex<'a> {
+    /// Its account and name: see [`StreamId`].
     pub name: &'a str,
     /// The messages that the workload sent, by id.
     pub(crate) sent: BTreeMap<&'a str, SentMessage<'a>>,
@@ -41,10 +41,10 @@ pub struct StreamIndex<'a> {
     pub(crate) app_events: Vec<(EventNumber, &'a str, &'a str, &'a AppEvent)>,
     /// What applications asked it to remove.
     pub(crate) removals: Removals<'a>,
-    /// The configuration that an application gave it last, unless one deleted it since.
-    pub(crate) requested_config: Option<&'a Map<String, Value>>,
+    /// The configurations that applications gave it since one last deleted it.
+    pub(crate) requests: Vec<(EventNumber, &'a Config)>,
     /// Its final configuration, if the scenario does not declare it.
-    pub(crate) app_config: Option<&'a Map<String, Value>>,
+    pub(crate) app_config: Option<&'a Config>,
     /// Whether an application deleted it, and did not create it again.
     pub(crate) is_deleted_by_app: bool,
     /// Final positions by consumer.
@@ -104,6 +104,16 @@ impl<'a> StreamIndex<'a> {
             None => self.is_deleted_by_app && self.is_missing,
         };
         is_deleted && self.successor.is_none()
+    }
+
+    /// The configuration that it has or should have in the end.
+    pub(crate) fn config(&self) -> Option<&'a Config> {
+        let intended = self.account.intended.map(|stream| &stream.config);
+        (intended.or(self.app_config)).or_else(|| Some(self.requests.last()?.1))
+    }
+
+    pub(super) fn set_routing(&mut self, config: &Config) {
+        self.settings.routing = Routing::of(config).beside(StreamId::parse(self.name));
     }
 
     /// Returns the replicas that were read completely, by node.

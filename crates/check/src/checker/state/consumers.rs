@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::checker::index::{AckedMessage, Client, CreatedConsumer, EventNumber, Key, StreamIndex};
+use crate::checker::index::{
+    AckedMessage, Client, Config, CreatedConsumer, EventNumber, Key, StreamIndex,
+};
 use crate::history::ConsumerRules;
 use crate::model::matches;
 use lifeboat_archive::model::ConsumerPosition;
@@ -48,6 +50,12 @@ pub(crate) struct Consumer<'a> {
     pub(crate) is_of_workload: bool,
     /// The settings with which it was first seen, and those that an application requested later.
     pub(super) rules: Vec<ConsumerRules>,
+    /// The configurations that applications gave it since one last deleted it.
+    pub(crate) requests: Vec<(EventNumber, &'a Config)>,
+    /// Its final configuration, if an application has created or read it.
+    pub(crate) found: Option<&'a Config>,
+    /// Whether it is missing at the end, although an application has created or read it.
+    pub(crate) is_missing: bool,
     /// When it was created, or first seen.
     pub(crate) since: EventNumber,
     /// When an application deleted it.

@@ -88,10 +88,6 @@ pub(crate) fn consumers_of<'a>(
     all
 }
 
-#[expect(
-    clippy::wildcard_enum_match_arm,
-    reason = "the other events concern no consumer"
-)]
 fn add_apps<'a>(
     all: &mut Consumers<'a>,
     stream: &'a StreamIndex<'a>,
@@ -116,55 +112,77 @@ fn add_apps<'a>(
             continued.insert(name, *previous);
         }
         let consumer = entry(all, continued.get(name).unwrap_or(&name), event);
-        match what {
-            AppEvent::ConsumerFound(_, rules) => {
-                let is_new = rules.is_requested
-                    && consumer
-                        .rules
-                        .iter()
-                        .all(|own| own.filters != rules.filters);
-                consumer
+        add_app_event(consumer, event, what, &mut identify);
+    }
+}
+
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "the other events concern no consumer"
+)]
+fn add_app_event<'a>(
+    consumer: &mut Consumer<'a>,
+    event: EventNumber,
+    what: &'a AppEvent,
+    identify: &mut impl FnMut(Sighting<'a>) -> Key<'a>,
+) {
+    match what {
+        AppEvent::ConsumerFound(_, rules) => {
+            match &rules.config {
+                Some(config) if rules.is_requested => consumer.requests.push((event, config)),
+                config => consumer.found = config.as_ref().or(consumer.found),
+            }
+            consumer.is_missing = false;
+            let is_new = rules.is_requested
+                && consumer
                     .rules
-                    .extend((is_new || consumer.rules.is_empty()).then(|| rules.clone()));
-            }
-            AppEvent::Delivered(one) => {
-                let delivery = Delivery {
-                    key: identify(Sighting {
-                        sequence: one.sequence,
-                        subject: &one.subject,
-                        payload: one.payload,
-                        id: None,
-                        time_ns: one.time_ns,
-                        event,
-                    }),
-                    event,
-                    sequence: one.sequence,
-                    attempt: one.attempt,
-                    name: &one.subject,
-                };
-                consumer.deliver(delivery, false);
-                consumer.open.insert(one.sequence, delivery);
-                if one
-                    .number
-                    .is_some_and(|number| consumer.numbers.contains(&number))
-                {
-                    consumer.count_gaps();
-                }
-                consumer.numbers.extend(one.number);
-            }
-            AppEvent::Acked(ack) if ack.is_final => consumer.add_app_ack(ack.sequence, event),
-            AppEvent::ConsumerDeleted(_) => consumer.deleted.push(event),
-            AppEvent::AckFloor(_, filters, floor) => {
-                consumer.floor = Some(*floor);
-                consumer
-                    .rules
-                    .extend(consumer.rules.is_empty().then(|| ConsumerRules {
-                        filters: filters.clone(),
-                        acks_each: true,
-                        ..ConsumerRules::default()
-                    }));
-            }
-            _ => {}
+                    .iter()
+                    .all(|own| own.filters != rules.filters);
+            consumer
+                .rules
+                .extend((is_new || consumer.rules.is_empty()).then(|| rules.clone()));
         }
+        AppEvent::Delivered(one) => {
+            let delivery = Delivery {
+                key: identify(Sighting {
+                    sequence: one.sequence,
+                    subject: &one.subject,
+                    payload: one.payload,
+                    id: None,
+                    time_ns: one.time_ns,
+                    event,
+                }),
+                event,
+                sequence: one.sequence,
+                attempt: one.attempt,
+                name: &one.subject,
+            };
+            consumer.deliver(delivery, false);
+            consumer.open.insert(one.sequence, delivery);
+            if one
+                .number
+                .is_some_and(|number| consumer.numbers.contains(&number))
+            {
+                consumer.count_gaps();
+            }
+            consumer.numbers.extend(one.number);
+        }
+        AppEvent::Acked(ack) if ack.is_final => consumer.add_app_ack(ack.sequence, event),
+        AppEvent::Backlog(..) => consumer.is_missing = true,
+        AppEvent::ConsumerDeleted(_) => {
+            consumer.deleted.push(event);
+            consumer.requests.clear();
+        }
+        AppEvent::AckFloor(_, filters, floor) => {
+            consumer.floor = Some(*floor);
+            consumer
+                .rules
+                .extend(consumer.rules.is_empty().then(|| ConsumerRules {
+                    filters: filters.clone(),
+                    acks_each: true,
+                    ..ConsumerRules::default()
+                }));
+        }
+        _ => {}
     }
 }

@@ -7,10 +7,14 @@ use super::deliveries::consumers_of;
 use super::identity::{Identities, Origin, key_of};
 use super::lives::Lives;
 use super::reason::Reason;
-use crate::checker::index::{AckedMessage, EventNumber, HistoryIndex, Key, Replica, StreamIndex};
+use crate::checker::index::{
+    AckedMessage, Config, EventNumber, HistoryIndex, Key, Replica, StreamIndex,
+};
 use crate::checker::rules::{Rules, StreamRules};
-use crate::model::StreamSource;
-use lifeboat_archive::model::{Digest, Fingerprint, Retention, upstreams};
+use crate::model::{StreamId, StreamSource};
+use lifeboat_archive::model::{
+    Digest, Fingerprint, Retention, RetentionPolicy, upstream_configs, upstreams,
+};
 
 /// The streams that a scenario declares, and those that its applications use.
 #[doc(hidden)]
@@ -67,7 +71,10 @@ impl<'a> Model<'a> {
     pub(crate) fn unexplained(rules: &'a Rules, index: &'a HistoryIndex<'a>) -> Self {
         let streams = index.streams.values().filter_map(|stream| {
             let declared = rules.streams.get(stream.name).cloned();
-            Some((stream, declared.or_else(|| rules_of_app_stream(stream))?))
+            Some((
+                stream,
+                declared.or_else(|| rules_of_app_stream(index, stream))?,
+            ))
         });
         let mut streams: Vec<_> = streams.collect();
         streams.sort_by_key(|(_, rules)| rules.source.upstreams().len());
@@ -152,23 +159,56 @@ impl<'a> Model<'a> {
 }
 
 /// Returns the rules of a stream that only applications use, from its configuration.
-fn rules_of_app_stream(stream: &StreamIndex<'_>) -> Option<StreamRules> {
-    let config = stream.app_config.or(stream.requested_config);
+fn rules_of_app_stream(index: &HistoryIndex<'_>, stream: &StreamIndex<'_>) -> Option<StreamRules> {
+    let config = stream.config();
     let replicas = config.and_then(|config| config.get("num_replicas")?.as_u64());
-    let is_copy = config.is_some_and(|config| upstreams(config).next().is_some());
     let is_used =
         config.is_some() || !stream.acknowledged.is_empty() || !stream.app_events.is_empty();
     is_used.then(|| StreamRules {
-        replicas: replicas
-            .and_then(|count| count.try_into().ok())
-            .unwrap_or(1),
+        replicas: (replicas.and_then(|count| count.try_into().ok())).unwrap_or(1),
         consumers: Vec::new(),
         retention: config.map(Retention::from_config).unwrap_or_default(),
-        source: match is_copy {
-            true => StreamSource::Sources(Vec::new()),
-            false => StreamSource::Publishers,
+        source: match config.filter(|config| is_copy(config)) {
+            Some(config) => {
+                copied_source(index, stream, config).unwrap_or(StreamSource::Sources(Vec::new()))
+            }
+            None => StreamSource::Publishers,
         },
     })
+}
+
+fn is_copy(config: &Config) -> bool {
+    upstreams(config).next().is_some()
+}
+
+/// Returns the upstreams of an application's stream, if it has to store all that they have and its filters select.
+fn copied_source(
+    index: &HistoryIndex<'_>,
+    stream: &StreamIndex<'_>,
+    config: &Config,
+) -> Option<StreamSource> {
+    let starts_later = upstream_configs(stream.requests.last()?.1).any(|(_, one)| {
+        one["opt_start_seq"].as_u64() > Some(1) || one["opt_start_time"].is_string()
+    });
+    let names = upstreams(config).map(|name| StreamId::parse(stream.name).neighbour(name));
+    let mut names: Vec<_> = names.collect::<BTreeSet<_>>().into_iter().collect();
+    let keeps_originals = |name: &String| {
+        let config = index
+            .streams
+            .get(name.as_str())
+            .and_then(StreamIndex::config);
+        config.is_some_and(|one| {
+            !is_copy(one) && Retention::from_config(one).policy == RetentionPolicy::Limits
+        })
+    };
+    if starts_later || !stream.settings.routing.is_supported() || !names.iter().all(keeps_originals)
+    {
+        None
+    } else if config.get("mirror").is_some_and(|one| one.is_object()) {
+        names.pop().map(StreamSource::Mirror)
+    } else {
+        Some(StreamSource::Sources(names))
+    }
 }
 
 impl<'a> StreamCheck<'a> {
