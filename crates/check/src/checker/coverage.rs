@@ -65,12 +65,7 @@ pub(crate) fn check(model: &Model<'_>, report: &mut CheckReport) -> Vec<Coverage
     let mut parts = Vec::new();
     for check in model.streams() {
         parts.push(of_stream(check));
-        let intended = check
-            .stream
-            .account
-            .intended
-            .iter()
-            .flat_map(|one| &one.consumers);
+        let intended = check.stream.account.intended_consumers();
         let mut names: BTreeMap<_, _> = intended.map(|one| (one.name.as_str(), None)).collect();
         let durable = check
             .state
@@ -241,8 +236,7 @@ fn of_consumer(
     consumer: Option<&Consumer<'_>>,
 ) -> Option<Coverage> {
     let (stream, account) = (check.stream, &check.stream.account);
-    let intended =
-        (account.intended.iter().flat_map(|one| &one.consumers)).find(|one| one.name == name);
+    let intended = account.intended_consumers().find(|one| one.name == name);
     let mut part = Coverage::new(
         format!("consumer {name} of {}", stream.name),
         Some(stream.name),

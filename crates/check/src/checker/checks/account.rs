@@ -1,41 +1,39 @@
 //! Compares the account at the end of a drill with the intended one: streams and consumers exist with their
 //! configurations, idle consumers have their backlog, and probe messages pass through.
 
-use serde_json::{Map, Value};
-
 use super::configuration::{consumer_changes, stream_changes};
-use crate::checker::finding::{CheckReport, Finding, FindingKind};
-use crate::checker::index::{AccountIndex, HistoryIndex};
+use super::subject::Subject;
+use crate::checker::finding::{CheckReport, FindingKind};
+use crate::checker::index::{AccountIndex, Config, HistoryIndex};
 use crate::history::{
     ConsumerState, IntendedConsumer, IntendedStream, Lookup, Presence, ProbeOutcome,
 };
-use crate::model::{ConsumerRules, TestResult};
+use crate::model::ConsumerRules;
 use lifeboat_archive::model::count;
 
 /// The most names of undeclared streams in a finding.
 const MAX_NAMES: usize = 10;
 
-pub(crate) fn check(index: &HistoryIndex<'_>, report: &mut CheckReport) {
+const MISSING: &str = "it no longer exists, according to the servers";
+const UNDELETED: &str = "it should stay deleted, but it exists";
+
+pub(super) fn check(index: &HistoryIndex<'_>, report: &mut CheckReport) {
     for stream in index.streams.values() {
-        let account = &stream.account;
+        let (account, out) = (&stream.account, &mut Subject::stream(report, stream.name));
         let (Some(intended), Some(found)) = (account.intended, account.found) else {
             continue;
         };
-        let name = &intended.name;
         match found {
             Lookup::Exists(_) if intended.presence == Presence::Deleted => {
-                let text = format!("stream {name}: it should stay deleted, but it exists");
-                report.fail(FindingKind::Unexpected, text);
+                out.fail(FindingKind::Unexpected, UNDELETED);
             }
-            Lookup::Exists(config) => check_stream(intended, config, account, report),
+            Lookup::Exists(config) => check_stream(intended, config, account, out),
             Lookup::Missing if intended.presence == Presence::Present && !stream.is_missing => {
-                let text = format!("stream {name}: it no longer exists, according to the servers");
-                report.fail(FindingKind::ReplicaCount, text);
+                out.fail(FindingKind::ReplicaCount, MISSING);
             }
-            Lookup::Unknown { reason } if intended.has_quorum && !stream.is_missing => report
-                .not_checked(format!(
-                    "stream {name}: its configuration is unknown: {reason}"
-                )),
+            Lookup::Unknown { reason } if intended.has_quorum && !stream.is_missing => {
+                out.not_checked(&format!("its configuration is unknown: {reason}"));
+            }
             // The check of the replicas reports a missing stream.
             Lookup::Missing | Lookup::Unknown { .. } => {}
         }
@@ -45,56 +43,47 @@ pub(crate) fn check(index: &HistoryIndex<'_>, report: &mut CheckReport) {
 
 fn check_stream(
     intended: &IntendedStream,
-    config: &Map<String, Value>,
+    config: &Config,
     account: &AccountIndex<'_>,
-    report: &mut CheckReport,
+    out: &mut Subject<'_>,
 ) {
-    let name = &intended.name;
     let changes = stream_changes(intended, config);
     if !changes.is_empty() {
-        let text = format!("stream {name}: {}", changes.join("; "));
-        report.fail(FindingKind::Misconfigured, text);
+        out.fail(FindingKind::Misconfigured, &changes.join("; "));
     }
     for consumer in &intended.consumers {
-        let subject = format!("consumer {} of {name}", consumer.name);
+        let mut out = out.consumer(&consumer.name);
         let is_deleted = consumer.presence == Presence::Deleted;
         match account.consumers.get(consumer.name.as_str()) {
-            Some(Lookup::Exists(_)) if is_deleted => {
-                let text = format!("{subject}: it should stay deleted, but it exists");
-                report.fail(FindingKind::Unexpected, text);
-            }
+            Some(Lookup::Exists(_)) if is_deleted => out.fail(FindingKind::Unexpected, UNDELETED),
             Some(Lookup::Exists(state)) => {
                 for (kind, text) in consumer_violations(consumer, state, config) {
-                    report.fail(kind, format!("{subject}: {text}"));
+                    out.fail(kind, &text);
                 }
             }
-            Some(Lookup::Missing) if !is_deleted => {
-                let text = format!("{subject}: it no longer exists, according to the servers");
-                report.fail(FindingKind::ConsumerMissing, text);
-            }
+            Some(Lookup::Missing) if !is_deleted => out.fail(FindingKind::ConsumerMissing, MISSING),
             Some(Lookup::Unknown { reason }) if intended.has_quorum => {
-                report.not_checked(format!("{subject}: its state is unknown: {reason}"));
+                out.not_checked(&format!("its state is unknown: {reason}"));
             }
             Some(Lookup::Missing | Lookup::Unknown { .. }) | None => {}
         }
     }
     for (_, consumer, outcome) in &account.probes {
-        let subject = match consumer {
-            Some(consumer) => format!("consumer {consumer} of {name}"),
-            None => format!("stream {name}"),
-        };
-        match outcome {
-            ProbeOutcome::Rejected { reason } => {
-                let text = format!("{subject}: the probe failed: {reason}");
-                report.fail(FindingKind::Unusable, text);
-            }
-            ProbeOutcome::Unknown { reason } => {
-                report.not_checked(format!("{subject}: the probe did not finish: {reason}"));
-            }
-            ProbeOutcome::Acknowledged(_)
-            | ProbeOutcome::Received
-            | ProbeOutcome::NotApplicable { .. } => {}
+        match consumer {
+            Some(consumer) => check_probe(outcome, &mut out.consumer(consumer)),
+            None => check_probe(outcome, out),
         }
+    }
+}
+
+fn check_probe(outcome: &ProbeOutcome, out: &mut Subject<'_>) {
+    if let ProbeOutcome::Rejected { reason } = outcome {
+        out.fail(
+            FindingKind::Unusable,
+            &format!("the probe failed: {reason}"),
+        );
+    } else if let ProbeOutcome::Unknown { reason } = outcome {
+        out.not_checked(&format!("the probe did not finish: {reason}"));
     }
 }
 
@@ -102,7 +91,7 @@ fn check_stream(
 pub fn consumer_violations(
     intended: &IntendedConsumer,
     state: &ConsumerState,
-    stream: &Map<String, Value>,
+    stream: &Config,
 ) -> Vec<(FindingKind, String)> {
     let changes = consumer_changes(&intended.config, &state.config, stream);
     let changes = (!changes.is_empty()).then(|| (FindingKind::Misconfigured, changes.join("; ")));
@@ -139,13 +128,7 @@ fn mention_undeclared(streams: &[String], report: &mut CheckReport) {
     let shown = streams.iter().take(MAX_NAMES).map(String::as_str);
     let more = (streams.len() > MAX_NAMES).then_some("…");
     let names: Vec<_> = shown.chain(more).collect();
-    report.findings.push(Finding {
-        kind: FindingKind::Undeclared,
-        result: TestResult::Pass,
-        text: format!(
-            "the account also has {} that the scenario does not declare: {}",
-            count(streams.len() as u64, "stream"),
-            names.join(", ")
-        ),
-    });
+    let (all, names) = (count(streams.len() as u64, "stream"), names.join(", "));
+    let text = format!("the account also has {all} that the scenario does not declare: {names}");
+    report.mention(FindingKind::Undeclared, text);
 }

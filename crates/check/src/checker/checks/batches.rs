@@ -2,41 +2,35 @@
 
 use std::collections::BTreeMap;
 
-use crate::checker::finding::{CheckReport, FindingKind};
+use super::subject::Subject;
+use crate::checker::finding::FindingKind;
 use crate::checker::index::AckedMessage;
 use crate::checker::state::StreamCheck;
 
 impl StreamCheck<'_> {
-    pub(crate) fn check_batches(&self, report: &mut CheckReport) {
+    pub(super) fn check_batches(&self, out: &mut Subject<'_>) {
         if self.stream.clients.batches.is_empty() {
             return;
         }
         for (node, replica) in self.replicas {
             let messages = replica.messages.iter();
             let messages = messages.map(|message| (message.id.as_str(), message.sequence));
-            self.check_holder(
-                &format!("the replica on {node}"),
-                &messages.collect(),
-                report,
-            );
+            self.check_holder(&format!("the replica on {node}"), &messages.collect(), out);
         }
         for (backup, messages) in &self.stream.clients.backups {
             let messages = messages.iter().map(|(id, sequence)| (&**id, *sequence));
-            self.check_holder(&format!("backup `{backup}`"), &messages.collect(), report);
+            self.check_holder(&format!("backup `{backup}`"), &messages.collect(), out);
         }
     }
 
     /// `stored` has the sequences of the messages by their ids.
-    fn check_holder(&self, holder: &str, stored: &BTreeMap<&str, u64>, report: &mut CheckReport) {
+    fn check_holder(&self, holder: &str, stored: &BTreeMap<&str, u64>, out: &mut Subject<'_>) {
         let batches = self.stream.clients.batches.iter();
         let errors: Vec<_> = batches.filter_map(|ids| self.tear(ids, stored)).collect();
         if let Some(first) = errors.first() {
-            let text = format!(
-                "stream {}: {holder} has {} of the atomic batches in parts ({first})",
-                self.stream.name,
-                errors.len()
-            );
-            report.fail(FindingKind::TornBatch, text);
+            let torn = errors.len();
+            let text = format!("{holder} has {torn} of the atomic batches in parts ({first})");
+            out.fail(FindingKind::TornBatch, &text);
         }
     }
 

@@ -5,10 +5,11 @@
 use std::collections::BTreeMap;
 
 use super::replicas::name_of;
-use crate::checker::finding::{CheckReport, FindingKind};
+use super::subject::Subject;
+use crate::checker::finding::FindingKind;
 use crate::checker::index::{AckedMessage, Condition};
 use crate::checker::state::{ExpectedState, StreamCheck};
-use lifeboat_archive::model::{RetentionPolicy, count};
+use lifeboat_archive::model::RetentionPolicy;
 
 /// A message that the stream has accepted.
 #[derive(Debug, Clone, Copy)]
@@ -21,7 +22,7 @@ struct Write<'a> {
 }
 
 impl<'a> StreamCheck<'a> {
-    pub(crate) fn check_conditions(&self, report: &mut CheckReport) {
+    pub(super) fn check_conditions(&self, out: &mut Subject<'_>) {
         let conditions = &self.stream.clients.conditions;
         if conditions.is_empty() {
             return;
@@ -34,21 +35,20 @@ impl<'a> StreamCheck<'a> {
                 errors.extend(self.violation(write, *condition, previous));
             }
         }
-        if let Some(first) = errors.first() {
-            let text = format!(
-                "stream {}: it accepted {} with a wrong revision ({first})",
-                self.stream.name,
-                count(errors.len() as u64, "conditional message")
-            );
-            report.fail(FindingKind::LostUpdate, text);
-        }
+        let text = |all, first: &_| format!("it accepted {all} with a wrong revision ({first})");
+        out.fail_for(
+            FindingKind::LostUpdate,
+            &errors,
+            "conditional message",
+            text,
+        );
     }
 
     /// Returns the stored messages, and the acknowledged ones that no expected loss has undone, in the order of their
     /// sequences. Those that a promotion may have given other sequences are left out.
     fn writes(&self) -> impl Iterator<Item = Write<'a>> {
         let stream = self.stream;
-        let stored = self.replicas.values().flat_map(|one| &one.messages);
+        let stored = self.stored();
         let stored = stored.map(|message| Write {
             id: name_of(message),
             subject: &message.subject,

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::checker::finding::{CheckReport, FindingKind};
+use super::subject::Subject;
+use crate::checker::finding::FindingKind;
 use crate::checker::index::{Config, EventNumber};
 use crate::checker::state::{Consumer, ExpectedState, StreamCheck, Write};
 use crate::history::IntendedStream;
@@ -26,22 +27,21 @@ const DURATIONS: [&str; 5] = [
 
 impl StreamCheck<'_> {
     /// Compares a stream that the scenario does not declare with the one that an application created.
-    pub(super) fn check_requested_stream(&self, report: &mut CheckReport) {
-        let (name, requests) = (self.stream.name, &self.stream.requests);
+    pub(super) fn check_requested_stream(&self, out: &mut Subject<'_>) {
+        let requests = &self.stream.requests;
         if let Some(found) = self.stream.app_config
             && let Some(text) = self.changes_since(requests, |own| app_stream_changes(own, found))
         {
-            report.fail(FindingKind::Misconfigured, format!("stream {name}: {text}"));
+            out.fail(FindingKind::Misconfigured, &text);
         }
     }
 
     /// The same for a consumer.
-    pub(super) fn check_requested(&self, consumer: &Consumer<'_>, report: &mut CheckReport) {
+    pub(super) fn check_requested(&self, consumer: &Consumer<'_>, out: &mut Subject<'_>) {
         let (stream, requests) = (self.stream, &consumer.requests);
         let Some(&(event, last)) = requests.last().filter(|_| consumer.declared.is_none()) else {
             return;
         };
-        let label = self.label(consumer);
         // The check of the application reports a missing one that it has read.
         let is_needed = consumer.deliveries.is_empty()
             && ConsumerRules(last).limit("inactive_threshold").is_none()
@@ -54,8 +54,8 @@ impl StreamCheck<'_> {
                         .is_some_and(|one| one.start > *deletion)
             });
         if consumer.is_missing && is_needed && self.must_keep(event) {
-            let text = format!("{label}: an application had created it, and it no longer exists");
-            report.fail(FindingKind::ConsumerMissing, text);
+            let text = "an application had created it, and it no longer exists";
+            out.fail(FindingKind::ConsumerMissing, text);
         } else if let Some((found, config)) = consumer.found.zip(stream.config()) {
             // Pausing it is a request of its own.
             let changes = |own: &Config| {
@@ -64,7 +64,7 @@ impl StreamCheck<'_> {
                 changes
             };
             if let Some(text) = self.changes_since(requests, changes) {
-                report.fail(FindingKind::Misconfigured, format!("{label}: {text}"));
+                out.fail(FindingKind::Misconfigured, &text);
             }
         }
     }
@@ -126,7 +126,7 @@ fn app_stream_changes(requested: &Config, found: &Config) -> Vec<String> {
 }
 
 /// Describes the fields in which a consumer differs from the intended one. `stream` is the configuration of its stream.
-pub(crate) fn consumer_changes(intended: &Config, found: &Config, stream: &Config) -> Vec<String> {
+pub(super) fn consumer_changes(intended: &Config, found: &Config, stream: &Config) -> Vec<String> {
     let changes = consumer_differences(&comparable(intended.clone()), &comparable(found.clone()));
     let mut changes: Vec<_> = changes.iter().map(describe).collect();
     // Without a number of its own, a consumer has the replicas of its stream. It never has more.

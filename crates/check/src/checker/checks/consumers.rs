@@ -1,11 +1,12 @@
 //! Checks the consumers, whichever client reads them: each delivers every stored message that its settings select, and none
 //! again that was acknowledged. Those of the workload end at the last sequence of the stream.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use super::replicas::name_of;
-use crate::checker::finding::{CheckReport, FindingKind};
+use super::subject::Subject;
+use crate::checker::finding::FindingKind;
 use crate::checker::index::{Client, EventNumber, Key, LAG_US};
 use crate::checker::state::{Certainty, Consumer, Delivery, StreamCheck};
 use crate::history::{Lookup, LossScope};
@@ -15,41 +16,31 @@ use lifeboat_archive::model::{Fingerprint, count};
 const UNSETTLED_US: u64 = 10_000_000;
 
 impl<'a> StreamCheck<'a> {
-    pub(crate) fn check_consumer(&self, consumer: &Consumer<'a>, report: &mut CheckReport) {
-        self.check_requested(consumer, report);
-        self.check_repeats(consumer, report);
-        self.check_initial_position(consumer, report);
-        let account = &self.stream.account;
-        if account.is_consumer_deleted(consumer.name) || account.is_consumer_missing(consumer.name)
-        {
+    pub(super) fn check_consumer(&self, consumer: &Consumer<'a>, out: &mut Subject<'_>) {
+        self.check_requested(consumer, out);
+        self.check_repeats(consumer, out);
+        self.check_initial_position(consumer, out);
+        if self.stream.account.is_consumer_gone(consumer.name) {
             return;
         }
-        self.check_undelivered(consumer, report);
+        self.check_undelivered(consumer, out);
         if consumer.is_of_workload {
-            self.check_position(consumer.name, report);
+            self.check_position(consumer.name, out);
         }
     }
 
-    pub(super) fn label(&self, consumer: &Consumer<'_>) -> String {
-        format!("consumer {} of {}", consumer.name, self.stream.name)
-    }
-
-    fn report_repeats(&self, text: String, report: &mut CheckReport) {
+    fn report_repeats(&self, text: &str, out: &mut Subject<'_>) {
         match self.index.allows_repeats {
-            true => report.mention(FindingKind::Redelivered, text),
-            false => report.fail(FindingKind::Redelivered, text),
+            true => out.mention(FindingKind::Redelivered, text),
+            false => out.fail(FindingKind::Redelivered, text),
         }
     }
 
     /// Checks that no message was delivered again after the consumer had its acknowledgement. A restore, a disk rollback or a
     /// power failure can undo acknowledgements, and the repeats that follow are correct.
-    fn check_repeats(&self, consumer: &Consumer<'a>, report: &mut CheckReport) {
+    fn check_repeats(&self, consumer: &Consumer<'a>, out: &mut Subject<'_>) {
         let mut repeats = Vec::new();
-        for delivery in consumer
-            .deliveries
-            .iter()
-            .filter(|_| !consumer.is_ephemeral())
-        {
+        for delivery in (consumer.deliveries.iter()).filter(|_| !consumer.is_ephemeral()) {
             let mut acks = consumer.acks.get(&delivery.key).into_iter().flatten();
             let ack = acks.rfind(|(event, how)| {
                 *event < delivery.event && self.has_arrived(*event, *how, delivery)
@@ -57,7 +48,7 @@ impl<'a> StreamCheck<'a> {
             let Some(&(acked, _)) = ack else {
                 continue;
             };
-            report.metrics.redelivered += 1;
+            out.report.metrics.redelivered += 1;
             let is_undone_by_restore = consumer.restores.iter().any(|restore| {
                 acked < restore.end
                     && restore.start < delivery.event
@@ -73,14 +64,9 @@ impl<'a> StreamCheck<'a> {
             }
         }
         if let Some(first) = repeats.first() {
-            let text = format!(
-                "{}: it received {} again that it had acknowledged ({} at sequence {})",
-                self.label(consumer),
-                count(repeats.len() as u64, "message"),
-                first.name,
-                first.sequence
-            );
-            self.report_repeats(text, report);
+            let all = count(repeats.len() as u64, "message");
+            let text = format!("it received {all} again that it had acknowledged ({first})");
+            self.report_repeats(&text, out);
         }
     }
 
@@ -98,7 +84,7 @@ impl<'a> StreamCheck<'a> {
     }
 
     /// Checks that a consumer did not go back to a stored message that it had acknowledged before the initial backup.
-    fn check_initial_position(&self, consumer: &Consumer<'a>, report: &mut CheckReport) {
+    fn check_initial_position(&self, consumer: &Consumer<'a>, out: &mut Subject<'_>) {
         let stream = self.stream;
         let Some(position) = stream.settings.initial_positions.get(consumer.name) else {
             return;
@@ -113,10 +99,9 @@ impl<'a> StreamCheck<'a> {
             Some(Lookup::Exists(state)) if state.delivered < floor && state.first_sequence <= floor);
         if (has_repeated || has_returned) && self.rules.lost != LossScope::BeforeFault {
             let text = format!(
-                "{}: it had acknowledged the backup's messages up to sequence {floor}, and starts before that again",
-                self.label(consumer)
+                "it had acknowledged the backup's messages up to sequence {floor}, and starts before that again"
             );
-            self.report_repeats(text, report);
+            self.report_repeats(&text, out);
         }
     }
 
@@ -161,7 +146,7 @@ impl<'a> StreamCheck<'a> {
 
     /// Checks that the consumer delivered the stored messages that it has passed. After a restore, it must also deliver those
     /// again that were not acknowledged in the backup.
-    fn check_undelivered(&self, consumer: &Consumer<'a>, report: &mut CheckReport) {
+    fn check_undelivered(&self, consumer: &Consumer<'a>, out: &mut Subject<'_>) {
         let Some(passed) = self.passed(consumer) else {
             return;
         };
@@ -198,8 +183,7 @@ impl<'a> StreamCheck<'a> {
                 .declared
                 .is_some_and(|one| one.rules.deliver_policy() != "all");
             if consumer.deliveries.is_empty() && starts_later {
-                let text = format!("{}: no message came after its start", self.label(consumer));
-                report.mention(FindingKind::OutOfScope, text);
+                out.mention(FindingKind::OutOfScope, "no message came after its start");
             }
             return;
         };
@@ -211,17 +195,13 @@ impl<'a> StreamCheck<'a> {
                 first.subject
             ),
         };
-        let text = format!(
-            "{}: {what} at sequence {})",
-            self.label(consumer),
-            first.sequence
-        );
+        let text = format!("{what} at sequence {})", first.sequence);
         match self.missed_because(consumer, &undelivered) {
             Some(setting) => {
                 let text = format!("{text}; the deliveries did not arrive, and {setting}");
-                report.mention(FindingKind::MissedDelivery, text);
+                out.mention(FindingKind::MissedDelivery, &text);
             }
-            None => report.fail(FindingKind::Undelivered, text),
+            None => out.fail(FindingKind::Undelivered, &text),
         }
     }
 
@@ -282,33 +262,23 @@ impl<'a> StreamCheck<'a> {
 
     /// Checks the final position. At the end of a drill, consumers have acknowledged all messages, so no stored message
     /// must be above the ack floor. The floor can stay below the last sequence of the stream if messages expired.
-    fn check_position(&self, consumer: &str, report: &mut CheckReport) {
+    fn check_position(&self, consumer: &str, out: &mut Subject<'_>) {
         let stream = self.stream;
-        let name = stream.name;
         let Some(end) = stream.positions.get(consumer) else {
-            report.not_checked(format!(
-                "consumer {consumer} of {name}: its final position is unknown"
-            ));
-            return;
+            return out.not_checked("its final position is unknown");
         };
-        let last_sequences: BTreeSet<u64> = stream
-            .replicas
-            .values()
-            .filter_map(|replica| replica.messages.last())
-            .map(|message| message.sequence)
-            .collect();
         // If the last messages can have been deleted, only the leader knows the last sequence.
         let has_deletions =
             self.stream_rules.retention.removes_messages() || stream.has_deletions();
         let reported = stream.bounds.filter(|_| has_deletions);
         let reported = reported.map(|(_, last)| last);
-        let last_stored = last_sequences.last().copied();
+        let last_stored = self.state.by_sequence.keys().next_back().copied();
         let last = last_stored.max(reported);
         let Some(last) = last.filter(|last| *last > 0) else {
             if self.needs_messages() {
-                report.not_checked(format!(
-                    "consumer {consumer} of {name}: its position was not checked, because no replica stores a message"
-                ));
+                out.not_checked(
+                    "its position was not checked, because no replica stores a message",
+                );
             }
             return;
         };
@@ -320,8 +290,7 @@ impl<'a> StreamCheck<'a> {
                 // Its ack floor stays below a message that it does not deliver again in time.
                 let can_miss = rules.gives_up_after().is_some() || rules.redelivers_late();
                 let reached = if can_miss { delivered } else { ack_floor };
-                let mut stored = stream.replicas.values().flat_map(|one| &one.messages);
-                stored.any(|one| {
+                stream.stored().any(|one| {
                     reached < one.sequence
                         && one.sequence <= end.last_sequence
                         && stream.settings.is_due(consumer, one)
@@ -331,31 +300,23 @@ impl<'a> StreamCheck<'a> {
         let position = delivered.max(ack_floor);
         if position > last.max(rules.map_or(0, |rules| rules.skipped_sequences())) {
             let text = format!(
-                "consumer {consumer} of {name}: its position is {position}, but the last sequence of the stream is \
-                 {last}"
+                "its position is {position}, but the last sequence of the stream is {last}"
             );
-            report.fail(FindingKind::Position, text);
+            out.fail(FindingKind::Position, &text);
         } else if end.undelivered > 0 || is_incomplete {
             let text = format!(
-                "consumer {consumer} of {name}: it ended with {} and its ack floor at {ack_floor}, expected {last}",
+                "it ended with {} and its ack floor at {ack_floor}, expected {last}",
                 count(end.undelivered, "undelivered message")
             );
-            report.fail(FindingKind::Position, text);
+            out.fail(FindingKind::Position, &text);
         }
     }
 
     /// Checks the idle consumers whose backlog is only a part of the stream.
-    pub(crate) fn check_partial_backlogs(&self, report: &mut CheckReport) {
+    pub(super) fn check_partial_backlogs(&self, out: &mut Subject<'_>) {
         let (stream, settings) = (self.stream, &self.stream.settings);
-        let intended = stream
-            .account
-            .intended
-            .iter()
-            .flat_map(|one| &one.consumers);
-        for name in intended
-            .filter(|one| one.is_idle)
-            .map(|one| one.name.as_str())
-        {
+        let idle = (stream.account.intended_consumers()).filter(|one| one.is_idle);
+        for name in idle.map(|one| one.name.as_str()) {
             let is_partial = settings.initial_positions.contains_key(name)
                 || (settings.consumers.get(name)).is_some_and(|one| !one.rules.delivers_all());
             let (true, Some(Lookup::Exists(state))) =
@@ -363,7 +324,7 @@ impl<'a> StreamCheck<'a> {
             else {
                 continue;
             };
-            let stored = self.replicas.values().flat_map(|replica| &replica.messages);
+            let stored = self.stored();
             let due = stored
                 .filter(|one| one.sequence <= state.last_sequence && settings.is_due(name, one));
             let due: BTreeMap<_, _> = due.map(|one| (one.sequence, name_of(one))).collect();
@@ -371,14 +332,11 @@ impl<'a> StreamCheck<'a> {
                 && *first <= state.delivered
                 && state.backlog < due.len() as u64
             {
+                let (backlog, all) = (state.backlog, count(due.len() as u64, "message"));
                 let text = format!(
-                    "consumer {name} of {}: it has no client, but its backlog is {} of its {} (it has passed {id} at \
-                     sequence {first})",
-                    stream.name,
-                    state.backlog,
-                    count(due.len() as u64, "message")
+                    "it has no client, but its backlog is {backlog} of its {all} (it has passed {id} at sequence {first})"
                 );
-                report.fail(FindingKind::Position, text);
+                out.consumer(name).fail(FindingKind::Position, &text);
             }
         }
     }

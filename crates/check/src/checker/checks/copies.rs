@@ -6,29 +6,30 @@
 
 use std::collections::BTreeMap;
 
-use crate::checker::finding::{CheckReport, FindingKind};
+use super::subject::Subject;
+use crate::checker::finding::FindingKind;
 use crate::checker::index::{EventNumber, StreamIndex};
 use crate::checker::state::StreamCheck;
 use crate::history::{LossScope, ProbeOutcome, PubAck};
-use lifeboat_archive::model::{Fingerprint, count};
+use lifeboat_archive::model::Fingerprint;
 
 /// The stored messages of the workload by id.
 type Stored<'a> = BTreeMap<&'a str, &'a Fingerprint>;
 
 impl<'a> StreamCheck<'a> {
-    pub(crate) fn check_copies(&self, report: &mut CheckReport) {
+    pub(super) fn check_copies(&self, out: &mut Subject<'_>) {
         // Histories of format 1 keep their results.
         if self.stream.account.intended.is_none() {
             return;
         }
-        let messages = self.replicas.values().flat_map(|replica| &replica.messages);
+        let messages = self.stored();
         let own = messages.filter(|message| !self.index.is_foreign(message));
-        let stored: Stored<'a> = own.map(|message| (message.id.as_str(), *message)).collect();
-        self.compare_deliveries(&stored, report);
-        self.check_probe_sequence(&stored, report);
+        let stored: Stored<'a> = own.map(|message| (message.id.as_str(), message)).collect();
+        self.compare_deliveries(&stored, out);
+        self.check_probe_sequence(&stored, out);
         for upstream in self.upstreams() {
-            self.check_promoted_sequences(upstream.stream, &stored, report);
-            self.check_source_order(upstream, &stored, report);
+            self.check_promoted_sequences(upstream.stream, &stored, out);
+            self.check_source_order(upstream, &stored, out);
         }
     }
 
@@ -53,42 +54,27 @@ impl<'a> StreamCheck<'a> {
     }
 
     /// Checks that consumers received the stored messages, with the sequence, time and headers that the server gave them.
-    fn compare_deliveries(&self, stored: &Stored<'_>, report: &mut CheckReport) {
+    fn compare_deliveries(&self, stored: &Stored<'_>, out: &mut Subject<'_>) {
         let rebuild = self.last_rebuild();
         let deliveries = self.stream.deliveries.iter();
         let different: Vec<_> = deliveries
             .filter(|delivery| {
                 let id = delivery.message.id.as_str();
                 // A message that is published again can get another sequence.
-                let mut sent = self
-                    .index
-                    .streams
-                    .values()
-                    .filter_map(|one| one.sent.get(id));
                 stored.get(id).is_some_and(|one| *one != delivery.message)
                     && self.stream.settings.has_payloads(delivery.consumer)
                     && rebuild < Some(delivery.event)
-                    && sent.all(|sent| sent.event < delivery.event)
+                    && self.index.sent(id).all(|sent| sent.event < delivery.event)
             })
             .collect();
-        report.metrics.altered += different.len() as u64;
-        if let Some(first) = different.first() {
-            let text = format!(
-                "stream {}: consumers received {} with another sequence, timestamp or header than it stores ({} at \
-                 sequence {} to {})",
-                self.stream.name,
-                count(different.len() as u64, "message"),
-                first.message.id,
-                first.message.sequence,
-                first.consumer
-            );
-            report.fail(FindingKind::Altered, text);
-        }
+        out.report.metrics.altered += different.len() as u64;
+        out.fail_for(FindingKind::Altered, &different, "message", |all, first| {
+            format!("consumers received {all} with another sequence, timestamp or header than it stores ({first})")
+        });
     }
 
     /// Checks that the sequence of the probe message was new: no stored message has it, and no consumer had reached it.
-    fn check_probe_sequence(&self, stored: &Stored<'_>, report: &mut CheckReport) {
-        let name = self.stream.name;
+    fn check_probe_sequence(&self, stored: &Stored<'_>, out: &mut Subject<'_>) {
         for (_, _, outcome) in &self.stream.account.probes {
             let ProbeOutcome::Acknowledged(PubAck {
                 sequence,
@@ -99,11 +85,11 @@ impl<'a> StreamCheck<'a> {
                 continue;
             };
             if let Some(message) = stored.values().find(|one| one.sequence == *sequence) {
+                let id = &message.id;
                 let text = format!(
-                    "stream {name}: it acknowledged the probe message at sequence {sequence}, where it stores {}",
-                    message.id
+                    "it acknowledged the probe message at sequence {sequence}, where it stores {id}"
                 );
-                report.fail(FindingKind::SequenceReused, text);
+                out.fail(FindingKind::SequenceReused, &text);
                 continue;
             }
             for (consumer, end) in &self.stream.positions {
@@ -112,10 +98,9 @@ impl<'a> StreamCheck<'a> {
                 let skipped = created.map_or(0, |one| one.rules.skipped_sequences());
                 if position >= *sequence && position > skipped {
                     let text = format!(
-                        "consumer {consumer} of {name}: its position is {position}, but the next message got the \
-                         sequence {sequence}"
+                        "its position is {position}, but the next message got the sequence {sequence}"
                     );
-                    report.fail(FindingKind::Position, text);
+                    out.consumer(consumer).fail(FindingKind::Position, &text);
                 }
             }
         }
@@ -126,25 +111,23 @@ impl<'a> StreamCheck<'a> {
         &self,
         upstream: &StreamIndex<'_>,
         stored: &Stored<'_>,
-        report: &mut CheckReport,
+        out: &mut Subject<'_>,
     ) {
         // The last acknowledgement of a message counts.
         let acks: BTreeMap<_, _> = upstream.of_workload().map(|one| (one.id, one)).collect();
         let misplaced = acks.into_iter().filter_map(|(id, ack)| {
             let sequence = stored.get(id)?.sequence;
             let is_own = ack.acked_by == Some(self.stream.name);
-            (is_own && sequence != ack.sequence).then(|| {
-                format!(
-                    "{id} at sequence {sequence}, acknowledged at {}",
-                    ack.sequence
-                )
-            })
+            let acked = Some(ack.sequence).filter(|acked| is_own && *acked != sequence)?;
+            Some(format!(
+                "{id} at sequence {sequence}, acknowledged at {acked}"
+            ))
         });
-        self.report_reordered(&misplaced.collect::<Vec<_>>(), report);
+        report_reordered(&misplaced.collect::<Vec<_>>(), out);
     }
 
     /// Checks that a stream stores the messages of a source in the order in which the source acknowledged them.
-    fn check_source_order(&self, origin: Self, stored: &Stored<'_>, report: &mut CheckReport) {
+    fn check_source_order(&self, origin: Self, stored: &Stored<'_>, out: &mut Subject<'_>) {
         let upstream = origin.stream;
         if !self.is_sourced() || self.stream.settings.routing.is_repeated(upstream.name) {
             return;
@@ -174,18 +157,12 @@ impl<'a> StreamCheck<'a> {
                     newer.id, newer.sequence, older.id, upstream.name
                 )
             });
-        self.report_reordered(&misplaced.collect::<Vec<_>>(), report);
+        report_reordered(&misplaced.collect::<Vec<_>>(), out);
     }
+}
 
-    fn report_reordered(&self, messages: &[String], report: &mut CheckReport) {
-        report.metrics.reordered += messages.len() as u64;
-        if let Some(first) = messages.first() {
-            let text = format!(
-                "stream {}: it stores {} ({first})",
-                self.stream.name,
-                count(messages.len() as u64, "reordered message")
-            );
-            report.fail(FindingKind::Reordered, text);
-        }
-    }
+fn report_reordered(messages: &[String], out: &mut Subject<'_>) {
+    out.report.metrics.reordered += messages.len() as u64;
+    let text = |all, first: &_| format!("it stores {all} ({first})");
+    out.fail_for(FindingKind::Reordered, messages, "reordered message", text);
 }

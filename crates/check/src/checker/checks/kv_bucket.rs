@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::subject::Subject;
 use crate::checker::finding::{CheckReport, FindingKind};
 use crate::checker::index::{AckedMessage, EventNumber};
 use crate::checker::state::{ExpectedState, Model, StreamCheck};
@@ -25,10 +26,9 @@ pub(super) fn check_reads(model: &Model<'_>, report: &mut CheckReport) {
         if let Event::BucketReadStarted { stream } = &timed.event {
             starts.insert(stream, number);
         } else if let Event::BucketReadFinished { stream, values } = &timed.event {
+            let out = &mut Subject::stream(report, stream);
             let Some(check) = model.stream(stream) else {
-                report.not_checked(format!(
-                    "stream {stream}: a client read the bucket, but no value was ever published"
-                ));
+                out.not_checked("a client read the bucket, but no value was ever published");
                 continue;
             };
             let start = starts.get(stream).copied().unwrap_or(number);
@@ -38,19 +38,16 @@ pub(super) fn check_reads(model: &Model<'_>, report: &mut CheckReport) {
                 end_us: timed.at_us,
                 values,
             };
-            read.check(report);
+            read.check(out);
         }
     }
 }
 
 impl<'a> BucketRead<'a> {
-    fn check(&self, report: &mut CheckReport) {
-        let name = self.check.stream.name;
+    fn check(&self, out: &mut Subject<'_>) {
         let newest = self.newest_messages();
         if newest.is_empty() {
-            report.not_checked(format!(
-                "stream {name}: no value was acknowledged before the bucket was read"
-            ));
+            out.not_checked("no value was acknowledged before the bucket was read");
         }
         let values = self.values.iter();
         let read: BTreeSet<&str> = values.map(|value| value.subject.as_str()).collect();
@@ -58,10 +55,8 @@ impl<'a> BucketRead<'a> {
             .iter()
             .filter(|(subject, _)| !read.contains(*subject) && !self.has_foreign_writer(subject));
         let missing = missing.map(|(subject, message)| {
-            format!(
-                "{subject} is missing, although revision {} was acknowledged",
-                message.sequence
-            )
+            let revision = message.sequence;
+            format!("{subject} is missing, although revision {revision} was acknowledged")
         });
         let wrong = self.values.iter().filter_map(|value| {
             let error = self.error_of(value, newest.get(value.subject.as_str()))?;
@@ -69,12 +64,9 @@ impl<'a> BucketRead<'a> {
         });
         let errors: Vec<_> = missing.chain(wrong).collect();
         if let Some(first) = errors.first() {
-            let text = format!(
-                "stream {name}: a client read wrong values for {} of {} ({first})",
-                errors.len(),
-                count(newest.len() as u64, "key")
-            );
-            report.fail(FindingKind::WrongRead, text);
+            let (wrong, keys) = (errors.len(), count(newest.len() as u64, "key"));
+            let text = format!("a client read wrong values for {wrong} of {keys} ({first})");
+            out.fail(FindingKind::WrongRead, &text);
         }
     }
 
@@ -98,9 +90,9 @@ impl<'a> BucketRead<'a> {
     /// Whether another client has put or deleted a key.
     fn has_foreign_writer(&self, subject: &str) -> bool {
         let (index, stream) = (self.check.index, self.check.stream);
-        let stored =
-            (stream.replicas.values()).flat_map(|replica| replica.messages.iter().copied());
-        let mut known = stored.chain(stream.deliveries.iter().map(|delivery| delivery.message));
+        let mut known = stream
+            .stored()
+            .chain(stream.deliveries.iter().map(|delivery| delivery.message));
         known.any(|message| message.subject == subject && index.is_foreign(message))
     }
 

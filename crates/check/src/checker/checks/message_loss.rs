@@ -3,17 +3,21 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::subject::Subject;
+use crate::checker::finding::FindingKind::Unexpected;
 use crate::checker::finding::{CheckReport, FindingKind};
 use crate::checker::index::{AckedMessage, Client, Key, StreamIndex};
 use crate::checker::state::{ExpectedState, Reason, StreamCheck};
 use lifeboat_archive::model::count;
 
+pub(super) const ACKED: &str = "acknowledged message";
+
 impl<'a> StreamCheck<'a> {
-    pub(crate) fn check_message_loss(&self, report: &mut CheckReport) {
+    pub(super) fn check_message_loss(&self, out: &mut Subject<'_>) {
         let (mut of_workload, mut initial, mut of_apps) =
             (Vec::new(), Vec::new(), BTreeMap::<_, Vec<_>>::new());
         for (_, message, reason) in self.absences() {
-            let metrics = &mut report.metrics;
+            let metrics = &mut out.report.metrics;
             *match reason {
                 Reason::Lost | Reason::ExpectedLoss => &mut metrics.lost,
                 Reason::Deleted => &mut metrics.removed,
@@ -28,29 +32,23 @@ impl<'a> StreamCheck<'a> {
                 Client::App(app, _) => of_apps.entry(app).or_default().push(message),
             }
         }
-        let name = self.stream.name;
         for (kind, lost) in group_by_loss_kind(self.stream, of_workload, |key| self.is_kept(key)) {
-            let text = format!(
-                "stream {name}: no replica stores {}",
-                describe("acknowledged message", &lost)
-            );
-            self.report_loss(kind, &text, &lost, report);
+            let text = format!("no replica stores {}", describe(ACKED, &lost));
+            self.report_loss(kind, &text, &lost, out);
         }
         for (app, lost) in of_apps {
             let text = format!(
-                "app {app}: stream {name} lacks {}",
-                describe("acknowledged message", &lost)
+                "stream {} lacks {}",
+                self.stream.name,
+                describe(ACKED, &lost)
             );
-            self.report_loss(FindingKind::AppLost, &text, &lost, report);
+            self.report_loss(FindingKind::AppLost, &text, &lost, &mut out.app(app));
         }
-        if !initial.is_empty() {
-            let (number, range) = (count(initial.len() as u64, "message"), range_of(&initial));
-            let text = format!(
-                "stream {name}: no replica stores {number} of the backup with which it started{range}"
-            );
-            report.fail(FindingKind::LostPrefix, text);
-        }
-        self.check_present(report);
+        out.fail_for(FindingKind::LostPrefix, &initial, "message", |all, _| {
+            let range = range_of(&initial);
+            format!("no replica stores {all} of the backup with which it started{range}")
+        });
+        self.check_present(out);
     }
 
     fn report_loss(
@@ -58,7 +56,7 @@ impl<'a> StreamCheck<'a> {
         kind: FindingKind,
         text: &str,
         lost: &[&AckedMessage<'_>],
-        report: &mut CheckReport,
+        out: &mut Subject<'_>,
     ) {
         let (stream, mut text) = (self.stream, text.to_owned());
         if let Some((backup, saved)) = stream.outside_backup().zip(stream.restored_backup())
@@ -71,14 +69,14 @@ impl<'a> StreamCheck<'a> {
             text.push_str("; its only replica is in memory, which a restart clears");
         }
         if matches!(kind, FindingKind::LostSuffix | FindingKind::AppLost)
-            && self.has_unread_majority(report)
+            && self.has_unread_majority(out.report)
         {
-            report.metrics.lost -= lost.len() as u64;
-            report.not_checked(format!(
+            out.report.metrics.lost -= lost.len() as u64;
+            out.not_checked(&format!(
                 "{text}, but a majority of its replicas was not read"
             ));
         } else {
-            report.fail(kind, text);
+            out.fail(kind, &text);
         }
     }
 
@@ -93,8 +91,8 @@ impl<'a> StreamCheck<'a> {
     }
 
     /// Checks messages that at least one replica stores: the others store them too, unless they should be missing.
-    fn check_present(&self, report: &mut CheckReport) {
-        let (name, acknowledged) = (self.stream.name, self.stream.acknowledged.iter());
+    fn check_present(&self, out: &mut Subject<'_>) {
+        let acknowledged = self.stream.acknowledged.iter();
         let present = acknowledged.filter(|message| self.state.stored.contains(&message.key));
         let (deleted, others): (Vec<_>, Vec<_>) = present
             .map(|message| (message, self.expected_state(message)))
@@ -110,45 +108,31 @@ impl<'a> StreamCheck<'a> {
         let not_lost =
             (others.iter()).filter(|(one, state)| *state == ExpectedState::Lost && is_certain(one));
         let not_lost: Vec<_> = not_lost.map(|(message, _)| *message).collect();
-        if !not_lost.is_empty() {
-            report.metrics.unexpected += not_lost.len() as u64;
-            let text = format!(
-                "stream {name}: it still stores {} whose loss the scenario expects",
-                describe("message", &not_lost)
-            );
-            report.fail(FindingKind::Unexpected, text);
-        }
+        out.report.metrics.unexpected += not_lost.len() as u64;
+        out.fail_for(Unexpected, &not_lost, "message", |all, _| {
+            format!(
+                "it still stores {all}{} whose loss the scenario expects",
+                range_of(&not_lost)
+            )
+        });
         for (node, replica) in self.replicas {
-            let keys: BTreeSet<_> = replica
-                .messages
-                .iter()
-                .map(|one| self.key_of(one))
-                .collect();
-            let others = others.iter().map(|(message, _)| *message);
-            let missing: Vec<_> = others
-                .filter(|message| {
-                    !keys.contains(&message.key) && self.removal_of(message).is_none()
-                })
-                .collect();
-            if !missing.is_empty() {
-                let text = format!(
-                    "stream {name}: the replica on {node} lacks {} that other replicas store",
-                    describe("acknowledged message", &missing)
-                );
-                report.fail(FindingKind::ReplicaIncomplete, text);
-            }
-            let deleted = deleted.iter().map(|(message, _)| *message);
-            let not_deleted: Vec<_> = deleted
-                .filter(|message| keys.contains(&message.key))
-                .collect();
-            if !not_deleted.is_empty() {
-                report.metrics.unexpected += not_deleted.len() as u64;
-                let text = format!(
-                    "stream {name}: the replica on {node} still stores {}",
-                    describe("purged or deleted message", &not_deleted)
-                );
-                report.fail(FindingKind::Unexpected, text);
-            }
+            let keys = replica.messages.iter().map(|one| self.key_of(one));
+            let keys: BTreeSet<_> = keys.collect();
+            let mut missing: Vec<_> = others.iter().map(|(message, _)| *message).collect();
+            missing.retain(|one| !keys.contains(&one.key) && self.removal_of(one).is_none());
+            out.fail_for(FindingKind::ReplicaIncomplete, &missing, ACKED, |all, _| {
+                let range = range_of(&missing);
+                format!("the replica on {node} lacks {all}{range} that other replicas store")
+            });
+            let mut kept: Vec<_> = deleted.iter().map(|(message, _)| *message).collect();
+            kept.retain(|message| keys.contains(&message.key));
+            out.report.metrics.unexpected += kept.len() as u64;
+            out.fail_for(Unexpected, &kept, "purged or deleted message", |all, _| {
+                format!(
+                    "the replica on {node} still stores {all}{}",
+                    range_of(&kept)
+                )
+            });
         }
     }
 }
@@ -182,7 +166,7 @@ pub(crate) fn loss_kinds<'a>(
 }
 
 /// Groups lost messages by where they are missing.
-pub(crate) fn group_by_loss_kind<'a>(
+pub(super) fn group_by_loss_kind<'a>(
     stream: &StreamIndex<'a>,
     lost: Vec<&'a AckedMessage<'a>>,
     is_stored: impl Fn(Key<'a>) -> bool,
@@ -199,7 +183,7 @@ pub(crate) fn group_by_loss_kind<'a>(
 }
 
 /// Describes messages by their number, and by the name and sequence of the first and the last one.
-pub(crate) fn describe(noun: &str, messages: &[&AckedMessage<'_>]) -> String {
+pub(super) fn describe(noun: &str, messages: &[&AckedMessage<'_>]) -> String {
     count(messages.len() as u64, noun) + &range_of(messages)
 }
 

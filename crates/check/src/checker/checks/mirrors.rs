@@ -3,19 +3,20 @@
 
 use std::collections::BTreeMap;
 
-use super::message_loss::{describe, group_by_loss_kind};
-use super::replicas::{Violation, change_of, changed_headers};
-use crate::checker::finding::{CheckReport, FindingKind};
+use super::message_loss::{ACKED, describe, group_by_loss_kind};
+use super::replicas::{Violation, change_of};
+use super::subject::Subject;
+use crate::checker::finding::FindingKind;
 use crate::checker::index::{AckedMessage, Client, EventNumber, Key, SentMessage};
 use crate::checker::state::{CopyLimits, StreamCheck};
 use crate::model::StreamSource;
 use lifeboat_archive::model::{Fingerprint, RetentionPolicy, count};
 
 impl<'a> StreamCheck<'a> {
-    pub(crate) fn check_mirror(&self, report: &mut CheckReport) {
+    pub(super) fn check_mirror(&self, out: &mut Subject<'_>) {
         let change_on_delivery =
             |message: &Fingerprint| Some(self.difference_to_upstream(message)?.1);
-        self.check_deliveries(change_on_delivery, report);
+        self.check_deliveries(change_on_delivery, out);
         if self.stream.is_unread() {
             return;
         }
@@ -27,15 +28,9 @@ impl<'a> StreamCheck<'a> {
                     .map(|(kind, text)| (kind, format!(": {text}"))),
                 // Servers add a header with the upstream to sourced messages.
                 Key::Recorded(_) | Key::Foreign(..) => {
-                    let mut origins = self
-                        .upstreams()
-                        .filter(|_| !self.is_sourced())
-                        .chain([*self]);
-                    let sent = origins.find_map(|origin| origin.stream.recorded(key));
-                    changed_headers(
-                        sent.filter(|sent| !self.has_copy_of(sent, message)),
-                        message,
-                    )
+                    let origins = self.upstreams().filter(|_| !self.is_sourced());
+                    let sent = (origins.chain([*self])).find_map(|one| one.stream.recorded(key));
+                    sent.and_then(|sent| self.changed_headers(sent, message))
                 }
             };
             let position = expected.get(&key);
@@ -52,14 +47,14 @@ impl<'a> StreamCheck<'a> {
             });
             [difference, other_position]
         };
-        self.check_content(violations_of, report);
-        self.compare_with_upstreams(report);
-        self.check_delivered_are_stored(report);
-        self.check_purged(report);
+        self.check_content(violations_of, out);
+        self.compare_with_upstreams(out);
+        self.check_delivered_are_stored(out);
+        self.check_purged(out);
     }
 
     /// Checks that purged messages were not copied again.
-    fn check_purged(&self, report: &mut CheckReport) {
+    fn check_purged(&self, out: &mut Subject<'_>) {
         let stream = self.stream;
         let is_confirmed = |event| {
             stream.purges.iter().any(|(purge, _)| *purge > event)
@@ -74,15 +69,9 @@ impl<'a> StreamCheck<'a> {
         let returned: Vec<_> = purged
             .filter(|(id, event)| self.state.stored.contains(&Key::Id(id)) && is_final(**event))
             .collect();
-        if let Some((id, _)) = returned.first() {
-            report.metrics.unexpected += returned.len() as u64;
-            let messages = count(returned.len() as u64, "message");
-            let text = format!(
-                "stream {}: it stores {messages} that a step purged ({id})",
-                stream.name
-            );
-            report.fail(FindingKind::Unexpected, text);
-        }
+        out.report.metrics.unexpected += returned.len() as u64;
+        let text = |all, (id, _): &_| format!("it stores {all} that a step purged ({id})");
+        out.fail_for(FindingKind::Unexpected, &returned, "message", text);
     }
 
     /// Returns how a message violates the expectations: it was not published to an upstream, or it was altered.
@@ -109,23 +98,13 @@ impl<'a> StreamCheck<'a> {
             && !upstream.clients.has_mirrored_headers(message)
             && !matches!(self.stream_rules.source, StreamSource::Sources(_))
             && (!self.stream.is_after_promotion(message.sequence) || is_acknowledged_here());
-        let subjects = self
-            .stream
-            .settings
-            .routing
-            .copied(upstream.name, sent.subject);
+        let subjects = (self.stream.settings.routing).copied(upstream.name, sent.subject);
         let subject = subjects.iter().find(|one| **one == message.subject);
         let Some(subject) = subject.or(subjects.first()) else {
-            return Some((
-                FindingKind::Unexpected,
-                String::from("no filter selects it"),
-            ));
+            return Some((FindingKind::Unexpected, "no filter selects it".into()));
         };
-        let change = change_of(
-            &SentMessage { subject, ..*sent },
-            message,
-            has_wrong_headers,
-        )?;
+        let sent = SentMessage { subject, ..*sent };
+        let change = change_of(&sent, message, has_wrong_headers)?;
         Some((FindingKind::Altered, change.to_owned()))
     }
 
@@ -136,27 +115,24 @@ impl<'a> StreamCheck<'a> {
             return BTreeMap::new();
         }
         // After its promotion, a mirror numbers its messages itself.
-        let promotion = self.stream.promotion;
-        let last_mirrored = promotion.map_or(u64::MAX, |promotion| promotion.last_sequence);
+        let last_mirrored = self.stream.promotion.unwrap_or(u64::MAX);
         let messages = self.upstreams().flat_map(|upstream| {
             let messages = upstream
-                .replicas
-                .values()
-                .flat_map(|replica| &replica.messages);
-            let messages = messages.filter(move |message| message.sequence <= last_mirrored);
+                .stored()
+                .filter(move |message| message.sequence <= last_mirrored);
             messages.map(move |one| (upstream.key_of(one), (one.sequence, one.time_ns)))
         });
         messages.collect()
     }
 
     /// Checks that the stream stores all acknowledged messages that its upstreams store.
-    fn compare_with_upstreams(&self, report: &mut CheckReport) {
-        let (name, mut compared) = (self.stream.name, 0);
+    fn compare_with_upstreams(&self, out: &mut Subject<'_>) {
+        let mut compared = 0;
         for origin in self.upstreams() {
             let upstream = origin.stream;
             if upstream.is_unread() {
-                report.not_checked(format!(
-                    "stream {name}: it was not compared with {}, of which no replica was read completely",
+                out.not_checked(&format!(
+                    "it was not compared with {}, of which no replica was read completely",
                     upstream.name
                 ));
                 continue;
@@ -173,7 +149,7 @@ impl<'a> StreamCheck<'a> {
             compared += expected.len() as u64;
             // What a promoted mirror stores itself was never upstream.
             if self.stream.promotion.is_none() {
-                report.metrics.ahead += lost.into_iter().filter(is_stored).count() as u64;
+                out.report.metrics.ahead += lost.into_iter().filter(is_stored).count() as u64;
             }
             let limits = CopyLimits::new(*self, upstream);
             let missing = expected.into_iter().filter(|message| !is_stored(message));
@@ -181,12 +157,12 @@ impl<'a> StreamCheck<'a> {
             let mut missing: Vec<_> = missing
                 .filter(|one| limits.removal_of(one).is_none())
                 .collect();
-            report.metrics.behind += missing.len() as u64;
+            out.report.metrics.behind += missing.len() as u64;
             if let Some(promotion) = self.stream.promotion
                 && !self.stream.has_tail
             {
                 // The mirror can't have what its upstream stored later. It is not lost either.
-                missing.retain(|message| message.sequence <= promotion.last_sequence);
+                missing.retain(|message| message.sequence <= promotion);
             }
             for (kind, messages) in
                 group_by_loss_kind(upstream, missing, |key| self.state.stored.contains(&key))
@@ -198,20 +174,17 @@ impl<'a> StreamCheck<'a> {
                 } else {
                     "in the middle"
                 };
-                let text = format!(
-                    "stream {name}: it lacks {} that {} stores, {location}",
-                    describe("acknowledged message", &messages),
-                    upstream.name
-                );
-                report.fail(FindingKind::MirrorBehind, text);
+                let all = describe(ACKED, &messages);
+                let text = format!("it lacks {all} that {} stores, {location}", upstream.name);
+                out.fail(FindingKind::MirrorBehind, &text);
             }
         }
-        self.check_compared(compared, report);
+        self.check_compared(compared, out);
     }
 
     /// With too few messages to compare, the drill shows nothing.
-    fn check_compared(&self, compared: u64, report: &mut CheckReport) {
-        let (name, needed) = (self.stream.name, self.rules.min_acknowledged);
+    fn check_compared(&self, compared: u64, out: &mut Subject<'_>) {
+        let needed = self.rules.min_acknowledged;
         // Interest and work-queue streams delete what their consumers acknowledged.
         let keeps_messages = |name: &String| {
             let rules = self.rules.streams.get(name);
@@ -227,25 +200,21 @@ impl<'a> StreamCheck<'a> {
             && !self.upstreams().any(|one| one.stream.is_deleted())
             && self.needs_messages();
         if compared < needed && has_upstreams && names.all(keeps_messages) {
-            report.not_checked(format!(
-                "stream {name}: its upstreams store only {}; the drill needs at least {needed}",
-                count(compared, "acknowledged message")
+            out.not_checked(&format!(
+                "its upstreams store only {}; the drill needs at least {needed}",
+                count(compared, ACKED)
             ));
         }
     }
 
     /// Checks that the stream still stores all messages that its consumers received. This does not apply to a
     /// stream that was deleted or restored, or to what a disk rollback or a power failure may undo.
-    fn check_delivered_are_stored(&self, report: &mut CheckReport) {
+    fn check_delivered_are_stored(&self, out: &mut Subject<'_>) {
         let stream = self.stream;
         if stream.is_missing || !stream.delete_events.is_empty() || !stream.restores.is_empty() {
             return;
         }
-        let deliveries = self
-            .state
-            .consumers
-            .values()
-            .flat_map(|one| &one.deliveries);
+        let deliveries = (self.state.consumers.values()).flat_map(|one| &one.deliveries);
         let mut lost: BTreeMap<_, _> = deliveries
             .filter(|one| !self.state.stored.contains(&one.key))
             .filter(|one| !self.state.lives.is_rolled_back(one.event, EventNumber::MAX))
@@ -265,14 +234,9 @@ impl<'a> StreamCheck<'a> {
             };
             kept.get(key).copied().unwrap_or_else(is_kept)
         });
-        if let Some(first) = lost.values().next() {
-            let (id, sequence) = (first.name, first.sequence);
-            let text = format!(
-                "stream {}: no replica stores {} that its consumers received ({id} at sequence {sequence})",
-                stream.name,
-                count(lost.len() as u64, "message")
-            );
-            report.fail(FindingKind::LostMiddle, text);
-        }
+        let lost: Vec<_> = lost.into_values().collect();
+        out.fail_for(FindingKind::LostMiddle, &lost, "message", |all, first| {
+            format!("no replica stores {all} that its consumers received ({first})")
+        });
     }
 }

@@ -13,6 +13,7 @@ mod object_store;
 mod replicas;
 mod sequences;
 mod stored_messages;
+mod subject;
 mod workers;
 
 pub use account::consumer_violations;
@@ -22,62 +23,63 @@ pub(crate) use message_loss::loss_kinds;
 use crate::checker::finding::CheckReport;
 use crate::checker::state::{Model, StreamCheck};
 use crate::model::{StreamSource, TestResult};
+use subject::Subject;
 
 /// Checks all streams and consumers.
 pub(crate) fn check(model: &Model<'_>, report: &mut CheckReport) {
     for name in (model.rules.streams.keys()).filter(|name| model.stream(name).is_none()) {
-        report.not_checked(format!(
-            "stream {name}: the history contains no message or replica of it"
-        ));
+        Subject::stream(report, name)
+            .not_checked("the history contains no message or replica of it");
     }
     for stream in model.streams() {
-        check_stream(&stream, report);
+        check_stream(&stream, &mut Subject::stream(report, stream.stream.name));
     }
     for (name, rules) in &model.rules.streams {
         let is_unused = (model.stream(name)).is_some_and(|one| one.is_unused_bucket());
         if rules.source == StreamSource::Objects && !is_unused {
-            object_store::check_reads(model, name, report);
+            object_store::check_reads(model, name, &mut Subject::stream(report, name));
         }
     }
     kv_bucket::check_reads(model, report);
     account::check(model.index, report);
     if (report.findings.iter()).all(|finding| finding.result != TestResult::Fail) {
-        model
-            .streams()
-            .for_each(|stream| stream.check_copies(report));
+        for one in model.streams() {
+            one.check_copies(&mut Subject::stream(report, one.stream.name));
+        }
     }
 }
 
-fn check_stream(stream: &StreamCheck<'_>, report: &mut CheckReport) {
+fn check_stream(stream: &StreamCheck<'_>, out: &mut Subject<'_>) {
     let source = &stream.stream_rules.source;
     if source.is_published() {
-        stream.count_publishes(report);
+        stream.count_publishes(out);
     }
     let is_gone = stream.stream.is_deleted() && stream.stream.is_missing;
     if !is_gone {
-        stream.check_readability(report);
+        stream.check_readability(out);
     }
-    stream.check_message_loss(report);
+    stream.check_message_loss(out);
     if source.upstreams().is_empty() {
-        stream.check_published(report);
+        stream.check_published(out);
     } else if !is_gone {
-        stream.check_mirror(report);
+        stream.check_mirror(out);
     }
-    stream.check_sequences(report);
+    stream.check_sequences(out);
     if is_gone {
         return;
     }
-    stream.check_requested_stream(report);
-    stream.check_conditions(report);
-    stream.check_batches(report);
+    stream.check_requested_stream(out);
+    stream.check_conditions(out);
+    stream.check_batches(out);
     // Servers publish to some streams until they stop.
     if !stream.stream.settings.is_unjudged {
-        stream.compare_replicas(report);
-        stream.compare_reported_states(report);
+        stream.compare_replicas(out);
+        stream.compare_reported_states(out);
     }
     for consumer in stream.state.consumers.values() {
-        stream.check_consumer(consumer, report);
-        stream.check_returned_jobs(consumer, report);
+        let out = &mut out.consumer(consumer.name);
+        stream.check_consumer(consumer, out);
+        stream.check_returned_jobs(consumer, out);
     }
-    stream.check_partial_backlogs(report);
+    stream.check_partial_backlogs(out);
 }

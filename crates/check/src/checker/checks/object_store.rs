@@ -2,14 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use crate::checker::finding::{CheckReport, FindingKind};
+use super::subject::Subject;
+use crate::checker::finding::FindingKind;
 use crate::checker::index::EventNumber;
 use crate::checker::state::{ExpectedState, Model, Write};
 use crate::history::{BucketObject, Event};
-use lifeboat_archive::model::{Digest, count};
+use lifeboat_archive::model::Digest;
 
 /// Checks every read of an object store.
-pub(super) fn check_reads(model: &Model<'_>, name: &str, report: &mut CheckReport) {
+pub(super) fn check_reads(model: &Model<'_>, name: &str, out: &mut Subject<'_>) {
     let bucket = model.stream(name);
     let has_others = bucket.is_some_and(|one| !one.stream.acknowledged.is_empty());
     let mut put: BTreeMap<&str, (EventNumber, Digest)> = BTreeMap::new();
@@ -36,20 +37,19 @@ pub(super) fn check_reads(model: &Model<'_>, name: &str, report: &mut CheckRepor
             // The objects of applications and of the initial backup are checked as messages.
             let objects =
                 (objects.iter()).filter(|one| !has_others || put.contains_key(one.name.as_str()));
-            compare(name, &put, objects, state, report);
+            compare(&put, objects, state, out);
         }
     }
     if reads == 0 || put.is_empty() {
-        report.not_checked(format!("stream {name}: no object was put and read again"));
+        out.not_checked("no object was put and read again");
     }
 }
 
 fn compare<'a>(
-    stream: &str,
     put: &BTreeMap<&str, (EventNumber, Digest)>,
     objects: impl Iterator<Item = &'a BucketObject>,
     expected_state: impl Fn(EventNumber) -> ExpectedState,
-    report: &mut CheckReport,
+    out: &mut Subject<'_>,
 ) {
     let read: BTreeMap<&str, &BucketObject> = objects
         .map(|object| (object.name.as_str(), object))
@@ -71,12 +71,8 @@ fn compare<'a>(
     }
     let unexpected = read.keys().filter(|name| !put.contains_key(*name));
     errors.extend(unexpected.map(|name| format!("{name} was never put")));
-    if let Some(first) = errors.first() {
-        let text = format!(
-            "stream {stream}: a client read {} wrongly, of {} that were put ({first})",
-            count(errors.len() as u64, "object"),
-            put.len()
-        );
-        report.fail(FindingKind::WrongRead, text);
-    }
+    out.fail_for(FindingKind::WrongRead, &errors, "object", |all, first| {
+        let put = put.len();
+        format!("a client read {all} wrongly, of {put} that were put ({first})")
+    });
 }

@@ -2,35 +2,33 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::checker::finding::{CheckReport, FindingKind};
-use crate::checker::index::{AckedMessage, Key, SentMessage};
+use super::subject::Subject;
+use crate::checker::finding::FindingKind;
+use crate::checker::index::{Key, SentMessage};
 use crate::checker::state::StreamCheck;
 use lifeboat_archive::model::{Fingerprint, count};
 
 /// What is wrong with a message. The text follows its id and sequence.
-pub(crate) type Violation = (FindingKind, String);
+pub(super) type Violation = (FindingKind, String);
 
 impl<'a> StreamCheck<'a> {
     /// Checks that each replica is readable and undamaged, and that the stream has the expected number of them.
-    pub(crate) fn check_readability(&self, report: &mut CheckReport) {
+    pub(super) fn check_readability(&self, out: &mut Subject<'_>) {
         let (stream, expected) = (self.stream, self.stream_rules.replicas);
-        let name = stream.name;
         let mut readable = 0;
         for (node, replica) in &stream.replicas {
             if let Some(reason) = replica.unreadable {
-                report.not_checked(format!(
-                    "stream {name}: the replica on {node} could not be read: {reason}"
+                out.not_checked(&format!(
+                    "the replica on {node} could not be read: {reason}"
                 ));
             } else if replica.is_complete || replica.reported.is_some() {
                 readable += 1;
             } else {
-                report.not_checked(format!(
-                    "stream {name}: the replica on {node} was only partly read"
-                ));
+                out.not_checked(&format!("the replica on {node} was only partly read"));
             }
             for defect in replica.defects {
-                let text = format!("stream {name}: the replica on {node} is damaged: {defect}");
-                report.fail(FindingKind::Damaged, text);
+                let text = format!("the replica on {node} is damaged: {defect}");
+                out.fail(FindingKind::Damaged, &text);
             }
         }
         if stream.is_missing {
@@ -39,34 +37,31 @@ impl<'a> StreamCheck<'a> {
                 let hint = (stream.outside_backup()).map_or_else(String::new, |backup| {
                     format!("; the runbook had to restore it from {backup}")
                 });
-                let text =
-                    format!("stream {name}: it no longer exists, according to the servers{hint}");
-                report.fail(FindingKind::ReplicaCount, text);
+                let text = format!("it no longer exists, according to the servers{hint}");
+                out.fail(FindingKind::ReplicaCount, &text);
             }
         } else if stream.replicas.is_empty() {
-            report.not_checked(format!("stream {name}: no replica was found"));
+            out.not_checked("no replica was found");
         } else if readable != expected && stream.replicas.len() != expected && self.is_declared() {
             let nodes: Vec<_> = stream.replicas.keys().copied().collect();
             let text = format!(
-                "stream {name}: it has {} ({}), expected {expected}",
+                "it has {} ({}), expected {expected}",
                 count(nodes.len() as u64, "replica"),
                 nodes.join(", ")
             );
-            report.fail(FindingKind::ReplicaCount, text);
+            out.fail(FindingKind::ReplicaCount, &text);
         }
         if stream.is_unread() {
-            report.metrics.unread_streams += 1;
-            report.not_checked(format!(
-                "stream {name}: no replica was read completely, so its messages were not checked"
-            ));
+            out.report.metrics.unread_streams += 1;
+            out.not_checked("no replica was read completely, so its messages were not checked");
         }
     }
 
     /// Checks that consumers received the messages that were published. `change_of` returns how a message differs.
-    pub(crate) fn check_deliveries(
+    pub(super) fn check_deliveries(
         &self,
         change_of: impl Fn(&Fingerprint) -> Option<String>,
-        report: &mut CheckReport,
+        out: &mut Subject<'_>,
     ) {
         let deliveries = self.stream.deliveries.iter();
         let altered: Vec<_> = deliveries
@@ -74,26 +69,18 @@ impl<'a> StreamCheck<'a> {
             .filter(|delivery| self.stream.settings.has_payloads(delivery.consumer))
             .filter_map(|delivery| Some((delivery, change_of(delivery.message)?)))
             .collect();
-        report.metrics.altered += altered.len() as u64;
-        if let Some((delivery, change)) = altered.first() {
-            let text = format!(
-                "stream {}: consumers received {} ({} at sequence {} to {}: {change})",
-                self.stream.name,
-                count(altered.len() as u64, "altered message"),
-                delivery.message.id,
-                delivery.message.sequence,
-                delivery.consumer
-            );
-            report.fail(FindingKind::Altered, text);
-        }
+        out.report.metrics.altered += altered.len() as u64;
+        let text =
+            |all, (first, change): &_| format!("consumers received {all} ({first}: {change})");
+        out.fail_for(FindingKind::Altered, &altered, "altered message", text);
     }
 
     /// Checks the messages of each replica. Counts the violations on a node, and adds a finding for each kind with
     /// the first one as an example.
-    pub(crate) fn check_content<const N: usize>(
+    pub(super) fn check_content<const N: usize>(
         &self,
         violations_of: impl Fn(&'a Fingerprint) -> [Option<Violation>; N],
-        report: &mut CheckReport,
+        out: &mut Subject<'_>,
     ) {
         use FindingKind::{Altered, Duplicated, Reordered, Unexpected};
         for (node, replica) in self.replicas {
@@ -108,39 +95,27 @@ impl<'a> StreamCheck<'a> {
                 let duplicate = is_duplicate.then(|| (Duplicated, String::new()));
                 let others = violations_of(message).into_iter().flatten();
                 for (kind, text) in duplicate.into_iter().chain(others) {
-                    let name = if matches!(key, Key::Id(_)) {
-                        &message.id
-                    } else {
-                        &message.subject
-                    };
+                    let name = key.name(message);
                     let text = format!("{name} at sequence {}{text}", message.sequence);
                     violations.entry(kind).or_default().push(text);
                 }
             }
-            let metrics = &mut report.metrics;
-            let texts = [
-                (Duplicated, &mut metrics.duplicated, "duplicate message"),
-                (Altered, &mut metrics.altered, "altered message"),
-                (Unexpected, &mut metrics.unexpected, "unexpected message"),
-                (Reordered, &mut metrics.reordered, "reordered message"),
-            ]
-            .map(|(kind, metric, noun)| {
-                let messages = violations.get(&kind)?;
-                let total = messages.len() as u64;
-                *metric += total;
-                let stored = format!("{} ({})", count(total, noun), messages[0]);
-                Some((kind, stored))
-            });
-            for (kind, stored) in texts.into_iter().flatten() {
-                let name = self.stream.name;
-                let text = format!("stream {name}: the replica on {node} stores {stored}");
-                report.fail(kind, text);
+            let number = |kind| violations.get(&kind).map_or(0, Vec::len) as u64;
+            let metrics = &mut out.report.metrics;
+            metrics.duplicated += number(Duplicated);
+            metrics.altered += number(Altered);
+            metrics.unexpected += number(Unexpected);
+            metrics.reordered += number(Reordered);
+            for (kind, all) in &violations {
+                let noun = format!("{} message", kind.id().replace("duplicated", "duplicate"));
+                let text = |all, first: &_| format!("the replica on {node} stores {all} ({first})");
+                out.fail_for(*kind, all, &noun, text);
             }
         }
     }
 
     /// Checks that all replicas store the same messages.
-    pub(crate) fn compare_replicas(&self, report: &mut CheckReport) {
+    pub(super) fn compare_replicas(&self, out: &mut Subject<'_>) {
         // Servers stop one after the other, and messages expire in the meantime. Expired messages are checked one
         // by one elsewhere, so the comparison starts at the highest first sequence.
         let first_sequences = self.replicas.values().map(|replica| {
@@ -161,33 +136,20 @@ impl<'a> StreamCheck<'a> {
         };
         for (node, messages) in replicas.filter(|(_, messages)| *messages != expected) {
             let mut pairs = expected.iter().zip(&messages);
+            let place =
+                |one: &Fingerprint| format!("{} at sequence {}", name_of(one), one.sequence);
             let difference = match pairs.find(|(expected, message)| expected != message) {
                 None => format!("{} and {} messages", expected.len(), messages.len()),
-                Some((a, b)) if (&a.id, a.sequence) == (&b.id, b.sequence) => {
-                    format!(
-                        "{} at sequence {} has different content",
-                        name_of(a),
-                        a.sequence
-                    )
-                }
-                Some((a, b)) => format!(
-                    "{} at sequence {} and {} at sequence {}",
-                    name_of(a),
-                    a.sequence,
-                    name_of(b),
-                    b.sequence
-                ),
+                Some((a, b)) if place(a) == place(b) => place(a) + " has different content",
+                Some((a, b)) => format!("{} and {}", place(a), place(b)),
             };
-            let text = format!(
-                "stream {}: the replicas on {first_node} and {node} differ: {difference}",
-                self.stream.name
-            );
-            report.fail(FindingKind::ReplicaDivergence, text);
+            let text = format!("the replicas on {first_node} and {node} differ: {difference}");
+            out.fail(FindingKind::ReplicaDivergence, &text);
         }
     }
 
     /// Compares the reported states of replicas that cannot be read from disk with a replica that was read.
-    pub(crate) fn compare_reported_states(&self, report: &mut CheckReport) {
+    pub(super) fn compare_reported_states(&self, out: &mut Subject<'_>) {
         let Some((read_node, replica)) = self.replicas.first_key_value() else {
             return;
         };
@@ -204,9 +166,7 @@ impl<'a> StreamCheck<'a> {
                     && ((!expires && reported.first != read.first) || reported.last < read.last));
             if differs {
                 let text = format!(
-                    "stream {}: {node} reports {} (sequences {} to {}), but the replica on {read_node} stores {} \
-                     ({} to {})",
-                    self.stream.name,
+                    "{node} reports {} (sequences {} to {}), but the replica on {read_node} stores {} ({} to {})",
                     count(reported.messages, "message"),
                     reported.first,
                     reported.last,
@@ -214,14 +174,14 @@ impl<'a> StreamCheck<'a> {
                     read.first,
                     read.last
                 );
-                report.fail(FindingKind::ReplicaDivergence, text);
+                out.fail(FindingKind::ReplicaDivergence, &text);
             }
         }
     }
 }
 
 /// Returns the id of a message. Those of other clients may have none.
-pub(crate) fn name_of(message: &Fingerprint) -> &str {
+pub(super) fn name_of(message: &Fingerprint) -> &str {
     match message.id.as_str() {
         "" => "a message without id",
         id => id,
@@ -229,7 +189,7 @@ pub(crate) fn name_of(message: &Fingerprint) -> &str {
 }
 
 /// Returns how a message differs from the published one.
-pub(crate) fn change_of(
+pub(super) fn change_of(
     sent: &SentMessage<'_>,
     message: &Fingerprint,
     keeps_headers: bool,
@@ -243,14 +203,4 @@ pub(crate) fn change_of(
     } else {
         None
     }
-}
-
-/// Returns the violation if a message of an application is stored with other headers. The rest of it has identified it.
-pub(super) fn changed_headers(
-    sent: Option<&AckedMessage<'_>>,
-    message: &Fingerprint,
-) -> Option<Violation> {
-    let (_, publish) = sent?.app().filter(|(_, publish)| !publish.is_duplicate)?;
-    (!publish.headers?.contains(&message.headers))
-        .then(|| (FindingKind::Altered, String::from(": different headers")))
 }

@@ -3,16 +3,16 @@
 
 use std::collections::BTreeMap;
 
-use crate::checker::finding::{CheckReport, FindingKind};
+use super::subject::Subject;
+use crate::checker::finding::FindingKind;
 use crate::checker::index::AckedMessage;
 use crate::checker::state::{ExpectedState, StreamCheck};
 use crate::history::ProbeOutcome;
-use lifeboat_archive::model::count;
 
 const PROBE: &str = "the probe message";
 
 impl<'a> StreamCheck<'a> {
-    pub(crate) fn check_sequences(&self, report: &mut CheckReport) {
+    pub(super) fn check_sequences(&self, out: &mut Subject<'_>) {
         let stream = self.stream;
         // Histories of format 1 keep their results.
         if stream.account.intended.is_none() && self.is_declared() {
@@ -35,17 +35,15 @@ impl<'a> StreamCheck<'a> {
                 reused.push((earlier, message));
             }
         }
-        if let Some((earlier, later)) = reused.first() {
-            let text = format!(
-                "stream {}: it acknowledged {} twice (sequence {} for {} and for {})",
-                stream.name,
-                count(reused.len() as u64, "sequence"),
-                later.sequence,
-                earlier.name(),
-                later.name()
-            );
-            report.fail(FindingKind::SequenceReused, text);
-        }
+        out.fail_for(
+            FindingKind::SequenceReused,
+            &reused,
+            "sequence",
+            |all, (a, b)| {
+                let (sequence, a, b) = (b.sequence, a.name(), b.name());
+                format!("it acknowledged {all} twice (sequence {sequence} for {a} and for {b})")
+            },
+        );
     }
 
     /// The acknowledged probe message. It shows the next sequence of a stream to which no step published after a fault.

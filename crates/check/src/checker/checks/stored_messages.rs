@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::replicas::{change_of, changed_headers};
-use crate::checker::finding::{CheckReport, FindingKind};
+use super::replicas::{Violation, change_of};
+use super::subject::Subject;
+use crate::checker::finding::FindingKind;
 use crate::checker::index::{AckedMessage, EventNumber, Key};
 use crate::checker::state::StreamCheck;
 use crate::history::STANDBY;
@@ -12,29 +13,28 @@ use lifeboat_archive::model::{Fingerprint, count};
 impl<'a> StreamCheck<'a> {
     /// Counts the outcomes of the workload's publishes. With too few acknowledgements, the drill shows nothing. What only
     /// applications publish to can be quiet, and the coverage says so.
-    pub(crate) fn count_publishes(&self, report: &mut CheckReport) {
+    pub(super) fn count_publishes(&self, out: &mut Subject<'_>) {
         let (stream, needed) = (self.stream, self.rules.min_acknowledged);
-        report.metrics.acknowledged += stream.of_workload().count() as u64 + stream.thinned;
-        report.metrics.rejected += stream.rejected.len() as u64;
-        report.metrics.unknown += stream.unknown.len() as u64;
+        out.report.metrics.acknowledged += stream.of_workload().count() as u64 + stream.thinned;
+        out.report.metrics.rejected += stream.rejected.len() as u64;
+        out.report.metrics.unknown += stream.unknown.len() as u64;
         let acknowledged = stream.published();
         if acknowledged < needed && self.needs_messages() {
-            report.not_checked(format!(
-                "stream {}: only {} acknowledged; the drill needs at least {needed}",
-                stream.name,
-                count(acknowledged, "message")
+            let all = count(acknowledged, "message");
+            out.not_checked(&format!(
+                "only {all} acknowledged; the drill needs at least {needed}"
             ));
         }
     }
 
-    pub(crate) fn check_published(&self, report: &mut CheckReport) {
+    pub(super) fn check_published(&self, out: &mut Subject<'_>) {
         let stream = self.stream;
         let change_on_delivery = |message: &Fingerprint| match stream.sent.get(message.id.as_str())
         {
             Some(sent) => change_of(sent, message, self.keeps_headers(message)).map(str::to_owned),
             None => Some(String::from("never published")),
         };
-        self.check_deliveries(change_on_delivery, report);
+        self.check_deliveries(change_on_delivery, out);
         let acknowledged = stream.of_workload();
         let acknowledged: BTreeMap<_, _> =
             acknowledged.map(|message| (message.id, *message)).collect();
@@ -45,10 +45,12 @@ impl<'a> StreamCheck<'a> {
         }
         let violations_of = |message: &'a Fingerprint| {
             if let key @ Key::Recorded(_) = self.key_of(message) {
-                let sent = stream
-                    .recorded(key)
-                    .filter(|sent| !self.has_copy_of(sent, message));
-                return [changed_headers(sent, message), None, None];
+                let sent = stream.recorded(key);
+                return [
+                    sent.and_then(|sent| self.changed_headers(sent, message)),
+                    None,
+                    None,
+                ];
             }
             let id = message.id.as_str();
             let sent = stream.sent.get(id);
@@ -88,8 +90,8 @@ impl<'a> StreamCheck<'a> {
                 position,
             ]
         };
-        self.check_content(violations_of, report);
-        self.check_first_cluster(report);
+        self.check_content(violations_of, out);
+        self.check_first_cluster(out);
     }
 
     /// Returns which stream acknowledged a message, if it is another one than that whose replicas were read: the promoted
@@ -107,10 +109,18 @@ impl<'a> StreamCheck<'a> {
         (is_first && message.sent_event > promotion).then(|| format!("the domain {domain}"))
     }
 
-    /// Whether a message of an application can have come back from a region that returned, with a header of its origin.
-    pub(super) fn has_copy_of(&self, sent: &AckedMessage<'_>, message: &Fingerprint) -> bool {
+    /// Returns the violation if a message of an application is stored with other headers. The rest of it has identified it.
+    pub(super) fn changed_headers(
+        &self,
+        sent: &AckedMessage<'_>,
+        message: &Fingerprint,
+    ) -> Option<Violation> {
+        let (_, publish) = sent.app().filter(|(_, publish)| !publish.is_duplicate)?;
+        // One that came back from a region that returned has a header of its origin.
         let is_moved = sent.sequence != message.sequence || self.stream.has_tail;
-        is_moved || self.stream.is_after_promotion(message.sequence)
+        let is_copy = is_moved || self.stream.is_after_promotion(message.sequence);
+        (!is_copy && !publish.headers?.contains(&message.headers))
+            .then(|| (FindingKind::Altered, String::from(": different headers")))
     }
 
     /// Whether a message must have the headers with which it was sent. One that has passed a mirror has others.
@@ -147,7 +157,7 @@ impl<'a> StreamCheck<'a> {
     }
 
     /// Checks that the first cluster takes no messages after a standby was promoted.
-    fn check_first_cluster(&self, report: &mut CheckReport) {
+    fn check_first_cluster(&self, out: &mut Subject<'_>) {
         let stream = self.stream;
         let newest = stream.newest_in_first_cluster;
         let sent = newest.and_then(|id| stream.sent.get(id));
@@ -155,10 +165,9 @@ impl<'a> StreamCheck<'a> {
             && sent.event > promotion
         {
             let text = format!(
-                "stream {}: the first cluster also stores messages that were published after the failover, up to {id}",
-                stream.name
+                "the first cluster also stores messages that were published after the failover, up to {id}"
             );
-            report.fail(FindingKind::Duplicated, text);
+            out.fail(FindingKind::Duplicated, &text);
         }
     }
 }

@@ -3,11 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::checker::finding::{CheckReport, FindingKind};
+use super::subject::Subject;
+use crate::checker::finding::FindingKind::{Redelivered, Undelivered};
 use crate::checker::index::{EventNumber, Key, ReturnedJob};
 use crate::checker::state::{Consumer, ExpectedState, Reason, StreamCheck};
 use crate::model::ConsumerRules;
-use lifeboat_archive::model::{RetentionPolicy, count};
+use lifeboat_archive::model::RetentionPolicy;
 
 /// With a shorter `ack_wait`, a job can be on its way again before the server learns of its delay.
 const SHORTEST_ACK_WAIT: Duration = Duration::from_secs(5);
@@ -18,7 +19,7 @@ const CLOCK_ERROR_US: u64 = 50_000;
 type Attempts<'a> = BTreeMap<&'a str, Vec<(EventNumber, u64)>>;
 
 impl<'a> StreamCheck<'a> {
-    pub(crate) fn check_returned_jobs(&self, own: &Consumer<'a>, report: &mut CheckReport) {
+    pub(super) fn check_returned_jobs(&self, own: &Consumer<'a>, out: &mut Subject<'_>) {
         let (stream, consumer) = (self.stream, own.name);
         let Some(jobs) = stream.clients.returned.get(consumer) else {
             return;
@@ -26,49 +27,21 @@ impl<'a> StreamCheck<'a> {
         let rules = own.declared.map(|one| one.rules);
         let limit = rules.and_then(|rules| rules.limit("max_deliver"));
         let mut attempts = Attempts::new();
-        for delivery in own
-            .deliveries
-            .iter()
-            .filter(|one| matches!(one.key, Key::Id(_)))
-        {
+        for delivery in (own.deliveries.iter()).filter(|one| matches!(one.key, Key::Id(_))) {
             (attempts.entry(delivery.name).or_default()).push((delivery.event, delivery.attempt));
         }
         let mut fail = |kind, ids: Vec<&str>, what: &str| {
-            if let Some(first) = ids.first() {
-                let (name, jobs) = (stream.name, count(ids.len() as u64, "job"));
-                let text = format!("consumer {consumer} of {name}: {jobs} {what} ({first})");
-                report.fail(kind, text);
-            }
+            out.fail_for(kind, &ids, "job", |all, id| format!("{all} {what} ({id})"));
         };
-        let early = jobs
-            .iter()
-            .filter(|job| self.came_early(job, &attempts, rules));
-        let early = early.map(|job| job.id).collect();
-        fail(
-            FindingKind::Redelivered,
-            early,
-            "came again before the end of the requested delay",
-        );
-        let mut often = attempts.clone();
-        often.retain(|_, all| {
-            all.iter()
-                .any(|one| limit.is_some_and(|limit| one.1 > limit))
-        });
-        let often = often.into_keys().collect();
-        fail(
-            FindingKind::Redelivered,
-            often,
-            "came more often than max_deliver allows",
-        );
-        if !stream.account.is_consumer_deleted(consumer)
-            && !stream.account.is_consumer_missing(consumer)
-        {
-            let dropped = self.dropped_jobs(own, jobs, limit);
-            fail(
-                FindingKind::Undelivered,
-                dropped,
-                "never came again after a worker gave up",
-            );
+        let early = (jobs.iter()).filter(|job| self.came_early(job, &attempts, rules));
+        let text = "came again before the end of the requested delay";
+        fail(Redelivered, early.map(|job| job.id).collect(), text);
+        attempts.retain(|_, all| all.iter().any(|one| limit.is_some_and(|most| one.1 > most)));
+        let text = "came more often than max_deliver allows";
+        fail(Redelivered, attempts.into_keys().collect(), text);
+        if !stream.account.is_consumer_gone(consumer) {
+            let text = "never came again after a worker gave up";
+            fail(Undelivered, self.dropped_jobs(own, jobs, limit), text);
         }
     }
 

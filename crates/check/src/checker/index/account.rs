@@ -2,30 +2,35 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::{Map, Value};
-
-use super::events::EventNumber;
-use crate::history::{ConsumerState, IntendedStream, Lookup, Presence, ProbeOutcome};
+use super::events::{Config, EventNumber};
+use crate::history::{
+    ConsumerState, IntendedConsumer, IntendedStream, Lookup, Presence, ProbeOutcome,
+};
 
 #[derive(Debug, Default)]
 pub(crate) struct AccountIndex<'a> {
     pub(crate) intended: Option<&'a IntendedStream>,
-    pub(crate) found: Option<&'a Lookup<Map<String, Value>>>,
+    pub(crate) found: Option<&'a Lookup<Config>>,
     /// Consumers by name.
     pub(crate) consumers: BTreeMap<&'a str, &'a Lookup<ConsumerState>>,
     /// The probes of the stream, and of its consumers with their names.
     pub(crate) probes: Vec<(EventNumber, Option<&'a str>, &'a ProbeOutcome)>,
 }
 
-impl AccountIndex<'_> {
-    /// Whether a consumer was deleted on purpose.
-    pub(crate) fn is_consumer_deleted(&self, name: &str) -> bool {
-        let mut consumers = self.intended.iter().flat_map(|stream| &stream.consumers);
-        consumers.any(|consumer| consumer.name == name && consumer.presence == Presence::Deleted)
+impl<'a> AccountIndex<'a> {
+    pub(crate) fn intended_consumers(
+        &self,
+    ) -> impl Iterator<Item = &'a IntendedConsumer> + use<'a> {
+        self.intended.into_iter().flat_map(|one| &one.consumers)
     }
 
-    /// Whether the servers report that a consumer does not exist.
-    pub(crate) fn is_consumer_missing(&self, name: &str) -> bool {
-        matches!(self.consumers.get(name), Some(Lookup::Missing))
+    /// Whether a consumer was deleted on purpose.
+    pub(crate) fn is_consumer_deleted(&self, name: &str) -> bool {
+        (self.intended_consumers()).any(|one| one.name == name && one.presence == Presence::Deleted)
+    }
+
+    /// Whether it was deleted on purpose, or the servers report that it does not exist.
+    pub(crate) fn is_consumer_gone(&self, name: &str) -> bool {
+        self.is_consumer_deleted(name) || matches!(self.consumers.get(name), Some(Lookup::Missing))
     }
 }

@@ -1,5 +1,7 @@
 //! What the index of a history keeps of the events of a stream.
 
+use std::fmt;
+
 use serde_json::{Map, Value};
 
 use crate::history::AppPublish;
@@ -10,13 +12,6 @@ pub(crate) type EventNumber = usize;
 
 /// The configuration of a stream or consumer.
 pub(crate) type Config = Map<String, Value>;
-
-/// The promotion of a mirror.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Promotion {
-    /// The last sequence that the mirror had received.
-    pub(crate) last_sequence: u64,
-}
 
 /// A message that a publisher sent.
 #[derive(Debug, Clone, Copy)]
@@ -37,6 +32,16 @@ pub(crate) enum Key<'a> {
     Recorded(EventNumber),
     /// The sequence and payload of a message whose publish was not recorded.
     Foreign(u64, Digest),
+}
+
+impl Key<'_> {
+    /// The id of a message of the workload, or else its subject.
+    pub(crate) fn name(self, message: &Fingerprint) -> &str {
+        match self {
+            Self::Id(_) => &message.id,
+            Self::Recorded(_) | Self::Foreign(..) => &message.subject,
+        }
+    }
 }
 
 /// Where a message comes from.
@@ -146,6 +151,13 @@ pub(crate) struct Delivery<'a> {
     pub(crate) message: &'a Fingerprint,
     pub(crate) attempt: u64,
     pub(crate) event: EventNumber,
+}
+
+impl fmt::Display for Delivery<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Fingerprint { id, sequence, .. } = self.message;
+        write!(f, "{id} at sequence {sequence} to {}", self.consumer)
+    }
 }
 
 /// A backup of a stream.

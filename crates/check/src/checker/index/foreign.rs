@@ -3,10 +3,18 @@
 use std::collections::BTreeSet;
 
 use super::HistoryIndex;
+use super::events::SentMessage;
 use super::stream::StreamIndex;
 use lifeboat_archive::model::Fingerprint;
 
 impl HistoryIndex<'_> {
+    /// Returns the publishes of a message of the workload, to any stream.
+    pub(crate) fn sent(&self, id: &str) -> impl Iterator<Item = &SentMessage<'_>> {
+        self.streams
+            .values()
+            .filter_map(move |one| one.sent.get(id))
+    }
+
     /// Whether another client published a message. The workload numbers its ids, and an id of that form is never foreign:
     /// if the workload did not send it, a server has altered or invented it.
     pub(crate) fn is_foreign(&self, message: &Fingerprint) -> bool {
@@ -28,7 +36,7 @@ impl HistoryIndex<'_> {
 
     /// Counts the foreign messages that any replica of a stream stores.
     pub(crate) fn count_foreign(&self, stream: &StreamIndex<'_>) -> u64 {
-        let stored = (stream.replicas.values()).flat_map(|replica| &replica.messages);
+        let stored = stream.stored();
         let foreign = stored.filter(|one| self.is_foreign(one) && !stream.settings.is_initial(one));
         let sequences: BTreeSet<u64> = foreign.map(|message| message.sequence).collect();
         sequences.len() as u64

@@ -29,7 +29,7 @@ pub use stream::StreamIndex;
 
 use crate::history::{Event, Observation, StepResult, TimedEvent};
 use apps::AppIndex;
-use events::{Backup, Delivery, FinalPosition, Promotion};
+use events::{Backup, Delivery, FinalPosition};
 use lifeboat_archive::model::ConsumerPosition;
 use power::PowerIndex;
 
@@ -284,9 +284,7 @@ impl<'a> HistoryIndex<'a> {
                 last_sequence,
             } => {
                 let mirror = self.stream(stream);
-                mirror.promotion = Some(Promotion {
-                    last_sequence: *last_sequence,
-                });
+                mirror.promotion = Some(*last_sequence);
                 let copied_after = mirror.copied_after.unwrap_or(*last_sequence);
                 mirror.copied_after = Some(copied_after.min(*last_sequence));
                 mirror.has_tail = false;

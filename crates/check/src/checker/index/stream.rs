@@ -7,7 +7,7 @@ use std::ops::RangeInclusive;
 use super::account::AccountIndex;
 use super::clients::ClientIndex;
 use super::events::{
-    AckedMessage, Backup, Client, Config, Delivery, EventNumber, FinalPosition, Key, Promotion,
+    AckedMessage, Backup, Client, Config, Delivery, EventNumber, FinalPosition, Key,
     RegionalPublish, Replica, Restore, SentMessage,
 };
 use super::removals::Removals;
@@ -72,8 +72,8 @@ pub struct StreamIndex<'a> {
     pub(crate) bytes: Option<u64>,
     /// Whether the servers reported at the end that the stream does not exist.
     pub(crate) is_missing: bool,
-    /// The promotion, if it was a mirror.
-    pub(crate) promotion: Option<Promotion>,
+    /// The last sequence that it had received as a mirror, if it was promoted.
+    pub(crate) promotion: Option<u64>,
     /// Later sequences can belong to copies of messages that the promoted mirror had lacked. Set for the mirror and, if it
     /// failed back, for its upstream.
     pub(crate) copied_after: Option<u64>,
@@ -121,6 +121,11 @@ impl<'a> StreamIndex<'a> {
         let replicas = self.replicas.iter();
         let complete = replicas.filter(|(_, replica)| replica.is_complete);
         complete.map(|(node, replica)| (*node, replica)).collect()
+    }
+
+    /// The messages of all replicas, one replica after the other.
+    pub(crate) fn stored(&self) -> impl Iterator<Item = &'a Fingerprint> {
+        (self.replicas.values()).flat_map(|replica| replica.messages.iter().copied())
     }
 
     /// Whether the stored messages are unknown, because no replica was read completely.

@@ -35,7 +35,7 @@ impl<'a> StreamTimeline<'a> {
         stream: &'a StreamIndex<'a>,
         replicas: usize,
     ) -> Self {
-        let stored = (stream.replicas.values()).flat_map(|replica| &replica.messages);
+        let stored = stream.stored();
         let wall = index.wall_time_ns(fault.start_us);
         let earlier = stored.filter(|message| {
             let sent = stream.sent.get(message.id.as_str());

@@ -189,7 +189,7 @@ impl<'a> StreamCheck<'a> {
             let known = known.or_insert(Successor { due, is_firm });
             (known.due, known.is_firm) = (due.min(known.due), is_firm || known.is_firm);
         };
-        for message in self.replicas.values().flat_map(|one| &one.messages) {
+        for message in self.stored() {
             add(&message.subject, message.sequence, END, true);
         }
         for message in &stream.acknowledged {

@@ -1,6 +1,7 @@
 //! The model of a consumer: what it has to deliver, what its clients received and acknowledged, and where restores put it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 
 use crate::checker::index::{
     AckedMessage, Client, Config, CreatedConsumer, EventNumber, Key, StreamIndex,
@@ -18,6 +19,12 @@ pub(crate) struct Delivery<'a> {
     pub(crate) attempt: u64,
     /// The id of a message of the workload, or else its subject.
     pub(crate) name: &'a str,
+}
+
+impl fmt::Display for Delivery<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} at sequence {}", self.name, self.sequence)
+    }
 }
 
 /// How well a client knows that the consumer is done with a message.

@@ -23,7 +23,7 @@ impl<'a> CopyLimits<'a> {
             let acknowledged = upstream.acknowledged.iter();
             let sequences: BTreeMap<_, _> =
                 acknowledged.map(|one| (one.key, one.sequence)).collect();
-            for message in check.replicas.values().flat_map(|one| &one.messages) {
+            for message in check.stored() {
                 let sequence = sequences.get(&check.key_of(message));
                 let sequence = sequence.copied().unwrap_or(u64::MAX);
                 let entry = subjects.entry(message.subject.as_str());

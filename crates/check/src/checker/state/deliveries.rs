@@ -53,20 +53,17 @@ pub(crate) fn consumers_of<'a>(
                 .then_some(message.payload),
             ..Sighting::of(message, one.event)
         };
+        let key = if is_foreign {
+            identify(seen)
+        } else {
+            Key::Id(&message.id)
+        };
         let delivery = Delivery {
-            key: if is_foreign {
-                identify(seen)
-            } else {
-                Key::Id(&message.id)
-            },
+            key,
             event: one.event,
             sequence: message.sequence,
             attempt: one.attempt,
-            name: if is_foreign {
-                &message.subject
-            } else {
-                &message.id
-            },
+            name: key.name(message),
         };
         // The workload records acknowledgements by id, which messages of other clients can lack or share.
         entry(&mut all, one.consumer, 0).deliver(delivery, is_foreign);

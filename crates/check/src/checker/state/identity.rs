@@ -96,10 +96,10 @@ impl<'a> Identities<'a> {
         for equal in own.by_payload.values_mut() {
             equal.sort_by_key(|one| (is_upstream(one.key), one.acked_event));
         }
-        let stored = stream.replicas.values().flat_map(|one| &one.messages);
+        let stored = stream.stored();
         let stored = stored.filter(|message| index.is_foreign(message));
         let stored: BTreeMap<_, _> = stored
-            .map(|one| ((one.sequence, one.payload), *one))
+            .map(|one| ((one.sequence, one.payload), one))
             .collect();
         for find in [Self::at_sequence, Self::copy_of] {
             for (place, message) in stored.iter().rev() {
@@ -165,11 +165,7 @@ impl<'a> Identities<'a> {
         let has_payload = |payload| seen.payload.is_none_or(|own| own == payload);
         match message.client {
             Client::Workload => {
-                let mut sent = self
-                    .index
-                    .streams
-                    .values()
-                    .filter_map(|one| one.sent.get(message.id));
+                let mut sent = self.index.sent(message.id);
                 has_id(message.id) && sent.any(|sent| has_payload(sent.payload))
             }
             Client::App(_, publish) if publish.is_duplicate => has_id(message.id),

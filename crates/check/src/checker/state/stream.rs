@@ -114,11 +114,7 @@ impl<'a> Model<'a> {
         let is_in_place =
             |one: &AckedMessage<'_>| places.binary_search(&(one.key, one.sequence)).is_ok();
         let lives = Lives::new(self.rules.lost, index, stream, &is_in_place);
-        let messages = stream
-            .replicas
-            .values()
-            .flat_map(|replica| &replica.messages);
-        let by_sequence = messages.map(|one| (one.sequence, *one)).collect();
+        let by_sequence = stream.stored().map(|one| (one.sequence, one)).collect();
         StreamState {
             consumers: consumers_of(
                 index,
@@ -241,6 +237,11 @@ impl<'a> StreamCheck<'a> {
     pub(crate) fn upstreams(&self) -> impl Iterator<Item = Self> + use<'a> {
         let (model, names) = (self.model, self.stream_rules.source.upstreams().iter());
         names.filter_map(|name| model.stream(name))
+    }
+
+    /// The messages of the completely read replicas, one replica after the other.
+    pub(crate) fn stored(&self) -> impl Iterator<Item = &'a Fingerprint> + use<'a> {
+        (self.replicas.values()).flat_map(|replica| replica.messages.iter().copied())
     }
 
     pub(crate) fn key_of(&self, stored: &'a Fingerprint) -> Key<'a> {
