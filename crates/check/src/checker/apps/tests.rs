@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use crate::checker::{Rules, StreamRules, check};
+use crate::checker::{HistoryIndex, Model, Rules, StreamRules, check, recovery_span};
 use crate::history::{LossScope, TimedEvent};
 use crate::model::StreamSource;
 use lifeboat_archive::model::{Digest, Retention};
@@ -98,20 +98,7 @@ impl Run {
         let run = run.event(json!({
             "event": "replica-read", "stream": "S", "node": "n1", "messages": stored.len(), "defects": [],
         }));
-        let stream = StreamRules {
-            replicas: 1,
-            consumers: Vec::new(),
-            retention: Retention::from_config(&config.as_object().cloned().unwrap_or_default()),
-            source: StreamSource::Publishers,
-        };
-        let rules = Rules {
-            lost,
-            recovery_time: None,
-            write_outage: None,
-            min_acknowledged: 0,
-            streams: BTreeMap::from([(String::from("S"), stream)]),
-        };
-        let report = check(&rules, &run.0);
+        let report = check(&rules(lost, config), &run.0);
         let kinds: Vec<_> = report.findings.iter().map(|one| one.kind.id()).collect();
         (report.metrics.lost, kinds.join(" "))
     }
@@ -125,6 +112,22 @@ impl Run {
     fn findings(self) -> String {
         let stored = [(1, "x"), (2, "y")];
         self.check(LossScope::Nothing, &Value::Null, &stored).1
+    }
+}
+
+fn rules(lost: LossScope, config: &Value) -> Rules {
+    let stream = StreamRules {
+        replicas: 1,
+        consumers: Vec::new(),
+        retention: Retention::from_config(&config.as_object().cloned().unwrap_or_default()),
+        source: StreamSource::Publishers,
+    };
+    Rules {
+        lost,
+        recovery_time: None,
+        write_outage: None,
+        min_acknowledged: 0,
+        streams: BTreeMap::from([(String::from("S"), stream)]),
     }
 }
 
@@ -452,6 +455,30 @@ fn equal_streams_and_their_mirrors_are_judged_within_their_accounts() {
     assert_eq!(end(&[1, 2, 3], &[1, 3]), "");
     assert_eq!(end(&[1, 2], &[1]), "app-lost");
     assert_eq!(end(&[1, 2, 3], &[3]), "mirror-behind");
+}
+
+#[test]
+fn a_stop_for_a_backup_does_not_start_the_recovery_time() {
+    let start = |kind: &str, works_again: bool| {
+        let fault = |kind| json!({ "event": "fault-started", "fault": kind, "node": "n1" });
+        let mut run = Run::start().event(fault(kind)).wait(1).outside("backup");
+        if works_again {
+            run = run.publish(1, "x");
+        }
+        let run = run
+            .wait(9)
+            .event(fault("kill"))
+            .outside("restore")
+            .publish(2, "y");
+        let run = run.event(json!({ "event": "recovered", "stream": "S" }));
+        let (rules, index) = (
+            rules(LossScope::AfterBackup, &Value::Null),
+            HistoryIndex::new(&run.0),
+        );
+        recovery_span(&Model::new(&rules, &index)).unwrap().0 / 1_000_000
+    };
+    assert_eq!([start("stop", true), start("pause", true)], [10, 10]);
+    assert_eq!([start("stop", false), start("kill", true)], [0, 0]);
 }
 
 #[test]

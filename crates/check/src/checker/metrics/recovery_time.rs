@@ -2,9 +2,9 @@
 
 use super::replica_timeline::StreamTimeline;
 use crate::checker::apps::{AppCheck, last_disruption};
-use crate::checker::index::HistoryIndex;
+use crate::checker::index::{Fault, HistoryIndex};
 use crate::checker::state::Model;
-use crate::history::{AppEvent, LossScope, PublishOutcome};
+use crate::history::{AppEvent, Event, LossScope, NodeStatus, Observation, PublishOutcome};
 
 /// A consumer that is missing this long after its stream has recovered has not returned with it. Two polls take that long.
 const WITH_STREAM_US: u64 = 1_000_000;
@@ -13,7 +13,7 @@ const WITH_STREAM_US: u64 = 1_000_000;
 pub fn recovery_span(model: &Model<'_>) -> Option<(u64, u64)> {
     let index = model.index;
     // A stream that lost all its messages has not recovered, even if it accepts new ones.
-    let fault = (index.faults.first()).filter(|_| model.rules.lost != LossScope::BeforeFault)?;
+    let fault = first_disaster(index).filter(|_| model.rules.lost != LossScope::BeforeFault)?;
     let mut last = None;
     for check in model.streams() {
         let (stream, mut observations) = (check.stream, index.observations.iter());
@@ -28,7 +28,12 @@ pub fn recovery_span(model: &Model<'_>) -> Option<(u64, u64)> {
             observations.any(|(event, seen)| *event < until && seen.stream(stream.name).is_some());
         if is_observed && !stream.is_missing && !timeline.stays_degraded() {
             let recovered_us = timeline.recovered_at_us()?;
-            last = last.max(Some(consumers_back_at(index, stream.name, recovered_us)));
+            last = last.max(Some(consumers_back_at(
+                index,
+                fault,
+                stream.name,
+                recovered_us,
+            )));
         }
     }
     let mut last = last.or(index.recovered_at_us)?;
@@ -39,6 +44,32 @@ pub fn recovery_span(model: &Model<'_>) -> Option<(u64, u64)> {
     Some((fault.start_us, last))
 }
 
+/// Returns the first fault, unless it only stopped or paused a node for the backup of a script, and the cluster worked again.
+fn first_disaster<'a>(index: &'a HistoryIndex<'_>) -> Option<&'a Fault> {
+    let streams = || index.streams.values();
+    let restored = streams().filter(|one| one.outside_backup().is_some());
+    let after_backup = || {
+        let backup = (restored.filter_map(|one| Some(one.restored_backup()?.event))).min()?;
+        let (planned, later) =
+            (index.faults).split_at(index.faults.partition_point(|one| one.start_event < backup));
+        let is_planned = |one: &Fault| matches!(&index.events[one.start_event].event, Event::FaultStarted { fault, .. } if fault == "stop" || fault == "pause");
+        let between = backup..later.first()?.start_event;
+        let is_whole = |seen: &Observation| {
+            seen.nodes
+                .iter()
+                .all(|one| one.state == NodeStatus::Running)
+        };
+        let has_worked = (index.observations.range(between.clone()))
+            .any(|(_, seen)| is_whole(seen))
+            || (streams().flat_map(|one| &one.acknowledged))
+                .any(|one| between.contains(&one.acked_event));
+        later
+            .first()
+            .filter(|_| has_worked && planned.iter().all(is_planned))
+    };
+    after_backup().or(index.faults.first())
+}
+
 /// Returns the times of the first fault and of the last step that found a stream recovered.
 pub fn waited_span(lost: LossScope, index: &HistoryIndex<'_>) -> Option<(u64, u64)> {
     let fault = (index.faults.first()).filter(|_| lost != LossScope::BeforeFault)?;
@@ -46,7 +77,12 @@ pub fn waited_span(lost: LossScope, index: &HistoryIndex<'_>) -> Option<(u64, u6
 }
 
 /// Returns when the consumers of a recovered stream had their leaders. Other checks report one that never returns.
-fn consumers_back_at(index: &HistoryIndex<'_>, stream: &str, recovered_us: u64) -> u64 {
+fn consumers_back_at(
+    index: &HistoryIndex<'_>,
+    fault: &Fault,
+    stream: &str,
+    recovered_us: u64,
+) -> u64 {
     let all = index.observed_consumers.iter();
     let all: Vec<_> = all
         .map(|(event, seen)| (index.events[*event].at_us, *seen))
@@ -54,11 +90,8 @@ fn consumers_back_at(index: &HistoryIndex<'_>, stream: &str, recovered_us: u64) 
     let current = all
         .partition_point(|(at_us, _)| *at_us <= recovered_us)
         .saturating_sub(1);
-    let (fault, end) = (index.faults.first(), all.last());
-    let before = all
-        .iter()
-        .take_while(|(at_us, _)| fault.is_some_and(|fault| *at_us < fault.start_us));
-    let needed = (end.into_iter().flat_map(|(_, seen)| *seen))
+    let before = all.iter().take_while(|(at_us, _)| *at_us < fault.start_us);
+    let needed = (all.last().into_iter().flat_map(|(_, seen)| *seen))
         .filter(|one| one.0 == stream && before.clone().any(|(_, seen)| seen.contains(one)));
     let returns = needed.filter_map(|consumer| {
         let mut later = all[current..].iter();
