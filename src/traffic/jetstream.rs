@@ -64,10 +64,12 @@ pub(super) enum Purpose {
 struct RemovalRequest {
     filter: Option<String>,
     seq: Option<u64>,
+    #[serde(default)]
+    keep: u64,
 }
 
 impl Purpose {
-    pub(super) fn of(request: &Message<'_>) -> Self {
+    pub(super) fn of(now_us: u64, request: &Message<'_>) -> Self {
         let Some(subject) = request.subject.strip_prefix(b"$JS.") else {
             return Self::Publish;
         };
@@ -84,6 +86,7 @@ impl Purpose {
                 first,
                 last,
                 is_rollup: false,
+                certain_until_us: (body().keep == 0).then_some(now_us),
             };
             let with_stream = operation.starts_with(&["STREAM", "DELETE"]);
             Self::Remove {
@@ -104,7 +107,7 @@ impl Purpose {
                 name: (*name).to_owned(),
             }),
             ["STREAM", "PURGE", stream] => {
-                let RemovalRequest { filter, seq } = body();
+                let RemovalRequest { filter, seq, .. } = body();
                 let last = seq.and_then(|below| below.checked_sub(1));
                 removal(stream, filter, 0, last.unwrap_or(u64::MAX))
             }
@@ -126,6 +129,8 @@ pub(super) struct Response {
     domain: Option<String>,
     #[serde(default)]
     pub(super) duplicate: bool,
+    #[serde(default)]
+    pub(super) success: bool,
 }
 
 #[derive(Deserialize)]

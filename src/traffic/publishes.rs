@@ -84,6 +84,7 @@ impl Publish {
                 first: 0,
                 last: ack.sequence.saturating_sub(1),
                 is_rollup: true,
+                certain_until_us: None,
             }));
         }
         self.event.is_duplicate = is_duplicate;

@@ -66,7 +66,7 @@ impl Requests {
                 return Err("too many requests wait for a response");
             }
         }
-        let (kind, texts) = match Purpose::of(message) {
+        let (kind, texts) = match Purpose::of(now_us, message) {
             Purpose::Publish => match self.batches.add(now_us, message, sink) {
                 Some((messages, bytes)) => (Kind::Publish(messages), bytes),
                 None => return Ok(()),
@@ -132,11 +132,19 @@ impl Requests {
             Kind::ConfigureStream => configured_stream(message.payload)
                 .into_iter()
                 .for_each(sink),
-            Kind::Remove { .. } => {
-                if !is_refused && !response().is_some_and(|response| response.is_error()) {
-                    request.give_up(sink);
-                }
-            }
+            Kind::Remove {
+                removal,
+                with_stream,
+            } => match response() {
+                Some(response) if response.is_error() => {}
+                _ if is_refused => {}
+                response => remove(
+                    removal,
+                    with_stream,
+                    response.is_some_and(|one| one.success),
+                    sink,
+                ),
+            },
             Kind::Publish(messages) => {
                 let response = response();
                 let is_duplicate = response.as_ref().is_some_and(|one| one.duplicate);
@@ -203,16 +211,7 @@ impl Request {
             Kind::Remove {
                 removal,
                 with_stream,
-            } => {
-                let stream = with_stream.then(|| removal.stream.clone());
-                sink(AppEvent::Removed(removal));
-                if let Some(stream) = stream {
-                    sink(AppEvent::StreamConfigured {
-                        stream,
-                        config: None,
-                    });
-                }
-            }
+            } => remove(removal, with_stream, false, sink),
             Kind::Publish(_) | Kind::FindConsumer { .. } | Kind::ConfigureStream => {}
         }
     }
@@ -228,8 +227,31 @@ impl Kind {
                         .zip(earlier)
                         .all(|(own, earlier)| own.repeats(earlier))
             }
+            (
+                Self::Remove { removal: own, .. },
+                Self::Remove {
+                    removal: earlier, ..
+                },
+            ) => {
+                // The response can be that to the earlier request.
+                own.certain_until_us = own.certain_until_us.min(earlier.certain_until_us);
+                own == earlier
+            }
             (own, earlier) => own == earlier,
         }
+    }
+}
+
+/// Records a removal that no server refused.
+fn remove(mut removal: AppRemoval, with_stream: bool, is_confirmed: bool, sink: Sink<'_>) {
+    removal.certain_until_us.take_if(|_| !is_confirmed);
+    let stream = with_stream.then(|| removal.stream.clone());
+    sink(AppEvent::Removed(removal));
+    if let Some(stream) = stream {
+        sink(AppEvent::StreamConfigured {
+            stream,
+            config: None,
+        });
     }
 }
 

@@ -196,6 +196,10 @@ pub struct AppRemoval {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[doc(hidden)]
     pub is_rollup: bool,
+    /// Set if a server confirmed it: all of them that were acknowledged before this time are gone.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[doc(hidden)]
+    pub certain_until_us: Option<u64>,
 }
 
 /// The part of a consumer's configuration that decides which messages it needs, and for how long.

@@ -482,6 +482,23 @@ fn a_stop_for_a_backup_does_not_start_the_recovery_time() {
 }
 
 #[test]
+fn a_restore_brings_back_only_what_was_deleted_after_its_backup() {
+    let delete = |run: Run, is_confirmed: bool| {
+        let until = is_confirmed.then(|| run.now());
+        run.app(json!({ "removed": { "stream": "S", "first": 1, "last": 1, "certain_until_us": until } }))
+    };
+    let run = || Run::start().publish(1, "x").publish(2, "y");
+    let end = |run: Run| (run.outside("restore")).violations(&Value::Null, &[(1, "x"), (2, "y")]);
+    assert_eq!(end(delete(run(), true).outside("backup")), "unexpected");
+    assert_eq!(end(delete(run(), false).outside("backup")), "");
+    assert_eq!(end(delete(run().outside("backup"), true)), "");
+    // The stream came back empty, so the deletion concerns another message.
+    let again = run().outside("backup").outside("restore").publish(1, "z");
+    let lost = delete(again, true).check(LossScope::AfterBackup, &Value::Null, &[]);
+    assert_eq!(lost.0, 2);
+}
+
+#[test]
 fn a_gap_is_inconclusive_only_if_the_scenario_forbids_it() {
     let run = |fact: Value| {
         let run = Run::start().publish(1, "x").awaited().publish(2, "y");

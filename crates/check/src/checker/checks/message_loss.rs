@@ -125,7 +125,7 @@ impl<'a> StreamCheck<'a> {
                 format!("the replica on {node} lacks {all}{range} that other replicas store")
             });
             let mut kept: Vec<_> = deleted.iter().map(|(message, _)| *message).collect();
-            kept.retain(|message| keys.contains(&message.key));
+            kept.retain(|one| keys.contains(&one.key) && is_certain(one));
             out.report.metrics.unexpected += kept.len() as u64;
             out.fail_for(Unexpected, &kept, "purged or deleted message", |all, _| {
                 format!(

@@ -29,7 +29,7 @@ impl<'a> Removals<'a> {
         list.push((event, removal));
     }
 
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.by_subject.is_empty() && self.by_sequence.is_empty() && self.others.is_empty()
     }
 

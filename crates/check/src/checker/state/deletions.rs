@@ -2,7 +2,7 @@
 
 use super::lives::{ExpectedState, Write};
 use super::stream::StreamCheck;
-use crate::checker::index::{AckedMessage, EventNumber};
+use crate::checker::index::{AckedMessage, EventNumber, Restore};
 use crate::history::{AppRemoval, Event};
 
 impl StreamCheck<'_> {
@@ -31,18 +31,33 @@ impl StreamCheck<'_> {
         }
     }
 
-    /// Returns the last confirmed purge or deletion by a step that includes a message.
+    /// Returns the last confirmed purge or deletion that includes a message.
     pub(crate) fn deletion_of(&self, message: &AckedMessage<'_>) -> Option<EventNumber> {
         let (stream, sequence) = (self.stream, message.sequence);
         let purges = stream.purges.iter().filter(|(_, kept)| sequence < *kept);
         let deletions =
             (stream.deletions.iter()).filter(|(_, all)| all.binary_search(&sequence).is_ok());
         let events = (purges.map(|(event, _)| *event)).chain(deletions.map(|(event, _)| *event));
+        let events = events.chain(self.deletion_by_app(message));
         let includes = |event: &EventNumber| {
             let numbering = self.state.lives.numbering_at(Write::of(message), *event);
             message.sent_event < *event && numbering == ExpectedState::Stored
         };
         events.filter(includes).max()
+    }
+
+    fn deletion_by_app(&self, message: &AckedMessage<'_>) -> Option<EventNumber> {
+        if self.stream.removals.is_empty() || !message.has_new_sequence() {
+            return None;
+        }
+        let restart = self.state.lives.restart_after(message);
+        let subject = self.stream.subject_of(message);
+        let removals = (self.stream.removals).including(Some(message.sequence), &subject);
+        let certain = removals.filter(|(event, one)| {
+            Some(message.acked_at_us) < one.certain_until_us
+                && restart.is_none_or(|own| *event < own.event)
+        });
+        certain.map(|(event, _)| event).min()
     }
 
     /// Whether the last restore undoes a deletion, because its point is from before all steps that delete.
@@ -65,8 +80,17 @@ impl StreamCheck<'_> {
 
     /// Whether a later restore, disk rollback or power failure can bring deleted messages back.
     pub(crate) fn can_undo(&self, deletion: EventNumber) -> bool {
-        let restore = self.stream.restores.last().map(|restore| restore.start);
-        restore.max(self.index.rollback.map(|(event, _)| event)) > Some(deletion)
+        // The backup of another program has to have what was deleted before it began.
+        let is_saved = |restore: &&Restore<'_>| {
+            let began =
+                (self.stream.backups.get(restore.backup)).and_then(|one| one.complete_before);
+            (restore.outside.as_ref()).is_some_and(|own| Some(deletion) < began.or(own.saved))
+        };
+        let restore = self.stream.restores.iter().rfind(|one| !is_saved(one));
+        restore
+            .map(|one| one.start)
+            .max(self.index.rollback.map(|(event, _)| event))
+            > Some(deletion)
             || self.state.lives.is_rolled_back(deletion, EventNumber::MAX)
     }
 
