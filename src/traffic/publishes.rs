@@ -85,6 +85,7 @@ impl Publish {
                 last: ack.sequence.saturating_sub(1),
                 is_rollup: true,
                 certain_until_us: None,
+                keep: None,
             }));
         }
         self.event.is_duplicate = is_duplicate;

@@ -200,6 +200,10 @@ pub struct AppRemoval {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[doc(hidden)]
     pub certain_until_us: Option<u64>,
+    /// The number of the newest ones that a purge keeps.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[doc(hidden)]
+    pub keep: Option<u64>,
 }
 
 /// The part of a consumer's configuration that decides which messages it needs, and for how long.

@@ -482,6 +482,18 @@ fn a_stop_for_a_backup_does_not_start_the_recovery_time() {
 }
 
 #[test]
+fn a_purge_explains_none_of_the_messages_that_it_keeps() {
+    let run = || {
+        let purge =
+            json!({ "removed": { "stream": "S", "first": 0, "last": u64::MAX, "keep": 2 } });
+        let run = Run::start().publish(1, "x").publish(2, "y").publish(3, "z");
+        run.app(purge).publish(4, "w")
+    };
+    assert_eq!(run().lost(&Value::Null, &[(2, "y"), (3, "z"), (4, "w")]), 0);
+    assert_eq!(run().lost(&Value::Null, &[(4, "w")]), 2);
+}
+
+#[test]
 fn a_restore_brings_back_only_what_was_deleted_after_its_backup() {
     let delete = |run: Run, is_confirmed: bool| {
         let until = is_confirmed.then(|| run.now());

@@ -4,6 +4,7 @@ use super::lives::{ExpectedState, Write};
 use super::stream::StreamCheck;
 use crate::checker::index::{AckedMessage, EventNumber, Restore};
 use crate::history::{AppRemoval, Event};
+use crate::model::matches;
 
 impl StreamCheck<'_> {
     /// Returns the expected state of an acknowledged message at the end of the drill.
@@ -107,7 +108,39 @@ impl StreamCheck<'_> {
         let mut of_apps = self.stream.removals.including(sequence, subject);
         of_steps
             .any(|(event, all)| is_timely(*event) && sequence.is_some_and(|own| all.contains(&own)))
-            || of_apps.any(|(event, removal)| is_timely(event) && self.has_effect(event, removal))
+            || of_apps.any(|(event, removal)| {
+                is_timely(event)
+                    && self.has_effect(event, removal)
+                    && !self.is_spared(message, event, removal)
+            })
+    }
+
+    /// Whether a purge with `keep` had to keep a message, because too few can have been newer.
+    fn is_spared(
+        &self,
+        message: &AckedMessage<'_>,
+        event: EventNumber,
+        purge: &AppRemoval,
+    ) -> bool {
+        let has_copies = self.stream.settings.upstreams > 0 || self.upstreams().next().is_some();
+        let Some(keep) = purge.keep.filter(|_| !has_copies) else {
+            return false;
+        };
+        let (stream, unknown) = (self.stream, self.index.apps.unknown.values().sum::<u64>());
+        let unseen = unknown + stream.unknown.len() as u64 + self.state.foreign;
+        let position = |event| (stream.acknowledged).partition_point(|one| one.acked_event < event);
+        let (earlier, later) = stream.acknowledged.split_at(position(event));
+        let all = earlier[position(message.sent_event)..]
+            .iter()
+            .rev()
+            .chain(later);
+        let newer = all.filter(|one| {
+            one.sent_event < event
+                && one.sequence > message.sequence
+                && (purge.filter.as_deref()).is_none_or(|own| matches(own, &stream.subject_of(one)))
+        });
+        let needed = usize::try_from(keep.saturating_sub(unseen)).unwrap_or(usize::MAX);
+        newer.take(needed).count() < needed
     }
 
     /// A rollup replaces messages by its own. If a restore has lost that, it has to bring them back.
