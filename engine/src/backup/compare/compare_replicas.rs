@@ -82,7 +82,13 @@ impl RestoreJob<'_> {
                 Err(error) if snapshots == max_snapshots => return Err(error),
                 // The server may have sent a damaged snapshot, as it can during backups.
                 Err(error) => {
-                    let note = format!("{stream}: {error}; repeating the comparison");
+                    // The next step that the error advises is not due yet.
+                    let cause = if let BackupError::ComparisonIncomplete { reason, .. } = &error {
+                        reason.clone()
+                    } else {
+                        error.to_string()
+                    };
+                    let note = format!("{stream}: {cause}; repeating the comparison");
                     self.progress.note(&note);
                     pause_for(RETRY_PAUSE).await;
                     continue;

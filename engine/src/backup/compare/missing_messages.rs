@@ -14,6 +14,7 @@ use crate::backup::error::{BackupError, Result};
 use crate::backup::restore_job::RestoreJob;
 use crate::jetstream::{Connection, read_messages};
 use lifeboat_archive::model::Retention;
+use lifeboat_archive::model::count;
 use lifeboat_archive::{Expiry, Message, Sequences};
 
 /// Tolerance for expired messages. Clocks differ, and servers do not expire messages at the exact time.
@@ -117,7 +118,8 @@ impl MissingMessages {
         check_stored(job.connection, stream, unexplained, may_be_deleted).await?;
         if unclear > 0 {
             let reason = format!(
-                "{unclear} messages were delivered and removed, but it is unknown whether they were acknowledged"
+                "consumers delivered and removed {}, but it is unknown whether clients acknowledged the deliveries",
+                count(unclear, "message")
             );
             return Err(BackupError::comparison_incomplete(stream, &reason));
         }
