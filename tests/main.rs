@@ -27,6 +27,7 @@ mod drills;
 mod embedded;
 mod explore;
 mod guides;
+mod hidden_losses;
 mod html_report;
 mod input;
 mod install;

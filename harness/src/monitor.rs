@@ -132,6 +132,9 @@ pub struct ConsumerView {
     /// Its Raft group as seen by this node. `None` on a standalone server.
     #[serde(default)]
     pub cluster: Option<GroupView>,
+    /// Whether a client has paused it.
+    #[serde(default)]
+    pub paused: bool,
 }
 
 /// The Raft group of a stream or consumer as seen by one node.

@@ -1,8 +1,10 @@
 //! Combines the advisories of the servers into the operations of other programs.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use lifeboat_engine::jetstream::{StreamAdvisory, StreamOperation};
+use tokio::sync::Notify;
 
 use crate::history::{OBSERVED, OutsideOperation};
 
@@ -21,6 +23,9 @@ pub(crate) struct Outside {
     pub(super) created: BTreeSet<String>,
     /// When the restores in progress began.
     pub(super) restoring: BTreeMap<String, u64>,
+    /// The streams of which an inventory is due.
+    pub(super) unlisted: BTreeSet<String>,
+    pub(super) has_unlisted: Arc<Notify>,
 }
 
 impl Outside {

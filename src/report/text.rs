@@ -180,8 +180,12 @@ fn recovery_point(run: &RunRecord) -> Option<String> {
             messages(destroyed)
         )
     });
-    let foreign = (metrics.foreign_messages > 0)
-        .then(|| format!("{} of other clients", messages(metrics.foreign_messages)));
+    let foreign = (metrics.foreign_messages > 0).then(|| {
+        format!(
+            "{} of applications or other clients",
+            messages(metrics.foreign_messages)
+        )
+    });
     let parts: Vec<_> = [point, destroyed, foreign].into_iter().flatten().collect();
     (!parts.is_empty()).then(|| format!("{} on {}: {}", run.scenario, run.server, parts.join("; ")))
 }

@@ -77,7 +77,11 @@ impl Action for Exec {
         let restores = self.restores.as_ref().map(|name| name.as_str());
         let began_us = context.begin_command(restores.is_some()).await;
         let ended = match context.start_command(&label, &self.command, &urls, &paths) {
-            Ok(command) => self.finish(context, &label, command).await,
+            Ok(command) => tokio::select! {
+                biased;
+                never = context.observe_removals() => never,
+                ended = self.finish(context, &label, command) => ended,
+            },
             Err(error) => Err(error),
         };
         // A command that fails has still changed the disk.

@@ -86,7 +86,7 @@ impl Purpose {
                 first,
                 last,
                 is_rollup: false,
-                certain_until_us: (body().keep == 0).then_some(now_us),
+                certain_until_us: Some(now_us),
                 keep: Some(body().keep).filter(|keep| *keep > 0),
             };
             let with_stream = operation.starts_with(&["STREAM", "DELETE"]);

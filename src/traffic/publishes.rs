@@ -12,12 +12,11 @@ pub(super) type Sink<'a> = &'a mut dyn FnMut(AppEvent);
 /// Mirrors, and some servers, remove the headers that begin like this.
 const CONDITIONS: [&[u8]; 2] = [b"Nats-Expected-", b"Nats-Batch-"];
 /// Servers can add or change headers of a message that has one of these.
-const REWRITTEN: [&str; 7] = [
+const REWRITTEN: [&str; 6] = [
     "Nats-Incr",
     "Nats-Request-Info",
     "Nats-Schedule",
     "Nats-Schedule-Next",
-    "Nats-TTL",
     "Nats-Trace-Dest",
     "traceparent",
 ];
@@ -49,6 +48,7 @@ impl Publish {
             headers: (!is_rewritten).then(|| header_digests(message.headers)),
             is_counter: message.header("Nats-Incr").is_some(),
             due: schedule.and_then(|own| Some(own.strip_prefix("@at ")?.trim().to_owned())),
+            target: header("Nats-Schedule-Target"),
             is_unplaced: false,
             id: header("Nats-Msg-Id"),
             ttl: header("Nats-TTL"),

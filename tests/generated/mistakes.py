@@ -95,6 +95,7 @@ class Mistakes:
             yield self.rewrite(f"{s.kind} not restored", s, [self.others(s)])
             empty = [RESTORE, APPLY_CONFIG]
             yield self.rewrite(f"{s.kind} created empty", s, empty, backup=backup)
+            yield self.append(f"{s.kind} purged", s, "purge")
         for s in self.mirrors:
             # The application would create its mirror again, which is a recovery.
             if not s.is_created_by_app:

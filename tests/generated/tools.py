@@ -25,6 +25,21 @@ class Tools:
         self.request("STREAM.DELETE")
         self.request("STREAM.CREATE", **{**self.info["config"], **change})
 
+    def recreate(self) -> None:
+        self.replace_stream({})
+
+    def purge(self) -> None:
+        self.request("STREAM.PURGE")
+
+    def publish(self, subject: str) -> None:
+        self.client.send(subject, b"of a script", {})
+        self.client.receive()
+
+    def pause(self, name: str, seconds: str) -> None:
+        self.request("CONSUMER.PAUSE", name, pause_until="2999-01-01T00:00:00Z")
+        time.sleep(int(seconds))
+        self.request("CONSUMER.PAUSE", name)
+
     def update_stream(self, change: str) -> None:
         self.request("STREAM.UPDATE", **{**self.info["config"], **json.loads(change)})
 

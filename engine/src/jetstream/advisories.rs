@@ -7,6 +7,7 @@ use super::connection::Connection;
 use super::error::{RequestError, Result};
 
 const PREFIX: &str = "$JS.EVENT.ADVISORY.STREAM.";
+const AUDIT: &str = "$JS.EVENT.ADVISORY.API";
 
 /// An operation on a stream, by any client.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -80,5 +81,28 @@ impl Connection {
         let messages = self.client().subscribe(subject.clone()).await;
         let messages = messages.map_err(RequestError::disconnected(&subject))?;
         Ok(messages.filter_map(|one| future::ready(parse(&one.subject, &one.payload))))
+    }
+
+    /// Subscribes to the audit of all requests, and yields the name of each stream that one has purged or deleted a message of.
+    ///
+    /// # Errors
+    /// If the connection is closed.
+    #[doc(hidden)]
+    pub async fn removal_advisories(
+        &self,
+    ) -> Result<impl Stream<Item = String> + Unpin + Send + use<>> {
+        #[derive(Deserialize)]
+        struct Audit {
+            subject: String,
+        }
+        let messages = self.client().subscribe(AUDIT).await;
+        let messages = messages.map_err(RequestError::disconnected(AUDIT))?;
+        let stream_of = |payload: &[u8]| {
+            let Audit { subject } = serde_json::from_slice(payload).ok()?;
+            let (call, stream) = subject.rsplit_once('.')?;
+            (call.ends_with(".STREAM.PURGE") || call.ends_with(".STREAM.MSG.DELETE"))
+                .then(|| stream.to_owned())
+        };
+        Ok(messages.filter_map(move |one| future::ready(stream_of(&one.payload))))
     }
 }

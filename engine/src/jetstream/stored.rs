@@ -19,7 +19,7 @@ use lifeboat_archive::Sequences;
 use lifeboat_archive::model::StoredMessage;
 
 /// The longest list of deleted sequences that is requested: about 1 MB.
-const MAX_LISTED: u64 = 100_000;
+pub(super) const MAX_LISTED: u64 = 100_000;
 /// The same for users who may not read single messages.
 const MAX_LISTED_WITHOUT_PROBES: u64 = 1_000_000;
 

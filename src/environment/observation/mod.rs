@@ -1,6 +1,7 @@
 //! Observes the servers while a drill runs: their replicas, the lag of mirrors, and whether they hang.
 
 mod hangs;
+mod inventories;
 mod mirror_lag;
 mod outside;
 mod poller;

@@ -21,8 +21,17 @@ const CONNECTED_WITHIN: Duration = Duration::from_secs(5);
 const ADVISORY_DELAY: Duration = Duration::from_millis(250);
 
 impl DrillContext<'_> {
-    /// Follows the advisories until it is dropped. It listens on a connection to each node, so that a fault hides none.
+    /// Records what other programs do, until it is dropped.
     pub(crate) async fn observe_outside(&self) -> ! {
+        tokio::select! {
+            biased;
+            never = self.follow_advisories() => never,
+            never = self.take_inventories() => never,
+        }
+    }
+
+    /// It listens on a connection to each node, so that a fault hides no advisory.
+    async fn follow_advisories(&self) -> ! {
         let mut clients = self.recorder.clients.subscribe();
         let mut recent = VecDeque::new();
         loop {
@@ -64,10 +73,13 @@ impl DrillContext<'_> {
         if let Some(operation) = operation {
             self.record_outside(stream, operation);
         }
+        if advisory.operation == StreamOperation::RestoreEnded {
+            self.request_inventories([stream.clone()]);
+        }
     }
 
     /// The streams whose messages are checked: those of the scenario that were created, and those of applications.
-    fn followed_streams(&self) -> BTreeSet<String> {
+    pub(super) fn followed_streams(&self) -> BTreeSet<String> {
         let declared = self.setup.streams.iter().map(|stream| stream.name.clone());
         let mut streams: BTreeSet<_> = declared
             .filter(|name| self.intent().has_stream(name))
@@ -78,7 +90,7 @@ impl DrillContext<'_> {
         streams
     }
 
-    fn record_outside(&self, stream: &str, operation: OutsideOperation) {
+    pub(super) fn record_outside(&self, stream: &str, operation: OutsideOperation) {
         let stream = stream.to_owned();
         self.record(Event::Outside { stream, operation });
     }
@@ -110,6 +122,8 @@ impl DrillContext<'_> {
     pub(crate) async fn end_command(&self, restores: Option<&str>, began_us: u64) {
         pause_for(ADVISORY_DELAY).await;
         let changed = self.outside().changed.take();
+        // They are taken after this function has returned.
+        self.request_inventories(self.followed_streams());
         let (Some(backup), Some(changed)) = (restores, changed) else {
             return;
         };

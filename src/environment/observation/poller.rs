@@ -1,5 +1,5 @@
 //! Polls all nodes while a drill runs, and records what they report. Progress and reports show it; checkers
-//! only date a recovery by it, because servers report wrong states during failures.
+//! never take it as proof of a stored message, because servers report wrong states during failures.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -71,7 +71,7 @@ impl DrillContext<'_> {
     }
 }
 
-/// Whether a node reports that it leads a consumer. The views are in the order of the nodes.
+/// Whether a node reports that it leads a consumer which is not paused. The views are in the order of the nodes.
 fn has_leader(cluster: &Cluster, views: &[View], (stream, name): &(String, String)) -> bool {
     let account = &cluster.credentials().account;
     cluster.nodes().iter().zip(views).any(|(node, view)| {
@@ -82,6 +82,7 @@ fn has_leader(cluster: &Cluster, views: &[View], (stream, name): &(String, Strin
         let mut consumers = own.iter().flat_map(|own| &own.consumer_detail);
         consumers.any(|one| {
             one.name == *name
+                && !one.paused
                 && (one.cluster.as_ref()).is_none_or(|group| group.leader == node.name())
         })
     })

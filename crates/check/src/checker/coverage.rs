@@ -7,9 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use super::apps::AppCheck;
 use super::finding::{CheckReport, Finding, FindingKind};
-use super::index::Key;
-use super::state::{Consumer, Model, Reason, StreamCheck};
-use crate::history::{AppEvent, Lookup};
+use super::state::{Consumer, Model, Reason, Repeat, StreamCheck};
+use crate::history::{AppEvent, Lookup, OBSERVED};
 use crate::model::{StreamSource, TestResult};
 use lifeboat_archive::model::count;
 
@@ -130,14 +129,22 @@ fn of_stream(check: StreamCheck<'_>) -> Coverage {
     for (_, _, reason) in check.absences() {
         *part.absent.entry(reason).or_default() += 1;
     }
-    let is_foreign = |key: &&Key<'_>| matches!(key, Key::Foreign(..));
-    let foreign = check.state.stored.iter().filter(is_foreign).count() as u64;
+    let foreign = check.state.unrecorded;
     let is_fed = check.upstreams().any(|one| one.stream.published() > 0);
     let mut facts = facts_of(check, &part.absent, is_fed.then_some(foreign));
     if facts.is_empty() && !stream.is_deleted() {
         part.unchecked
             .push(format!("its messages, because {}", why_empty(check)));
         return part;
+    }
+    if stream
+        .restores
+        .last()
+        .is_some_and(|last| last.backup == OBSERVED)
+    {
+        facts.push(String::from(
+            "restored from any of its backups, because no step names one",
+        ));
     }
     let replicas = count(check.replicas.len() as u64, "replica");
     facts.push(
@@ -153,10 +160,9 @@ fn of_stream(check: StreamCheck<'_>) -> Coverage {
         },
     );
     part.checked = facts.join("; ");
-    // A publish without a response may have been stored.
-    let unknown: u64 = check.index.apps.unknown.values().sum();
-    if foreign > unknown && !stream.has_object_steps && !is_fed {
-        let messages = count(foreign, "stored message");
+    let is_watched = !stream.has_object_steps && !is_fed;
+    if let Some(others @ 1..) = is_watched.then(|| check.messages_of_others()) {
+        let messages = count(others, "message");
         part.unchecked.push(format!(
             "the losses of other clients, because the drill saw no publish of {messages}"
         ));
@@ -264,6 +270,8 @@ fn of_consumer(
             "{} delivered, checked for {checks}{configuration}",
             count(received, "message")
         );
+        part.unchecked
+            .extend(consumer.and_then(|own| unclear_repeats(check, own)));
     } else if intended.is_some_and(|own| own.is_idle) && is_compared {
         part.checked = format!("its backlog{configuration}");
     } else if intended.is_some() || is_of_workload || is_requested {
@@ -285,6 +293,20 @@ fn of_consumer(
         }));
     }
     Some(part)
+}
+
+fn unclear_repeats(check: StreamCheck<'_>, consumer: &Consumer<'_>) -> Option<String> {
+    if check.index.allows_repeats || consumer.restores.iter().all(|one| one.saved.is_none()) {
+        return None;
+    }
+    let repeats = check.repeats(consumer).into_iter();
+    let unclear = repeats.filter(|(_, cause)| *cause == Repeat::Unclear);
+    let unclear = Some(unclear.count() as u64).filter(|number| *number > 0)?;
+    Some(format!(
+        "{} of messages that it had acknowledged before the backup, because the backup need not have \
+         these acknowledgements: an older message was open, or a fault was near",
+        count(unclear, "repeat")
+    ))
 }
 
 fn of_app(app: &AppCheck<'_>) -> Coverage {

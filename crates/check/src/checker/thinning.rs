@@ -10,8 +10,8 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 use super::rules::Rules;
 use crate::history::{
-    AccountFact, AckOutcome, Event, LossScope, ProbeOutcome, PubAck, PublishOutcome, TimedEvent,
-    number_of,
+    AccountFact, AckOutcome, Event, LossScope, OutsideOperation, ProbeOutcome, PubAck,
+    PublishOutcome, TimedEvent, number_of,
 };
 use lifeboat_archive::model::{Digest, Fingerprint};
 
@@ -172,6 +172,10 @@ impl Survey {
             | Event::ConsumerPosition { .. }
             | Event::StreamBounds { .. }
             | Event::ClusterObserved { .. }
+            | Event::Outside {
+                operation: OutsideOperation::Left(_),
+                ..
+            }
             | Event::Remark { .. } => {}
             _ => return None,
         }

@@ -113,6 +113,10 @@ pub struct AppPublish {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[doc(hidden)]
     pub due: Option<String>,
+    /// The subject to which the server publishes it, if it is a schedule.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[doc(hidden)]
+    pub target: Option<String>,
     /// Whether a fast batch acknowledged it without a sequence. Its outcome counts as unknown.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[doc(hidden)]
@@ -196,7 +200,7 @@ pub struct AppRemoval {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[doc(hidden)]
     pub is_rollup: bool,
-    /// Set if a server confirmed it: all of them that were acknowledged before this time are gone.
+    /// Set if a server confirmed it: all of them that were acknowledged before this time are gone, but for `keep`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[doc(hidden)]
     pub certain_until_us: Option<u64>,

@@ -33,8 +33,8 @@ pub use observation::{
     NodeObservation, NodeStatus, Observation, ReplicaObservation, StreamObservation, WorkloadStatus,
 };
 pub use outcome::{AckOutcome, PubAck, PublishOutcome, StepResult};
-#[doc(hidden)]
-pub use outside::OBSERVED;
 pub use outside::OutsideOperation;
+#[doc(hidden)]
+pub use outside::{Inventory, OBSERVED};
 pub(crate) use packed::number_of;
 pub use timed_event::TimedEvent;

@@ -1,5 +1,7 @@
 //! What other programs than the drill did to a stream.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 /// The name of the first backup of a stream that the servers announced. Scenarios can't use it.
@@ -33,6 +35,36 @@ pub enum OutsideOperation {
         /// The latest time at which the restored stream began.
         ended_us: u64,
     },
+    /// What the stream had after the program had run or changed it.
+    #[doc(hidden)]
+    Left(Inventory),
+}
+
+/// The messages of a stream at one instant, as its leader reported them.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct Inventory {
+    /// The instant is between this time and that of the event.
+    pub requested_us: u64,
+    pub last_sequence: u64,
+    /// When the message with that sequence was stored, in nanoseconds since 1970.
+    pub last_time_ns: Option<i64>,
+    pub messages: u64,
+    pub bytes: u64,
+    /// The first and last sequence of each range of messages, in order. They can include gaps if those are too many.
+    pub ranges: Vec<(u64, u64)>,
+    /// The number of messages of each subject, if that is known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub subjects: Option<BTreeMap<String, u64>>,
+}
+
+impl Inventory {
+    /// Whether the stream had assigned a sequence, and no longer had its message.
+    pub(crate) fn lacks(&self, sequence: u64) -> bool {
+        let next = self.ranges.partition_point(|(_, last)| *last < sequence);
+        sequence <= self.last_sequence
+            && (self.ranges.get(next)).is_none_or(|(first, _)| sequence < *first)
+    }
 }
 
 #[doc(hidden)]

@@ -229,6 +229,11 @@ impl Routing {
         self.entries_of(upstream).count() > 1
     }
 
+    /// Whether it can store a message under another subject than it was published to.
+    pub(crate) fn renames(&self) -> bool {
+        self.transforms().any(|one| !one.destination.is_empty())
+    }
+
     /// Returns the subject under which the stream stores a published message.
     pub fn stored(&self, subject: &str) -> String {
         let transformed = self.own.as_ref().and_then(|own| own.apply(subject));

@@ -136,6 +136,9 @@ impl AppMetrics {
                 if !matches!(event, AppEvent::Exited { .. }) {
                     self.reconnected = Some(is_connected);
                 }
+            } else if is_connected && self.reconnected.is_some() {
+                // A step has stopped it without a connection, and started it again.
+                self.reconnected = Some(true);
             }
             is_running = matches!(event, AppEvent::Started(_)) || (is_running && !has_ended);
             if is_connected {

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use crate::checker::{HistoryIndex, Model, Rules, StreamRules, check, recovery_span};
+use crate::checker::{
+    CheckReport, HistoryIndex, Model, Rules, StreamRules, check, coverage, recovery_span,
+};
 use crate::history::{LossScope, TimedEvent};
 use crate::model::StreamSource;
 use lifeboat_archive::model::{Digest, Retention};
@@ -479,6 +481,95 @@ fn a_stop_for_a_backup_does_not_start_the_recovery_time() {
     };
     assert_eq!([start("stop", true), start("pause", true)], [10, 10]);
     assert_eq!([start("stop", false), start("kill", true)], [0, 0]);
+}
+
+#[test]
+fn a_purge_that_keeps_messages_has_removed_the_older_ones() {
+    let run = Run::start().publish(1, "x").publish(2, "y");
+    let purge = json!({ "stream": "S", "first": 0, "last": u64::MAX, "keep": 1, "certain_until_us": run.now() });
+    let run = run.app(json!({ "removed": purge }));
+    assert_eq!(
+        run.violations(&Value::Null, &[(1, "x"), (2, "y")]),
+        "unexpected"
+    );
+}
+
+#[test]
+fn a_reason_has_to_be_older_than_the_inventory_that_lacks_the_message() {
+    let lost = |ranges: Value, subjects: Value, config: Value| {
+        let run = Run::start().publish(1, "x").publish(2, "y");
+        let left = json!({ "left": {
+            "requested_us": run.now(), "last_sequence": 2, "messages": 0, "bytes": 0, "ranges": ranges, "subjects": subjects,
+        } });
+        let run = run.event(json!({ "event": "outside", "stream": "S", "operation": left }));
+        run.publish(3, "z").lost(&config, &[(3, "z")])
+    };
+    for config in [
+        json!({ "max_msgs": 1 }),
+        json!({ "max_msgs_per_subject": 1 }),
+    ] {
+        assert_eq!(lost(json!([[2, 2]]), json!({ "s": 1 }), config.clone()), 0);
+        assert_eq!(lost(json!([]), json!({}), config), 1);
+    }
+}
+
+#[test]
+fn a_consumer_must_not_pass_a_message_before_its_eviction() {
+    let end = |run: Run| {
+        let run = run.ack("c", 3, true).publish(4, "v").publish(5, "w");
+        let run = run.app(json!({ "ack-floor": [consumer("c"), [], 3] }));
+        run.violations(&json!({ "max_msgs": 3 }), &[(5, "w"), (6, "a"), (7, "b")])
+    };
+    let run = || {
+        let run = Run::start()
+            .find("c", false)
+            .publish(1, "x")
+            .deliver("c", 1, "x");
+        run.ack("c", 1, true).publish(2, "y").publish(3, "z")
+    };
+    assert_eq!(end(run().deliver("c", 3, "z")), "undelivered");
+    assert_eq!(end(run().deliver("c", 2, "y").deliver("c", 3, "z")), "");
+}
+
+#[test]
+fn repeats_above_an_open_message_are_not_checked() {
+    let run = Run::start()
+        .find("c", false)
+        .publish(1, "x")
+        .publish(2, "y");
+    let run = run
+        .deliver("c", 1, "x")
+        .deliver("c", 2, "y")
+        .ack("c", 2, true)
+        .wait(3);
+    let run = run
+        .outside("backup")
+        .wait(3)
+        .outside("restore")
+        .deliver("c", 2, "y");
+    let (rules, index) = (
+        rules(LossScope::AfterBackup, &Value::Null),
+        HistoryIndex::new(&run.0),
+    );
+    let parts = coverage::check(&Model::new(&rules, &index), &mut CheckReport::new());
+    assert!(
+        parts[1].unchecked[0].starts_with("1 repeat of"),
+        "{parts:?}"
+    );
+}
+
+#[test]
+fn only_a_transform_can_change_the_subject_of_a_message() {
+    let lost = |config: Value| {
+        let run = Run::start().app(json!({ "stream-found": { "stream": "S", "config": config } }));
+        let run = run.publish_with(1, "x", &json!({ "subject": "t" }));
+        run.check(LossScope::Nothing, &Value::Null, &[(1, "x")]).0
+    };
+    assert_eq!(lost(json!({})), 1);
+    assert_eq!(
+        lost(json!({ "subject_transform": { "src": "t", "dest": "s" } })),
+        0
+    );
 }
 
 #[test]

@@ -7,13 +7,10 @@ use std::ops::RangeInclusive;
 use super::replicas::name_of;
 use super::subject::Subject;
 use crate::checker::finding::FindingKind;
-use crate::checker::index::{Client, EventNumber, Key, LAG_US};
-use crate::checker::state::{Certainty, Consumer, Delivery, StreamCheck};
+use crate::checker::index::{Client, EventNumber, Key};
+use crate::checker::state::{Consumer, Repeat, StreamCheck};
 use crate::history::{Lookup, LossScope};
 use lifeboat_archive::model::{Fingerprint, count};
-
-/// How long a former leader can still deliver messages after a fault, and forget them then.
-const UNSETTLED_US: u64 = 10_000_000;
 
 impl<'a> StreamCheck<'a> {
     pub(super) fn check_consumer(&self, consumer: &Consumer<'a>, out: &mut Subject<'_>) {
@@ -39,48 +36,16 @@ impl<'a> StreamCheck<'a> {
     /// Checks that no message was delivered again after the consumer had its acknowledgement. A restore, a disk rollback or a
     /// power failure can undo acknowledgements, and the repeats that follow are correct.
     fn check_repeats(&self, consumer: &Consumer<'a>, out: &mut Subject<'_>) {
-        let mut repeats = Vec::new();
-        for delivery in (consumer.deliveries.iter()).filter(|_| !consumer.is_ephemeral()) {
-            let mut acks = consumer.acks.get(&delivery.key).into_iter().flatten();
-            let ack = acks.rfind(|(event, how)| {
-                *event < delivery.event && self.has_arrived(*event, *how, delivery)
-            });
-            let Some(&(acked, _)) = ack else {
-                continue;
-            };
-            out.report.metrics.redelivered += 1;
-            let is_undone_by_restore = consumer.restores.iter().any(|restore| {
-                acked < restore.end
-                    && restore.start < delivery.event
-                    && restore.position.must_deliver(delivery.sequence)
-            });
-            let is_requested =
-                (consumer.deleted.iter()).any(|event| (acked..delivery.event).contains(event));
-            if !is_undone_by_restore
-                && !is_requested
-                && !self.state.lives.is_rolled_back(acked, delivery.event)
-            {
-                repeats.push(delivery);
-            }
-        }
-        if let Some(first) = repeats.first() {
-            let all = count(repeats.len() as u64, "message");
+        let all = self.repeats(consumer);
+        out.report.metrics.redelivered += all.len() as u64;
+        let mut repeats = all
+            .iter()
+            .filter(|(_, cause)| *cause == Repeat::Unexplained);
+        if let Some((first, _)) = repeats.next() {
+            let all = count(repeats.count() as u64 + 1, "message");
             let text = format!("it received {all} again that it had acknowledged ({first})");
             self.report_repeats(&text, out);
         }
-    }
-
-    /// Whether the server had an acknowledgement before a later delivery. Without a confirmation, the attempts show that: after
-    /// a lost one they increase. Around a fault, a server can also forget the delivery.
-    fn has_arrived(&self, ack: EventNumber, certainty: Certainty, later: &Delivery<'_>) -> bool {
-        let Certainty::Sent(attempt) = certainty else {
-            return certainty == Certainty::Confirmed;
-        };
-        let [acked_us, later_us] = [ack, later.event].map(|event| self.index.events[event].at_us);
-        let unsettled = acked_us.saturating_sub(UNSETTLED_US)..acked_us.saturating_add(LAG_US);
-        later.attempt <= attempt
-            && later_us >= unsettled.end
-            && !(self.index.faults.iter()).any(|fault| unsettled.contains(&fault.start_us))
     }
 
     /// Checks that a consumer did not go back to a stored message that it had acknowledged before the initial backup.
@@ -150,6 +115,7 @@ impl<'a> StreamCheck<'a> {
         let Some(passed) = self.passed(consumer) else {
             return;
         };
+        self.check_skipped_before_removal(consumer, *passed.start(), out);
         let restore = consumer
             .restores
             .last()
@@ -168,7 +134,7 @@ impl<'a> StreamCheck<'a> {
                 restore.is_some_and(|restore| {
                     restore.position.must_deliver(message.sequence)
                         && last.event < restore.start
-                        && !(restore.is_lower_bound && consumer.is_done_with(key))
+                        && !(restore.saved.is_some() && consumer.is_done_with(key))
                 })
             })
         };

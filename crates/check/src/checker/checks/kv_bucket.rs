@@ -101,7 +101,7 @@ impl<'a> BucketRead<'a> {
         let (check, place) = (self.check, (Some(message.sequence), message.subject));
         check.expected_state_at(message, self.start) == ExpectedState::Stored
             && !check.is_expired(message, self.end_us)
-            && !check.is_removed(message, place, EventNumber::MAX)
+            && !check.is_removed(message, place, check.end())
     }
 
     /// Returns why a value is wrong. `newest` is the message with the expected value.

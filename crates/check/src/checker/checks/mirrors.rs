@@ -51,6 +51,9 @@ impl<'a> StreamCheck<'a> {
         self.compare_with_upstreams(out);
         self.check_delivered_are_stored(out);
         self.check_purged(out);
+        if self.stream.promotion.is_none() && self.stream.copied_after.is_none() {
+            self.check_only_copies(out);
+        }
     }
 
     /// Checks that purged messages were not copied again.

@@ -10,6 +10,7 @@ mod kv_bucket;
 mod message_loss;
 mod mirrors;
 mod object_store;
+mod removed;
 mod replicas;
 mod sequences;
 mod stored_messages;

@@ -10,6 +10,9 @@ use crate::checker::state::StreamCheck;
 use crate::history::STANDBY;
 use lifeboat_archive::model::{Fingerprint, count};
 
+/// How much later than its acknowledgement a message can seem to be stored, because clocks are adjusted.
+const MAX_DELAY_NS: i64 = 1_000_000_000;
+
 impl<'a> StreamCheck<'a> {
     /// Counts the outcomes of the workload's publishes. With too few acknowledgements, the drill shows nothing. What only
     /// applications publish to can be quiet, and the coverage says so.
@@ -109,7 +112,8 @@ impl<'a> StreamCheck<'a> {
         (is_first && message.sent_event > promotion).then(|| format!("the domain {domain}"))
     }
 
-    /// Returns the violation if a message of an application is stored with other headers. The rest of it has identified it.
+    /// Returns the violation if a message of an application is stored with other headers, or long after its
+    /// acknowledgement. The rest of it has identified it.
     pub(super) fn changed_headers(
         &self,
         sent: &AckedMessage<'_>,
@@ -119,8 +123,23 @@ impl<'a> StreamCheck<'a> {
         // One that came back from a region that returned has a header of its origin.
         let is_moved = sent.sequence != message.sequence || self.stream.has_tail;
         let is_copy = is_moved || self.stream.is_after_promotion(message.sequence);
-        (!is_copy && !publish.headers?.contains(&message.headers))
-            .then(|| (FindingKind::Altered, String::from(": different headers")))
+        let has_own_ttl = publish.ttl.is_some()
+            && (self.upstreams().chain([*self])).any(|one| one.stream.has_markers());
+        let headers = publish.headers.filter(|_| !has_own_ttl);
+        let text = if is_copy {
+            return None;
+        } else if headers.is_some_and(|all| !all.contains(&message.headers)) {
+            ": different headers"
+        } else {
+            // An equal message without a response can have got the same sequence.
+            let is_later = self.index.delay_ns(sent, message)?
+                > self.state.clock_ns.saturating_add(MAX_DELAY_NS);
+            let is_certain =
+                !publish.is_counter && !self.index.apps.unknown.contains_key(&publish.payload);
+            (is_later && is_certain)
+                .then_some(": different timestamp than at its acknowledgement")?
+        };
+        Some((FindingKind::Altered, String::from(text)))
     }
 
     /// Whether a message must have the headers with which it was sent. One that has passed a mirror has others.

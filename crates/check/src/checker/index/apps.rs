@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::events::{AckedMessage, Client, EventNumber, Key};
 use super::{HistoryIndex, parse_time_ns};
 use crate::history::{AppEvent, AppPublish, Backlog, PublishOutcome};
-use lifeboat_archive::model::Digest;
+use lifeboat_archive::model::{Digest, Fingerprint};
 
 /// The events of all applications.
 #[derive(Debug, Default)]
@@ -95,6 +95,13 @@ impl<'a> HistoryIndex<'a> {
             sent_at_us,
             ..AckedMessage::at(at, id, &publish.subject, ack.sequence)
         });
+    }
+
+    /// How long after its acknowledgement a message was stored, by the clock of its server.
+    pub(crate) fn delay_ns(&self, sent: &AckedMessage<'_>, stored: &Fingerprint) -> Option<i64> {
+        stored
+            .time_ns
+            .checked_sub(self.wall_time_ns(sent.acked_at_us)?)
     }
 
     /// The age at which a stream removes a message because of its header `Nats-TTL` or its schedule.

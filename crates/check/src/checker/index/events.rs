@@ -103,6 +103,10 @@ impl<'a> AckedMessage<'a> {
         matches!(self.client, Client::Workload)
     }
 
+    pub(crate) fn is_initial(&self) -> bool {
+        matches!(self.client, Client::Initial { .. })
+    }
+
     pub(crate) fn app(&self) -> Option<(&'a str, &'a AppPublish)> {
         let Client::App(app, publish) = self.client else {
             return None;
@@ -164,6 +168,8 @@ impl fmt::Display for Delivery<'_> {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Backup<'a> {
     pub(crate) event: EventNumber,
+    /// It was finished at this event. Not set if only its start was announced.
+    pub(crate) end: Option<EventNumber>,
     /// It must have what was acknowledged before this event, whatever its last sequence is.
     pub(crate) complete_before: Option<EventNumber>,
     /// Whether it was exported from a repository.

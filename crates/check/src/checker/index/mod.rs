@@ -236,6 +236,7 @@ impl<'a> HistoryIndex<'a> {
                     event: number,
                     complete_before: None,
                     is_point: false,
+                    end: Some(number),
                     last_sequence: *last_sequence,
                     consumers,
                 };

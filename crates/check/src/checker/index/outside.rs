@@ -53,11 +53,16 @@ impl<'a> HistoryIndex<'a> {
                     // An advisory can arrive after messages that are newer than its snapshot.
                     complete_before: last_sequence.is_none().then_some(event),
                     is_point: false,
+                    end: last_sequence.is_none().then_some(number),
                     event,
                     last_sequence: last_sequence.unwrap_or(last.map_or(0, |one| one.sequence)),
                     consumers: &[],
                 };
                 stream.backups.insert(backup, saved);
+            }
+            OutsideOperation::Left(inventory) => {
+                let requested = self.event_at(inventory.requested_us).min(number);
+                (self.stream(name).inventories).push((requested..number, inventory));
             }
             OutsideOperation::Deletion => {
                 self.stream(name).outside_deletion = Some(number);

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::RangeInclusive;
+use std::ops::{Range, RangeInclusive};
 
 use super::account::AccountIndex;
 use super::clients::ClientIndex;
@@ -12,7 +12,7 @@ use super::events::{
 };
 use super::removals::Removals;
 use super::settings::SettingsIndex;
-use crate::history::{AckOutcome, AppEvent, Presence, PublishOutcome};
+use crate::history::{AckOutcome, AppEvent, Inventory, Presence, PublishOutcome};
 use crate::model::{Routing, StreamId};
 use lifeboat_archive::model::{ConsumerPosition, Digest, Fingerprint};
 
@@ -58,6 +58,8 @@ pub struct StreamIndex<'a> {
     /// The last deletion by another program. Unlike that of a step, it excuses nothing.
     pub(crate) outside_deletion: Option<EventNumber>,
     pub(crate) restores: Vec<Restore<'a>>,
+    /// What it had after other programs had run, each with the events between which it was taken.
+    pub(crate) inventories: Vec<(Range<EventNumber>, &'a Inventory)>,
     /// Consumers that were created again, each with the sequence after which it starts.
     pub(crate) recreated_consumers: Vec<(EventNumber, ConsumerPosition)>,
     /// Purges, each with the first sequence that it kept.
@@ -110,6 +112,20 @@ impl<'a> StreamIndex<'a> {
     pub(crate) fn config(&self) -> Option<&'a Config> {
         let intended = self.account.intended.map(|stream| &stream.config);
         (intended.or(self.app_config)).or_else(|| Some(self.requests.last()?.1))
+    }
+
+    /// Whether it has or had a subject transform, or its configuration is unknown.
+    pub(crate) fn can_rename(&self) -> bool {
+        let mut configs = (self.requests.iter().map(|(_, config)| *config)).chain(self.config());
+        self.config().is_none()
+            || self.settings.routing.renames()
+            || configs.any(|config| Routing::of(config).renames())
+    }
+
+    /// Whether the server marks expired messages, and raises shorter TTLs to that of its markers.
+    pub(crate) fn has_markers(&self) -> bool {
+        let ttl = |config: &Config| config.get("subject_delete_marker_ttl")?.as_u64();
+        self.config().is_none_or(|config| ttl(config) > Some(0))
     }
 
     pub(super) fn set_routing(&mut self, config: &Config) {

@@ -1,13 +1,17 @@
 //! Finds the moment from which everything worked again: the streams, their consumers and the applications.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use super::replica_timeline::StreamTimeline;
 use crate::checker::apps::{AppCheck, last_disruption};
-use crate::checker::index::{Fault, HistoryIndex};
+use crate::checker::index::{Fault, HistoryIndex, StreamIndex};
 use crate::checker::state::Model;
 use crate::history::{AppEvent, Event, LossScope, NodeStatus, Observation, PublishOutcome};
 
-/// A consumer that is missing this long after its stream has recovered has not returned with it. Two polls take that long.
+/// Two polls take that long.
 const WITH_STREAM_US: u64 = 1_000_000;
+/// What has worked for this long after the return of its stream has recovered.
+const SETTLED_US: u64 = 2_000_000;
 
 /// Returns the times of the first fault and of the end of the recovery, in microseconds since the drill started.
 pub fn recovery_span(model: &Model<'_>) -> Option<(u64, u64)> {
@@ -28,12 +32,8 @@ pub fn recovery_span(model: &Model<'_>) -> Option<(u64, u64)> {
             observations.any(|(event, seen)| *event < until && seen.stream(stream.name).is_some());
         if is_observed && !stream.is_missing && !timeline.stays_degraded() {
             let recovered_us = timeline.recovered_at_us()?;
-            last = last.max(Some(consumers_back_at(
-                index,
-                fault,
-                stream.name,
-                recovered_us,
-            )));
+            let led_us = consumers_back_at(index, fault, stream.name, recovered_us);
+            last = last.max(Some(workload_back_at(stream, led_us)));
         }
     }
     let mut last = last.or(index.recovered_at_us)?;
@@ -76,7 +76,7 @@ pub fn waited_span(lost: LossScope, index: &HistoryIndex<'_>) -> Option<(u64, u6
     Some((fault.start_us, index.recovered_at_us?))
 }
 
-/// Returns when the consumers of a recovered stream had their leaders. Other checks report one that never returns.
+/// Returns when the consumers of a recovered stream had their leaders, and were not paused. Other checks report one that never returns.
 fn consumers_back_at(
     index: &HistoryIndex<'_>,
     fault: &Fault,
@@ -97,14 +97,43 @@ fn consumers_back_at(
         let mut later = all[current..].iter();
         let (since_us, _) = later.find(|(_, seen)| !seen.contains(consumer))?;
         let (back_us, _) = later.find(|(_, seen)| seen.contains(consumer))?;
-        (*since_us <= recovered_us.saturating_add(WITH_STREAM_US)).then_some(*back_us)
+        (*since_us <= recovered_us.saturating_add(SETTLED_US)).then_some(*back_us)
     });
     returns.fold(recovered_us, u64::max)
 }
 
+/// Returns when a stream that has its leaders accepted the messages of the workload.
+fn workload_back_at(stream: &StreamIndex<'_>, led_us: u64) -> u64 {
+    let acks = || {
+        stream
+            .of_workload()
+            .skip_while(|one| one.acked_at_us < led_us)
+    };
+    let Some(first_us) = acks().next().map(|one| one.acked_at_us) else {
+        return led_us;
+    };
+    let failed =
+        (stream.rejected.keys().chain(&stream.unknown)).filter_map(|id| stream.sent.get(id));
+    let mut failed: Vec<_> = failed.map(|sent| sent.at_us).collect();
+    failed.sort_unstable();
+    let (mut since_us, mut published_us) = (led_us, led_us);
+    for at_us in acks().map(|one| one.acked_at_us) {
+        // A publish that fails at once after an election can have been on its way.
+        let late = failed.partition_point(|own| *own < since_us.saturating_add(WITH_STREAM_US));
+        if failed.get(late).is_some_and(|own| *own < at_us) {
+            published_us = at_us;
+        }
+        since_us = at_us;
+        if at_us >= first_us.max(published_us).saturating_add(SETTLED_US) {
+            break;
+        }
+    }
+    published_us
+}
+
 /// Returns when an application had published and consumed after the last disruption, as far as it does that.
 fn app_back_at(model: &Model<'_>, app: &AppCheck<'_>, disrupted_us: u64) -> Option<u64> {
-    let mut later = app.events.iter().filter(|(at_us, _)| *at_us > disrupted_us);
+    let later = app.events.iter().filter(|(at_us, _)| *at_us > disrupted_us);
     let published = later.clone().find(|(_, event)| {
         matches!(event, AppEvent::Published(own)
             if own.sent_at_us > disrupted_us && matches!(own.outcome, PublishOutcome::Acknowledged(_)))
@@ -112,18 +141,40 @@ fn app_back_at(model: &Model<'_>, app: &AppCheck<'_>, disrupted_us: u64) -> Opti
     let connected = later
         .clone()
         .find(|(_, event)| matches!(event, AppEvent::Connected { .. }));
-    let delivered = later.find_map(|(at_us, event)| {
+    let deliveries = app.events.iter().filter_map(|(at_us, event)| {
         let AppEvent::Delivered(delivery) = event else {
             return None;
         };
-        // If it got a new message at once, it had been waiting for one since it connected.
-        let stored_us = delivery.time_ns.zip(model.index.wall_time_ns(0));
+        let stored_ns = delivery.time_ns.zip(model.index.wall_time_ns(0));
         let stored_us =
-            stored_us.and_then(|(own, start)| u64::try_from(own.saturating_sub(start) / 1000).ok());
+            stored_ns.and_then(|(own, start)| u64::try_from(own.saturating_sub(start) / 1000).ok());
+        Some((&delivery.consumer, *at_us, stored_us))
+    });
+    // The first delivery of each consumer after the disruption, and the consumers that it read before.
+    let (mut first, mut earlier) = (BTreeMap::new(), BTreeSet::new());
+    for (consumer, at_us, stored_us) in deliveries {
+        if at_us > disrupted_us {
+            first.entry(consumer).or_insert((at_us, stored_us));
+        } else {
+            earlier.insert(consumer);
+        }
+    }
+    let back_at = |&(at_us, stored_us): &(u64, Option<u64>)| {
+        // If it got a new message at once, it had been waiting for one since it connected.
         let was_idle = stored_us
-            .is_some_and(|own| own > disrupted_us && own.saturating_add(WITH_STREAM_US) > *at_us);
-        let ready_us = connected.map_or(disrupted_us, |(own, _)| *own).min(*at_us);
-        Some(if was_idle { ready_us } else { *at_us })
+            .is_some_and(|own| own > disrupted_us && own.saturating_add(WITH_STREAM_US) > at_us);
+        let ready_us = connected.map_or(disrupted_us, |(own, _)| *own).min(at_us);
+        if was_idle { ready_us } else { at_us }
+    };
+    let delivered = first.values().min().map(|fastest| {
+        // The others count if they had a message for it by then.
+        let had_message = |own: Option<u64>| own <= Some(fastest.0.saturating_add(WITH_STREAM_US));
+        let others = first
+            .iter()
+            .filter(|(name, own)| earlier.contains(*name) && had_message(own.1));
+        others
+            .map(|(_, own)| back_at(own))
+            .fold(back_at(fastest), u64::max)
     });
     let published = match app.activity.publishes() {
         true => published?.0,

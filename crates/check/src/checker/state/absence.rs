@@ -5,15 +5,17 @@
 use std::collections::BTreeMap;
 
 use super::consumers::Consumer;
-use super::lives::{ExpectedState, Restart};
+use super::lives::ExpectedState;
+use super::moments::{END, Moment};
 use super::reason::Reason;
 use super::stream::{Model, StreamCheck, StreamState, Successor};
 use crate::checker::index::{AckedMessage, Client, EventNumber, HistoryIndex, Key};
 use crate::checker::rules::Rules;
-use crate::history::Lookup;
+use crate::history::{Inventory, Lookup};
 use lifeboat_archive::model::RetentionPolicy;
 
-const END: EventNumber = EventNumber::MAX;
+/// The subject, the headers and the record of a message of the workload.
+const OVERHEAD: u64 = 1 << 10;
 
 impl<'a> Model<'a> {
     /// Replays a history.
@@ -28,6 +30,8 @@ impl<'a> Model<'a> {
                 }
             },
         );
+        let inventories = |check: StreamCheck<'_>| check.last_inventories();
+        model.fill(inventories, |state, all| state.inventories = all);
         model.fill(
             |check| check.successors(),
             |state, all| state.successors = all,
@@ -64,26 +68,41 @@ impl<'a> StreamCheck<'a> {
     /// Returns why the stream does not store a message.
     pub(crate) fn explain(&self, message: &AckedMessage<'a>) -> Reason {
         match self.expected_state(message) {
+            ExpectedState::Deleted if self.is_lost_before_deletion(message) => Reason::Lost,
             ExpectedState::Deleted => Reason::Deleted,
             ExpectedState::Lost => Reason::ExpectedLoss,
             ExpectedState::Stored => self.removal_of(message).unwrap_or(Reason::Lost),
-            ExpectedState::Any => self.removal_of(message).unwrap_or(Reason::ExpectedLoss),
+            ExpectedState::Any => match self.removal_of(message) {
+                Some(Reason::Replaced | Reason::Evicted)
+                    if self.state.lives.is_left_out(message) =>
+                {
+                    Reason::ExpectedLoss
+                }
+                reason => reason.unwrap_or(Reason::ExpectedLoss),
+            },
         }
     }
 
     /// Returns why the settings of the stream, or a request of unknown effect, allow a replica to remove a message.
     pub(crate) fn removal_of(&self, message: &AckedMessage<'a>) -> Option<Reason> {
         let restart = self.state.lives.restart_after(message);
-        let (subject, until) = (
-            self.stream.subject_of(message),
-            restart.map_or(END, |one| one.event),
-        );
-        if self.is_evicted(message, restart) {
+        let reason = self.removal_by(message, restart.map_or_else(|| self.end(), Moment::from))?;
+        (self.inventory_without(message)).map_or(Some(reason), |own| self.removal_by(message, own))
+    }
+
+    /// The same at a moment.
+    pub(crate) fn removal_by(
+        &self,
+        message: &AckedMessage<'a>,
+        moment: Moment<'_>,
+    ) -> Option<Reason> {
+        let subject = self.stream.subject_of(message);
+        if self.is_evicted(message, moment) {
             Some(Reason::Evicted)
-        } else if self.is_replaced(message, &subject, until) {
+        } else if self.is_replaced(message, &subject, moment) {
             Some(Reason::Replaced)
         } else {
-            self.removal_at(message, (Some(message.sequence), &subject), until)
+            self.removal_at(message, (Some(message.sequence), &subject), moment)
         }
     }
 
@@ -92,15 +111,15 @@ impl<'a> StreamCheck<'a> {
         &self,
         message: &AckedMessage<'a>,
         place: (Option<u64>, &str),
-        until: EventNumber,
+        moment: Moment<'_>,
     ) -> Option<Reason> {
-        let at_us = self.index.events.get(until).map(|timed| timed.at_us);
+        let at_us = self.index.events.get(moment.until).map(|timed| timed.at_us);
         if self.is_consumed(message, place) {
             Some(Reason::Consumed)
         } else if self.is_expired(message, at_us.unwrap_or_else(|| self.read_at_us())) {
             Some(Reason::Expired)
         } else {
-            self.is_removed(message, place, until)
+            self.is_removed(message, place, moment)
                 .then_some(Reason::Deleted)
         }
     }
@@ -118,15 +137,33 @@ impl<'a> StreamCheck<'a> {
 
     /// Whether the limits of the stream evict the message. It must be below the first sequence of the stream. If the number
     /// of messages is limited, that many newer messages must exist.
-    fn is_evicted(&self, message: &AckedMessage<'_>, restart: Option<Restart>) -> bool {
-        let retention = &self.stream_rules.retention;
-        let bounds = restart.map(|one| (one.highest, one.highest));
-        let Some((first, last)) = bounds.or_else(|| self.bounds()) else {
+    fn is_evicted(&self, message: &AckedMessage<'_>, moment: Moment<'_>) -> bool {
+        let (retention, Some((first, last))) = (&self.stream_rules.retention, moment.bounds) else {
             return false;
         };
         let has_successors = |limit: u64| message.sequence.saturating_add(limit) <= last;
-        message.sequence < first
-            && (retention.messages.is_some_and(has_successors) || self.has_reached_size())
+        let is_full = || {
+            self.has_reached_size() && moment.inventory.is_none_or(|own| self.is_full(own, last))
+        };
+        message.sequence < first && (retention.messages.is_some_and(has_successors) || is_full())
+    }
+
+    /// Whether an inventory has no room for an evicted message, if it also had those up to the sequence `last`.
+    fn is_full(&self, inventory: &Inventory, last: u64) -> bool {
+        let limit = self.stream_rules.retention.bytes.unwrap_or(0);
+        let has_others = self.state.foreign > 0
+            || !self.stream.settings.initial.is_empty()
+            || !self.index.apps.events.is_empty();
+        let average = inventory.bytes.checked_div(inventory.messages).unwrap_or(0);
+        // The messages of the workload have one size.
+        let room = if has_others {
+            limit / 2
+        } else {
+            average.saturating_add(OVERHEAD)
+        };
+        let later = average.saturating_mul(last - inventory.last_sequence);
+        self.removes_for_other_reasons()
+            || inventory.bytes.saturating_add(later).saturating_add(room) >= limit
     }
 
     /// Whether the stream can have reached `max_bytes`. It stays nearly full then, unless it also deletes messages for other
@@ -143,8 +180,6 @@ impl<'a> StreamCheck<'a> {
 
     /// Real streams have limits that a drill never reaches, which must not explain a loss.
     fn most_received_bytes(&self) -> Option<u64> {
-        /// The subject, the headers and the record of a message of the workload.
-        const OVERHEAD: u64 = 1 << 10;
         /// The default `max_payload` of servers.
         const FOREIGN_BYTES: u64 = 1 << 20;
         let payload = self.stream.settings.payload_bytes?;
@@ -165,16 +200,33 @@ impl<'a> StreamCheck<'a> {
     }
 
     /// Whether the stream had as many newer messages of its subject as it keeps.
-    fn is_replaced(&self, message: &AckedMessage<'_>, subject: &str, until: EventNumber) -> bool {
+    fn is_replaced(&self, message: &AckedMessage<'_>, subject: &str, moment: Moment<'_>) -> bool {
         let limit = self.stream_rules.retention.per_subject;
         let Some((limit, all)) = limit.zip(self.state.successors.get(subject)) else {
             return false;
         };
-        let newer = all
-            .range(message.sequence.saturating_add(1)..)
-            .map(|(_, own)| own);
-        let mut newer = newer.filter(|own| until == END || own.due < until);
         let others = usize::try_from(limit.saturating_sub(1)).unwrap_or(usize::MAX);
+        let newer = all.range(message.sequence.saturating_add(1)..);
+        let listed = moment
+            .inventory
+            .and_then(|own| Some((own.last_sequence, own.subjects.as_ref()?)));
+        if let Some(((assigned, subjects), (_, last))) = listed.zip(moment.bounds) {
+            // The count includes the messages of unrecorded clients.
+            let count = subjects.get(subject).copied().unwrap_or(0);
+            let mut newer = newer.take_while(|(sequence, _)| **sequence <= last);
+            return count >= limit
+                || newer.clone().nth(others).is_some()
+                    && (count > 0
+                        || newer.any(|(sequence, own)| own.is_firm && *sequence <= assigned));
+        }
+        let until = if moment.has_open_requests {
+            END
+        } else {
+            moment.until
+        };
+        let mut newer = newer
+            .map(|(_, own)| own)
+            .filter(|own| until == END || own.due < until);
         newer.clone().nth(others).is_some() && newer.any(|own| own.is_firm)
     }
 
@@ -197,7 +249,7 @@ impl<'a> StreamCheck<'a> {
             let place = (Some(message.sequence), &*subject);
             let is_removed = || {
                 self.deletion_of(message).is_some()
-                    || self.removal_at(message, place, END).is_some()
+                    || self.removal_at(message, place, self.end()).is_some()
             };
             match self.state.lives.state(message) {
                 ExpectedState::Stored => add(&subject, message.sequence, message.acked_event, true),

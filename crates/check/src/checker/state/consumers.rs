@@ -44,8 +44,8 @@ pub(crate) struct ConsumerRestore {
     pub(crate) end: EventNumber,
     /// The position in the backup.
     pub(crate) position: ConsumerPosition,
-    /// Whether the consumer may have been restored at a later position.
-    pub(crate) is_lower_bound: bool,
+    /// If another program made the backup: it has the acknowledgements before this event, so the position is a lower bound.
+    pub(crate) saved: Option<EventNumber>,
 }
 
 /// A consumer. The ephemeral ones by which a library continues an ordered consumer count as one.
@@ -223,7 +223,7 @@ impl<'a> Consumer<'a> {
                 start,
                 end: restore.end.unwrap_or(restore.start),
                 position,
-                is_lower_bound: restore.outside.is_some(),
+                saved: restore.outside.as_ref().and_then(|own| own.saved),
             })
         });
         let recreated = stream.recreated_consumers.iter();
@@ -232,7 +232,7 @@ impl<'a> Consumer<'a> {
             start: *event,
             end: *event,
             position: position.clone(),
-            is_lower_bound: false,
+            saved: None,
         });
         let mut all: Vec<_> = restores.chain(recreated).collect();
         all.sort_by_key(|restore| restore.start);

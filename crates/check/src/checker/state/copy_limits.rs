@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::reason::Reason;
 use super::stream::StreamCheck;
-use crate::checker::index::{AckedMessage, EventNumber, StreamIndex};
+use crate::checker::index::{AckedMessage, StreamIndex};
 
 /// Limits evict the oldest messages, so a missing message must be older than those of its upstream that are stored.
 pub(crate) struct CopyLimits<'a> {
@@ -55,7 +55,7 @@ impl<'a> CopyLimits<'a> {
             } else if self.is_replaced(message, subject) {
                 Some(Reason::Replaced)
             } else {
-                check.removal_at(message, (sequence, subject), EventNumber::MAX)
+                check.removal_at(message, (sequence, subject), check.end())
             }
         })
     }

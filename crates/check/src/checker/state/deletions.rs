@@ -1,12 +1,13 @@
 //! Which messages the purges and deletions of steps and applications have removed.
 
 use super::lives::{ExpectedState, Write};
+use super::moments::Moment;
 use super::stream::StreamCheck;
 use crate::checker::index::{AckedMessage, EventNumber, Restore};
 use crate::history::{AppRemoval, Event};
 use crate::model::matches;
 
-impl StreamCheck<'_> {
+impl<'a> StreamCheck<'a> {
     /// Returns the expected state of an acknowledged message at the end of the drill.
     pub(crate) fn expected_state(&self, message: &AckedMessage<'_>) -> ExpectedState {
         self.expected_state_at(message, EventNumber::MAX)
@@ -57,6 +58,14 @@ impl StreamCheck<'_> {
         let certain = removals.filter(|(event, one)| {
             Some(message.acked_at_us) < one.certain_until_us
                 && restart.is_none_or(|own| *event < own.event)
+                && one.keep.is_none_or(|keep| {
+                    // A message that is stored in the end had not been removed before.
+                    let had = |own: &AckedMessage<'_>| {
+                        Some(own.acked_at_us) < one.certain_until_us
+                            && self.state.stored.contains(&own.key)
+                    };
+                    self.has_newer(message, (*event, one), keep, had)
+                })
         });
         certain.map(|(event, _)| event).min()
     }
@@ -96,23 +105,47 @@ impl StreamCheck<'_> {
     }
 
     /// Whether a request whose effect is unknown includes a message, which has this sequence and subject here: that of an
-    /// application, or one of a step that got no response. Only requests before `until` count.
+    /// application, or one of a step that got no response. Only requests before a moment count.
     pub(crate) fn is_removed(
         &self,
         message: &AckedMessage<'_>,
         (sequence, subject): (Option<u64>, &str),
-        until: EventNumber,
+        moment: Moment<'_>,
     ) -> bool {
-        let is_timely = |event: EventNumber| message.sent_event < event && event < until;
+        let (until, is_open) = (moment.until, moment.has_open_requests);
+        let until_us = self.index.events.get(until).map(|timed| timed.at_us);
+        // A request is recorded with its response, or long after it if there is none.
+        let is_timely = |event: EventNumber, sent_us: Option<u64>| {
+            message.sent_event < event && (event < until || is_open && sent_us <= until_us)
+        };
         let mut of_steps = self.stream.uncertain_deletions.iter();
         let mut of_apps = self.stream.removals.including(sequence, subject);
-        of_steps
-            .any(|(event, all)| is_timely(*event) && sequence.is_some_and(|own| all.contains(&own)))
-            || of_apps.any(|(event, removal)| {
-                is_timely(event)
-                    && self.has_effect(event, removal)
-                    && !self.is_spared(message, event, removal)
-            })
+        of_steps.any(|(event, all)| {
+            is_timely(*event, None) && sequence.is_some_and(|own| all.contains(&own))
+        }) || of_apps.any(|(event, removal)| {
+            // A rollup replaces messages by its own. If a restore has lost that, it has to bring them back.
+            let rollup = self.rollup_of(event, removal);
+            is_timely(
+                event,
+                rollup
+                    .map(|own| own.sent_at_us)
+                    .or(removal.certain_until_us),
+            ) && rollup.is_none_or(|own| {
+                self.state.lives.state(own) == ExpectedState::Stored || self.is_kept(own.key)
+            }) && !self.is_spared(message, event, removal)
+        })
+    }
+
+    /// Whether an inventory lacked a message before anything had removed it, so that a later deletion explains nothing.
+    pub(super) fn is_lost_before_deletion(&self, message: &AckedMessage<'a>) -> bool {
+        let stream = self.stream;
+        self.inventory_without(message).is_some_and(|moment| {
+            stream.purges.is_empty()
+                && stream.deletions.is_empty()
+                && !stream.is_deleted()
+                && self.state.lives.state(message) == ExpectedState::Stored
+                && self.removal_by(message, moment).is_none()
+        })
     }
 
     /// Whether a purge with `keep` had to keep a message, because too few can have been newer.
@@ -123,33 +156,42 @@ impl StreamCheck<'_> {
         purge: &AppRemoval,
     ) -> bool {
         let has_copies = self.stream.settings.upstreams > 0 || self.upstreams().next().is_some();
-        let Some(keep) = purge.keep.filter(|_| !has_copies) else {
-            return false;
-        };
-        let (stream, unknown) = (self.stream, self.index.apps.unknown.values().sum::<u64>());
-        let unseen = unknown + stream.unknown.len() as u64 + self.state.foreign;
+        purge.keep.filter(|_| !has_copies).is_some_and(|keep| {
+            let unknown =
+                self.index.apps.unknown.values().sum::<u64>() + self.stream.unknown.len() as u64;
+            let needed = keep.saturating_sub(unknown + self.state.unrecorded);
+            !self.has_newer(message, (event, purge), needed, |_| true)
+        })
+    }
+
+    /// Whether a purge selects a number of newer messages that were sent before its response, and meet a condition.
+    fn has_newer(
+        &self,
+        message: &AckedMessage<'_>,
+        (event, purge): (EventNumber, &AppRemoval),
+        number: u64,
+        counts: impl Fn(&AckedMessage<'_>) -> bool,
+    ) -> bool {
+        let stream = self.stream;
         let position = |event| (stream.acknowledged).partition_point(|one| one.acked_event < event);
         let (earlier, later) = stream.acknowledged.split_at(position(event));
-        let all = earlier[position(message.sent_event)..]
-            .iter()
-            .rev()
-            .chain(later);
-        let newer = all.filter(|one| {
+        let earlier = earlier
+            .get(position(message.sent_event)..)
+            .unwrap_or_default();
+        let newer = earlier.iter().rev().chain(later).filter(|one| {
             one.sent_event < event
                 && one.sequence > message.sequence
                 && (purge.filter.as_deref()).is_none_or(|own| matches(own, &stream.subject_of(one)))
+                && counts(one)
         });
-        let needed = usize::try_from(keep.saturating_sub(unseen)).unwrap_or(usize::MAX);
-        newer.take(needed).count() < needed
+        let number = usize::try_from(number).unwrap_or(usize::MAX);
+        newer.take(number).count() == number
     }
 
-    /// A rollup replaces messages by its own. If a restore has lost that, it has to bring them back.
-    fn has_effect(&self, event: EventNumber, removal: &AppRemoval) -> bool {
-        let all = &self.stream.acknowledged;
+    /// Returns the message that has replaced the removed ones.
+    fn rollup_of(&self, event: EventNumber, removal: &AppRemoval) -> Option<&AckedMessage<'a>> {
+        let all = Some(&self.stream.acknowledged).filter(|_| removal.is_rollup)?;
         let mut later = all[all.partition_point(|one| one.acked_event < event)..].iter();
-        !removal.is_rollup
-            || (later.find(|one| one.sequence.checked_sub(1) == Some(removal.last))).is_none_or(
-                |own| self.state.lives.state(own) == ExpectedState::Stored || self.is_kept(own.key),
-            )
+        later.find(|one| one.sequence.checked_sub(1) == Some(removal.last))
     }
 }

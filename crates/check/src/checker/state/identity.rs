@@ -51,6 +51,8 @@ pub(crate) struct Identities<'a> {
     /// The messages that were found, by sequence and payload.
     pub(crate) found: BTreeMap<(u64, Digest), Key<'a>>,
     claimed: BTreeSet<Key<'a>>,
+    /// Whether the stream or an upstream can store a message under another subject.
+    renames: bool,
 }
 
 impl<'a> Identities<'a> {
@@ -67,6 +69,7 @@ impl<'a> Identities<'a> {
             by_payload: BTreeMap::new(),
             found: BTreeMap::new(),
             claimed: BTreeSet::new(),
+            renames: origins.iter().any(|one| one.stream.can_rename()),
         };
         // The ids are enough for the workload alone.
         let has_apps = !stream.app_events.is_empty();
@@ -170,8 +173,14 @@ impl<'a> Identities<'a> {
             }
             Client::App(_, publish) if publish.is_duplicate => has_id(message.id),
             Client::App(_, publish) => {
-                // Servers and streams can map subjects, so another one counts unless an application publishes to it.
-                let is_mapped = || !self.index.apps.subjects.contains(seen.subject);
+                // Servers remove the prefix of a domain. With a transform, any subject counts to which no application publishes.
+                let is_mapped = || match self.renames {
+                    true => !self.index.apps.subjects.contains(seen.subject),
+                    false => {
+                        message.subject.starts_with("$JS.")
+                            && message.subject.ends_with(seen.subject)
+                    }
+                };
                 (publish.is_counter || has_payload(publish.payload))
                     && (message.id.is_empty() || has_id(message.id))
                     && (message.subject == seen.subject || is_mapped())

@@ -1,13 +1,15 @@
 //! The lives of a stream. A restore, a wipe, a rollback, a power failure or a new creation ends one, and begins the next with
 //! a part of its messages.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use crate::checker::index::{AckedMessage, EventNumber, HistoryIndex, Key, Restore, StreamIndex};
 use crate::history::LossScope;
 
 const NEVER: EventNumber = EventNumber::MAX;
+/// How far the times of a history can differ from those of a server on the same machine.
+const CLOCK_ERROR_NS: i64 = 100_000_000;
 
 /// The state that an acknowledged message has to be in. The worst outcome of its lives counts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -68,6 +70,8 @@ struct Life {
     saved_sequence: (u64, EventNumber),
     /// It lacks the rest of what was sent and confirmed between these events.
     lost: Range<EventNumber>,
+    /// If nothing has read its backup: the lowest sequence that it is known to have assigned itself.
+    first_own: Option<u64>,
 }
 
 impl Life {
@@ -210,6 +214,18 @@ impl Lives {
             && self.state_at(Write::at(change), until) != ExpectedState::Stored
     }
 
+    /// Whether the sequences show that the backup of another program lacked a message.
+    pub(crate) fn is_left_out(&self, message: &AckedMessage<'_>) -> bool {
+        self.later.iter().any(|life| {
+            let (saved, original_end) = life.saved_sequence;
+            let is_of_other_life = original_end < message.sent_event && message.sequence <= saved;
+            message.acked_event < life.from
+                && life
+                    .first_own
+                    .is_some_and(|own| own <= message.sequence || is_of_other_life)
+        })
+    }
+
     /// Whether a step restored the stream or created it again between two events.
     pub(crate) fn is_renumbered(&self, from: EventNumber, to: EventNumber) -> bool {
         let mut lives = self.later.iter();
@@ -307,12 +323,36 @@ fn restored(
     };
     if restore.outside.is_some() {
         // Nothing has read the backup. It has every message before the newest one that came back, and may have more.
+        let listed = stream
+            .inventories
+            .iter()
+            .filter(|(events, _)| finished <= events.start);
+        let ends: BTreeMap<_, _> = (listed.clone())
+            .filter_map(|(_, one)| Some((one.last_sequence, one.last_time_ns?)))
+            .collect();
+        let was_last = |one: &AckedMessage<'_>| {
+            let times = index
+                .wall_time_ns(one.sent_at_us)
+                .zip(index.wall_time_ns(one.acked_at_us));
+            (ends.get(&one.sequence).zip(times)).is_some_and(|(own, (sent, acked))| {
+                one.has_new_sequence()
+                    && (sent.saturating_sub(CLOCK_ERROR_NS)..=acked.saturating_add(CLOCK_ERROR_NS))
+                        .contains(own)
+            })
+        };
         let mut used = BTreeSet::new();
         let restored = (stream.acknowledged.iter()).filter(|one| {
-            is_last && one.acked_event < start && used.insert(one.sequence) && stored(one)
+            is_last
+                && one.acked_event < start
+                && used.insert(one.sequence)
+                && (stored(one) || was_last(one))
         });
         let newest = restored.map(|one| one.sequence).max().unwrap_or(0);
         life.saved_sequence.0 = backup.last_sequence.max(newest);
+        let own = (stream.acknowledged.iter())
+            .filter(|one| finished <= one.sent_event && one.has_new_sequence());
+        let listed = listed.map(|(_, one)| one.last_sequence.saturating_add(1));
+        life.first_own = (own.map(|one| one.sequence).chain(listed).min()).filter(|_| is_last);
     } else if is_last || restore.end.is_some() {
         // Without a deletion, the old stream accepts messages until the restore has replaced it.
         life.lost = 0..deletion.unwrap_or(start);

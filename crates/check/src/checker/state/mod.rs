@@ -9,12 +9,16 @@ mod deletions;
 mod deliveries;
 mod identity;
 mod lives;
+mod moments;
+mod others;
 mod reason;
+mod repeats;
 mod stream;
 
-pub(crate) use consumers::{Certainty, Consumer, Delivery};
+pub(crate) use consumers::Consumer;
 pub(crate) use copy_limits::CopyLimits;
 pub(crate) use lives::{ExpectedState, Write};
 pub use reason::Reason;
+pub(crate) use repeats::Repeat;
 pub use stream::Model;
 pub(crate) use stream::StreamCheck;

@@ -36,8 +36,14 @@ pub(crate) struct StreamState<'a> {
     pub(crate) by_sequence: BTreeMap<u64, &'a Fingerprint>,
     /// The number of stored messages of other clients than the workload, without those of the initial backup.
     pub(crate) foreign: u64,
+    /// The number of stored messages whose publish nothing has recorded.
+    pub(crate) unrecorded: u64,
+    /// How far the clock of its servers is ahead: they can run on another machine.
+    pub(crate) clock_ns: i64,
     pub(crate) lives: Lives,
     pub(crate) consumers: BTreeMap<&'a str, Consumer<'a>>,
+    /// See [`StreamCheck::last_inventories`].
+    pub(crate) inventories: (Vec<usize>, u64),
     /// The messages that count for the limit of each subject, by sequence.
     pub(crate) successors: BTreeMap<String, BTreeMap<u64, Successor>>,
     /// The acknowledged messages that are not stored, by their position in the index. Empty if no replica was read.
@@ -115,7 +121,25 @@ impl<'a> Model<'a> {
             |one: &AckedMessage<'_>| places.binary_search(&(one.key, one.sequence)).is_ok();
         let lives = Lives::new(self.rules.lost, index, stream, &is_in_place);
         let by_sequence = stream.stored().map(|one| (one.sequence, one)).collect();
+        let mut unrecorded: Vec<_> = places
+            .iter()
+            .filter(|(key, _)| matches!(key, Key::Foreign(..)))
+            .collect();
+        unrecorded.dedup();
+        let delays = stream
+            .stored()
+            .filter(|_| !index.apps.events.is_empty())
+            .filter_map(|one| {
+                let key = key_of(index, &identities.found, one);
+                let sent = origins
+                    .iter()
+                    .find_map(|origin| origin.stream.recorded(key));
+                index.delay_ns(sent.filter(|sent| !sent.is_initial())?, one)
+            });
+        let clock_ns = delays.min().unwrap_or(0).max(0);
         StreamState {
+            clock_ns,
+            unrecorded: unrecorded.len() as u64,
             consumers: consumers_of(
                 index,
                 stream,
@@ -128,6 +152,7 @@ impl<'a> Model<'a> {
             foreign: index.count_foreign(stream),
             successors: BTreeMap::new(),
             absences: Vec::new(),
+            inventories: (Vec::new(), 0),
             rules,
             replicas,
             by_sequence,

@@ -1,0 +1,167 @@
+//! Checks the messages that a stream has rightly removed by the end: consumers and copies had to get them before that.
+
+use std::collections::BTreeSet;
+
+use super::message_loss::{ACKED, describe};
+use super::subject::Subject;
+use crate::checker::finding::FindingKind;
+use crate::checker::index::{AckedMessage, EventNumber, Fault};
+use crate::checker::state::{Consumer, CopyLimits, ExpectedState, Reason, StreamCheck, Write};
+use crate::history::{AppEvent, Event, PublishOutcome};
+use lifeboat_archive::model::count;
+
+const END: EventNumber = EventNumber::MAX;
+
+impl<'a> StreamCheck<'a> {
+    /// Checks that a consumer passed no message, from a sequence on, that the stream still had at that time.
+    pub(super) fn check_skipped_before_removal(
+        &self,
+        consumer: &Consumer<'a>,
+        first: u64,
+        out: &mut Subject<'_>,
+    ) {
+        let (stream, lives) = (self.stream, &self.state.lives);
+        let selects_all = match consumer.declared {
+            Some(own) => {
+                own.rules.deliver_policy() == "all"
+                    && !stream
+                        .settings
+                        .initial_positions
+                        .contains_key(consumer.name)
+            }
+            None => consumer
+                .rules()
+                .is_none_or(|own| !own.is_selective && !own.is_ephemeral),
+        };
+        let is_due = |one: &AckedMessage<'a>| {
+            let is_newer = !one.is_initial() && consumer.since < one.sent_event;
+            one.sequence
+                >= first.max(
+                    consumer
+                        .declared
+                        .map_or(0, |own| own.starts_after.saturating_add(1)),
+                )
+                && (selects_all
+                    || (is_newer
+                        && consumer
+                            .declared
+                            .is_some_and(|own| own.rules.deliver_policy() != "by_start_time")))
+                && one.has_new_sequence()
+                && !consumer.received.contains_key(&one.key)
+                && consumer.matches(&stream.subject_of(one))
+                && lives.state(one) == ExpectedState::Stored
+        };
+        let removed = self.absences().filter(|(_, one, reason)| {
+            matches!(reason, Reason::Evicted | Reason::Expired) && is_due(one)
+        });
+        let mut removed: Vec<_> = removed.map(|(_, one, _)| one).collect();
+        if removed.len() as u64 <= consumer.missed {
+            return;
+        }
+        // The deliveries of the last life that went further than all before them.
+        let (mut furthest, mut advances) = (0, Vec::new());
+        for one in (consumer.deliveries.iter()).filter(|one| !lives.is_renumbered(one.event, END)) {
+            advances.extend((one.sequence > furthest).then_some((one.sequence, one.event)));
+            furthest = furthest.max(one.sequence);
+        }
+        let moment_at = self.moments();
+        removed.retain(|one| {
+            let next = advances.get(advances.partition_point(|(own, _)| *own <= one.sequence));
+            next.is_some_and(|(_, event)| {
+                one.sent_event < *event && self.removal_by(one, moment_at(*event)).is_none()
+            })
+        });
+        if removed.len() as u64 > consumer.missed {
+            let all = describe("message", &removed);
+            let text = format!(
+                "it has passed {all} that no client received, before the stream removed them"
+            );
+            out.fail(FindingKind::Undelivered, &text);
+        }
+    }
+
+    /// Checks that a mirror or a stream with sources has kept the copies of messages that its upstreams no longer have. Only
+    /// the size that its leader reported shows that it had got them.
+    pub(super) fn check_only_copies(&self, out: &mut Subject<'_>) {
+        let routing = &self.stream.settings.routing;
+        let is_plain = |one: Self| !one.stream.is_unread() && !routing.is_repeated(one.stream.name);
+        if !self.upstreams().all(is_plain)
+            || self.upstreams().all(|one| one.state.absences.is_empty())
+        {
+            return;
+        }
+        let losses = self.sizes().into_iter().map(|size| self.lost_copies(size));
+        if let Some((lost @ 1.., gone)) = losses.max_by_key(|(lost, _)| *lost) {
+            out.report.metrics.lost += lost;
+            let (lost, all) = (count(lost, "message"), describe(ACKED, &gone));
+            let text = format!(
+                "it has lost at least {lost} that it had copied, and no stream stores {all} any more"
+            );
+            out.fail(FindingKind::LostPrefix, &text);
+        }
+    }
+
+    /// Returns the least number of lost copies, given its size at an event, and the messages among which they are.
+    fn lost_copies(&self, (event, had): (EventNumber, u64)) -> (u64, Vec<&'a AckedMessage<'a>>) {
+        let at_us = self.index.events[event].at_us;
+        let of_apps = self.index.apps.events.values().flatten().filter(|(_, what)| {
+            matches!(what, AppEvent::Published(own) if own.sent_at_us <= at_us && matches!(own.outcome, PublishOutcome::Unknown { .. }))
+        });
+        let mut possible =
+            self.state.by_sequence.len() + self.state.absences.len() + of_apps.count();
+        let (mut gone, mut later) = (Vec::new(), 0);
+        for origin in self.upstreams() {
+            let (upstream, limits) = (origin.stream, CopyLimits::new(*self, origin.stream));
+            let is_stored = |one: &AckedMessage<'a>| self.state.stored.contains(&one.key);
+            let is_lacking = |one: &AckedMessage<'a>| {
+                one.sent_event < event
+                    && !is_stored(one)
+                    && !self.subjects_here(upstream, one).is_empty()
+            };
+            let all = || upstream.acknowledged.iter();
+            later += all()
+                .filter(|one| event < one.sent_event && is_stored(one))
+                .count();
+            let unknown = upstream
+                .unknown
+                .iter()
+                .filter_map(|id| upstream.sent.get(id));
+            possible += unknown.filter(|one| one.event < event).count();
+            possible += all().filter(|one| is_lacking(one)).count();
+            let removed = origin.absences().filter(|(_, one, reason)| {
+                !reason.is_loss()
+                    && *reason != Reason::Deleted
+                    && is_lacking(one)
+                    && !one.is_initial()
+                    && origin.state.lives.state(one) == ExpectedState::Stored
+                    && limits.removal_of(one).is_none()
+            });
+            gone.extend(removed.map(|(_, one, _)| one));
+        }
+        let others = possible.saturating_sub(later + gone.len()) as u64;
+        (had.saturating_sub(others).min(gone.len() as u64), gone)
+    }
+
+    /// Returns the events at which its leader reported a size that it had to keep, with that size: the last one before each
+    /// fault, and the largest.
+    fn sizes(&self) -> BTreeSet<(EventNumber, u64)> {
+        let (lives, events) = (&self.state.lives, self.index.events.iter().enumerate());
+        let ends = events.filter(|(_, one)| matches!(one.event, Event::StepFinished { .. }));
+        let ends: Vec<_> = ends.map(|(event, _)| event).collect();
+        let is_kept = |event: &EventNumber| {
+            lives.state_at(Write::at(*event), END) == ExpectedState::Stored
+                && lives.numbering_at(Write::at(*event), END) == ExpectedState::Stored
+        };
+        let sizes = self.index.observations.iter().filter_map(|(event, seen)| {
+            let end = ends.get(ends.partition_point(|end| end < event))?;
+            let messages = seen.stream(self.stream.name)?.leader()?.messages;
+            (is_kept(event) && is_kept(end)).then_some((*event, messages))
+        });
+        let sizes: Vec<_> = sizes.collect();
+        let before = |fault: &Fault| sizes.iter().rfind(|(event, _)| *event < fault.start_event);
+        let largest = sizes.iter().max_by_key(|(_, messages)| *messages);
+        (self.index.faults.iter().filter_map(before).chain(largest))
+            .copied()
+            .collect()
+    }
+}

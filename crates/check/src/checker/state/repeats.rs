@@ -1,0 +1,68 @@
+//! Finds the messages that a consumer delivered again after it had their acknowledgement, and why.
+
+use super::consumers::{Certainty, Consumer, ConsumerRestore, Delivery};
+use super::stream::StreamCheck;
+use crate::checker::index::{EventNumber, LAG_US};
+
+/// How long a former leader can still deliver messages after a fault, and forget them then.
+const UNSETTLED_US: u64 = 10_000_000;
+
+/// Why a delivery was repeated.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Repeat {
+    /// A restore, a disk rollback, a power failure or the application has undone the acknowledgement.
+    Undone,
+    /// It was acknowledged before the backup of another program, which need not have that. An older message was open, and the
+    /// backup can have only the ack floor. Or a fault can have swallowed the acknowledgement.
+    Unclear,
+    Unexplained,
+}
+
+impl<'a> StreamCheck<'a> {
+    pub(crate) fn repeats(&self, consumer: &Consumer<'a>) -> Vec<(Delivery<'a>, Repeat)> {
+        let deliveries = (consumer.deliveries.iter()).filter(|_| !consumer.is_ephemeral());
+        let repeats = deliveries.filter_map(|delivery| {
+            let earlier = consumer.acks.get(&delivery.key)?.iter().filter(|(event, _)| *event < delivery.event);
+            let arrived = earlier.clone().rfind(|(event, how)| self.has_arrived(*event, *how, delivery));
+            let Some(&(acked, _)) = arrived else {
+                let &(sent, how) = earlier.clone().next_back()?;
+                let is_saved = |one: &ConsumerRestore| Some(sent) < one.saved && one.start < delivery.event;
+                let is_unclear = matches!(how, Certainty::Sent(attempt) if delivery.attempt <= attempt)
+                    && consumer.deleted.is_empty()
+                    && consumer.restores.last().is_some_and(is_saved);
+                return is_unclear.then_some((*delivery, Repeat::Unclear));
+            };
+            let mut restores = consumer.restores.iter().filter(|restore| {
+                acked < restore.end
+                    && restore.start < delivery.event
+                    && restore.position.must_deliver(delivery.sequence)
+            });
+            let is_requested =
+                (consumer.deleted.iter()).any(|event| (acked..delivery.event).contains(event));
+            let cause = if is_requested || self.state.lives.is_rolled_back(acked, delivery.event) {
+                Repeat::Undone
+            } else if restores.clone().next().is_none() {
+                Repeat::Unexplained
+            } else if restores.all(|one| Some(acked) < one.saved) {
+                Repeat::Unclear
+            } else {
+                Repeat::Undone
+            };
+            Some((*delivery, cause))
+        });
+        repeats.collect()
+    }
+
+    /// Whether the server had an acknowledgement before a later delivery. Without a confirmation, the attempts show that: after
+    /// a lost one they increase. Around a fault, a server can also forget the delivery.
+    fn has_arrived(&self, ack: EventNumber, certainty: Certainty, later: &Delivery<'_>) -> bool {
+        let Certainty::Sent(attempt) = certainty else {
+            return certainty == Certainty::Confirmed;
+        };
+        let [acked_us, later_us] = [ack, later.event].map(|event| self.index.events[event].at_us);
+        let unsettled = acked_us.saturating_sub(UNSETTLED_US)..acked_us.saturating_add(LAG_US);
+        later.attempt <= attempt
+            && later_us >= unsettled.end
+            && !(self.index.faults.iter()).any(|fault| unsettled.contains(&fault.start_us))
+    }
+}

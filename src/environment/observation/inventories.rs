@@ -1,0 +1,102 @@
+//! Records which messages the streams have after another program has run or changed them. Later writes and limits can then
+//! hide nothing that it lost.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::future::select_ok;
+use futures_util::stream::{iter, select_all};
+use lifeboat_engine::jetstream::StreamInventory;
+use lifeboat_wait::pause_for;
+use tokio::time::timeout;
+
+use crate::environment::context::DrillContext;
+use crate::history::{Inventory, OutsideOperation};
+
+const RESPONSE_WITHIN: Duration = Duration::from_secs(1);
+/// The pause after a round, which bounds the requests and the events.
+const PAUSE: Duration = Duration::from_millis(20);
+/// The time until the streams are asked again that did not respond.
+const RETRY_AFTER: Duration = Duration::from_millis(100);
+const STREAMS_AT_ONCE: usize = 8;
+
+impl DrillContext<'_> {
+    /// Asks for an inventory of streams, as soon as they respond.
+    pub(super) fn request_inventories(&self, streams: impl IntoIterator<Item = String>) {
+        let mut outside = self.outside();
+        outside.unlisted.extend(streams);
+        outside.has_unlisted.notify_one();
+    }
+
+    /// Takes the requested inventories until it is dropped.
+    pub(super) async fn take_inventories(&self) -> ! {
+        let requested = Arc::clone(&self.outside().has_unlisted);
+        loop {
+            let _requested = timeout(RETRY_AFTER, requested.notified()).await;
+            let streams = std::mem::take(&mut self.outside().unlisted);
+            if streams.is_empty() {
+                continue;
+            }
+            let take = |stream: String| async move {
+                if self.take_inventory(&stream).await.is_none() {
+                    self.outside().unlisted.insert(stream);
+                }
+            };
+            (iter(streams).for_each_concurrent(STREAMS_AT_ONCE, take)).await;
+            pause_for(PAUSE).await;
+        }
+    }
+
+    async fn take_inventory(&self, stream: &str) -> Option<()> {
+        let requested_us = self.recorder.history.now_us();
+        let connections = self.recorder.clients.publishing();
+        connections.first()?;
+        let requests = connections
+            .iter()
+            .map(|one| Box::pin(one.inventory(stream)));
+        let (found, _) = (timeout(RESPONSE_WITHIN, select_ok(requests)).await.ok()?).ok()?;
+        let found = found?;
+        let inventory = Inventory {
+            requested_us,
+            last_sequence: found.last_seq,
+            last_time_ns: found
+                .last_ts
+                .and_then(|time| time.unix_timestamp_nanos().try_into().ok()),
+            messages: found.messages,
+            bytes: found.bytes,
+            ranges: ranges_of(&found),
+            subjects: found.subjects,
+        };
+        self.record_outside(stream, OutsideOperation::Left(inventory));
+        Some(())
+    }
+
+    /// Requests an inventory after each purge or deletion of a message, until it is dropped. Clients can write every key again
+    /// before the command that removed them has ended.
+    pub(crate) async fn observe_removals(&self) -> ! {
+        let mut subscriptions = Vec::new();
+        for connection in &*self.recorder.clients.publishing() {
+            subscriptions.extend(connection.removal_advisories().await);
+        }
+        let mut streams = select_all(subscriptions);
+        while let Some(stream) = streams.next().await {
+            self.request_inventories(self.followed_streams().take(&stream));
+        }
+        std::future::pending().await
+    }
+}
+
+fn ranges_of(found: &StreamInventory) -> Vec<(u64, u64)> {
+    let deleted: BTreeSet<_> = found.deleted.iter().copied().collect();
+    let (mut ranges, mut first) = (Vec::new(), found.first_seq);
+    for gap in deleted
+        .into_iter()
+        .chain([found.last_seq.saturating_add(1)])
+    {
+        ranges.extend((found.messages > 0 && first < gap).then(|| (first, gap - 1)));
+        first = first.max(gap.saturating_add(1));
+    }
+    ranges
+}

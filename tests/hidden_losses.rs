@@ -1,0 +1,105 @@
+//! Mistakes of runbooks that leave no trace at the end, because later writes and limits remove the same messages.
+
+use rstest::rstest;
+use serde_json::{Value, json};
+
+use crate::support::{Lifeboat, root};
+
+const RESTORE: &str = "lifeboat restore account \"$LIFEBOAT_WORK/b\"";
+const BACK_UP: &str =
+    "{ exec = { command = 'lifeboat backup account \"$LIFEBOAT_WORK/b\"', backup = 'b' } }";
+const WAIT: &str = "{ wait_app = { app = 'a', published = 20 } }";
+const STOP: &str = "{ stop_app = { app = 'a' } }";
+const START: &str = "{ start_app = { app = 'a' } }";
+
+/// A command with the functions `tool` and `writer`, as a TOML string.
+fn command(text: &str) -> Value {
+    let directory = root().join("tests/generated");
+    let directory = shlex::try_quote(directory.to_str().unwrap()).unwrap();
+    json!(format!(
+        "tool() {{ python3 -B {directory}/tools.py \"$@\"; }}; \
+         writer() {{ exec python3 -B {directory}/writer.py \"$@\"; }}; {text}"
+    ))
+}
+
+/// Runs a drill that loses the disk between two lists of steps, and returns its run and the texts of its findings.
+#[track_caller]
+fn drill(top: &str, steps: [&[&str]; 2], restore: &str, code: i32) -> (Value, String) {
+    let ([before, after], restore) = (steps.map(|steps| steps.join(", ")), command(restore));
+    let text = format!(
+        "name = 'hidden'\nguarantee = 'restore-r1'\nabout = 'A runbook.'\ncluster.nodes = 1\n\
+         expect.lost = 'after-backup'\nexpect.unchecked = 'nothing'\nexpect.min_acknowledged = 1\n{top}\n\
+         step = [{before}, {{ kill_all = {{ wipe = true }} }}, {{ start_all = {{}} }}, \
+         {{ exec = {{ command = {restore}, restores = 'b' }} }}, {after}]\n"
+    );
+    let lifeboat = Lifeboat::new();
+    let file = lifeboat.scenario("hidden.toml", &text);
+    let called = lifeboat.call(&["drill", "run", &file, "--json", "--no-progress"]);
+    let run = called.expect_code(code).json()["runs"][0].take();
+    let findings = run["findings"].to_string();
+    (run, findings)
+}
+
+#[rstest]
+#[case::right("true", 0, "")]
+#[case::purged("tool purge KEYS", 10, "stream KEYS lacks 3 acknowledged messages")]
+#[case::overwritten("tool publish KEYS KEYS.1", 11, "saw no publish of 1 message")]
+fn keys_that_an_application_writes_again_are_checked(
+    #[case] mistake: &str,
+    #[case] code: i32,
+    #[case] cause: &str,
+) {
+    let app = command("writer KEYS");
+    let top = format!("workload.rate = 0\napp = [{{ name = 'a', command = {app} }}]");
+    let before = [WAIT, BACK_UP, "{ run = '300ms' }", WAIT, STOP];
+    let restore = format!("{RESTORE} && {mistake}");
+    let after = [START, WAIT, "{ run = '1s' }"];
+    let (run, findings) = drill(&top, [&before, &after], &restore, code);
+    assert!(findings.contains(cause), "{findings}");
+    // The values after the backup were rolled back, not replaced.
+    assert!(run["lost"].as_u64() > Some(3), "{run}");
+}
+
+const ORDERS: &str = "name = 'O', subjects = ['o.>']";
+const ARCHIVE: &str = "config = { max_msgs = 20 } }, { name = 'A', sources = ['O']";
+
+#[rstest]
+#[case::archive_restored(ARCHIVE, "true", 0, "")]
+#[case::archive_created_again(ARCHIVE, "tool recreate A", 10, "that it had copied")]
+#[case::full_stream_purged(
+    "config = { max_bytes = 15000 }",
+    "tool purge O",
+    10,
+    "no replica stores"
+)]
+fn messages_that_a_limit_removes_later_are_checked(
+    #[case] fields: &str,
+    #[case] mistake: &str,
+    #[case] code: i32,
+    #[case] cause: &str,
+) {
+    let top =
+        format!("workload = {{ rate = 0, size = '64B' }}\nstream = [{{ {ORDERS}, {fields} }}]");
+    let publish = "{ publish = { stream = 'O', messages = 10 } }";
+    // The copy has to keep up, and a poll has to see it.
+    let mut before = [publish, "{ run = '200ms' }"].repeat(6);
+    before.extend(["{ run = '1s' }", BACK_UP]);
+    let after = ["{ publish = { stream = 'O', messages = 200 } }"];
+    let restore = format!("{RESTORE} && {mistake}");
+    let (_, findings) = drill(&top, [&before, &after], &restore, code);
+    assert!(findings.contains(cause), "{findings}");
+}
+
+#[rstest]
+#[case::wrong_subjects(
+    r#"tool update-stream O '{"subjects": ["x"]}'; sleep 6; tool update-stream O '{"subjects": ["o.>"]}'"#
+)]
+#[case::paused_consumer("tool pause O c 6")]
+fn the_recovery_lasts_until_the_workload_works(#[case] mistake: &str) {
+    let top = format!(
+        "workload.rate = 50\nexpect.recovery_time = '5s'\nstream = [{{ {ORDERS}, consumers = ['c'] }}]"
+    );
+    let steps: [&[&str]; 2] = [&["{ run = '500ms' }", BACK_UP], &["{ run = '500ms' }"]];
+    let (_, findings) = drill(&top, steps, &format!("{RESTORE} && {mistake}"), 10);
+    assert!(findings.contains("the limit is 5s"), "{findings}");
+}
