@@ -13,11 +13,9 @@ impl StreamCheck<'_> {
         let targets: BTreeSet<_> = all
             .filter_map(|one| one.app()?.1.target.as_deref())
             .collect();
-        let stored = self
-            .state
-            .by_sequence
-            .values()
-            .filter(|one| matches!(self.key_of(one), Key::Foreign(..)));
+        let stored = self.state.by_sequence.values().filter(|one| {
+            matches!(self.key_of(one), Key::Foreign(..)) && !targets.contains(one.subject.as_str())
+        });
         // Servers publish scheduled messages, and markers for expired ones.
         let is_numbered_by_clients = targets.is_empty()
             && !stream.has_markers()
