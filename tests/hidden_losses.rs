@@ -60,6 +60,17 @@ fn keys_that_an_application_writes_again_are_checked(
     assert!(run["lost"].as_u64() > Some(3), "{run}");
 }
 
+#[test]
+fn a_stream_that_an_application_created_after_the_backup_may_be_lost() {
+    let app = command(
+        "cd \"$LIFEBOAT_WORK\"; if [ -e b ] && mkdir once; then writer LATE; else writer KEYS; fi",
+    );
+    let top = format!("workload.rate = 0\napp = [{{ name = 'a', command = {app} }}]");
+    let before = [WAIT, BACK_UP, STOP, START, WAIT, STOP];
+    let (run, _) = drill(&top, [&before, &[START, WAIT]], RESTORE, 0);
+    assert!(run["coverage"].to_string().contains("stream LATE"), "{run}");
+}
+
 const ORDERS: &str = "name = 'O', subjects = ['o.>']";
 const ARCHIVE: &str = "config = { max_msgs = 20 } }, { name = 'A', sources = ['O']";
 

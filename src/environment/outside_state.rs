@@ -23,6 +23,10 @@ pub(crate) struct Outside {
     pub(super) created: BTreeSet<String>,
     /// When the restores in progress began.
     pub(super) restoring: BTreeMap<String, u64>,
+    /// The streams that were followed when the last command began.
+    pub(super) followed: BTreeSet<String>,
+    /// The backups of commands by name, each with the time at which it began.
+    pub(super) backups: BTreeMap<String, u64>,
     /// The streams of which an inventory is due.
     pub(super) unlisted: BTreeSet<String>,
     pub(super) has_unlisted: Arc<Notify>,

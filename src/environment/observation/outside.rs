@@ -105,16 +105,34 @@ impl DrillContext<'_> {
                 timeout(CONNECTED_WITHIN, futures_util::future::select_ok(flushes)).await;
         }
         self.outside().changed = restores.then(BTreeMap::new);
+        let followed = self.followed_streams();
+        self.outside().followed = followed;
         self.recorder.history.now_us()
     }
 
     /// Records that a command has backed up the account, as far as the scenario is concerned.
     pub(crate) fn record_command_backup(&self, backup: &str, began_us: u64) {
-        let streams = self.followed_streams().into_iter();
+        self.outside().backups.insert(backup.to_owned(), began_us);
+        let streams = std::mem::take(&mut self.outside().followed).into_iter();
         for stream in streams.filter(|stream| !self.intent().may_be_deleted(stream)) {
             let operation = OutsideOperation::backup(backup, began_us, None);
             self.record_outside(&stream, operation);
         }
+    }
+
+    /// Records that a backup needs nothing of a stream, if applications began to use that later.
+    fn record_empty_backup(&self, stream: &str, backup: &str) -> bool {
+        let is_declared = self.setup.streams.iter().any(|one| one.name == stream);
+        let began_us = self.outside().backups.get(backup).copied();
+        began_us.filter(|_| !is_declared).is_some_and(|began_us| {
+            let operation = OutsideOperation::backup(backup, began_us, None);
+            let stream = stream.to_owned();
+            // The intended account has not changed.
+            self.recorder
+                .history
+                .record(Event::Outside { stream, operation });
+            true
+        })
     }
 
     /// Records what a command has restored: the streams that it changed through the API. If there are none, it may have
@@ -129,14 +147,16 @@ impl DrillContext<'_> {
         };
         let now = self.recorder.history.now_us();
         for stream in &self.followed_streams() {
-            if self.outside().created.remove(stream) && !changed.contains_key(stream) {
+            let is_in_backup = self.intent().is_in_backup(stream, backup);
+            let is_newer = !is_in_backup && self.record_empty_backup(stream, backup);
+            if self.outside().created.remove(stream) && !changed.contains_key(stream) && !is_newer {
                 self.note(format!(
                     "another client had created {stream} again, and the command did not restore it"
                 ));
             }
-            let is_saved = self.intent().is_in_backup(stream, backup);
+            let is_saved = is_in_backup || is_newer;
             // A stream that a step deleted has to come back, also if the command forgot it.
-            let is_due = changed.is_empty() || self.intent().may_be_deleted(stream);
+            let is_due = changed.is_empty() || is_newer || self.intent().may_be_deleted(stream);
             if !(changed.contains_key(stream) || (is_saved && is_due)) {
                 continue;
             }

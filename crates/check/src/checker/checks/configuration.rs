@@ -69,7 +69,7 @@ impl StreamCheck<'_> {
         }
     }
 
-    fn must_keep(&self, change: EventNumber) -> bool {
+    pub(super) fn must_keep(&self, change: EventNumber) -> bool {
         (self.state.lives).state_at(Write::at(change), EventNumber::MAX) == ExpectedState::Stored
     }
 

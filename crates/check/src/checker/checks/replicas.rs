@@ -33,7 +33,13 @@ impl<'a> StreamCheck<'a> {
         }
         if stream.is_missing {
             // A drill can delete a stream, so that a mirror replaces it.
-            if stream.successor.is_none() && (self.is_declared() || !stream.requests.is_empty()) {
+            if stream.successor.is_none()
+                && (self.is_declared()
+                    || stream
+                        .requests
+                        .iter()
+                        .any(|(event, _)| self.must_keep(*event)))
+            {
                 let hint = (stream.outside_backup()).map_or_else(String::new, |backup| {
                     format!("; the runbook had to restore it from {backup}")
                 });
