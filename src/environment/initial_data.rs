@@ -75,12 +75,14 @@ fn record_content(history: &HistoryWriter, stream: &str, path: &Path) -> Result<
         let (stream, position) = (stream.to_owned(), consumer.position());
         record(AccountFact::InitialConsumer { stream, position });
     }
-    let (prefix, mut last_number) = (format!("{stream}-"), 0);
+    let (prefix, mut last_number, mut bytes) = (format!("{stream}-"), 0, 0);
     let read = read_messages(&backup, &MessageFilter::default(), None, &mut |message| {
         let now_ns = OffsetDateTime::now_utc().unix_timestamp_nanos();
         let age_us = u64::try_from((now_ns - i128::from(message.time_ns)) / 1000).unwrap_or(0);
         let ttl = message.header("Nats-TTL").map(str::to_owned);
-        let message = message.to_stored().fingerprint();
+        let message = message.to_stored();
+        bytes += (message.subject.len() + message.headers.len() + message.payload.len()) as u64;
+        let message = message.fingerprint();
         let number = message.id.strip_prefix(&prefix).map(str::parse::<u32>);
         last_number = last_number.max(number.and_then(Result::ok).map_or(0, u64::from));
         record(AccountFact::InitialMessage {
@@ -91,5 +93,7 @@ fn record_content(history: &HistoryWriter, stream: &str, path: &Path) -> Result<
         });
         Ok(())
     });
+    let stream = stream.to_owned();
+    record(AccountFact::InitialSize { stream, bytes });
     read.map(|_| last_number).map_err(|error| error.to_string())
 }

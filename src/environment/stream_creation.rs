@@ -64,6 +64,13 @@ pub(crate) async fn create_stream(
         }
         false => put_stream(connection, stream, nodes, within).await?,
     };
+    if stream.is_plain() && stream.config.contains_key("max_bytes") {
+        let (stream, bytes) = (
+            stream.name.clone(),
+            context.setup.workload.payload_bytes as u64,
+        );
+        record(context, AccountFact::PayloadSize { stream, bytes });
+    }
     if !stream.is_plain() || stream.details.unjudged.is_some() {
         let fact = AccountFact::StreamCreated {
             stream: stream.name.clone(),

@@ -46,6 +46,9 @@ impl Publish {
             subject,
             payload: Digest::of(message.payload),
             headers: (!is_rewritten).then(|| header_digests(message.headers)),
+            bytes: Some(
+                (message.subject.len() + message.headers.len() + message.payload.len()) as u64,
+            ),
             is_counter: message.header("Nats-Incr").is_some(),
             due: schedule.and_then(|own| Some(own.strip_prefix("@at ")?.trim().to_owned())),
             target: header("Nats-Schedule-Target"),

@@ -154,6 +154,7 @@ impl Survey {
                 | AccountFact::Undeclared { .. }
                 | AccountFact::MaxDestroyed { .. }
                 | AccountFact::RepeatsAllowed
+                | AccountFact::PayloadSize { .. }
                 | AccountFact::MustCheck { .. }
                 | AccountFact::ConsumersObserved { .. }
                 | AccountFact::OutOfScope { .. } => {}

@@ -81,6 +81,12 @@ pub enum AccountFact {
         #[serde(skip_serializing_if = "Option::is_none")]
         ttl: Option<String>,
     },
+    /// The size of all those messages.
+    #[doc(hidden)]
+    InitialSize { stream: String, bytes: u64 },
+    /// The size of the workload's payloads, for a stream with `max_bytes` that has no [`AccountFact::StreamCreated`].
+    #[doc(hidden)]
+    PayloadSize { stream: String, bytes: u64 },
     /// A consumer starts at its position in that backup.
     InitialConsumer {
         /// Name of the stream.

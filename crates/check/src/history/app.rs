@@ -100,6 +100,10 @@ pub struct AppPublish {
     pub subject: String,
     #[doc(hidden)]
     pub payload: Digest,
+    /// The size of its subject, headers and payload.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[doc(hidden)]
+    pub bytes: Option<u64>,
     /// Digests of its headers as it was sent, and without those of conditions and batches, which servers can remove. Not set if
     /// a server changes them in other ways.
     #[serde(default, skip_serializing_if = "Option::is_none")]

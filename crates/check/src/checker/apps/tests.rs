@@ -559,6 +559,20 @@ fn repeats_above_an_open_message_are_not_checked() {
 }
 
 #[test]
+fn a_size_limit_explains_no_loss_in_a_queue_that_has_never_reached_it() {
+    let lost = |bytes: u64| {
+        let size = json!({ "bytes": bytes });
+        let run = (1..=99).fold(Run::start(), |run, n| {
+            run.publish_with(n, &n.to_string(), &size)
+        });
+        let bounds = json!({ "event": "stream-bounds", "stream": "S", "first_sequence": 99, "last_sequence": 99, "bytes": bytes });
+        let config = json!({ "retention": "workqueue", "max_bytes": 64 << 20 });
+        run.event(bounds).lost(&config, &[(99, "99")])
+    };
+    assert_eq!([lost(100), lost(1 << 20)], [98, 0]);
+}
+
+#[test]
 fn only_a_transform_can_change_the_subject_of_a_message() {
     let lost = |config: Value| {
         let run = Run::start().app(json!({ "stream-found": { "stream": "S", "config": config } }));

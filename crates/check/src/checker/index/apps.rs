@@ -87,6 +87,9 @@ impl<'a> HistoryIndex<'a> {
             publish.sent_at_us
         };
         let earlier = self.events[..at.0].partition_point(|event| event.at_us < sent_at_us);
+        if let Some(bytes) = publish.bytes {
+            self.stream(stream).sizes.add(1, 1, bytes);
+        }
         self.stream(stream).acknowledged.push(AckedMessage {
             key: Key::Recorded(at.0),
             client: Client::App(app, publish),

@@ -140,6 +140,26 @@ impl<'a> AckedMessage<'a> {
     }
 }
 
+/// The messages of applications and of the initial backup whose size is recorded.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Sizes {
+    /// The sequences that they account for.
+    pub(crate) sequences: u64,
+    pub(crate) messages: u64,
+    pub(crate) bytes: u64,
+    /// No message is larger.
+    pub(crate) largest: u64,
+}
+
+impl Sizes {
+    pub(super) fn add(&mut self, sequences: u64, messages: u64, bytes: u64) {
+        self.sequences = self.sequences.saturating_add(sequences);
+        self.messages += messages;
+        self.bytes = self.bytes.saturating_add(bytes);
+        self.largest = self.largest.max(bytes);
+    }
+}
+
 /// A publish by a client in a region.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct RegionalPublish {

@@ -109,6 +109,16 @@ impl<'a> HistoryIndex<'a> {
             | AccountFact::DeliveryGap { stream, .. } => {
                 self.stream(stream).settings.add(number, fact);
             }
+            AccountFact::PayloadSize { stream, bytes } => {
+                self.stream(stream).settings.payload_bytes = Some(*bytes);
+            }
+            AccountFact::InitialSize { stream, bytes } => {
+                let stream = self.stream(stream);
+                let initial = &stream.settings.initial;
+                let (messages, last) =
+                    (initial.len() as u64, initial.last().map_or(0, |own| own.0));
+                stream.sizes.add(last, messages, *bytes);
+            }
             AccountFact::InitialMessage {
                 stream,
                 message,

@@ -8,7 +8,7 @@ use super::account::AccountIndex;
 use super::clients::ClientIndex;
 use super::events::{
     AckedMessage, Backup, Client, Config, Delivery, EventNumber, FinalPosition, Key,
-    RegionalPublish, Replica, Restore, SentMessage,
+    RegionalPublish, Replica, Restore, SentMessage, Sizes,
 };
 use super::removals::Removals;
 use super::settings::SettingsIndex;
@@ -32,6 +32,7 @@ pub struct StreamIndex<'a> {
     pub acknowledged: Vec<AckedMessage<'a>>,
     /// The number of further messages that were left out of the history, because they are flawless.
     pub(crate) thinned: u64,
+    pub(crate) sizes: Sizes,
     /// Publishes by the region of the client, in the order in which they ended.
     pub(crate) regions: BTreeMap<&'a str, Vec<RegionalPublish>>,
     pub(crate) deliveries: Vec<Delivery<'a>>,

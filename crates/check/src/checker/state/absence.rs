@@ -11,11 +11,8 @@ use super::reason::Reason;
 use super::stream::{Model, StreamCheck, StreamState, Successor};
 use crate::checker::index::{AckedMessage, Client, EventNumber, HistoryIndex, Key};
 use crate::checker::rules::Rules;
-use crate::history::{Inventory, Lookup};
+use crate::history::Lookup;
 use lifeboat_archive::model::RetentionPolicy;
-
-/// The subject, the headers and the record of a message of the workload.
-const OVERHEAD: u64 = 1 << 10;
 
 impl<'a> Model<'a> {
     /// Replays a history.
@@ -146,57 +143,6 @@ impl<'a> StreamCheck<'a> {
             self.has_reached_size() && moment.inventory.is_none_or(|own| self.is_full(own, last))
         };
         message.sequence < first && (retention.messages.is_some_and(has_successors) || is_full())
-    }
-
-    /// Whether an inventory has no room for an evicted message, if it also had those up to the sequence `last`.
-    fn is_full(&self, inventory: &Inventory, last: u64) -> bool {
-        let limit = self.stream_rules.retention.bytes.unwrap_or(0);
-        let has_others = self.state.foreign > 0
-            || !self.stream.settings.initial.is_empty()
-            || !self.index.apps.events.is_empty();
-        let average = inventory.bytes.checked_div(inventory.messages).unwrap_or(0);
-        // The messages of the workload have one size.
-        let room = if has_others {
-            limit / 2
-        } else {
-            average.saturating_add(OVERHEAD)
-        };
-        let later = average.saturating_mul(last - inventory.last_sequence);
-        self.removes_for_other_reasons()
-            || inventory.bytes.saturating_add(later).saturating_add(room) >= limit
-    }
-
-    /// Whether the stream can have reached `max_bytes`. It stays nearly full then, unless it also deletes messages for other
-    /// reasons.
-    pub(crate) fn has_reached_size(&self) -> bool {
-        self.stream_rules.retention.bytes.is_some_and(|limit| {
-            self.stream.bytes.is_none_or(|bytes| bytes >= limit / 2)
-                || self.removes_for_other_reasons()
-                    && self
-                        .most_received_bytes()
-                        .is_none_or(|bytes| bytes >= limit)
-        })
-    }
-
-    /// Real streams have limits that a drill never reaches, which must not explain a loss.
-    fn most_received_bytes(&self) -> Option<u64> {
-        /// The default `max_payload` of servers.
-        const FOREIGN_BYTES: u64 = 1 << 20;
-        let payload = self.stream.settings.payload_bytes?;
-        let origins = self.upstreams().chain([*self]);
-        let own: u64 = origins.map(|one| one.stream.sent.len() as u64).sum();
-        let foreign = (self.bounds()?.1.saturating_sub(own)).max(self.state.foreign);
-        let own = own.saturating_mul(payload.saturating_add(OVERHEAD));
-        Some(own.saturating_add(foreign.saturating_mul(FOREIGN_BYTES.max(payload))))
-    }
-
-    /// Whether the stream removes messages although it is not full.
-    pub(crate) fn removes_for_other_reasons(&self) -> bool {
-        let retention = &self.stream_rules.retention;
-        retention.policy != RetentionPolicy::Limits
-            || retention.per_subject.is_some()
-            || retention.age_ns.is_some()
-            || self.stream.has_deletions()
     }
 
     /// Whether the stream had as many newer messages of its subject as it keeps.

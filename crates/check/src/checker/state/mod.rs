@@ -13,6 +13,7 @@ mod moments;
 mod others;
 mod reason;
 mod repeats;
+mod size_limit;
 mod stream;
 
 pub(crate) use consumers::Consumer;
