@@ -356,6 +356,16 @@ fn an_ordered_consumer_must_not_skip_reused_sequences() {
     };
     assert_eq!(end(run(2).deliver("d", 2, "z")), "");
     assert_eq!(end(run(3)), "undelivered");
+    // The delivery overtakes the response to the creation.
+    let mut early = run(3).deliver("d", 3, "w");
+    let [.., created, delivered] = &mut early.0[..] else {
+        unreachable!()
+    };
+    std::mem::swap(&mut created.event, &mut delivered.event);
+    assert_eq!(
+        early.violations(&Value::Null, &[(1, "x"), (2, "z"), (3, "w")]),
+        "undelivered"
+    );
 }
 
 #[test]

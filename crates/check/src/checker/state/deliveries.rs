@@ -92,8 +92,20 @@ fn add_apps<'a>(
 ) {
     // The consumer that each ephemeral one continues, and the newest one of each application and filter.
     let (mut continued, mut newest) = (BTreeMap::new(), BTreeMap::new());
+    // The first deliveries of a push consumer can overtake the response that has its settings.
+    let found = stream
+        .app_events
+        .iter()
+        .rev()
+        .filter_map(|&(_, _, name, what)| {
+            let AppEvent::ConsumerFound(_, rules) = what else {
+                return None;
+            };
+            Some((name, rules))
+        });
+    let found: BTreeMap<_, _> = found.collect();
     for &(event, app, name, what) in &stream.app_events {
-        if let AppEvent::ConsumerFound(_, rules) = what
+        if let Some(rules) = found.get(name)
             && rules.is_ephemeral
             && !all.contains_key(name)
             && !continued.contains_key(name)
