@@ -20,6 +20,8 @@ const RESPONSE_WITHIN: Duration = Duration::from_secs(1);
 const PAUSE: Duration = Duration::from_millis(20);
 /// The time until the streams are asked again that did not respond.
 const RETRY_AFTER: Duration = Duration::from_millis(100);
+/// How long inventories may delay the next step.
+const STEP_DELAY: Duration = Duration::from_millis(500);
 const STREAMS_AT_ONCE: usize = 8;
 
 impl DrillContext<'_> {
@@ -28,6 +30,27 @@ impl DrillContext<'_> {
         let mut outside = self.outside();
         outside.unlisted.extend(streams);
         outside.has_unlisted.notify_one();
+    }
+
+    /// Takes an inventory of all streams, before the next step changes them. Those that do not respond at once get a later one.
+    pub(super) async fn take_inventories_now(&self) {
+        let mut open = self.followed_streams();
+        let take =
+            |stream: String| async move { self.take_inventory(&stream).await.map(|()| stream) };
+        let mut taken = iter(open.clone())
+            .map(take)
+            .buffer_unordered(STREAMS_AT_ONCE);
+        let all = async {
+            while let Some(stream) = taken.next().await {
+                if let Some(stream) = stream {
+                    open.remove(&stream);
+                }
+            }
+        };
+        if !self.cluster().reachable().is_empty() {
+            let _taken = timeout(STEP_DELAY, all).await;
+        }
+        self.request_inventories(open);
     }
 
     /// Takes the requested inventories until it is dropped.

@@ -135,13 +135,21 @@ impl DrillContext<'_> {
         })
     }
 
-    /// Records what a command has restored: the streams that it changed through the API. If there are none, it may have
-    /// replaced the files of any stream.
+    /// Records what a command has restored and left.
     pub(crate) async fn end_command(&self, restores: Option<&str>, began_us: u64) {
+        if restores.is_some() {
+            // The advisory of its last purge can still be on its way.
+            self.request_inventories(self.followed_streams());
+        }
         pause_for(ADVISORY_DELAY).await;
+        self.record_command_restore(restores, began_us);
+        self.take_inventories_now().await;
+    }
+
+    /// Records the streams that a command changed through the API. If there are none, it may have replaced the files of any
+    /// stream.
+    fn record_command_restore(&self, restores: Option<&str>, began_us: u64) {
         let changed = self.outside().changed.take();
-        // They are taken after this function has returned.
-        self.request_inventories(self.followed_streams());
         let (Some(backup), Some(changed)) = (restores, changed) else {
             return;
         };
