@@ -26,11 +26,16 @@ fn command(text: &str) -> Value {
 #[track_caller]
 fn drill(top: &str, steps: [&[&str]; 2], restore: &str, code: i32) -> (Value, String) {
     let ([before, after], restore) = (steps.map(|steps| steps.join(", ")), command(restore));
+    let name = if before.contains("backup = 'b'") {
+        ", restores = 'b'"
+    } else {
+        ""
+    };
     let text = format!(
         "name = 'hidden'\nguarantee = 'restore-r1'\nabout = 'A runbook.'\ncluster.nodes = 1\n\
          expect.lost = 'after-backup'\nexpect.unchecked = 'nothing'\nexpect.min_acknowledged = 1\n{top}\n\
          step = [{before}, {{ kill_all = {{ wipe = true }} }}, {{ start_all = {{}} }}, \
-         {{ exec = {{ command = {restore}, restores = 'b' }} }}, {after}]\n"
+         {{ exec = {{ command = {restore}{name} }} }}, {after}]\n"
     );
     let lifeboat = Lifeboat::new();
     let file = lifeboat.scenario("hidden.toml", &text);
@@ -113,4 +118,22 @@ fn the_recovery_lasts_until_the_workload_works(#[case] mistake: &str) {
     let steps: [&[&str]; 2] = [&["{ run = '500ms' }", BACK_UP], &["{ run = '500ms' }"]];
     let (_, findings) = drill(&top, steps, &format!("{RESTORE} && {mistake}"), 10);
     assert!(findings.contains("the limit is 5s"), "{findings}");
+}
+
+#[rstest]
+#[case::one(&[], 0)]
+#[case::two(&["{ exec = { command = 'lifeboat backup account \"$LIFEBOAT_WORK/newer\"' } }"], 11)]
+fn a_restore_without_a_name_is_checked_only_if_there_is_one_backup(
+    #[case] more: &[&str],
+    #[case] code: i32,
+) {
+    let backup = BACK_UP.replace(", backup = 'b'", "");
+    let before = [&["{ run = '300ms' }", &backup, "{ run = '300ms' }"], more].concat();
+    let top = format!("workload.rate = 50\nstream = [{{ {ORDERS} }}]");
+    let (_, findings) = drill(&top, [&before, &["{ run = '300ms' }"]], RESTORE, code);
+    assert_eq!(
+        findings.contains("it has several"),
+        code == 11,
+        "{findings}"
+    );
 }

@@ -17,6 +17,8 @@ pub(crate) struct Outside {
     pub(super) changed: Option<BTreeMap<String, Option<u64>>>,
     /// The streams that have a backup.
     saved: BTreeSet<String>,
+    /// Those that the last command has saved, or restored: it may take a snapshot to compare them.
+    pub(super) handled: BTreeSet<String>,
     /// When the streams were deleted that were not restored since.
     pub(super) deleted: BTreeMap<String, u64>,
     /// The streams that other programs have created since the last restore by a command.
@@ -46,7 +48,11 @@ impl Outside {
         };
         match advisory.operation {
             StreamOperation::SnapshotStarted(last) if self.saved.insert(stream.clone()) => {
+                self.handled.insert(stream.clone());
                 return Some(OutsideOperation::backup(OBSERVED, now, Some(last)));
+            }
+            StreamOperation::SnapshotStarted(_) if self.handled.insert(stream.clone()) => {
+                return Some(OutsideOperation::OtherBackup);
             }
             StreamOperation::Deleted => {
                 change(None);
@@ -59,6 +65,7 @@ impl Outside {
             }
             StreamOperation::RestoreStarted => {
                 change(None);
+                self.handled.insert(stream.clone());
                 let began = self.deleted.remove(stream).unwrap_or(now);
                 self.restoring.insert(stream.clone(), began);
             }

@@ -107,6 +107,7 @@ impl DrillContext<'_> {
         self.outside().changed = restores.then(BTreeMap::new);
         let followed = self.followed_streams();
         self.outside().followed = followed;
+        self.outside().handled.clear();
         self.recorder.history.now_us()
     }
 

@@ -137,14 +137,17 @@ fn of_stream(check: StreamCheck<'_>) -> Coverage {
             .push(format!("its messages, because {}", why_empty(check)));
         return part;
     }
-    if stream
+    let unnamed = stream
         .restores
         .last()
-        .is_some_and(|last| last.backup == OBSERVED)
+        .filter(|last| last.backup == OBSERVED);
+    if unnamed
+        .zip(stream.other_backup)
+        .is_some_and(|(restore, other)| other < restore.start)
     {
-        facts.push(String::from(
-            "restored from any of its backups, because no step names one",
-        ));
+        let text =
+            "whether its newest backup was restored, because it has several and no step names one";
+        part.unchecked.push(String::from(text));
     }
     let replicas = count(check.replicas.len() as u64, "replica");
     facts.push(

@@ -174,7 +174,7 @@ impl Survey {
             | Event::StreamBounds { .. }
             | Event::ClusterObserved { .. }
             | Event::Outside {
-                operation: OutsideOperation::Left(_),
+                operation: OutsideOperation::Left(_) | OutsideOperation::OtherBackup,
                 ..
             }
             | Event::Remark { .. } => {}

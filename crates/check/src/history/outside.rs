@@ -35,6 +35,9 @@ pub enum OutsideOperation {
         /// The latest time at which the restored stream began.
         ended_us: u64,
     },
+    /// A later command began another backup of the stream, which only the servers announced.
+    #[doc(hidden)]
+    OtherBackup,
     /// What the stream had after the program had run or changed it.
     #[doc(hidden)]
     Left(Inventory),

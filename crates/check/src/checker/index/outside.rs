@@ -64,6 +64,9 @@ impl<'a> HistoryIndex<'a> {
                 let requested = self.event_at(inventory.requested_us).min(number);
                 (self.stream(name).inventories).push((requested..number, inventory));
             }
+            OutsideOperation::OtherBackup => {
+                self.stream(name).other_backup.get_or_insert(number);
+            }
             OutsideOperation::Deletion => {
                 self.stream(name).outside_deletion = Some(number);
                 self.add_first_disaster(number);

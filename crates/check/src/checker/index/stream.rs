@@ -54,6 +54,8 @@ pub struct StreamIndex<'a> {
     pub replicas: BTreeMap<&'a str, Replica<'a>>,
     /// Backups by name.
     pub(crate) backups: BTreeMap<&'a str, Backup<'a>>,
+    /// When the servers announced a second backup.
+    pub(crate) other_backup: Option<EventNumber>,
     /// Its deletions by steps and applications.
     pub(crate) delete_events: Vec<EventNumber>,
     /// The last deletion by another program. Unlike that of a step, it excuses nothing.
