@@ -259,8 +259,8 @@ fn wrong_streams_are_rejected() {
         ),
         ("config = { max_msgs = \"many\" }", "`max_msgs` is a number"),
         (
-            "config = { duplicate_window = \"10s\" }",
-            "`duplicate_window` is a number of nanoseconds",
+            "config = { duplicate_window = \"soon\" }",
+            "`duplicate_window` is a duration such as",
         ),
         (
             "config = { retention = \"workqueue\" }",

@@ -72,7 +72,7 @@ const CHOICES: [(&str, &[&str]); 4] = [
 ];
 const NUMBERS: [&str; 2] = ["max_msgs", "max_msgs_per_subject"];
 const SIZES: [&str; 2] = ["max_bytes", "max_msg_size"];
-const NANOSECONDS: [&str; 2] = ["duplicate_window", "max_age"];
+const DURATIONS: [&str; 3] = ["duplicate_window", "max_age", "subject_delete_marker_ttl"];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Place {
@@ -84,13 +84,14 @@ pub(crate) enum Place {
     Restore,
 }
 
-/// The fields without their positions, and with sizes in bytes.
+/// The fields without their positions, and with sizes in bytes, and with durations in nanoseconds.
 pub(crate) fn fields_of(config: &Config) -> Map<String, Value> {
     let fields = config.iter();
     fields
         .map(|(key, value)| {
             let size = bytes_of(value).filter(|_| SIZES.contains(&key.as_str()));
-            let value = size.map_or_else(|| value.clone(), Value::from);
+            let duration = nanoseconds_of(value).filter(|_| DURATIONS.contains(&key.as_str()));
+            let value = size.or(duration).map_or_else(|| value.clone(), Value::from);
             ((**key).clone(), value)
         })
         .collect()
@@ -100,6 +101,17 @@ pub(crate) fn fields_of(config: &Config) -> Map<String, Value> {
 fn bytes_of(value: &Value) -> Option<i64> {
     let parsed = || {
         parse_size(value.as_str()?, SizeUnits::Binary)?
+            .try_into()
+            .ok()
+    };
+    value.as_i64().or_else(parsed)
+}
+
+fn nanoseconds_of(value: &Value) -> Option<i64> {
+    let parsed = || {
+        humantime::parse_duration(value.as_str()?)
+            .ok()?
+            .as_nanos()
             .try_into()
             .ok()
     };
@@ -158,8 +170,8 @@ fn check_value(key: &At<String>, value: &Value) -> Result<()> {
         let message = format!("`{name}` is a number of bytes, or a size such as `64MiB`");
         return Err(key.error(message));
     }
-    if NANOSECONDS.contains(&name) && !value.is_i64() {
-        let message = format!("`{name}` is a number of nanoseconds: 10 seconds are 10_000_000_000");
+    if DURATIONS.contains(&name) && nanoseconds_of(value).is_none() {
+        let message = format!("`{name}` is a duration such as \"10s\", or a number of nanoseconds");
         return Err(key.error(message));
     }
     Ok(())
@@ -222,10 +234,11 @@ mod tests {
     }
 
     #[test]
-    fn limits_can_be_sizes_with_a_unit() {
-        let text = "max_bytes = '1.5GiB'\nmax_msg_size = '1KB'\ndescription = '1KB'";
+    fn limits_can_have_a_unit() {
+        let text =
+            "max_bytes = '1.5GiB'\nmax_msg_size = '1KB'\ndescription = '1KB'\nmax_age = '3s'";
         let fields = config_fields(&toml::from_str(text).unwrap(), Place::Stream).ok();
-        let expected = json!({ "max_bytes": 3 << 29, "max_msg_size": 1024, "description": "1KB" });
+        let expected = json!({ "max_bytes": 3 << 29, "max_msg_size": 1024, "description": "1KB", "max_age": 3_000_000_000_u64 });
         assert_eq!(fields.as_ref(), expected.as_object());
     }
 
