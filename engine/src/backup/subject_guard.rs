@@ -44,7 +44,7 @@ impl<'a> SubjectGuard<'a> {
     /// When clients could still publish. The stream then has its subjects.
     pub(super) async fn begin(connection: &'a Connection, stream: &'a str) -> Result<Self> {
         let failed = BackupError::request(format!("reading the configuration of stream {stream}"));
-        let info = connection.stream_info(stream).await.map_err(failed)?;
+        let info = connection.leader_info(stream).await.map_err(failed)?;
         let mut config = info.config.as_object().cloned().unwrap_or_default();
         // An earlier restore may have been killed after it withdrew the subjects.
         restore_subjects(&mut config);

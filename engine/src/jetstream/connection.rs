@@ -31,8 +31,8 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// The minimum timeout of a list request: servers wait four seconds for leaders that do not respond.
 const LIST_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long requests are retried: an election takes up to nine seconds.
-const RETRY_WITHIN: Duration = Duration::from_secs(20);
-const RETRY_PAUSE: Duration = Duration::from_millis(100);
+pub(super) const RETRY_WITHIN: Duration = Duration::from_secs(20);
+pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(100);
 /// How often the state of the connection is checked.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A server counts as unreachable after this time without a connection.

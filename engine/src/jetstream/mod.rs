@@ -11,6 +11,7 @@ mod consumer;
 mod context;
 mod error;
 mod inventory;
+mod leader;
 mod listing;
 mod liveness;
 mod login;

@@ -14,7 +14,6 @@ use serde_json::json;
 use super::connection::Connection;
 use super::error::{RequestError, Result};
 use super::messages::ReadAhead;
-use super::stream::ClusterInfo;
 use lifeboat_archive::Sequences;
 use lifeboat_archive::model::StoredMessage;
 
@@ -55,8 +54,6 @@ pub(crate) struct SequenceListing {
 #[derive(Deserialize)]
 struct Response {
     state: State,
-    #[serde(default)]
-    cluster: Option<ClusterInfo>,
 }
 
 #[derive(Deserialize)]
@@ -96,7 +93,7 @@ impl Connection {
     /// # Errors
     /// [`RequestError::is_stream_not_found`] is true if the stream does not exist.
     pub async fn stored_sequences(&self, stream: &str) -> Result<StoredSequences> {
-        let state = self.state(stream, false).await?;
+        let state = self.state(stream, false, 0).await?;
         let stored = self.stored_among(stream, state.range(), u64::MAX).await?;
         let mut deleted = Sequences::default();
         deleted.insert_range(state.first_seq.max(1)..=state.last_seq);
@@ -107,14 +104,15 @@ impl Connection {
         })
     }
 
-    /// Returns the candidates that have a message. It may stop when it has found `enough`.
+    /// Returns the candidates that have a message. The stream has to have assigned all of them. It may stop when it has found `enough`.
     pub(crate) async fn stored_among(
         &self,
         stream: &str,
         mut candidates: Sequences,
         enough: u64,
     ) -> Result<Sequences> {
-        let mut state = self.state(stream, false).await?;
+        let reached = candidates.max().unwrap_or(0);
+        let mut state = self.state(stream, false, reached).await?;
         candidates &= state.range();
         if state.num_deleted > MAX_LISTED {
             let (mut read_ahead, mut found) = (ReadAhead::new(self), 0);
@@ -129,43 +127,37 @@ impl Connection {
             }
         }
         if state.num_deleted > 0 && !candidates.is_empty() {
-            state = self.state(stream, true).await?;
+            state = self.state(stream, true, reached).await?;
         }
         Ok((candidates & state.range()) - state.deleted.into_iter().collect::<Sequences>())
     }
 
-    /// Lists the sequences of a stream. Returns `None` if it has no leader. `known` are the messages that it had earlier, and
-    /// its last sequence then.
+    /// Lists the sequences of a stream. `known` are the messages that it had earlier, and its last sequence then.
     pub(crate) async fn list_sequences(
         &self,
         stream: &str,
         known: Option<(&Sequences, u64)>,
-    ) -> Result<Option<SequenceListing>> {
-        let mut info = self.info(stream, false).await?;
-        let inferred = known.and_then(|known| info.state.infer(known));
-        if inferred.is_none() && (1..=MAX_LISTED).contains(&info.state.num_deleted) {
-            info = self.info(stream, true).await?;
+    ) -> Result<SequenceListing> {
+        let reached = known.map_or(0, |(_, last)| last);
+        let mut state = self.state(stream, false, reached).await?;
+        let inferred = known.and_then(|known| state.infer(known));
+        if inferred.is_none() && (1..=MAX_LISTED).contains(&state.num_deleted) {
+            state = self.state(stream, true, state.last_seq).await?;
         }
-        if info.cluster.is_some_and(|group| group.leader().is_none()) {
-            return Ok(None);
-        }
-        let state = info.state;
         let listed = || state.range() - state.deleted.iter().collect::<Sequences>();
-        Ok(Some(SequenceListing {
+        Ok(SequenceListing {
             last_sequence: state.last_seq,
             is_exact: inferred.is_some() || state.num_deleted == state.deleted.len() as u64,
             sequences: inferred.unwrap_or_else(listed),
-        }))
+        })
     }
 
-    async fn state(&self, stream: &str, with_deleted: bool) -> Result<State> {
-        Ok(self.info(stream, with_deleted).await?.state)
-    }
-
-    async fn info(&self, stream: &str, with_deleted: bool) -> Result<Response> {
-        let call = format!("STREAM.INFO.{stream}");
+    async fn state(&self, stream: &str, with_deleted: bool, reached: u64) -> Result<State> {
         let body = json!({ "deleted_details": with_deleted });
-        self.read_within(&call, &body, self.list_timeout()).await
+        Ok(self
+            .ask_leader::<Response>(stream, &body, reached)
+            .await?
+            .state)
     }
 
     /// Reads the candidates that are stored and match a subject filter, in any order, while `on_message` returns `true`. It

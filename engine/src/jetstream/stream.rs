@@ -150,7 +150,9 @@ impl StreamInfo {
 
     /// Whether the state is current. Without a leader, any replica responds, and it may be behind.
     pub(crate) fn is_from_leader(&self) -> bool {
-        self.cluster.is_none() || self.leader().is_some()
+        self.cluster
+            .as_ref()
+            .is_none_or(ClusterInfo::is_from_leader)
     }
 
     /// Whether the stream has the messages of another one at the same sequences, for all subjects.

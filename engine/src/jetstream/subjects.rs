@@ -43,7 +43,9 @@ pub(crate) enum Lookup {
 /// Lists each subject of a stream that has messages during the whole listing, and possibly others.
 pub(crate) struct SubjectPages<'a> {
     connection: &'a Connection,
-    call: String,
+    stream: String,
+    /// A sequence that the stream has reached.
+    reached: u64,
     /// Not set after the last page.
     offset: Option<u64>,
     /// The last subject that was returned.
@@ -57,12 +59,17 @@ impl SubjectPages<'_> {
         while let Some(offset) = self.offset {
             if self.repeats == MAX_REPEATS {
                 let reason = "the subjects change faster than they can be listed";
-                return Err(RequestError::unreadable(&self.call)(reason));
+                return Err(RequestError::unreadable(&format!(
+                    "STREAM.INFO.{}",
+                    self.stream
+                ))(reason));
             }
             self.repeats += 1;
             let body = json!({ "subjects_filter": ">", "offset": offset });
-            let timeout = self.connection.list_timeout();
-            let page: Page = (self.connection.read_within(&self.call, &body, timeout)).await?;
+            let page: Page = (self
+                .connection
+                .ask_leader(&self.stream, &body, self.reached))
+            .await?;
             let subjects = page.state.subjects;
             if offset > 0 && (subjects.keys().next()).is_none_or(|first| *first > self.listed) {
                 self.offset = Some(offset.saturating_sub(SUBJECTS_PER_PAGE / 2));
@@ -82,10 +89,11 @@ impl SubjectPages<'_> {
 }
 
 impl Connection {
-    pub(crate) fn subject_pages(&self, stream: &str) -> SubjectPages<'_> {
+    pub(crate) fn subject_pages(&self, stream: &str, reached: u64) -> SubjectPages<'_> {
         SubjectPages {
             connection: self,
-            call: format!("STREAM.INFO.{stream}"),
+            stream: stream.to_owned(),
+            reached,
             offset: Some(0),
             listed: String::new(),
             repeats: 0,
@@ -96,9 +104,10 @@ impl Connection {
     pub(crate) async fn list_subjects(
         &self,
         stream: &str,
+        reached: u64,
         mut on_subject: impl FnMut(String),
     ) -> Result<()> {
-        let mut pages = self.subject_pages(stream);
+        let mut pages = self.subject_pages(stream, reached);
         while let Some(subjects) = pages.next().await? {
             subjects.into_iter().for_each(&mut on_subject);
         }

@@ -190,7 +190,7 @@ impl RemovalRules {
         let retention = Retention::from_config(&plan.config);
         let consumers = connection.list_consumers(&plan.stream).await;
         let consumers = consumers.map_err(failed)?;
-        let info = connection.stream_info(&plan.stream).await.map_err(failed)?;
+        let info = connection.leader_info(&plan.stream).await.map_err(failed)?;
         let state = info.state;
         let newer = state.last_seq.saturating_sub(job.backup.last_sequence());
         let reaches = |limit: Option<u64>, stored: u64| limit.is_some_and(|limit| stored >= limit);

@@ -154,7 +154,7 @@ async fn execute(job: &RestoreJob<'_>) -> Result<(Comparison, Option<PathBuf>)> 
 /// Deletes the empty stream that a killed restore left.
 async fn delete_leftover(connection: &Connection, stream: &str) -> Result<()> {
     let failed = BackupError::request(format!("reading the state of stream {stream}"));
-    let info = match connection.stream_info(stream).await {
+    let info = match connection.leader_info(stream).await {
         Err(error) if error.is_stream_not_found() => return Ok(()),
         info => info.map_err(failed)?,
     };

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use lifeboat_wait::pause_for;
-use serde_json::Value;
+use serde_json::{Value, json};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
@@ -54,10 +54,15 @@ impl PartialRestore<'_, '_> {
         } else {
             FREE_AFTER_ABORT
         };
+        // Clients can have published to a stream that was compared.
+        let had_leader = matches!(
+            failure,
+            BackupError::ContentMismatch { .. } | BackupError::ConsumerMissing { .. }
+        );
         let began = Instant::now();
         let (mut free_since, mut last_seen) = (None::<Instant>, String::new());
         while began.elapsed() < DELETE_TIMEOUT {
-            match self.find_leftover().await {
+            match self.find_leftover(had_leader).await {
                 Leftover::Nothing => {
                     if free_since.get_or_insert_with(Instant::now).elapsed() >= free_for {
                         return failure;
@@ -116,9 +121,13 @@ impl PartialRestore<'_, '_> {
         self.began_at.is_some() && last_time > self.began_at
     }
 
-    async fn find_leftover(&self) -> Leftover {
+    async fn find_leftover(&self, had_leader: bool) -> Leftover {
         let (connection, stream) = (self.job.connection, &self.job.plan.stream);
-        match connection.stream_info_json(stream).await {
+        let info = match had_leader {
+            true => connection.ask_leader(stream, &json!({}), 0).await,
+            false => connection.stream_info_json(stream).await,
+        };
+        match info {
             Ok(info) if !self.marker.matches(&info["config"]) => Leftover::OtherStream,
             Ok(info) if self.has_new_messages(&info["state"]) => Leftover::StreamWithNewMessages,
             Ok(_) => Leftover::Stream,

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use lifeboat_wait::{Probe, pause_for, until};
-use serde_json::Value;
+use serde_json::{Value, json};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
@@ -109,7 +109,7 @@ struct Report(Value);
 
 impl Report {
     async fn fetch(connection: &Connection, stream: &str) -> crate::jetstream::Result<Self> {
-        connection.stream_info_json(stream).await.map(Self)
+        connection.ask_leader(stream, &json!({}), 0).await.map(Self)
     }
 
     /// Returns the state of a source, or `null`.

@@ -30,7 +30,8 @@ impl Repair<'_> {
 
     async fn fill_keys_once(&mut self, checks_all: bool) -> Result<()> {
         self.index = None;
-        let mut pages = (self.additions.connection).subject_pages(&self.additions.stream);
+        let mut pages =
+            (self.additions.connection).subject_pages(&self.additions.stream, self.reached());
         let indexing = self.fold(SubjectIndex::default(), SubjectIndex::add);
         // The server sorts the subjects while the archive is read.
         let (index, mut page) = tokio::join!(indexing, pages.next());

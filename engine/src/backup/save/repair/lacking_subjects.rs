@@ -2,6 +2,8 @@
 
 use std::collections::HashMap;
 
+use serde_json::{Value, json};
+
 use super::merge::Repair;
 use super::subject_index::{SubjectHasher, SubjectIndex};
 use crate::backup::error::Result;
@@ -16,6 +18,11 @@ struct Subjects {
 }
 
 impl Repair<'_> {
+    /// A sequence that the stream has reached.
+    pub(super) fn reached(&self) -> u64 {
+        self.kept.max().unwrap_or(0)
+    }
+
     /// Whether the result may lack a subject. Many subjects are not listed for that.
     pub(super) async fn may_lack_subjects(&self) -> Result<bool> {
         let subjects = self.fetch_subjects().await?;
@@ -32,7 +39,9 @@ impl Repair<'_> {
     }
 
     async fn fetch_subjects(&self) -> Result<Subjects> {
-        let info = (self.additions.connection).stream_info_json(&self.additions.stream);
+        let (additions, body) = (&self.additions, json!({}));
+        let info =
+            (additions.connection).ask_leader::<Value>(&additions.stream, &body, self.reached());
         let state = info.await.map_err(self.additions.failed())?["state"].take();
         Ok(Subjects {
             are_many: state["num_subjects"].as_u64().unwrap_or(0) > SUBJECTS_PER_PAGE,
@@ -47,10 +56,13 @@ impl Repair<'_> {
     /// Reads the archive only until it has shown every subject.
     async fn lacking_among_few(&self, first: u64) -> Result<Vec<String>> {
         let (hasher, mut listed) = (SubjectHasher::default(), HashMap::new());
-        let listing =
-            (self.additions.connection).list_subjects(&self.additions.stream, |subject| {
+        let listing = (self.additions.connection).list_subjects(
+            &self.additions.stream,
+            self.reached(),
+            |subject| {
                 listed.insert(hasher.hash(subject.as_bytes()), subject);
-            });
+            },
+        );
         listing.await.map_err(self.additions.failed())?;
         let lacking = self.fold(listed, move |listed, message| {
             if message.sequence >= first {
@@ -68,12 +80,15 @@ impl Repair<'_> {
     async fn lacking_among_many(&self, first: u64) -> Result<Vec<String>> {
         let index = self.fold(SubjectIndex::default(), SubjectIndex::add);
         let (index, mut lacking) = (index.await?, Vec::new());
-        let listing =
-            (self.additions.connection).list_subjects(&self.additions.stream, |subject| {
+        let listing = (self.additions.connection).list_subjects(
+            &self.additions.stream,
+            self.reached(),
+            |subject| {
                 if index.get(&subject).is_none_or(|state| state.newest < first) {
                     lacking.push(subject);
                 }
-            });
+            },
+        );
         listing.await.map_err(self.additions.failed())?;
         Ok(lacking)
     }

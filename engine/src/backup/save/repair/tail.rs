@@ -9,7 +9,6 @@ use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
 use futures_util::StreamExt as _;
-use lifeboat_wait::{Probe, until};
 use tracing::debug;
 
 use super::additions::Additions;
@@ -26,8 +25,6 @@ const SAMPLES: usize = 8;
 const MAX_ROUNDS: usize = 40;
 /// The time after which no more rounds begin than a window needs.
 const FOLLOW_FOR: Duration = Duration::from_secs(10);
-/// How long a queue may be without a leader. An election takes up to nine seconds.
-const ELECTED_WITHIN: Duration = Duration::from_secs(15);
 /// The number of queues that are read at the same time.
 const PARALLEL: usize = 32;
 
@@ -156,19 +153,10 @@ async fn list(
     additions: &Additions<'_>,
     known: Option<(&Sequences, u64)>,
 ) -> Result<SequenceListing> {
-    let listing = until(ELECTED_WITHIN, || async {
-        match additions
-            .connection
-            .list_sequences(&additions.stream, known)
-            .await
-        {
-            Ok(None) => Probe::Pending(String::new()),
-            Ok(Some(listing)) => Probe::Ready(Ok(listing)),
-            Err(error) => Probe::Ready(Err(additions.failed()(error))),
-        }
-    });
-    let listing = listing.await;
-    listing.unwrap_or_else(|_| Err(BackupError::NoLeader(additions.stream.clone())))
+    let listing = additions
+        .connection
+        .list_sequences(&additions.stream, known);
+    listing.await.map_err(additions.failed())
 }
 
 fn may_continue(rounds: usize, began: Instant) -> bool {

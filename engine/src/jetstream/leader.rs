@@ -1,0 +1,74 @@
+//! Reads the state of a stream from its leader. Without a leader any replica responds, and a former leader responds until it
+//! learns of the next one. Both can lack messages, so a decision must not rest on their responses.
+
+use std::time::Instant;
+
+use lifeboat_wait::pause_for;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+
+use super::connection::{Connection, RETRY_PAUSE, RETRY_WITHIN};
+use super::error::{RequestError, Result};
+use super::stream::{ClusterInfo, StreamInfo};
+
+/// The part of a response that shows who sent it.
+#[derive(Deserialize)]
+struct Sender {
+    cluster: Option<ClusterInfo>,
+    state: State,
+}
+
+#[derive(Deserialize)]
+struct State {
+    last_seq: u64,
+}
+
+impl ClusterInfo {
+    /// Whether the leader sent it. A server lists the other members, so a follower lists the leader that it knows.
+    pub(super) fn is_from_leader(&self) -> bool {
+        (self.leader()).is_some_and(|leader| self.replicas.iter().all(|one| one.name != leader))
+    }
+}
+
+impl Connection {
+    /// Like [`Connection::stream_info`]. It waits for an election.
+    pub(crate) async fn leader_info(&self, stream: &str) -> Result<StreamInfo> {
+        self.ask_leader(stream, &json!({}), 0).await
+    }
+
+    /// Repeats `STREAM.INFO` until the leader responds. The stream is known to have reached the sequence `reached`.
+    pub(crate) async fn ask_leader<T: DeserializeOwned>(
+        &self,
+        stream: &str,
+        body: &Value,
+        reached: u64,
+    ) -> Result<T> {
+        let call = format!("STREAM.INFO.{stream}");
+        let (subject, deadline) = (self.api_subject(&call), Instant::now() + RETRY_WITHIN);
+        loop {
+            let response: Value =
+                (self.read_until(&call, body, self.list_timeout(), deadline)).await?;
+            let Sender { cluster, state } =
+                Sender::deserialize(&response).map_err(RequestError::unreadable(&subject))?;
+            let reason = match cluster {
+                Some(group) if !group.is_from_leader() => String::from("the stream has no leader"),
+                // A stream with one replica has no former leader.
+                Some(group) if state.last_seq < reached && !group.replicas.is_empty() => format!(
+                    "the stream had reached sequence {reached}, but its leader reports {}",
+                    state.last_seq
+                ),
+                Some(_) | None => {
+                    return T::deserialize(response).map_err(RequestError::unreadable(&subject));
+                }
+            };
+            if Instant::now() >= deadline {
+                return Err(RequestError::timed_out(
+                    &format!("{subject} ({reason})"),
+                    RETRY_WITHIN,
+                ));
+            }
+            pause_for(RETRY_PAUSE).await;
+        }
+    }
+}
