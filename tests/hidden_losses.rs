@@ -31,11 +31,18 @@ fn drill(top: &str, steps: [&[&str]; 2], restore: &str, code: i32) -> (Value, St
     } else {
         ""
     };
+    let restore = format!("{{ exec = {{ command = {restore}{name} }} }}");
+    let loss = "{ kill_all = { wipe = true } }, { start_all = {} }";
+    run(top, &[&before, loss, &restore, &after], code)
+}
+
+#[track_caller]
+fn run(top: &str, steps: &[&str], code: i32) -> (Value, String) {
     let text = format!(
         "name = 'hidden'\nguarantee = 'restore-r1'\nabout = 'A runbook.'\ncluster.nodes = 1\n\
          expect.lost = 'after-backup'\nexpect.unchecked = 'nothing'\nexpect.min_acknowledged = 1\n{top}\n\
-         step = [{before}, {{ kill_all = {{ wipe = true }} }}, {{ start_all = {{}} }}, \
-         {{ exec = {{ command = {restore}{name} }} }}, {after}]\n"
+         step = [{}]\n",
+        steps.join(", ")
     );
     let lifeboat = Lifeboat::new();
     let file = lifeboat.scenario("hidden.toml", &text);
@@ -82,6 +89,12 @@ const ARCHIVE: &str = "config = { max_msgs = 20 } }, { name = 'A', sources = ['O
 #[rstest]
 #[case::archive_restored(ARCHIVE, "true", 0, "")]
 #[case::archive_created_again(ARCHIVE, "tool recreate A", 10, "that it had copied")]
+#[case::consumer_left(
+    ARCHIVE,
+    "tool add-consumer O check",
+    11,
+    "consumer check of O: not checked"
+)]
 #[case::full_stream_purged(
     "config = { max_bytes = 15000 }",
     "tool purge O",
@@ -134,6 +147,60 @@ fn a_restore_without_a_name_is_checked_only_if_there_is_one_backup(
     assert_eq!(
         findings.contains("it has several"),
         code == 11,
+        "{findings}"
+    );
+}
+
+#[rstest]
+#[case::right("--if-exists replace", 0, "")]
+#[case::skipped("--if-exists skip", 10, "stream O: no replica stores")]
+#[case::forgotten("--if-exists replace --include P", 10, "stream O: no replica stores")]
+fn a_restore_has_to_undo_a_purge(#[case] options: &str, #[case] code: i32, #[case] cause: &str) {
+    let restore = format!("{{ exec = {{ command = '{RESTORE} {options}', restores = 'b' }} }}");
+    let (_, findings) = run(
+        &format!(
+            "workload.rate = 50\nstream = [{{ {ORDERS} }}, {{ name = 'P', subjects = ['p.>'] }}]"
+        ),
+        &[
+            "{ run = '300ms' }",
+            BACK_UP,
+            "{ purge = { stream = 'O' } }",
+            &restore,
+        ],
+        code,
+    );
+    assert!(findings.contains(cause), "{findings}");
+}
+
+#[test]
+fn a_restore_that_changes_nothing_proves_nothing() {
+    let top = format!("workload.rate = 50\nstream = [{{ {ORDERS} }}]");
+    let restore = "{ exec = { command = 'true', restores = 'b' } }";
+    let (_, findings) = run(&top, &["{ run = '300ms' }", BACK_UP, restore], 11);
+    assert!(findings.contains("changed no stream"), "{findings}");
+}
+
+#[rstest]
+#[case::right("skip", 0)]
+#[case::healthy_stream_replaced("replace", 10)]
+fn what_a_runbook_rolls_back_without_need_is_destroyed(#[case] action: &str, #[case] code: i32) {
+    let top = format!(
+        "workload.rate = 50\nexpect.max_destroyed = 0\nstream = [{{ {ORDERS} }}, {{ name = 'P', subjects = ['p.>'] }}]"
+    );
+    let restore =
+        format!("{{ exec = {{ command = '{RESTORE} --if-exists {action}', restores = 'b' }} }}");
+    let loss = "{ stop_workload = {} }, { delete_stream = { stream = 'O' } }";
+    let steps = [
+        "{ run = '300ms' }",
+        BACK_UP,
+        "{ run = '300ms' }",
+        loss,
+        &restore,
+    ];
+    let (_, findings) = run(&top, &steps, code);
+    assert_eq!(
+        findings.contains("the recovery destroyed"),
+        code == 10,
         "{findings}"
     );
 }

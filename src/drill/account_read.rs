@@ -4,14 +4,16 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use futures_util::StreamExt as _;
 use futures_util::future::{join, join_all};
+use futures_util::stream::iter;
 use lifeboat_wait::{Probe, until};
 use serde_json::{Map, Value};
 use tokio::time::timeout;
 
 use super::absence::{is_consumer_absent, is_stream_absent, response_limit};
 use super::final_read::{PATIENCE, SettledStream};
-use crate::checker::{consumer_violations, stream_changes};
+use crate::checker::{Activity, consumer_violations, stream_changes};
 use crate::environment::{DrillContext, leader_state};
 use crate::history::{
     AccountFact, ConsumerState, Event, IntendedConsumer, IntendedStream, Lookup, Presence,
@@ -23,6 +25,7 @@ use lifeboat_engine::jetstream::{Connection, RequestError};
 const WITHOUT_LEADER: Duration = Duration::from_secs(1);
 /// The time for a consumer that did not catch up, for which the drill has waited already.
 const WHEN_STUCK: Duration = Duration::from_secs(5);
+const STREAMS_AT_ONCE: usize = 8;
 
 /// A stream that is as intended.
 pub(super) struct CorrectStream<'a> {
@@ -221,12 +224,59 @@ impl Reader<'_, '_> {
             let text = "no meta leader listed the streams, so undeclared ones are unknown";
             return self.context.note(text.to_owned());
         };
+        let mut followed = self.context.followed_streams();
+        followed.retain(|name| streams.contains(name));
+        let consumers =
+            iter(followed).for_each_concurrent(STREAMS_AT_ONCE, |name| self.list_consumers(name));
+        if timeout(PATIENCE, consumers).await.is_err() {
+            let text = "not all streams listed their consumers, so undeclared ones are unknown";
+            self.context.note(text.to_owned());
+        }
         let declared = self.context.setup.streams.iter();
         let declared: BTreeSet<_> = declared.map(|stream| &stream.name).collect();
         streams.retain(|name| !declared.contains(name));
         streams.sort();
         if !streams.is_empty() {
             record(self.context, AccountFact::Undeclared { streams });
+        }
+    }
+
+    /// Records the durable consumers of a stream that nothing in the drill uses. One that does not respond may be durable.
+    async fn list_consumers(&self, stream: String) {
+        let context = self.context;
+        let spec = context.setup.streams.iter().find(|one| one.name == stream);
+        let intended = spec.and_then(|spec| context.intent().intended(spec));
+        let intended = intended.into_iter().flat_map(|one| one.consumers);
+        let of_apps =
+            (context.apps().iter()).flat_map(|app| app.activity(Activity::durable_consumers));
+        let of_apps = of_apps
+            .filter(|one| one.stream == stream)
+            .map(|one| one.name);
+        let known: BTreeSet<_> = intended.map(|one| one.name).chain(of_apps).collect();
+        let names = match self.connection.consumer_names(&stream).await {
+            Ok(names) => names,
+            Err(error) => {
+                return context.note(format!("the consumers of {stream} are unknown: {error}"));
+            }
+        };
+        let mut consumers = Vec::new();
+        for name in names.into_iter().filter(|name| !known.contains(name)) {
+            let is_durable = match self.connection.consumer(&stream, &name).info().await {
+                // Servers create consumers for mirrors and sources.
+                Ok(info) => {
+                    info.is_durable()
+                        && ConsumerRules(&info.config).ack_policy() != "flow_control"
+                        && !info.config.contains_key("sourcing")
+                }
+                Err(error) => !error.is_consumer_not_found(),
+            };
+            consumers.extend(is_durable.then_some(name));
+        }
+        if !consumers.is_empty() {
+            record(
+                context,
+                AccountFact::UndeclaredConsumers { stream, consumers },
+            );
         }
     }
 }

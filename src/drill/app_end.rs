@@ -18,6 +18,9 @@ use crate::history::{AppConsumer, AppEvent, Backlog, ConsumerRules, Event};
 /// A consumer without a backlog gets this time to have one, because publishers may just be resuming.
 const QUIET: Duration = Duration::from_secs(2);
 
+/// An application that works gets this time to publish to each of its other streams.
+const RESUMES_WITHIN: Duration = Duration::from_secs(5);
+
 /// The consumers whose state is requested at once.
 const PARALLEL_REQUESTS: usize = 16;
 
@@ -51,6 +54,8 @@ async fn await_app(context: &DrillContext<'_>, app: &App) {
                 || (state == Backlog::Missing && consumer.has_successor);
             backlogs.borrow_mut().insert(consumer.name, state);
         }
+        is_served &= started.elapsed() >= RESUMES_WITHIN
+            || app.activity(Activity::silent_streams).is_empty();
         match is_served && app.activity(|all| all.is_connected() && !all.owes_publish()) {
             true => Probe::Ready(()),
             false => Probe::Pending(String::new()),

@@ -30,6 +30,8 @@ struct StreamIntent {
     initial: Config,
     /// The values that steps have replaced.
     former: Vec<(String, Value)>,
+    /// The backups after which a step purged or deleted messages.
+    purged_after: BTreeSet<String>,
     /// The settings in each backup and each saved configuration, by its name.
     saved: BTreeMap<String, Settings>,
     /// The names of the backups that contain it.
@@ -206,7 +208,12 @@ impl Intent {
                 operation: OutsideOperation::Backup { backup, .. },
             } => {
                 self.stream(stream).backups.insert(backup.clone());
+                self.stream(stream).purged_after.remove(backup);
                 self.save(backup);
+            }
+            Event::StreamPurged { stream, .. } | Event::MessagesDeleted { stream, .. } => {
+                let stream = self.stream(stream);
+                stream.purged_after.clone_from(&stream.backups);
             }
             Event::RestoreFinished { stream, .. } => self.end_restore(stream, false),
             Event::DeleteStarted { stream } => self.set_presence(stream, Presence::Either),
@@ -215,6 +222,7 @@ impl Intent {
                 operation: OutsideOperation::Restore { .. },
             } => {
                 self.set_presence(stream, Presence::Present);
+                self.stream(stream).purged_after.clear();
                 self.allow_former(stream);
                 self.allow(stream, Config::from_iter([file_storage()]));
             }
@@ -240,6 +248,10 @@ impl Intent {
 
     pub(super) fn is_in_backup(&self, stream: &str, backup: &str) -> bool {
         (self.streams.get(stream)).is_some_and(|stream| stream.backups.contains(backup))
+    }
+
+    pub(super) fn is_purged_after(&self, stream: &str, backup: &str) -> bool {
+        (self.streams.get(stream)).is_some_and(|stream| stream.purged_after.contains(backup))
     }
 
     /// Whether a step is restoring a stream.

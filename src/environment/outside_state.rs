@@ -1,12 +1,31 @@
 //! Combines the advisories of the servers into the operations of other programs.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use lifeboat_engine::jetstream::{StreamAdvisory, StreamOperation};
 use tokio::sync::Notify;
 
 use crate::history::{OBSERVED, OutsideOperation};
+
+/// The number of advisories whose ids are remembered.
+const RECENT: usize = 4096;
+
+/// The ids of the last advisories. Each connection receives each of them.
+#[derive(Default)]
+pub(super) struct Recent(VecDeque<String>);
+
+impl Recent {
+    /// Returns whether the id is new.
+    pub(super) fn add(&mut self, id: String) -> bool {
+        let is_new = !self.0.contains(&id);
+        if is_new {
+            self.0.push_front(id);
+            self.0.truncate(RECENT);
+        }
+        is_new
+    }
+}
 
 /// What is known of the operations of other programs. Times are those of the history.
 #[derive(Default)]

@@ -53,10 +53,11 @@ fn lost(app: &AppMetrics) -> String {
     };
     let ranges = app.lost_ranges.iter().take(MAX_RANGES).map(|range| {
         let expected = if range.is_allowed { "" } else { "not " };
-        format!(
-            "{} sequences {} to {}, {expected}expected",
-            range.stream, range.first_sequence, range.last_sequence
-        )
+        let sequences = match (range.first_sequence, range.last_sequence) {
+            (first, last) if first == last => format!("sequence {first}"),
+            (first, last) => format!("sequences {first} to {last}"),
+        };
+        format!("{} {sequences}, {expected}expected", range.stream)
     });
     let more = (app.lost_ranges.len() > MAX_RANGES).then(|| String::from("…"));
     let ranges: Vec<_> = ranges.chain(more).collect();

@@ -76,21 +76,27 @@ impl Action for Exec {
         let label = format!("exec-{}", context.next_command());
         let restores = self.restores.as_ref().map(|name| name.as_str());
         let began_us = context.begin_command(restores.is_some()).await;
-        let ended = match context.start_command(&label, &self.command, &urls, &paths) {
-            Ok(command) => tokio::select! {
-                biased;
-                never = context.observe_removals() => never,
-                ended = self.finish(context, &label, command) => ended,
-            },
-            Err(error) => Err(error),
+        let run = async {
+            let ended = match context.start_command(&label, &self.command, &urls, &paths) {
+                Ok(command) => self.finish(context, &label, command).await,
+                Err(error) => Err(error),
+            };
+            // A command that fails has still changed the disk.
+            let ended = ended.and(context.return_stores(stores).await);
+            if let (Some(name), Ok(())) = (&self.backup, &ended) {
+                context.record_command_backup(name, began_us);
+            }
+            context
+                .end_command(restores, began_us, self.store.is_some())
+                .await;
+            ended
         };
-        // A command that fails has still changed the disk.
-        let ended = ended.and(context.return_stores(stores).await);
-        if let (Some(name), Ok(())) = (&self.backup, &ended) {
-            context.record_command_backup(name, began_us);
+        tokio::select! {
+            // It subscribes before the command starts.
+            biased;
+            never = context.observe_removals() => never,
+            ended = run => ended,
         }
-        context.end_command(restores, began_us).await;
-        ended
     }
 }
 

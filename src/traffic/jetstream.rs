@@ -79,15 +79,15 @@ impl Purpose {
             return Self::Other;
         };
         let body = || serde_json::from_slice::<RemovalRequest>(request.payload).unwrap_or_default();
-        let removal = |stream: &str, filter: Option<String>, first, last| {
+        let removal = |stream: &str, body: RemovalRequest, first, last| {
             let removal = AppRemoval {
                 stream: stream.to_owned(),
-                filter: filter.filter(|filter| !filter.is_empty()),
+                filter: body.filter.filter(|filter| !filter.is_empty()),
                 first,
                 last,
                 is_rollup: false,
                 certain_until_us: Some(now_us),
-                keep: Some(body().keep).filter(|keep| *keep > 0),
+                keep: Some(body.keep).filter(|keep| *keep > 0),
             };
             let with_stream = operation.starts_with(&["STREAM", "DELETE"]);
             Self::Remove {
@@ -102,19 +102,19 @@ impl Purpose {
                 is_requested: *verb != "INFO",
             },
             ["STREAM", "CREATE" | "UPDATE", _] => Self::ConfigureStream,
-            ["STREAM", "DELETE", stream] => removal(stream, None, 0, u64::MAX),
+            ["STREAM", "DELETE", stream] => removal(stream, RemovalRequest::default(), 0, u64::MAX),
             ["CONSUMER", "DELETE", stream, name] => Self::DeleteConsumer(AppConsumer {
                 stream: (*stream).to_owned(),
                 name: (*name).to_owned(),
             }),
             ["STREAM", "PURGE", stream] => {
-                let RemovalRequest { filter, seq, .. } = body();
-                let last = seq.and_then(|below| below.checked_sub(1));
-                removal(stream, filter, 0, last.unwrap_or(u64::MAX))
+                let body = body();
+                let last = body.seq.and_then(|below| below.checked_sub(1));
+                removal(stream, body, 0, last.unwrap_or(u64::MAX))
             }
             ["STREAM", "MSG", "DELETE", stream] => {
                 let sequence = body().seq.unwrap_or_default();
-                removal(stream, None, sequence, sequence)
+                removal(stream, RemovalRequest::default(), sequence, sequence)
             }
             _ => Self::Other,
         }

@@ -47,6 +47,9 @@ class Tools:
         config = self.request("CONSUMER.INFO", name)["config"]
         self.create_consumer({**config, **json.loads(change)}, {})
 
+    def add_consumer(self, name: str) -> None:
+        self.create_consumer({"durable_name": name, "ack_policy": "explicit"}, {})
+
     def delete_consumer(self, name: str) -> None:
         self.request("CONSUMER.DELETE", name)
 

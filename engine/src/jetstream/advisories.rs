@@ -2,6 +2,7 @@
 
 use futures_util::{Stream, StreamExt as _, future};
 use serde::Deserialize;
+use serde_json::Value;
 
 use super::connection::Connection;
 use super::error::{RequestError, Result};
@@ -83,25 +84,31 @@ impl Connection {
         Ok(messages.filter_map(|one| future::ready(parse(&one.subject, &one.payload))))
     }
 
-    /// Subscribes to the audit of all requests, and yields the name of each stream that one has purged or deleted a message of.
+    /// Subscribes to the audit of all requests, and yields an id and the stream for each one that purged or deleted messages.
     ///
     /// # Errors
     /// If the connection is closed.
     #[doc(hidden)]
     pub async fn removal_advisories(
         &self,
-    ) -> Result<impl Stream<Item = String> + Unpin + Send + use<>> {
+    ) -> Result<impl Stream<Item = (String, String)> + Unpin + Send + use<>> {
         #[derive(Deserialize)]
         struct Audit {
+            id: String,
             subject: String,
+            response: String,
         }
         let messages = self.client().subscribe(AUDIT).await;
         let messages = messages.map_err(RequestError::disconnected(AUDIT))?;
         let stream_of = |payload: &[u8]| {
-            let Audit { subject } = serde_json::from_slice(payload).ok()?;
-            let (call, stream) = subject.rsplit_once('.')?;
-            (call.ends_with(".STREAM.PURGE") || call.ends_with(".STREAM.MSG.DELETE"))
-                .then(|| stream.to_owned())
+            let audit: Audit = serde_json::from_slice(payload).ok()?;
+            let (call, stream) = audit.subject.rsplit_once('.')?;
+            let is_removal =
+                call.ends_with(".STREAM.PURGE") || call.ends_with(".STREAM.MSG.DELETE");
+            let response: Value =
+                serde_json::from_str(is_removal.then_some(&audit.response)?).ok()?;
+            (response["success"] == true && response["purged"] != 0)
+                .then(|| (audit.id, stream.to_owned()))
         };
         Ok(messages.filter_map(move |one| future::ready(stream_of(&one.payload))))
     }

@@ -52,10 +52,12 @@ impl Connection {
     pub async fn inventory(&self, stream: &str) -> Result<Option<StreamInventory>> {
         let (call, within) = (format!("STREAM.INFO.{stream}"), self.list_timeout());
         let mut info: Response = self.read_within(&call, &json!({}), within).await?;
-        let with_deleted = (1..=MAX_LISTED).contains(&info.state.num_deleted);
+        // The first gap can appear between the two requests.
+        let with_deleted = info.state.num_deleted <= MAX_LISTED;
+        let has_gaps = with_deleted && info.state.num_deleted > 0;
         let with_subjects = info.config["max_msgs_per_subject"].as_i64() > Some(0)
             && info.state.num_subjects <= MAX_SUBJECTS;
-        if with_deleted || (with_subjects && info.state.messages > 0) {
+        if has_gaps || (with_subjects && info.state.messages > 0) {
             let filter = if with_subjects { ">" } else { "" };
             let body = json!({ "deleted_details": with_deleted, "subjects_filter": filter });
             info = self.read_within(&call, &body, within).await?;
@@ -63,7 +65,7 @@ impl Connection {
         let mut state = info.state;
         let subjects = state.subjects.take().filter(|_| with_subjects);
         state.subjects = subjects.or((state.messages == 0).then(BTreeMap::new));
-        let has_leader = info.cluster.is_none_or(|group| group.leader().is_some());
+        let has_leader = info.cluster.is_none_or(|group| group.is_from_leader());
         Ok(has_leader.then_some(state))
     }
 }

@@ -13,6 +13,7 @@ use lifeboat_wait::pause_for;
 use tokio::time::timeout;
 
 use crate::environment::context::DrillContext;
+use crate::environment::outside_state::Recent;
 use crate::history::{Inventory, OutsideOperation};
 
 const RESPONSE_WITHIN: Duration = Duration::from_secs(1);
@@ -34,23 +35,20 @@ impl DrillContext<'_> {
 
     /// Takes an inventory of all streams, before the next step changes them. Those that do not respond at once get a later one.
     pub(super) async fn take_inventories_now(&self) {
-        let mut open = self.followed_streams();
-        let take =
-            |stream: String| async move { self.take_inventory(&stream).await.map(|()| stream) };
-        let mut taken = iter(open.clone())
-            .map(take)
-            .buffer_unordered(STREAMS_AT_ONCE);
-        let all = async {
-            while let Some(stream) = taken.next().await {
-                if let Some(stream) = stream {
-                    open.remove(&stream);
-                }
-            }
-        };
-        if !self.cluster().reachable().is_empty() {
-            let _taken = timeout(STEP_DELAY, all).await;
+        let open = self.try_inventories().await;
+        for stream in &open {
+            self.record_outside(stream, OutsideOperation::Unlisted);
         }
         self.request_inventories(open);
+    }
+
+    /// Asks all streams once, and returns those that did not respond.
+    pub(super) async fn try_inventories(&self) -> BTreeSet<String> {
+        let mut open = self.followed_streams();
+        if !self.cluster().reachable().is_empty() {
+            let _taken = timeout(STEP_DELAY, self.take_round(&mut open)).await;
+        }
+        open
     }
 
     /// Takes the requested inventories until it is dropped.
@@ -58,17 +56,26 @@ impl DrillContext<'_> {
         let requested = Arc::clone(&self.outside().has_unlisted);
         loop {
             let _requested = timeout(RETRY_AFTER, requested.notified()).await;
-            let streams = std::mem::take(&mut self.outside().unlisted);
-            if streams.is_empty() {
-                continue;
+            let mut open = std::mem::take(&mut self.outside().unlisted);
+            if !open.is_empty() {
+                self.take_round(&mut open).await;
+                self.outside().unlisted.extend(open);
+                pause_for(PAUSE).await;
             }
-            let take = |stream: String| async move {
-                if self.take_inventory(&stream).await.is_none() {
-                    self.outside().unlisted.insert(stream);
-                }
-            };
-            (iter(streams).for_each_concurrent(STREAMS_AT_ONCE, take)).await;
-            pause_for(PAUSE).await;
+        }
+    }
+
+    /// Asks each stream once, and removes those that respond.
+    async fn take_round(&self, open: &mut BTreeSet<String>) {
+        let take =
+            |stream: String| async move { self.take_inventory(&stream).await.map(|()| stream) };
+        let mut taken = iter(open.clone())
+            .map(take)
+            .buffer_unordered(STREAMS_AT_ONCE);
+        while let Some(stream) = taken.next().await {
+            if let Some(stream) = stream {
+                open.remove(&stream);
+            }
         }
     }
 
@@ -96,16 +103,19 @@ impl DrillContext<'_> {
         Some(())
     }
 
-    /// Requests an inventory after each purge or deletion of a message, until it is dropped. Clients can write every key again
-    /// before the command that removed them has ended.
+    /// Records each purge or deletion of messages and requests an inventory, until it is dropped. Clients can write every key
+    /// again before the command that removed them has ended.
     pub(crate) async fn observe_removals(&self) -> ! {
         let mut subscriptions = Vec::new();
         for connection in &*self.recorder.clients.publishing() {
             subscriptions.extend(connection.removal_advisories().await);
         }
-        let mut streams = select_all(subscriptions);
-        while let Some(stream) = streams.next().await {
-            self.request_inventories(self.followed_streams().take(&stream));
+        let (mut removals, mut recent) = (select_all(subscriptions), Recent::default());
+        while let Some((id, stream)) = removals.next().await {
+            if recent.add(id) && self.followed_streams().contains(&stream) {
+                self.record_outside(&stream, OutsideOperation::Removal);
+                self.request_inventories([stream]);
+            }
         }
         std::future::pending().await
     }

@@ -1,7 +1,7 @@
 //! Records the backups, deletions and restores of other programs: those that a command declares, and those that the
 //! servers announce. The checkers then judge a runbook like the steps of a drill.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
@@ -11,10 +11,9 @@ use lifeboat_wait::pause_for;
 use tokio::time::timeout;
 
 use crate::environment::context::DrillContext;
+use crate::environment::outside_state::Recent;
 use crate::history::{Event, OBSERVED, OutsideOperation};
 
-/// The advisories whose ids are remembered. Each connection receives each of them.
-const RECENT: usize = 4096;
 /// How long a command waits for a connection that receives advisories.
 const CONNECTED_WITHIN: Duration = Duration::from_secs(5);
 /// How long advisories may arrive after the response to a request.
@@ -33,7 +32,7 @@ impl DrillContext<'_> {
     /// It listens on a connection to each node, so that a fault hides no advisory.
     async fn follow_advisories(&self) -> ! {
         let mut clients = self.recorder.clients.subscribe();
-        let mut recent = VecDeque::new();
+        let mut recent = Recent::default();
         loop {
             let connections = clients.borrow_and_update().publishing.clone();
             let mut subscriptions = Vec::new();
@@ -43,10 +42,8 @@ impl DrillContext<'_> {
             let mut advisories = select_all(subscriptions);
             let follow = async {
                 while let Some(advisory) = advisories.next().await {
-                    if !recent.contains(&advisory.id) {
+                    if recent.add(advisory.id.clone()) {
                         self.add_advisory(&advisory);
-                        recent.push_front(advisory.id);
-                        recent.truncate(RECENT);
                     }
                 }
                 std::future::pending::<()>().await;
@@ -79,7 +76,7 @@ impl DrillContext<'_> {
     }
 
     /// The streams whose messages are checked: those of the scenario that were created, and those of applications.
-    pub(super) fn followed_streams(&self) -> BTreeSet<String> {
+    pub(crate) fn followed_streams(&self) -> BTreeSet<String> {
         let declared = self.setup.streams.iter().map(|stream| stream.name.clone());
         let mut streams: BTreeSet<_> = declared
             .filter(|name| self.intent().has_stream(name))
@@ -103,6 +100,10 @@ impl DrillContext<'_> {
             let flushes = connections.iter().map(|one| Box::pin(one.account_totals()));
             let _flushed =
                 timeout(CONNECTED_WITHIN, futures_util::future::select_ok(flushes)).await;
+        }
+        if restores {
+            // They show what has survived, and what the command destroys if it replaces a stream.
+            self.try_inventories().await;
         }
         self.outside().changed = restores.then(BTreeMap::new);
         let followed = self.followed_streams();
@@ -137,24 +138,36 @@ impl DrillContext<'_> {
     }
 
     /// Records what a command has restored and left.
-    pub(crate) async fn end_command(&self, restores: Option<&str>, began_us: u64) {
+    pub(crate) async fn end_command(
+        &self,
+        restores: Option<&str>,
+        began_us: u64,
+        has_stores: bool,
+    ) {
         if restores.is_some() {
-            // The advisory of its last purge can still be on its way.
+            // Clients may write again while the drill waits for advisories.
             self.request_inventories(self.followed_streams());
         }
         pause_for(ADVISORY_DELAY).await;
-        self.record_command_restore(restores, began_us);
+        self.record_command_restore(restores, began_us, has_stores);
         self.take_inventories_now().await;
+    }
+
+    /// Whether the servers announce every stream that a command can restore.
+    fn sees_all_streams(&self) -> bool {
+        let cluster = self.cluster();
+        self.setup.recovery_cluster.is_none() && !cluster.reachable().is_empty()
     }
 
     /// Records the streams that a command changed through the API. If there are none, it may have replaced the files of any
     /// stream.
-    fn record_command_restore(&self, restores: Option<&str>, began_us: u64) {
+    fn record_command_restore(&self, restores: Option<&str>, began_us: u64, has_stores: bool) {
         let changed = self.outside().changed.take();
         let (Some(backup), Some(changed)) = (restores, changed) else {
             return;
         };
         let now = self.recorder.history.now_us();
+        let is_idle = changed.is_empty() && !has_stores && self.sees_all_streams();
         for stream in &self.followed_streams() {
             let is_in_backup = self.intent().is_in_backup(stream, backup);
             let is_newer = !is_in_backup && self.record_empty_backup(stream, backup);
@@ -164,8 +177,10 @@ impl DrillContext<'_> {
                 ));
             }
             let is_saved = is_in_backup || is_newer;
-            // A stream that a step deleted has to come back, also if the command forgot it.
-            let is_due = changed.is_empty() || is_newer || self.intent().may_be_deleted(stream);
+            // What a step deleted has to come back, also if the command forgot it.
+            let is_purged = self.intent().is_purged_after(stream, backup);
+            let is_due =
+                changed.is_empty() || is_newer || is_purged || self.intent().may_be_deleted(stream);
             if !(changed.contains_key(stream) || (is_saved && is_due)) {
                 continue;
             }
@@ -179,6 +194,9 @@ impl DrillContext<'_> {
                 changed.get(stream).copied().flatten().unwrap_or(now),
             );
             self.record_outside(stream, operation);
+            if is_idle {
+                self.record_outside(stream, OutsideOperation::Untouched);
+            }
         }
     }
 }

@@ -152,6 +152,7 @@ impl Survey {
                 | AccountFact::Consumer { .. }
                 | AccountFact::Probed { .. }
                 | AccountFact::Undeclared { .. }
+                | AccountFact::UndeclaredConsumers { .. }
                 | AccountFact::MaxDestroyed { .. }
                 | AccountFact::RepeatsAllowed
                 | AccountFact::PayloadSize { .. }
@@ -174,7 +175,10 @@ impl Survey {
             | Event::StreamBounds { .. }
             | Event::ClusterObserved { .. }
             | Event::Outside {
-                operation: OutsideOperation::Left(_) | OutsideOperation::OtherBackup,
+                operation:
+                    OutsideOperation::Left(_)
+                    | OutsideOperation::OtherBackup
+                    | OutsideOperation::Unlisted,
                 ..
             }
             | Event::Remark { .. } => {}

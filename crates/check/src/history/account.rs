@@ -45,6 +45,12 @@ pub enum AccountFact {
         /// Their names.
         streams: Vec<String>,
     },
+    /// A stream has durable consumers that the scenario does not declare, and that no application has created or read.
+    #[doc(hidden)]
+    UndeclaredConsumers {
+        stream: String,
+        consumers: Vec<String>,
+    },
     /// A stream was created whose settings the checkers need.
     StreamCreated {
         /// Name of the stream.
@@ -118,7 +124,7 @@ pub enum AccountFact {
         /// The streams that need not be checked completely.
         except: Vec<String>,
     },
-    /// The consumers with a leader changed. Like other reports of nodes, it only dates a recovery.
+    /// The consumers with a leader changed. It only dates a recovery.
     ConsumersObserved {
         /// Each with the name of its stream first.
         consumers: Vec<(String, String)>,

@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The state of a cluster at one moment. It only dates a recovery, because the reports of nodes are no proof.
+/// The state of a cluster at one moment. The reports of nodes date a recovery and can show a loss, but never prove that a message is stored.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Observation {
     /// The nodes, in the order in which they were added.

@@ -41,6 +41,15 @@ pub enum OutsideOperation {
     /// What the stream had after the program had run or changed it.
     #[doc(hidden)]
     Left(Inventory),
+    /// A command has ended, and the stream did not respond to the request for an inventory.
+    #[doc(hidden)]
+    Unlisted,
+    /// The command of the last restore had no store, and the servers announced no change of any stream.
+    #[doc(hidden)]
+    Untouched,
+    /// While a command ran, a client purged or deleted messages.
+    #[doc(hidden)]
+    Removal,
 }
 
 /// The messages of a stream at one instant, as its leader reported them.
@@ -62,6 +71,12 @@ pub struct Inventory {
 }
 
 impl Inventory {
+    /// Whether its ranges include no gaps.
+    pub(crate) fn is_exact(&self) -> bool {
+        let sizes = (self.ranges.iter()).map(|(first, last)| last.saturating_sub(*first));
+        sizes.fold(self.ranges.len() as u64, u64::saturating_add) <= self.messages
+    }
+
     /// Whether the stream had assigned a sequence, and no longer had its message.
     pub(crate) fn lacks(&self, sequence: u64) -> bool {
         let next = self.ranges.partition_point(|(_, last)| *last < sequence);

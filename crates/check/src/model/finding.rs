@@ -106,7 +106,7 @@ findings! {
     MissedDelivery, "missed-delivery", No,
         "Deliveries did not reach the client of a consumer, whose settings prevent or delay another attempt. It does not change the result.";
     Destroyed, "destroyed", No,
-        "The recovery destroyed more messages than `max_destroyed` allows. They were acknowledged after the fault.";
+        "The recovery destroyed more messages than `max_destroyed` allows. They were acknowledged after the fault, or had survived it.";
     AppLost, "app-lost", UnlessLossExpected,
         "A stream acknowledged messages of an application, and no replica stores them.";
     AppStalled, "app-stalled", No,

@@ -4,6 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::history::{AppConsumer, AppEvent, Backlog, PublishOutcome, Roles};
 
+/// An application publishes regularly to a stream if it has sent that many messages, over at least that time.
+const REGULAR_MESSAGES: u64 = 10;
+const REGULAR_US: u64 = 1_000_000;
+
 #[derive(Debug, Default)]
 #[doc(hidden)]
 pub struct Activity {
@@ -25,6 +29,8 @@ pub struct Activity {
     /// When the last step ended.
     pub(crate) awaited_us: Option<u64>,
     consumers: BTreeMap<AppConsumer, ConsumerUse>,
+    /// For each stream: how many of its messages it acknowledged, and when the first and the last one were sent.
+    publishes: BTreeMap<String, (u64, u64, u64)>,
 }
 
 #[derive(Debug, Default)]
@@ -96,6 +102,9 @@ impl Activity {
                     self.last_publish_us = self.last_publish_us.max(Some(publish.sent_at_us));
                     let new = ack.stream.iter().find(|one| !self.streams.contains(*one));
                     self.streams.extend(new.cloned());
+                    if let Some(stream) = &ack.stream {
+                        self.add_publish(stream, publish.sent_at_us);
+                    }
                 }
             }
             AppEvent::Delivered(delivery) => {
@@ -136,6 +145,28 @@ impl Activity {
             | AppEvent::Unrecorded { .. }
             | AppEvent::StreamFound { .. } => {}
         }
+    }
+
+    fn add_publish(&mut self, stream: &str, at_us: u64) {
+        match self.publishes.get_mut(stream) {
+            Some((count, _, last_us)) => (*count, *last_us) = (*count + 1, at_us.max(*last_us)),
+            None => drop(self.publishes.insert(stream.to_owned(), (1, at_us, at_us))),
+        }
+    }
+
+    /// The streams to which it has published regularly, but not since the last step, each with the time of its last message.
+    pub fn silent_streams(&self) -> Vec<(String, u64)> {
+        let all = self
+            .publishes
+            .iter()
+            .filter(|(_, (count, first_us, last_us))| {
+                self.publishes()
+                    && *count >= REGULAR_MESSAGES
+                    && last_us.saturating_sub(*first_us) >= REGULAR_US
+                    && Some(*last_us) <= self.awaited_us
+            });
+        all.map(|(name, (.., last_us))| (name.clone(), *last_us))
+            .collect()
     }
 
     fn change(&mut self, at_us: u64, name: &AppConsumer, change: impl FnOnce(&mut ConsumerUse)) {

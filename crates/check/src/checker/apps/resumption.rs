@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::activity::Activity;
 use crate::checker::finding::{CheckReport, FindingKind};
-use crate::checker::index::HistoryIndex;
+use crate::checker::index::{HistoryIndex, LAG_US};
 use crate::history::{AppEvent, AppPublish, Backlog, Event, OutsideOperation, PublishOutcome};
 use crate::model::matches as matches_subject;
 use lifeboat_archive::model::count;
@@ -142,6 +142,28 @@ impl<'a> AppCheck<'a> {
                 self.name
             ));
         }
+    }
+
+    /// The streams to which it published until a fault or its stop, and never after the last disruption.
+    pub(crate) fn abandoned_streams(&self) -> Vec<String> {
+        let stops = self
+            .events
+            .iter()
+            .filter(|(_, event)| **event == AppEvent::Stopped);
+        let faults = self.index.faults.iter().map(|fault| fault.start_us);
+        let breaks: Vec<_> = stops.map(|(at_us, _)| *at_us).chain(faults).collect();
+        let silent = self.activity.silent_streams().into_iter();
+        let abandoned = silent.filter(|(name, last_us)| {
+            let stream = self.index.streams.get(name.as_str());
+            Some(*last_us) < self.disrupted_us
+                && breaks
+                    .iter()
+                    .any(|at_us| at_us.abs_diff(*last_us) <= LAG_US)
+                && stream.is_some_and(|one| {
+                    !one.is_deleted() && one.successor.is_none() && one.copied_after.is_none()
+                })
+        });
+        abandoned.map(|(name, _)| name).collect()
     }
 
     /// Whether it may publish only in response to deliveries, has received none since the last step, and worked before.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 
 use crate::checker::{
-    CheckReport, HistoryIndex, Model, Rules, StreamRules, check, coverage, recovery_span,
+    CheckReport, HistoryIndex, Model, Reason, Rules, StreamRules, check, coverage, recovery_span,
 };
 use crate::history::{LossScope, TimedEvent};
 use crate::model::StreamSource;
@@ -88,8 +88,8 @@ impl Run {
         self.app(json!("awaited"))
     }
 
-    /// Returns the number of lost messages, and the kinds of findings. Stored messages have their payload as their id.
-    fn check(self, lost: LossScope, config: &Value, stored: &[(u64, &str)]) -> (u64, String) {
+    /// Ends the drill. Stored messages have their payload as their id.
+    fn read(self, stored: &[(u64, &str)]) -> Self {
         let mut run = self.app(json!("stopped"));
         for (sequence, payload) in stored {
             let digest = Digest::of(payload.as_bytes());
@@ -97,10 +97,14 @@ impl Run {
                 "sequence": sequence, "id": payload, "subject": "s", "time_ns": 0, "headers": digest, "payload": digest,
             } }));
         }
-        let run = run.event(json!({
+        run.event(json!({
             "event": "replica-read", "stream": "S", "node": "n1", "messages": stored.len(), "defects": [],
-        }));
-        let report = check(&rules(lost, config), &run.0);
+        }))
+    }
+
+    /// Returns the number of lost messages, and the kinds of findings.
+    fn check(self, lost: LossScope, config: &Value, stored: &[(u64, &str)]) -> (u64, String) {
+        let report = check(&rules(lost, config), &self.read(stored).0);
         let kinds: Vec<_> = report.findings.iter().map(|one| one.kind.id()).collect();
         (report.metrics.lost, kinds.join(" "))
     }
@@ -539,6 +543,232 @@ fn a_consumer_must_not_pass_a_message_before_its_eviction() {
     };
     assert_eq!(end(run().deliver("c", 3, "z")), "undelivered");
     assert_eq!(end(run().deliver("c", 2, "y").deliver("c", 3, "z")), "");
+}
+
+impl Run {
+    fn by_script(self, operation: &Value) -> Self {
+        self.event(json!({ "event": "outside", "stream": "S", "operation": operation }))
+    }
+
+    fn list(self, last: u64, messages: u64, ranges: &[(u64, u64)]) -> Self {
+        let left = json!({ "requested_us": self.now(), "last_sequence": last, "messages": messages, "bytes": 0, "ranges": ranges });
+        self.by_script(&json!({ "left": left }))
+    }
+
+    /// Whether the stream has a gap in its coverage.
+    fn has_gap(self, config: &Value, stored: &[(u64, &str)]) -> bool {
+        let run = self
+            .app(json!({ "stream-found": { "stream": "S", "config": config } }))
+            .read(stored);
+        let (rules, index) = (
+            rules(LossScope::AfterBackup, config),
+            HistoryIndex::new(&run.0),
+        );
+        let parts = coverage::check(&Model::new(&rules, &index), &mut CheckReport::new());
+        assert!(!parts[0].absent.contains_key(&Reason::Lost), "{parts:?}");
+        !parts[0].unchecked.is_empty()
+    }
+}
+
+#[test]
+fn a_missing_late_or_truncated_inventory_is_a_gap() {
+    let run = || Run::start().publish(1, "x").publish(2, "y");
+    let unlisted = || run().by_script(&json!("unlisted"));
+    let has_gap = |run: Run| run.has_gap(&json!({ "max_msgs_per_subject": 1 }), &[(3, "z")]);
+    assert!(has_gap(unlisted().publish(3, "z")));
+    assert!(has_gap(unlisted().publish(3, "z").wait(3).list(
+        3,
+        1,
+        &[(3, 3)]
+    )));
+    assert!(!has_gap(unlisted().wait(3).publish(3, "z").list(
+        3,
+        1,
+        &[(3, 3)]
+    )));
+    assert!(has_gap(run().list(2, 1, &[(1, 2)]).publish(3, "z")));
+    assert!(!has_gap(run().list(2, 1, &[(2, 2)]).publish(3, "z")));
+}
+
+#[test]
+fn an_expiry_does_not_explain_what_an_empty_stream_lacked_before() {
+    let lost = |age_at_restore: u64| {
+        let run = Run::start()
+            .publish(1, "x")
+            .outside("backup")
+            .wait(age_at_restore)
+            .outside("restore");
+        let run = run.list(0, 0, &[]).wait(9).wait(0).publish(1, "y");
+        run.violations(&json!({ "max_age": 5_000_000_000_u64 }), &[(1, "y")])
+    };
+    assert_eq!([lost(1), lost(6)], ["app-lost", ""]);
+}
+
+#[test]
+fn a_purge_that_a_write_overtakes_is_a_gap_unless_an_application_asked_for_it() {
+    let run = || Run::start().publish(1, "x").by_script(&json!("removal"));
+    let has_gap = |run: Run| {
+        let run = run.publish(2, "y").list(2, 1, &[(2, 2)]);
+        run.has_gap(&json!({ "max_msgs_per_subject": 1 }), &[(2, "y")])
+    };
+    assert!(has_gap(run()));
+    assert!(!has_gap(run().app(
+        json!({ "removed": { "stream": "S", "first": 0, "last": 1 } })
+    )));
+}
+
+#[test]
+fn messages_from_before_an_application_used_a_stream_are_a_gap() {
+    let has_gap = |first: u64, config: Value| {
+        let run = Run::start()
+            .outside("backup")
+            .publish(first, "x")
+            .outside("restore");
+        run.has_gap(&config, &[])
+    };
+    assert!(has_gap(8, json!({})));
+    assert!(!has_gap(1, json!({})));
+    assert!(!has_gap(8, json!({ "first_seq": 8 })));
+}
+
+#[test]
+fn a_later_purge_or_write_does_not_explain_what_an_inventory_lacked() {
+    let step = json!({ "event": "step-started", "number": 1, "text": "purge" });
+    let purge = json!({ "event": "stream-purged", "stream": "S", "below": 2 });
+    let run = || Run::start().publish(1, "x");
+    let lost = |run: Run| {
+        (run.event(purge.clone()))
+            .check(LossScope::Nothing, &Value::Null, &[])
+            .0
+    };
+    assert_eq!(lost(run().list(1, 0, &[]).event(step.clone())), 1);
+    assert_eq!(lost(run().event(step).list(1, 0, &[])), 0);
+    // The stream has too many subjects to list them.
+    let again = run().list(1, 0, &[]).publish(2, "y");
+    assert_eq!(
+        again.lost(&json!({ "max_msgs_per_subject": 1 }), &[(2, "y")]),
+        1
+    );
+}
+
+#[test]
+fn a_consumer_must_not_pass_a_value_before_it_is_replaced() {
+    let on = |run: Run, sequence: u64| {
+        let subject = ["s", "t", "s", "u", "t"][usize::try_from(sequence).unwrap() - 1];
+        run.publish_with(
+            sequence,
+            &sequence.to_string(),
+            &json!({ "subject": subject }),
+        )
+    };
+    for is_ephemeral in [false, true] {
+        let end = |delivered_after: u64| {
+            let run = on(Run::start().find("c", is_ephemeral), 1).deliver("c", 1, "1");
+            let run = (2..=delivered_after).fold(run, on).deliver("c", 3, "3");
+            let run = (delivered_after + 1..=5).fold(run.wait(0), on);
+            let kinds = run.violations(&json!({ "max_msgs_per_subject": 1 }), &[(3, "3")]);
+            kinds.contains("undelivered")
+        };
+        assert_eq!([end(3), end(5)], [true, false]);
+    }
+}
+
+impl Run {
+    /// Returns all gaps in the coverage.
+    fn gaps(self, stored: &[(u64, &str)]) -> String {
+        let run = self.read(stored);
+        let (rules, index) = (
+            rules(LossScope::AfterBackup, &Value::Null),
+            HistoryIndex::new(&run.0),
+        );
+        let parts = coverage::check(&Model::new(&rules, &index), &mut CheckReport::new());
+        parts.into_iter().flat_map(|part| part.unchecked).collect()
+    }
+
+    fn publish_to_other(self, sequence: u64) -> Self {
+        let outcome = json!({ "acknowledged": { "sequence": sequence, "stream": "T" } });
+        self.wait(0)
+            .publish_with(sequence, "result", &json!({ "outcome": outcome }))
+    }
+
+    /// Another program has backed up or restored both streams.
+    fn outside_both(self, operation: &str) -> Self {
+        let times = json!({ "backup": "b", "began_us": self.now(), "ended_us": self.now() });
+        let other = json!({ "event": "outside", "stream": "T", "operation": { operation: times } });
+        self.event(other).outside(operation)
+    }
+}
+
+#[test]
+fn a_job_whose_result_is_lost_has_to_be_delivered_again() {
+    let gaps = |is_repeated: bool| {
+        let run = Run::start()
+            .find("c", false)
+            .publish(1, "x")
+            .outside_both("backup");
+        let run = run
+            .deliver("c", 1, "x")
+            .publish_to_other(1)
+            .ack("c", 1, true);
+        let mut run = run.wait(3).outside_both("restore").publish_to_other(1);
+        if is_repeated {
+            run = run.deliver("c", 1, "x").ack("c", 1, true);
+        }
+        let run = run.app(json!({ "ack-floor": [consumer("c"), [], 1] }));
+        run.create("T", &json!({}), &[]).gaps(&[(1, "x")])
+    };
+    let text = "whether 1 message had to be delivered again, because T has lost";
+    assert!(gaps(false).contains(text), "{}", gaps(false));
+    assert!(!gaps(true).contains(text));
+}
+
+#[test]
+fn an_application_has_to_resume_each_stream_that_it_used_until_the_fault() {
+    let has_gap = |idle_seconds, resumes: bool| {
+        let run = (1..=10).fold(Run::start(), |run, n| run.wait(1).publish_to_other(n));
+        let fault = json!({ "event": "fault-started", "fault": "kill", "node": "n1" });
+        let mut run = run.wait(idle_seconds).event(fault).wait(1);
+        if resumes {
+            run = run.publish_to_other(11);
+        }
+        let gaps = run.awaited().publish(1, "x").gaps(&[(1, "x")]);
+        gaps.contains("whether it can publish to T again")
+    };
+    assert_eq!(
+        [has_gap(0, false), has_gap(0, true), has_gap(5, false)],
+        [true, false, false]
+    );
+}
+
+#[test]
+fn a_consumer_returns_only_if_an_application_deleted_it_after_the_backup() {
+    let delete = |run: Run| run.app(json!({ "consumer-deleted": consumer("c") }));
+    let run = || Run::start().publish(1, "x").configure(1, true);
+    let end = |run: Run| {
+        let fact = json!({ "undeclared-consumers": { "stream": "S", "consumers": ["c"] } });
+        (run.outside("restore")).event(json!({ "event": "account", "fact": fact }))
+    };
+    let (stored, later) = ([(1, "x")], || end(delete(run().outside("backup"))));
+    assert_eq!(
+        end(delete(run()).outside("backup")).violations(&Value::Null, &stored),
+        "unexpected"
+    );
+    assert_eq!(later().violations(&Value::Null, &stored), "");
+    assert!(!later().gaps(&stored).contains("everything"));
+}
+
+#[test]
+fn a_queue_that_comes_back_new_without_a_backlog_is_a_gap() {
+    let has_gap = |next: u64| {
+        let run = Run::start()
+            .find("c", false)
+            .publish(1, "x")
+            .deliver("c", 1, "x")
+            .ack("c", 1, true);
+        let run = run.outside("backup").outside("restore").publish(next, "y");
+        run.has_gap(&json!({ "retention": "workqueue" }), &[(next, "y")])
+    };
+    assert_eq!([has_gap(1), has_gap(2)], [true, false]);
 }
 
 #[test]

@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::subject::Subject;
 use crate::checker::finding::FindingKind;
 use crate::checker::index::{Config, EventNumber};
-use crate::checker::state::{Consumer, ExpectedState, StreamCheck, Write};
+use crate::checker::state::{Consumer, StreamCheck};
 use crate::history::IntendedStream;
 use crate::model::ConsumerRules;
 use lifeboat_archive::model::{Change, consumer_differences, stream_differences};
@@ -39,6 +39,22 @@ impl StreamCheck<'_> {
     /// The same for a consumer.
     pub(super) fn check_requested(&self, consumer: &Consumer<'_>, out: &mut Subject<'_>) {
         let (stream, requests) = (self.stream, &consumer.requests);
+        let exists = stream
+            .account
+            .undeclared
+            .iter()
+            .any(|name| name == consumer.name);
+        if exists
+            && consumer
+                .deleted
+                .last()
+                .is_some_and(|event| self.must_keep(*event))
+        {
+            out.fail(
+                FindingKind::Unexpected,
+                "an application had deleted it, but it exists",
+            );
+        }
         let Some(&(event, last)) = requests.last().filter(|_| consumer.declared.is_none()) else {
             return;
         };
@@ -67,10 +83,6 @@ impl StreamCheck<'_> {
                 out.fail(FindingKind::Misconfigured, &text);
             }
         }
-    }
-
-    pub(super) fn must_keep(&self, change: EventNumber) -> bool {
-        (self.state.lives).state_at(Write::at(change), EventNumber::MAX) == ExpectedState::Stored
     }
 
     /// Describes the differences to the last request. An earlier one is right if the scenario lets the later ones get lost.
@@ -105,7 +117,9 @@ pub fn stream_changes(intended: &IntendedStream, found: &Config) -> Vec<String> 
     };
     let changes = differences(intended.config.clone());
     let changes = changes.iter().filter(|change| !is_alternative(change));
-    changes.map(describe).collect()
+    changes
+        .map(|one| describe(one, &found, &intended.config))
+        .collect()
 }
 
 /// Describes the fields in which a stream differs from the one that an application created.
@@ -121,14 +135,17 @@ fn app_stream_changes(requested: &Config, found: &Config) -> Vec<String> {
     });
     stream_differences(&requested, &found)
         .iter()
-        .map(describe)
+        .map(|one| describe(one, &found, &requested))
         .collect()
 }
 
 /// Describes the fields in which a consumer differs from the intended one. `stream` is the configuration of its stream.
 pub(super) fn consumer_changes(intended: &Config, found: &Config, stream: &Config) -> Vec<String> {
     let changes = consumer_differences(&comparable(intended.clone()), &comparable(found.clone()));
-    let mut changes: Vec<_> = changes.iter().map(describe).collect();
+    let mut changes: Vec<_> = changes
+        .iter()
+        .map(|one| describe(one, found, intended))
+        .collect();
     // Without a number of its own, a consumer has the replicas of its stream. It never has more.
     let own = |config: &Config| config.get(REPLICAS)?.as_u64().filter(|count| *count > 0);
     let most = own(stream).unwrap_or(1);
@@ -161,17 +178,22 @@ fn remove_start(upstream: &mut Value) {
     }
 }
 
-fn describe(change: &Change) -> String {
-    let text = |value: &Value| {
+fn describe(change: &Change, found: &Config, intended: &Config) -> String {
+    let text = |value: &Value, config: &Config| {
+        // A change has no value for a default.
+        let own = config
+            .get(&change.field)
+            .filter(|own| value.is_null() && !own.is_object());
+        let value = own.unwrap_or(value);
         let nanoseconds = value
             .as_u64()
             .filter(|_| DURATIONS.contains(&change.field.as_str()));
         match nanoseconds.map(Duration::from_nanos) {
             Some(duration) => humantime::format_duration(duration).to_string(),
-            None if value.is_null() => String::from("the default"),
+            None if value.is_null() => String::from("not set"),
             None => value.to_string(),
         }
     };
-    let (found, intended) = (text(&change.old), text(&change.new));
+    let (found, intended) = (text(&change.old, found), text(&change.new, intended));
     format!("{} is {found}, expected {intended}", change.field)
 }

@@ -7,7 +7,7 @@ use std::ops::RangeInclusive;
 use super::replicas::name_of;
 use super::subject::Subject;
 use crate::checker::finding::FindingKind;
-use crate::checker::index::{Client, EventNumber, Key};
+use crate::checker::index::{AckedMessage, EventNumber, Key};
 use crate::checker::state::{Consumer, Repeat, StreamCheck};
 use crate::history::{Lookup, LossScope};
 use lifeboat_archive::model::{Fingerprint, count};
@@ -37,7 +37,10 @@ impl<'a> StreamCheck<'a> {
     /// power failure can undo acknowledgements, and the repeats that follow are correct.
     fn check_repeats(&self, consumer: &Consumer<'a>, out: &mut Subject<'_>) {
         let all = self.repeats(consumer);
-        out.report.metrics.redelivered += all.len() as u64;
+        let confirmed = all
+            .iter()
+            .filter(|(_, cause)| *cause != Repeat::Unconfirmed);
+        out.report.metrics.redelivered += confirmed.count() as u64;
         let mut repeats = all
             .iter()
             .filter(|(_, cause)| *cause == Repeat::Unexplained);
@@ -55,9 +58,7 @@ impl<'a> StreamCheck<'a> {
             return;
         };
         let floor = position.ack_floor.stream;
-        let is_initial = |key| {
-            (stream.recorded(key)).is_some_and(|one| matches!(one.client, Client::Initial { .. }))
-        };
+        let is_initial = |key| stream.recorded(key).is_some_and(AckedMessage::is_initial);
         let has_repeated =
             (consumer.deliveries.iter()).any(|one| one.sequence <= floor && is_initial(one.key));
         let has_returned = matches!(stream.account.consumers.get(consumer.name),
@@ -120,13 +121,9 @@ impl<'a> StreamCheck<'a> {
             .restores
             .last()
             .filter(|_| !consumer.is_ephemeral());
-        let is_selective =
-            consumer.declared.is_none() && consumer.rules().is_some_and(|own| own.is_selective);
         let is_due = |message: &&'a Fingerprint| {
-            let is_newer = || (self.sent_event(message)).is_some_and(|sent| sent > consumer.since);
             self.stream.settings.is_due(consumer.name, message)
-                && consumer.matches(&message.subject)
-                && (!is_selective || is_newer())
+                && consumer.wants(&message.subject, || self.sent_event(message))
         };
         let is_undelivered = |message: &&'a Fingerprint| {
             let key = self.delivered_key(consumer, message);
@@ -154,7 +151,12 @@ impl<'a> StreamCheck<'a> {
             return;
         };
         let messages = count(undelivered.len() as u64, "stored message");
+        let is_received = (consumer.received).contains_key(&self.delivered_key(consumer, first));
         let what = match consumer.is_of_workload {
+            _ if is_received => format!(
+                "it did not deliver {messages} again that the backup had without an acknowledgement ({}",
+                first.subject
+            ),
             true => format!("it never received {messages} ({}", name_of(first)),
             false => format!(
                 "it has passed {messages} that no application received ({}",

@@ -97,14 +97,7 @@ impl<'a> StreamCheck<'a> {
         let (deleted, others): (Vec<_>, Vec<_>) = present
             .map(|message| (message, self.expected_state(message)))
             .partition(|(_, state)| *state == ExpectedState::Deleted);
-        // An equal message without a response can have got the same sequence.
-        let is_certain = |one: &AckedMessage<'_>| {
-            one.app().is_none_or(|(_, own)| {
-                !own.is_duplicate
-                    && !own.is_counter
-                    && !self.index.apps.unknown.contains_key(&own.payload)
-            })
-        };
+        let is_certain = |one: &AckedMessage<'_>| self.index.is_unmistakable(one);
         let not_lost =
             (others.iter()).filter(|(one, state)| *state == ExpectedState::Lost && is_certain(one));
         let not_lost: Vec<_> = not_lost.map(|(message, _)| *message).collect();
@@ -143,8 +136,7 @@ pub(crate) fn loss_kinds<'a>(
     stream: &StreamIndex<'a>,
     is_stored: impl Fn(Key<'a>) -> bool,
 ) -> Box<dyn Fn(&AckedMessage<'_>) -> FindingKind> {
-    let acknowledged =
-        (stream.acknowledged.iter()).filter(|one| !matches!(one.client, Client::Initial { .. }));
+    let acknowledged = (stream.acknowledged.iter()).filter(|one| !one.is_initial());
     let mut stored = acknowledged.filter(|message| is_stored(message.key));
     let lowest = stored.clone().map(|message| message.sequence).min();
     let highest = stored.clone().map(|message| message.sequence).max();

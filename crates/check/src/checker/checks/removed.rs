@@ -5,12 +5,10 @@ use std::collections::BTreeSet;
 use super::message_loss::{ACKED, describe};
 use super::subject::Subject;
 use crate::checker::finding::FindingKind;
-use crate::checker::index::{AckedMessage, EventNumber, Fault};
-use crate::checker::state::{Consumer, CopyLimits, ExpectedState, Reason, StreamCheck, Write};
+use crate::checker::index::{AckedMessage, Client, EventNumber, Fault};
+use crate::checker::state::{Consumer, CopyLimits, END, ExpectedState, Reason, StreamCheck, Write};
 use crate::history::{AppEvent, Event, PublishOutcome};
 use lifeboat_archive::model::count;
-
-const END: EventNumber = EventNumber::MAX;
 
 impl<'a> StreamCheck<'a> {
     /// Checks that a consumer passed no message, from a sequence on, that the stream still had at that time.
@@ -21,38 +19,23 @@ impl<'a> StreamCheck<'a> {
         out: &mut Subject<'_>,
     ) {
         let (stream, lives) = (self.stream, &self.state.lives);
-        let selects_all = match consumer.declared {
-            Some(own) => {
-                own.rules.deliver_policy() == "all"
-                    && !stream
-                        .settings
-                        .initial_positions
-                        .contains_key(consumer.name)
-            }
-            None => consumer
-                .rules()
-                .is_none_or(|own| !own.is_selective && !own.is_ephemeral),
-        };
         let is_due = |one: &AckedMessage<'a>| {
-            let is_newer = !one.is_initial() && consumer.since < one.sent_event;
-            one.sequence
-                >= first.max(
-                    consumer
-                        .declared
-                        .map_or(0, |own| own.starts_after.saturating_add(1)),
-                )
-                && (selects_all
-                    || (is_newer
-                        && consumer
-                            .declared
-                            .is_some_and(|own| own.rules.deliver_policy() != "by_start_time")))
+            let subject = stream.subject_of(one);
+            let time_ns = match one.client {
+                Client::Initial { message, .. } => message.time_ns,
+                Client::Workload | Client::App(..) => {
+                    self.index.wall_time_ns(one.sent_at_us).unwrap_or(0)
+                }
+            };
+            one.sequence >= first
                 && one.has_new_sequence()
                 && !consumer.received.contains_key(&one.key)
-                && consumer.matches(&stream.subject_of(one))
+                && consumer.wants(&subject, || Some(one.sent_event))
+                && (stream.settings).selects(consumer.name, one.sequence, &subject, time_ns)
                 && lives.state(one) == ExpectedState::Stored
         };
         let removed = self.absences().filter(|(_, one, reason)| {
-            matches!(reason, Reason::Evicted | Reason::Expired) && is_due(one)
+            !reason.is_loss() && *reason != Reason::Consumed && is_due(one)
         });
         let mut removed: Vec<_> = removed.map(|(_, one, _)| one).collect();
         if removed.len() as u64 <= consumer.missed {
@@ -64,12 +47,10 @@ impl<'a> StreamCheck<'a> {
             advances.extend((one.sequence > furthest).then_some((one.sequence, one.event)));
             furthest = furthest.max(one.sequence);
         }
-        let moment_at = self.moments();
+        let may_be_removed = self.earliest_removals();
         removed.retain(|one| {
             let next = advances.get(advances.partition_point(|(own, _)| *own <= one.sequence));
-            next.is_some_and(|(_, event)| {
-                one.sent_event < *event && self.removal_by(one, moment_at(*event)).is_none()
-            })
+            next.is_some_and(|(_, event)| one.sent_event < *event && !may_be_removed(one, *event))
         });
         if removed.len() as u64 > consumer.missed {
             let all = describe("message", &removed);
@@ -83,9 +64,7 @@ impl<'a> StreamCheck<'a> {
     /// Checks that a mirror or a stream with sources has kept the copies of messages that its upstreams no longer have. Only
     /// the size that its leader reported shows that it had got them.
     pub(super) fn check_only_copies(&self, out: &mut Subject<'_>) {
-        let routing = &self.stream.settings.routing;
-        let is_plain = |one: Self| !one.stream.is_unread() && !routing.is_repeated(one.stream.name);
-        if !self.upstreams().all(is_plain)
+        if self.upstreams().any(|one| one.stream.is_unread())
             || self.upstreams().all(|one| one.state.absences.is_empty())
         {
             return;
@@ -113,10 +92,10 @@ impl<'a> StreamCheck<'a> {
         for origin in self.upstreams() {
             let (upstream, limits) = (origin.stream, CopyLimits::new(*self, origin.stream));
             let is_stored = |one: &AckedMessage<'a>| self.state.stored.contains(&one.key);
+            // Several sources can select one message.
+            let copies = |one: &AckedMessage<'a>| self.subjects_here(upstream, one).len();
             let is_lacking = |one: &AckedMessage<'a>| {
-                one.sent_event < event
-                    && !is_stored(one)
-                    && !self.subjects_here(upstream, one).is_empty()
+                one.sent_event < event && !is_stored(one) && copies(one) > 0
             };
             let all = || upstream.acknowledged.iter();
             later += all()
@@ -126,8 +105,12 @@ impl<'a> StreamCheck<'a> {
                 .unknown
                 .iter()
                 .filter_map(|id| upstream.sent.get(id));
-            possible += unknown.filter(|one| one.event < event).count();
-            possible += all().filter(|one| is_lacking(one)).count();
+            let routing = &self.stream.settings.routing;
+            let unknown = (unknown.filter(|one| one.event < event))
+                .map(|one| routing.copied(upstream.name, one.subject).len());
+            let lacking = (all().filter(|one| one.sent_event < event))
+                .map(|one| copies(one).saturating_sub(is_stored(one).into()));
+            possible += unknown.chain(lacking).sum::<usize>();
             let removed = origin.absences().filter(|(_, one, reason)| {
                 !reason.is_loss()
                     && *reason != Reason::Deleted
@@ -149,7 +132,7 @@ impl<'a> StreamCheck<'a> {
         let ends = events.filter(|(_, one)| matches!(one.event, Event::StepFinished { .. }));
         let ends: Vec<_> = ends.map(|(event, _)| event).collect();
         let is_kept = |event: &EventNumber| {
-            lives.state_at(Write::at(*event), END) == ExpectedState::Stored
+            self.must_keep(*event)
                 && lives.numbering_at(Write::at(*event), END) == ExpectedState::Stored
         };
         let sizes = self.index.observations.iter().filter_map(|(event, seen)| {

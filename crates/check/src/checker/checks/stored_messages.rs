@@ -131,12 +131,9 @@ impl<'a> StreamCheck<'a> {
         } else if headers.is_some_and(|all| !all.contains(&message.headers)) {
             ": different headers"
         } else {
-            // An equal message without a response can have got the same sequence.
             let is_later = self.index.delay_ns(sent, message)?
                 > self.state.clock_ns.saturating_add(MAX_DELAY_NS);
-            let is_certain =
-                !publish.is_counter && !self.index.apps.unknown.contains_key(&publish.payload);
-            (is_later && is_certain)
+            (is_later && self.index.is_unmistakable(sent))
                 .then_some(": different timestamp than at its acknowledgement")?
         };
         Some((FindingKind::Altered, String::from(text)))

@@ -13,6 +13,8 @@ pub(crate) struct AccountIndex<'a> {
     pub(crate) found: Option<&'a Lookup<Config>>,
     /// Consumers by name.
     pub(crate) consumers: BTreeMap<&'a str, &'a Lookup<ConsumerState>>,
+    /// The durable consumers that neither the scenario nor an application uses.
+    pub(crate) undeclared: &'a [String],
     /// The probes of the stream, and of its consumers with their names.
     pub(crate) probes: Vec<(EventNumber, Option<&'a str>, &'a ProbeOutcome)>,
 }

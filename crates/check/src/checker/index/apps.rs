@@ -100,6 +100,14 @@ impl<'a> HistoryIndex<'a> {
         });
     }
 
+    /// Whether a stored message with its sequence and content has to be this one. An equal message without a response can have
+    /// got the same sequence.
+    pub(crate) fn is_unmistakable(&self, message: &AckedMessage<'_>) -> bool {
+        message.app().is_none_or(|(_, own)| {
+            !own.is_duplicate && !own.is_counter && !self.apps.unknown.contains_key(&own.payload)
+        })
+    }
+
     /// How long after its acknowledgement a message was stored, by the clock of its server.
     pub(crate) fn delay_ns(&self, sent: &AckedMessage<'_>, stored: &Fingerprint) -> Option<i64> {
         stored

@@ -93,6 +93,9 @@ impl<'a> HistoryIndex<'a> {
                 probes.push((number, consumer.as_deref(), outcome));
             }
             AccountFact::Undeclared { streams } => self.undeclared = streams,
+            AccountFact::UndeclaredConsumers { stream, consumers } => {
+                self.stream(stream).account.undeclared = consumers;
+            }
             AccountFact::MaxDestroyed { messages } => self.max_destroyed = Some(*messages),
             AccountFact::RepeatsAllowed => self.allows_repeats = true,
             AccountFact::MustCheck { except } => self.must_check_except = Some(except),

@@ -40,7 +40,8 @@ pub struct HistoryIndex<'a> {
     pub(crate) events: &'a [TimedEvent],
     pub streams: BTreeMap<&'a str, StreamIndex<'a>>,
     pub(crate) faults: Vec<Fault>,
-    /// What the nodes reported. It only dates a recovery.
+    pub(crate) step_starts: Vec<EventNumber>,
+    /// What the nodes reported. It never proves that a message is stored.
     pub(crate) observations: BTreeMap<EventNumber, &'a Observation>,
     /// The consumers that had a leader, each after the name of its stream.
     pub(crate) observed_consumers: BTreeMap<EventNumber, &'a [(String, String)]>,
@@ -123,6 +124,7 @@ impl<'a> HistoryIndex<'a> {
                 start_us: at_us,
                 end_event: None,
             }),
+            Event::StepStarted { .. } => self.step_starts.push(number),
             Event::StepFinished { result, .. } => {
                 // A withdrawn step changed nothing, so it injected no fault.
                 if matches!(result, StepResult::Withdrawn { .. }) {

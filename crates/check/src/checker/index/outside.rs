@@ -64,6 +64,9 @@ impl<'a> HistoryIndex<'a> {
                 let requested = self.event_at(inventory.requested_us).min(number);
                 (self.stream(name).inventories).push((requested..number, inventory));
             }
+            OutsideOperation::Unlisted => self.stream(name).unlisted.push(number),
+            OutsideOperation::Untouched => self.stream(name).idle_restores += 1,
+            OutsideOperation::Removal => self.stream(name).outside_removals.push(number),
             OutsideOperation::OtherBackup => {
                 self.stream(name).other_backup.get_or_insert(number);
             }

@@ -33,6 +33,14 @@ impl<'a> Removals<'a> {
         self.by_subject.is_empty() && self.by_sequence.is_empty() && self.others.is_empty()
     }
 
+    /// Returns the events of all but the rollups.
+    pub(crate) fn requests(&self) -> impl Iterator<Item = EventNumber> {
+        let lists = self.by_subject.values().chain(self.by_sequence.values());
+        let all = lists.flatten().chain(&self.others);
+        all.filter(|(_, one)| !one.is_rollup)
+            .map(|(event, _)| *event)
+    }
+
     /// Returns those that include a message, the newest first.
     pub(crate) fn including(
         &self,

@@ -97,12 +97,28 @@ impl<'a> SettingsIndex<'a> {
 
     /// Whether a consumer has to deliver a stored message.
     pub(crate) fn is_due(&self, consumer: &str, message: &Fingerprint) -> bool {
+        self.selects(
+            consumer,
+            message.sequence,
+            &message.subject,
+            message.time_ns,
+        )
+    }
+
+    /// The same for any message.
+    pub(crate) fn selects(
+        &self,
+        consumer: &str,
+        sequence: u64,
+        subject: &str,
+        time_ns: i64,
+    ) -> bool {
         let restored = self.initial_positions.get(consumer);
         let restored = restored.map(|position| position.delivered.stream);
         self.consumers.get(consumer).is_none_or(|consumer| {
-            message.sequence > restored.unwrap_or(consumer.starts_after)
-                && consumer.rules.matches(&message.subject)
-                && !consumer.rules.skips_time(message.time_ns)
+            sequence > restored.unwrap_or(consumer.starts_after)
+                && consumer.rules.matches(subject)
+                && !consumer.rules.skips_time(time_ns)
         })
     }
 

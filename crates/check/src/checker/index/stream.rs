@@ -42,7 +42,7 @@ pub struct StreamIndex<'a> {
     pub(crate) app_events: Vec<(EventNumber, &'a str, &'a str, &'a AppEvent)>,
     /// What applications asked it to remove.
     pub(crate) removals: Removals<'a>,
-    /// The configurations that applications gave it since one last deleted it.
+    /// The configurations that applications gave it.
     pub(crate) requests: Vec<(EventNumber, &'a Config)>,
     /// Its final configuration, if the scenario does not declare it.
     pub(crate) app_config: Option<&'a Config>,
@@ -61,8 +61,14 @@ pub struct StreamIndex<'a> {
     /// The last deletion by another program. Unlike that of a step, it excuses nothing.
     pub(crate) outside_deletion: Option<EventNumber>,
     pub(crate) restores: Vec<Restore<'a>>,
+    /// The number of those in which a command changed no stream.
+    pub(crate) idle_restores: usize,
     /// What it had after other programs had run, each with the events between which it was taken.
     pub(crate) inventories: Vec<(Range<EventNumber>, &'a Inventory)>,
+    /// The ends of the commands after which it gave no inventory at once.
+    pub(crate) unlisted: Vec<EventNumber>,
+    /// The purges and deletions of messages during commands, also those of applications.
+    pub(crate) outside_removals: Vec<EventNumber>,
     /// Consumers that were created again, each with the sequence after which it starts.
     pub(crate) recreated_consumers: Vec<(EventNumber, ConsumerPosition)>,
     /// Purges, each with the first sequence that it kept.

@@ -39,8 +39,8 @@ pub(crate) fn check(model: &Model<'_>, report: &mut CheckReport) -> RecoveryMetr
         let destroyed = measured.destroyed_in_recovery;
         if destroyed > limit {
             let text = format!(
-                "the recovery destroyed {} that an empty or recreated stream had acknowledged after the fault; the limit \
-                 is {limit}. Stop the publishers until the restore has finished",
+                "the recovery destroyed {} that a stream still had, or had acknowledged after the fault; the limit is \
+                 {limit}. Restore only the lost streams, and stop the publishers until the restore has finished",
                 count(destroyed, "message")
             );
             report.fail(FindingKind::Destroyed, text);

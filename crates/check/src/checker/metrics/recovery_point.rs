@@ -1,9 +1,11 @@
 //! Measures what a recovery has cost, apart from its time.
 
+use std::collections::BTreeMap;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::checker::index::{Client, Fault, HistoryIndex, StreamIndex};
+use crate::checker::index::{AckedMessage, Fault, HistoryIndex, StreamIndex};
 use crate::checker::state::{Model, Reason, StreamCheck};
 use crate::history::LossScope;
 
@@ -15,7 +17,7 @@ pub struct RecoveryMetrics {
     /// Recovery point: the time from the acknowledgement of the oldest lost message until the fault. Not set without a
     /// fault, if a stream could not be read, or if one has nothing left from before the fault.
     pub recovery_point_seconds: Option<f64>,
-    /// Lost messages that were published after the fault: the recovery has destroyed them. They are part of `lost`.
+    /// Lost messages that were published after the fault, or had survived it until a script replaced their stream. They are part of `lost`.
     pub destroyed_in_recovery: u64,
     /// Stored messages that other clients than the workload have published.
     pub foreign_messages: u64,
@@ -26,10 +28,9 @@ impl RecoveryMetrics {
         let (index, mut metrics, mut oldest_us) = (model.index, Self::default(), 0);
         let mut is_known = !index.faults.is_empty();
         for check in model.streams() {
+            let has_survived = survivors(check);
             let lost = check.absences().filter(|(.., reason)| reason.is_loss());
-            for (_, message, _) in
-                lost.filter(|(_, one, _)| !matches!(one.client, Client::Initial { .. }))
-            {
+            for (_, message, _) in lost.filter(|(_, one, _)| !one.is_initial()) {
                 let power = index.power.first_after(message.sent_event);
                 let power = power.filter(|_| model.rules.lost != LossScope::AfterBackup);
                 let power = power
@@ -40,6 +41,7 @@ impl RecoveryMetrics {
                 if fault.end_event.is_some_and(|end| message.sent_event > end) {
                     metrics.destroyed_in_recovery += 1;
                 } else {
+                    metrics.destroyed_in_recovery += u64::from(has_survived(message));
                     oldest_us = oldest_us.max(fault.start_us.saturating_sub(message.acked_at_us));
                 }
             }
@@ -56,6 +58,28 @@ impl RecoveryMetrics {
         let oldest = std::time::Duration::from_micros(oldest_us);
         metrics.recovery_point_seconds = is_known.then_some(oldest.as_secs_f64());
         metrics
+    }
+}
+
+/// Returns whether the stream still had a message when the command began that replaced it.
+fn survivors(check: StreamCheck<'_>) -> impl Fn(&AckedMessage<'_>) -> bool {
+    let (stream, starts) = (check.stream, &check.index.step_starts);
+    let restore = stream.restores.last().filter(|one| one.outside.is_some());
+    let listed = restore.and_then(|restore| {
+        let step = starts.iter().rfind(|start| **start < restore.start)?;
+        let mut inventories = stream.inventories.iter();
+        inventories.rfind(|(events, _)| *step < events.end && events.end < restore.start)
+    });
+    // A stream that returned empty has assigned the sequences of the lost messages again.
+    let earlier = (stream.acknowledged.iter())
+        .filter(|one| listed.is_some_and(|(events, _)| one.sent_event < events.end));
+    let owners: BTreeMap<_, _> = earlier.map(|one| (one.sequence, one.acked_event)).collect();
+    move |message| {
+        listed.is_some_and(|(_, inventory)| {
+            owners.get(&message.sequence) == Some(&message.acked_event)
+                && message.sequence <= inventory.last_sequence
+                && !inventory.lacks(message.sequence)
+        })
     }
 }
 

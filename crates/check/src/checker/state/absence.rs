@@ -9,7 +9,7 @@ use super::lives::ExpectedState;
 use super::moments::{END, Moment};
 use super::reason::Reason;
 use super::stream::{Model, StreamCheck, StreamState, Successor};
-use crate::checker::index::{AckedMessage, Client, EventNumber, HistoryIndex, Key};
+use crate::checker::index::{AckedMessage, EventNumber, HistoryIndex, Key};
 use crate::checker::rules::Rules;
 use crate::history::Lookup;
 use lifeboat_archive::model::RetentionPolicy;
@@ -88,7 +88,7 @@ impl<'a> StreamCheck<'a> {
     }
 
     /// The same at a moment.
-    pub(crate) fn removal_by(
+    pub(super) fn removal_by(
         &self,
         message: &AckedMessage<'a>,
         moment: Moment<'_>,
@@ -134,7 +134,7 @@ impl<'a> StreamCheck<'a> {
 
     /// Whether the limits of the stream evict the message. It must be below the first sequence of the stream. If the number
     /// of messages is limited, that many newer messages must exist.
-    fn is_evicted(&self, message: &AckedMessage<'_>, moment: Moment<'_>) -> bool {
+    pub(super) fn is_evicted(&self, message: &AckedMessage<'_>, moment: Moment<'_>) -> bool {
         let (retention, Some((first, last))) = (&self.stream_rules.retention, moment.bounds) else {
             return false;
         };
@@ -153,26 +153,25 @@ impl<'a> StreamCheck<'a> {
         };
         let others = usize::try_from(limit.saturating_sub(1)).unwrap_or(usize::MAX);
         let newer = all.range(message.sequence.saturating_add(1)..);
-        let listed = moment
-            .inventory
-            .and_then(|own| Some((own.last_sequence, own.subjects.as_ref()?)));
-        if let Some(((assigned, subjects), (_, last))) = listed.zip(moment.bounds) {
-            // The count includes the messages of unrecorded clients.
-            let count = subjects.get(subject).copied().unwrap_or(0);
+        if let Some((inventory, (_, last))) = moment.inventory.zip(moment.bounds) {
+            let assigned = inventory.last_sequence;
+            let count = match &inventory.subjects {
+                // It includes the messages of unrecorded clients.
+                Some(subjects) => subjects.get(subject).copied().unwrap_or(0),
+                None => all
+                    .range(..=assigned)
+                    .filter(|(own, _)| !inventory.lacks(**own))
+                    .count() as u64,
+            };
             let mut newer = newer.take_while(|(sequence, _)| **sequence <= last);
             return count >= limit
                 || newer.clone().nth(others).is_some()
                     && (count > 0
                         || newer.any(|(sequence, own)| own.is_firm && *sequence <= assigned));
         }
-        let until = if moment.has_open_requests {
-            END
-        } else {
-            moment.until
-        };
         let mut newer = newer
             .map(|(_, own)| own)
-            .filter(|own| until == END || own.due < until);
+            .filter(|own| moment.until == END || own.due < moment.until);
         newer.clone().nth(others).is_some() && newer.any(|own| own.is_firm)
     }
 
@@ -230,7 +229,7 @@ impl<'a> StreamCheck<'a> {
         message: &AckedMessage<'a>,
         (sequence, subject): (Option<u64>, &str),
     ) -> bool {
-        let is_initial = matches!(message.client, Client::Initial { .. });
+        let is_initial = message.is_initial();
         let is_done = |consumer: &Consumer<'a>| {
             let initial = self.stream.settings.initial_positions.get(consumer.name);
             consumer.is_done_with(message.key)

@@ -103,6 +103,14 @@ impl<'a> Consumer<'a> {
         filters.all(|all| all.is_empty() || all.iter().any(|one| matches(one, subject)))
     }
 
+    /// Whether it has to deliver a message that was sent at an event. If it starts with the last message of each subject, and
+    /// nothing has recorded where that is, only newer ones are known to be due.
+    pub(crate) fn wants(&self, subject: &str, sent: impl FnOnce() -> Option<EventNumber>) -> bool {
+        let is_selective =
+            self.declared.is_none() && self.rules().is_some_and(|own| own.is_selective);
+        self.matches(subject) && (!is_selective || sent() > Some(self.since))
+    }
+
     /// After how many deliveries that did not arrive it gives up a message.
     pub(crate) fn attempts(&self) -> Option<u64> {
         match self.rules() {
@@ -131,8 +139,7 @@ impl<'a> Consumer<'a> {
     pub(crate) fn keeps(&self, message: &AckedMessage<'_>, sequence: Option<u64>) -> bool {
         let starts_after = self.declared.map_or(0, |own| own.starts_after);
         self.existed_at(message, message.sent_event)
-            && (matches!(message.client, Client::Initial { .. })
-                || sequence.is_none_or(|own| own > starts_after))
+            && (message.is_initial() || sequence.is_none_or(|own| own > starts_after))
             && self.deleted.is_empty()
             && !self.is_ephemeral()
     }

@@ -4,7 +4,7 @@ use super::lives::{ExpectedState, Write};
 use super::moments::Moment;
 use super::stream::StreamCheck;
 use crate::checker::index::{AckedMessage, EventNumber, Restore};
-use crate::history::{AppRemoval, Event};
+use crate::history::AppRemoval;
 use crate::model::matches;
 
 impl<'a> StreamCheck<'a> {
@@ -27,25 +27,40 @@ impl<'a> StreamCheck<'a> {
             .filter(|deletion| *deletion < event)
         {
             None => state,
-            Some(deletion) if state == ExpectedState::Lost || self.must_undo(deletion) => state,
+            Some(_) if state == ExpectedState::Lost => state,
             Some(deletion) if self.can_undo(deletion) => ExpectedState::Any,
             Some(_) => ExpectedState::Deleted,
         }
     }
 
-    /// Returns the last confirmed purge or deletion that includes a message.
+    /// Returns the last confirmed purge or deletion that includes a message, and that no restore has to undo.
     pub(crate) fn deletion_of(&self, message: &AckedMessage<'_>) -> Option<EventNumber> {
-        let (stream, sequence) = (self.stream, message.sequence);
-        let purges = stream.purges.iter().filter(|(_, kept)| sequence < *kept);
-        let deletions =
-            (stream.deletions.iter()).filter(|(_, all)| all.binary_search(&sequence).is_ok());
-        let events = (purges.map(|(event, _)| *event)).chain(deletions.map(|(event, _)| *event));
-        let events = events.chain(self.deletion_by_app(message));
+        let events = self
+            .deletions_by_steps(message)
+            .filter(|event| !self.must_undo(*event))
+            .chain(self.deletion_by_app(message));
         let includes = |event: &EventNumber| {
             let numbering = self.state.lives.numbering_at(Write::of(message), *event);
             message.sent_event < *event && numbering == ExpectedState::Stored
         };
         events.filter(includes).max()
+    }
+
+    /// Whether a step that began before an event has purged or deleted a message.
+    pub(super) fn may_be_purged(&self, message: &AckedMessage<'_>, until: EventNumber) -> bool {
+        let starts = &self.index.step_starts;
+        let next = starts.get(starts.partition_point(|start| *start <= until));
+        let mut all = self.deletions_by_steps(message);
+        all.any(|event| message.sent_event < event && next.is_none_or(|next| event < *next))
+    }
+
+    /// Returns the purges and deletions of steps that include the sequence of a message.
+    fn deletions_by_steps(&self, message: &AckedMessage<'_>) -> impl Iterator<Item = EventNumber> {
+        let (stream, sequence) = (self.stream, message.sequence);
+        let purges = (stream.purges.iter()).filter(move |(_, kept)| sequence < *kept);
+        let deletions =
+            (stream.deletions.iter()).filter(move |(_, all)| all.binary_search(&sequence).is_ok());
+        (purges.map(|(event, _)| *event)).chain(deletions.map(|(event, _)| *event))
     }
 
     fn deletion_by_app(&self, message: &AckedMessage<'_>) -> Option<EventNumber> {
@@ -70,22 +85,21 @@ impl<'a> StreamCheck<'a> {
         certain.map(|(event, _)| event).min()
     }
 
-    /// Whether the last restore undoes a deletion, because its point is from before all steps that delete.
+    /// Whether the last restore has to undo the deletion of a step, because its backup had ended before that step.
     fn must_undo(&self, deletion: EventNumber) -> bool {
         let stream = self.stream;
         let restore =
             (stream.restores.last()).filter(|one| one.end.is_some() && deletion < one.start);
         let backup = restore.and_then(|restore| stream.backups.get(restore.backup));
-        let Some(point) =
-            backup.filter(|backup| backup.is_point && backup.complete_before.is_some())
-        else {
-            return false;
-        };
-        let purges = stream.purges.iter().map(|(event, _)| *event);
-        let first = (purges.chain(stream.deletions.iter().map(|(event, _)| *event))).min();
-        let mut earlier = self.index.events[..first.unwrap_or(0)].iter();
-        let step = earlier.rposition(|timed| matches!(timed.event, Event::StepStarted { .. }));
-        step > Some(point.event) && stream.uncertain_deletions.is_empty()
+        let end = backup.and_then(|backup| match backup.is_point {
+            true => backup.complete_before.map(|_| backup.event),
+            // If only the servers announced it, a later one can have been restored.
+            false => backup
+                .end
+                .or(stream.other_backup.is_none().then_some(backup.event)),
+        });
+        let step = (self.index.step_starts.iter()).rfind(|start| **start < deletion);
+        end.zip(step).is_some_and(|(end, step)| end < *step)
     }
 
     /// Whether a later restore, disk rollback or power failure can bring deleted messages back.
@@ -138,11 +152,9 @@ impl<'a> StreamCheck<'a> {
 
     /// Whether an inventory lacked a message before anything had removed it, so that a later deletion explains nothing.
     pub(super) fn is_lost_before_deletion(&self, message: &AckedMessage<'a>) -> bool {
-        let stream = self.stream;
         self.inventory_without(message).is_some_and(|moment| {
-            stream.purges.is_empty()
-                && stream.deletions.is_empty()
-                && !stream.is_deleted()
+            !self.may_be_purged(message, moment.until)
+                && !self.stream.is_deleted()
                 && self.state.lives.state(message) == ExpectedState::Stored
                 && self.removal_by(message, moment).is_none()
         })

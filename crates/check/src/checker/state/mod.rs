@@ -3,6 +3,7 @@
 //! It is computed once from the index. All checks and metrics read it, so they agree about every message.
 
 mod absence;
+mod blind_spots;
 mod consumers;
 mod copy_limits;
 mod deletions;
@@ -13,12 +14,14 @@ mod moments;
 mod others;
 mod reason;
 mod repeats;
+mod results;
 mod size_limit;
 mod stream;
 
 pub(crate) use consumers::Consumer;
 pub(crate) use copy_limits::CopyLimits;
 pub(crate) use lives::{ExpectedState, Write};
+pub(crate) use moments::END;
 pub use reason::Reason;
 pub(crate) use repeats::Repeat;
 pub use stream::Model;

@@ -1,11 +1,13 @@
 //! The moments at which a message is known to be gone. Its reason has to be older, so later writes and limits hide no loss.
 
+use std::collections::BTreeMap;
+
 use super::lives::{ExpectedState, Restart, Write};
 use super::stream::StreamCheck;
 use crate::checker::index::{AckedMessage, EventNumber};
 use crate::history::Inventory;
 
-pub(super) const END: EventNumber = EventNumber::MAX;
+pub(crate) const END: EventNumber = EventNumber::MAX;
 
 /// What is known of a stream at a moment.
 #[derive(Debug, Clone, Copy)]
@@ -41,17 +43,21 @@ impl<'a> StreamCheck<'a> {
         }
     }
 
+    /// Whether the scenario allows nothing to undo a change.
+    pub(crate) fn must_keep(&self, change: EventNumber) -> bool {
+        self.state.lives.state_at(Write::at(change), END) == ExpectedState::Stored
+    }
+
+    /// Whether an event belongs to the last life.
+    pub(super) fn is_in_last_life(&self, event: EventNumber) -> bool {
+        !self.state.lives.is_renumbered(event, END) && self.must_keep(event)
+    }
+
     /// Returns the positions of the inventories that show the last life, and the highest sequence that it can have begun with.
     pub(super) fn last_inventories(&self) -> (Vec<usize>, u64) {
-        let (stream, lives) = (self.stream, &self.state.lives);
-        let last = stream
-            .inventories
-            .iter()
-            .enumerate()
-            .filter(|(_, (events, _))| {
-                !lives.is_renumbered(events.start, END)
-                    && lives.state_at(Write::at(events.start), END) == ExpectedState::Stored
-            });
+        let stream = self.stream;
+        let all = stream.inventories.iter().enumerate();
+        let last = all.filter(|(_, (events, _))| self.is_in_last_life(events.start));
         // While a backup runs, the stream evicts messages for newer ones that the backup can lack.
         let saved = stream.restores.last().and_then(|restore| {
             let end = stream.restored_backup().and_then(|backup| backup.end);
@@ -74,8 +80,13 @@ impl<'a> StreamCheck<'a> {
         let mut all = positions
             .iter()
             .map(|position| &stream.inventories[*position]);
+        // A new leader can be behind for a moment, so an earlier end counts only if the sequence was assigned again.
+        let is_reused = self.state.lives.restart_after(message).is_some();
         let (events, inventory) = all.find(|(events, inventory)| {
-            is_in_place && message.acked_event < events.start && inventory.lacks(message.sequence)
+            let is_cut_off = is_reused && inventory.last_sequence < message.sequence;
+            is_in_place
+                && message.acked_event < events.start
+                && (is_cut_off || inventory.lacks(message.sequence))
         })?;
         let first = inventory
             .ranges
@@ -89,9 +100,13 @@ impl<'a> StreamCheck<'a> {
         })
     }
 
-    /// Returns for each event a moment that allows all that the stream can have removed until then.
-    pub(crate) fn moments(&self) -> impl Fn(EventNumber) -> Moment<'a> + use<'a> {
-        let sent = self.stream.acknowledged.iter();
+    /// Returns a function that decides whether the stream can have removed a message of its last life until an event.
+    pub(crate) fn earliest_removals(
+        &self,
+    ) -> impl Fn(&AckedMessage<'a>, EventNumber) -> bool + use<'a> {
+        let (check, stream) = (*self, self.stream);
+        let sent = (stream.acknowledged.iter())
+            .filter(|one| !self.state.lives.is_renumbered(one.sent_event, END));
         let mut sent: Vec<_> = sent.map(|one| (one.sent_event, one.sequence)).collect();
         sent.sort_unstable();
         let mut highest = 0;
@@ -99,16 +114,49 @@ impl<'a> StreamCheck<'a> {
             highest = highest.max(*sequence);
             *sequence = highest;
         }
-        let last = self.bounds().map_or(u64::MAX, |(_, last)| last);
-        move |event| {
+        let end = self
+            .bounds()
+            .map_or(u64::MAX, |(_, last)| last)
+            .max(highest);
+        let may_be_replaced = self.earliest_replacements();
+        move |message, event| {
             // A message that is sent later gets a higher sequence than those of unrecorded clients so far.
             let next = sent.get(sent.partition_point(|(own, _)| *own <= event));
-            Moment {
+            let last = next.map_or(end, |(_, own)| *own);
+            let moment = Moment {
                 until: event,
-                bounds: Some((u64::MAX, next.map_or(last.max(highest), |(_, own)| *own))),
+                bounds: Some((u64::MAX, last)),
                 inventory: None,
                 has_open_requests: true,
-            }
+            };
+            let subject = stream.subject_of(message);
+            check.is_evicted(message, moment)
+                || may_be_replaced(&subject, message.sequence, last)
+                || check.may_be_purged(message, event)
+                || (check.removal_at(message, (Some(message.sequence), &subject), moment)).is_some()
+        }
+    }
+
+    /// Returns a function that decides whether the messages up to `last` can have replaced that at `sequence`.
+    /// Each sequence that no other subject is known to have can be a successor.
+    fn earliest_replacements(&self) -> impl Fn(&str, u64, u64) -> bool + use<> {
+        let limit = self.stream_rules.retention.per_subject;
+        let (mut all, mut subjects) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
+        for (subject, sequences) in &self.state.successors {
+            let acknowledged = sequences.iter().filter(|(_, own)| own.due != END);
+            let own = subjects.entry(subject.clone()).or_default();
+            own.extend(acknowledged.map(|(sequence, _)| *sequence));
+            all.extend_from_slice(own);
+        }
+        all.sort_unstable();
+        all.dedup();
+        move |subject, sequence, last| {
+            let between = |all: &Vec<u64>| {
+                let up_to = |end| all.partition_point(|own| *own <= end) as u64;
+                up_to(last).saturating_sub(up_to(sequence))
+            };
+            let unknown = last.saturating_sub(sequence) - between(&all);
+            limit.is_some_and(|limit| unknown + subjects.get(subject).map_or(0, between) >= limit)
         }
     }
 }

@@ -20,14 +20,36 @@ impl StreamCheck<'_> {
         let is_numbered_by_clients = targets.is_empty()
             && !stream.has_markers()
             && self.stream_rules.source.is_published()
-            && self.stream_rules.retention.removes_messages()
             && stream.copied_after.is_none()
             && !stream.has_tail;
-        let removed = is_numbered_by_clients.then(|| self.unclaimed_sequences());
-        let removed = removed
+        let removes = self.stream_rules.retention.removes_messages();
+        let removed = (is_numbered_by_clients && removes).then(|| self.unclaimed_sequences());
+        let earlier = is_numbered_by_clients.then(|| self.earlier_messages());
+        let [removed, earlier] = [removed, earlier]
+            .map(|own| own.unwrap_or(0).saturating_sub(stream.unknown.len() as u64));
+        let all = (stored.count() as u64 + removed).max(earlier);
+        all.saturating_sub(self.index.apps.unknown.values().sum())
+    }
+
+    /// Counts those that the stream had before the first recorded one, or that a consumer delivered. A restore can have lost all
+    /// of them.
+    fn earlier_messages(&self) -> u64 {
+        let (stream, consumers) = (self.stream, self.state.consumers.values());
+        let keys = consumers.flat_map(|one| one.received.keys());
+        let delivered: BTreeSet<_> = keys.filter(|key| matches!(key, Key::Foreign(..))).collect();
+        let end = (stream.restores.first()).map_or(END, |restore| restore.start);
+        let own = (stream.acknowledged.iter()).filter(|one| one.acked_event < end);
+        let lowest = own
+            .map(|one| one.sequence)
+            .min()
+            .filter(|_| stream.settings.initial.is_empty());
+        let first = stream
+            .config()
+            .and_then(|config| config.get("first_seq")?.as_u64());
+        let earlier = lowest
             .unwrap_or(0)
-            .saturating_sub(stream.unknown.len() as u64);
-        (stored.count() as u64 + removed).saturating_sub(self.index.apps.unknown.values().sum())
+            .saturating_sub(first.unwrap_or(0).max(1));
+        earlier.max(delivered.len() as u64)
     }
 
     /// Counts the sequences of the last life that no recorded client got, and no replica stores.

@@ -13,8 +13,10 @@ pub(crate) enum Repeat {
     /// A restore, a disk rollback, a power failure or the application has undone the acknowledgement.
     Undone,
     /// It was acknowledged before the backup of another program, which need not have that. An older message was open, and the
-    /// backup can have only the ack floor. Or a fault can have swallowed the acknowledgement.
+    /// backup can have only the ack floor.
     Unclear,
+    /// The same, because a fault can have swallowed the acknowledgement.
+    Unconfirmed,
     Unexplained,
 }
 
@@ -30,7 +32,7 @@ impl<'a> StreamCheck<'a> {
                 let is_unclear = matches!(how, Certainty::Sent(attempt) if delivery.attempt <= attempt)
                     && consumer.deleted.is_empty()
                     && consumer.restores.last().is_some_and(is_saved);
-                return is_unclear.then_some((*delivery, Repeat::Unclear));
+                return is_unclear.then_some((*delivery, Repeat::Unconfirmed));
             };
             let mut restores = consumer.restores.iter().filter(|restore| {
                 acked < restore.end

@@ -1,0 +1,66 @@
+//! What a drill has checked of one stream, consumer or application.
+
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::checker::finding::{Finding, FindingKind};
+use crate::checker::state::Reason;
+use crate::model::TestResult;
+
+pub(super) const UNKNOWN_CONFIGURATION: &str =
+    "its configuration, because the scenario does not declare it and no application created it";
+
+/// What a drill has checked of a stream, a consumer or an application.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[doc(hidden)]
+pub struct Coverage {
+    /// Such as `stream ORDERS`, `consumer billing of ORDERS` or `app shop`.
+    pub name: String,
+    /// The stream that it is or belongs to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stream: Option<String>,
+    /// The result of its checks. With `pass`, the drill has proved `checked`.
+    pub result: TestResult,
+    /// What the checks compared. Empty if there was nothing.
+    pub checked: String,
+    /// The number of acknowledged messages that no replica stores, by reason.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub absent: BTreeMap<Reason, u64>,
+    /// What was not checked, each with the reason.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unchecked: Vec<String>,
+}
+
+impl Coverage {
+    pub(super) fn new(name: String, stream: Option<&str>) -> Self {
+        Self {
+            name,
+            stream: stream.map(str::to_owned),
+            result: TestResult::Pass,
+            checked: String::new(),
+            absent: BTreeMap::new(),
+            unchecked: Vec::new(),
+        }
+    }
+
+    pub(super) fn unused(name: String, stream: &str) -> Self {
+        let text =
+            "everything, because the scenario does not declare it and no application uses it";
+        Self {
+            unchecked: vec![String::from(text)],
+            ..Self::new(name, Some(stream))
+        }
+    }
+
+    /// Whether a finding is about it. Their texts begin with what they concern.
+    pub(super) fn is_subject_of(&self, finding: &Finding) -> bool {
+        let is_own = |text: &str| {
+            text.strip_prefix(&self.name)
+                .is_some_and(|rest| rest.starts_with([':', ' ']))
+        };
+        let loss = (finding.kind == FindingKind::AppLost).then(|| finding.text.split_once(": "));
+        is_own(&finding.text) || loss.flatten().is_some_and(|(_, stream)| is_own(stream))
+    }
+}

@@ -1,0 +1,146 @@
+//! States what a drill has checked of a stream.
+
+use std::collections::BTreeMap;
+
+use super::part::{Coverage, UNKNOWN_CONFIGURATION};
+use crate::checker::state::{Reason, StreamCheck};
+use crate::history::OBSERVED;
+use crate::model::StreamSource;
+use lifeboat_archive::model::count;
+
+pub(super) fn of_stream(check: StreamCheck<'_>) -> Coverage {
+    let stream = check.stream;
+    let mut part = Coverage::new(format!("stream {}", stream.name), Some(stream.name));
+    if stream.is_unread() {
+        part.unchecked
+            .push(String::from("its messages, because no replica was read"));
+        return part;
+    }
+    for (_, _, reason) in check.absences() {
+        *part.absent.entry(reason).or_default() += 1;
+    }
+    let foreign = check.state.unrecorded;
+    let is_fed = check.upstreams().any(|one| one.stream.published() > 0);
+    let mut facts = facts_of(check, &part.absent, is_fed.then_some(foreign));
+    if facts.is_empty() && !stream.is_deleted() {
+        part.unchecked
+            .push(format!("its messages, because {}", why_empty(check)));
+        return part;
+    }
+    part.unchecked.extend(recovery_gaps(check));
+    let replicas = count(check.replicas.len() as u64, "replica");
+    facts.push(
+        match stream
+            .replicas
+            .values()
+            .filter(|one| one.reported.is_some())
+            .count()
+        {
+            _ if stream.is_missing => String::from("it does not exist"),
+            0 => format!("{replicas} read"),
+            more => format!("{replicas} read, and the counts of {more} more"),
+        },
+    );
+    part.checked = facts.join("; ");
+    let is_watched = !stream.has_object_steps && !is_fed;
+    if let Some(others @ 1..) = is_watched.then(|| check.messages_of_others()) {
+        let messages = count(others, "message");
+        part.unchecked.push(format!(
+            "the losses of other clients, because the drill saw no publish of {messages}"
+        ));
+    }
+    part.unchecked.extend(
+        check.inventory_gap().map(|why| {
+            format!("whether it had lost messages before it removed them, because {why}")
+        }),
+    );
+    if !check.is_declared() && stream.requests.is_empty() && !stream.is_deleted() {
+        part.unchecked.push(String::from(UNKNOWN_CONFIGURATION));
+    }
+    if stream.settings.upstreams > check.stream_rules.source.upstreams().len() {
+        part.unchecked.push(String::from(
+            "a source, because it is no stream of the drill",
+        ));
+    }
+    part
+}
+
+/// Describes what the drill has not proved of the way in which a stream came back.
+fn recovery_gaps(check: StreamCheck<'_>) -> impl Iterator<Item = String> {
+    let stream = check.stream;
+    let unnamed = (stream.restores.last()).filter(|last| last.backup == OBSERVED);
+    let gaps = [
+        (
+            (unnamed.zip(stream.other_backup))
+                .is_some_and(|(restore, other)| other < restore.start),
+            "whether its newest backup was restored, because it has several and no step names one",
+        ),
+        (
+            check.has_restarted_without_loss(),
+            "whether its messages survive, because it came back as a new stream when it had none to lose",
+        ),
+        (
+            stream.idle_restores > 0 && stream.idle_restores == stream.restores.len(),
+            "its restore, because the command with `restores` changed no stream",
+        ),
+    ];
+    let gaps = gaps.into_iter().filter(|(applies, _)| *applies);
+    gaps.map(|(_, text)| String::from(text))
+}
+
+/// Describes what was compared of a stream. `foreign` is the number of its other messages, if it has copies of upstreams.
+fn facts_of(
+    check: StreamCheck<'_>,
+    absent: &BTreeMap<Reason, u64>,
+    foreign: Option<u64>,
+) -> Vec<String> {
+    let (stream, state) = (check.stream, check.state);
+    let total = stream.acknowledged.len() as u64 + stream.thinned;
+    let own = (total > 0).then(|| {
+        let stored = format!("{} stored", total - absent.values().sum::<u64>());
+        let absent = (absent.iter()).map(|(reason, number)| format!("{number} {}", reason.text()));
+        let numbers: Vec<_> = [stored].into_iter().chain(absent).collect();
+        format!(
+            "{}: {}",
+            count(total, "acknowledged message"),
+            numbers.join(", ")
+        )
+    });
+    let copies = foreign.map(|foreign| {
+        let copies = count(state.stored.len() as u64 - foreign, "message");
+        format!(
+            "{copies} compared with {}",
+            check.stream_rules.source.upstreams().join(", ")
+        )
+    });
+    let objects = (stream.has_object_steps).then(|| String::from("its objects, read by a client"));
+    let readers =
+        (state.consumers.values()).filter(|one| one.is_ephemeral() && !one.deliveries.is_empty());
+    let readers = Some(readers.count() as u64).filter(|readers| *readers > 0);
+    let readers = readers
+        .map(|readers| format!("the deliveries of {}", count(readers, "ephemeral consumer")));
+    [own, copies, objects, readers]
+        .into_iter()
+        .flatten()
+        .collect()
+}
+
+/// Explains why a stream has no message that the drill knows.
+fn why_empty(check: StreamCheck<'_>) -> String {
+    let prefix = format!("stream {}: ", check.stream.name);
+    let notes = (check.index.out_of_scope.iter()).filter_map(|text| text.strip_prefix(&prefix));
+    let obstacle = notes
+        .filter_map(|note| note.split_once("are not checked: "))
+        .next();
+    match (&check.stream_rules.source, obstacle) {
+        (_, Some((_, reason))) => reason.to_owned(),
+        (StreamSource::Objects, _) => String::from("no step or application put an object"),
+        (StreamSource::Publishers, _) => String::from("it acknowledged none in the drill"),
+        (StreamSource::Sources(all), _) if all.is_empty() && !check.is_declared() => {
+            String::from("it copies other streams, and the scenario does not declare it")
+        }
+        (StreamSource::Mirror(_) | StreamSource::Sources(_), _) => {
+            String::from("its upstreams acknowledged none in the drill")
+        }
+    }
+}

@@ -1,0 +1,76 @@
+//! Finds out whether the messages that a stream removes anyway can hide a loss.
+
+use super::lives::ExpectedState;
+use super::reason::Reason;
+use super::stream::StreamCheck;
+use crate::checker::index::{EventNumber, LAG_US};
+
+impl StreamCheck<'_> {
+    /// Returns why the messages that the stream has removed may have been lost before.
+    pub(crate) fn inventory_gap(&self) -> Option<&'static str> {
+        if self.stream.is_missing || self.absences().any(|(_, _, reason)| reason == Reason::Lost) {
+            return None;
+        }
+        let removed =
+            (self.absences()).filter(|(_, _, why)| !why.is_loss() && *why != Reason::Consumed);
+        let oldest = removed.map(|(_, one, _)| one.sent_event).min()?;
+        let stream = self.stream;
+        let matters = |event: &EventNumber| oldest < *event && self.is_in_last_life(*event);
+        let mut inventories = stream.inventories.iter();
+        if self.removals_by_scripts().iter().any(matters) {
+            Some("a script purged or deleted messages, and clients may have replaced them at once")
+        } else if stream
+            .unlisted
+            .iter()
+            .any(|end| matters(end) && self.is_listed_late(*end))
+        {
+            Some("it did not list its messages in time after a script")
+        } else if inventories.any(|(events, one)| matters(&events.start) && !one.is_exact()) {
+            Some("it could not list all of its deleted messages")
+        } else {
+            None
+        }
+    }
+
+    /// Whether the stream has lost its sequences at a time when it had removed all of its messages anyway.
+    pub(crate) fn has_restarted_without_loss(&self) -> bool {
+        let (stream, lives) = (self.stream, &self.state.lives);
+        stream.delete_events.is_empty()
+            && self.absences().all(|(.., reason)| reason != Reason::Lost)
+            && self.absences().any(|(_, one, reason)| {
+                matches!(reason, Reason::Consumed | Reason::Expired)
+                    && lives.state(one) == ExpectedState::Stored
+                    && lives.restart_after(one).is_some()
+            })
+    }
+
+    /// Returns the removals during commands for which no request of an application is near.
+    fn removals_by_scripts(&self) -> Vec<EventNumber> {
+        let at_us = |event: EventNumber| self.index.events[event].at_us;
+        let mut of_apps: Vec<_> = self.stream.removals.requests().map(at_us).collect();
+        of_apps.sort_unstable();
+        let mut of_apps = of_apps.into_iter().peekable();
+        let mut all = self.stream.outside_removals.clone();
+        all.retain(|event| {
+            let own = at_us(*event);
+            while of_apps
+                .next_if(|app| app.saturating_add(LAG_US) < own)
+                .is_some()
+            {}
+            of_apps.next_if(|app| app.abs_diff(own) <= LAG_US).is_none()
+        });
+        all
+    }
+
+    /// Whether the next inventory after an event is missing, or the stream had accepted messages long before it.
+    fn is_listed_late(&self, event: EventNumber) -> bool {
+        let mut inventories = self.stream.inventories.iter();
+        let Some((events, _)) = inventories.find(|(events, _)| event < events.end) else {
+            return true;
+        };
+        let first = (self.stream.acknowledged.iter()).find(|one| event < one.acked_event);
+        first.is_some_and(|one| {
+            one.acked_at_us.saturating_add(LAG_US) < self.index.events[events.end].at_us
+        })
+    }
+}
