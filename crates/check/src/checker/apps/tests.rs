@@ -591,6 +591,24 @@ fn a_missing_late_or_truncated_inventory_is_a_gap() {
 }
 
 #[test]
+fn the_end_of_a_late_index_does_not_show_that_the_backup_had_its_message() {
+    let end = |ranges: Value| {
+        let started = json!({ "event": "drill-started", "scenario": "", "server": "2.10.26", "server_sha256": "", "runtime": "", "seed": 0, "at": "1970-01-01T00:00:00Z" });
+        let run = Run::start()
+            .event(started)
+            .publish(1, "x")
+            .outside("backup");
+        let run = run.publish(2, "y").publish(3, "z").outside("restore");
+        let left = json!({ "left": {
+            "requested_us": run.now(), "last_sequence": 3, "last_time_ns": 0, "messages": 2, "bytes": 0, "ranges": ranges,
+        } });
+        run.by_script(&left).violations(&Value::Null, &[(1, "x")])
+    };
+    assert_eq!(end(json!([[1, 1]])), "");
+    assert_eq!(end(json!([[1, 1], [3, 3]])), "app-lost");
+}
+
+#[test]
 fn an_expiry_does_not_explain_what_an_empty_stream_lacked_before() {
     let lost = |age_at_restore: u64| {
         let run = Run::start()

@@ -327,7 +327,9 @@ fn restored(
             .inventories
             .iter()
             .filter(|(events, _)| finished <= events.start);
+        // Servers up to 2.14 save their index last, so it can end with a message that the backup lacks.
         let ends: BTreeMap<_, _> = (listed.clone())
+            .filter(|(_, one)| !one.lacks(one.last_sequence))
             .filter_map(|(_, one)| Some((one.last_sequence, one.last_time_ns?)))
             .collect();
         let was_last = |one: &AckedMessage<'_>| {
