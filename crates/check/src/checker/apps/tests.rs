@@ -759,6 +759,14 @@ fn an_application_has_to_resume_each_stream_that_it_used_until_the_fault() {
 }
 
 #[test]
+fn a_stream_that_an_application_deletes_is_no_disaster() {
+    let run = || Run::start().by_script(&json!("deletion"));
+    let faults = |run: Run| HistoryIndex::new(&run.0).faults.len();
+    let own = json!({ "stream-configured": { "stream": "S" } });
+    assert_eq!([faults(run()), faults(run().app(own))], [1, 0]);
+}
+
+#[test]
 fn a_consumer_returns_only_if_an_application_deleted_it_after_the_backup() {
     let delete = |run: Run| run.app(json!({ "consumer-deleted": consumer("c") }));
     let run = || Run::start().publish(1, "x").configure(1, true);

@@ -28,7 +28,14 @@ pub(super) fn of_consumer(
     } else {
         ""
     };
-    if account.is_consumer_deleted(name) || stream.is_deleted() {
+    let may_be_lost = consumer.is_some_and(|own| {
+        let created = own
+            .requests
+            .first()
+            .filter(|_| own.is_missing && received == 0);
+        intended.is_none() && created.is_some_and(|(event, _)| !check.must_keep(*event))
+    });
+    if account.is_consumer_deleted(name) || stream.is_deleted() || may_be_lost {
         return None;
     } else if received > 0 && (is_of_workload || !check.index.apps.has_gaps) {
         let checks = if check.index.allows_repeats {

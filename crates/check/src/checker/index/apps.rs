@@ -50,7 +50,6 @@ impl<'a> HistoryIndex<'a> {
                 if let Some(config) = config {
                     return stream.requests.push((event, config));
                 }
-                stream.requests.clear();
                 return stream.delete_events.push(event);
             }
             AppEvent::StreamFound { stream, config } => {

@@ -6,7 +6,7 @@
 use super::events::{Backup, EventNumber, OutsideRestore, Restore};
 use super::stream::StreamIndex;
 use super::{Fault, HistoryIndex};
-use crate::history::{OBSERVED, OutsideOperation};
+use crate::history::{AppEvent, Event, OBSERVED, OutsideOperation};
 
 /// How late the state of a consumer may reach the replica that is backed up, and an advisory the history.
 pub(crate) const LAG_US: u64 = 2_000_000;
@@ -31,6 +31,15 @@ impl<'a> HistoryIndex<'a> {
                 end_event: Some(event),
             });
         }
+    }
+
+    /// Whether an application asked for the deletion that the servers announced at an event.
+    fn is_deleted_by_app(&self, event: EventNumber, name: &str) -> bool {
+        let end_us = self.events[event].at_us.saturating_add(LAG_US);
+        let near = self.events[self.shortly_before(event)..].iter();
+        near.take_while(|timed| timed.at_us <= end_us).any(|timed| {
+            matches!(&timed.event, Event::App { what: AppEvent::StreamConfigured { stream, config: None }, .. } if stream == name)
+        })
     }
 
     pub(crate) fn add_outside(
@@ -70,6 +79,7 @@ impl<'a> HistoryIndex<'a> {
             OutsideOperation::OtherBackup => {
                 self.stream(name).other_backup.get_or_insert(number);
             }
+            OutsideOperation::Deletion if self.is_deleted_by_app(number, name) => {}
             OutsideOperation::Deletion => {
                 self.stream(name).outside_deletion = Some(number);
                 self.add_first_disaster(number);
