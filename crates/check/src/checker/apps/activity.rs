@@ -85,6 +85,10 @@ impl Activity {
         match event {
             AppEvent::Started(roles) => {
                 (self.roles, self.is_running, self.has_exited) = (*roles, true, false);
+                // A new process does not continue the ephemeral consumers of the previous one.
+                for consumer in self.consumers.values_mut() {
+                    consumer.is_unsubscribed = true;
+                }
             }
             AppEvent::Stopped => self.is_running = false,
             AppEvent::Exited { .. } => (self.is_running, self.has_exited) = (false, true),

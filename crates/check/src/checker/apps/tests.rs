@@ -236,6 +236,9 @@ fn each_consumer_has_to_deliver_unless_it_is_empty_or_replaced() {
     assert_eq!(end(run(false).deliver("d", 2, "y"), "c", &missing), "");
     assert_eq!(end(run(true).deliver("d", 2, "y"), "c", &some), "");
     assert_eq!(end(run(true).find("d", true), "d", &some), "app-stalled");
+    let restarted = |is_ephemeral| run(is_ephemeral).app(json!({ "started": {} }));
+    assert_eq!(end(restarted(true), "c", &missing), "not-checked");
+    assert_eq!(end(restarted(false), "c", &missing), "app-stalled");
 }
 
 #[test]
