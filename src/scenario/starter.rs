@@ -119,10 +119,20 @@ fn run() -> String {
     step("", "run = \"3s\"")
 }
 
-fn back_up() -> [String; 3] {
+fn back_up() -> [String; 5] {
     let exec = r#"exec = { command = './backup.sh "$LIFEBOAT_WORK/nightly"', backup = "nightly" }"#;
     let comment = "What was acknowledged before this script began has to survive.";
-    [run(), step(comment, exec), run()]
+    let stop = step(
+        "The backup needs a backlog. An empty queue would not show that a runbook forgets it.",
+        "stop_workload = { only = \"consumers\" }",
+    );
+    [
+        run(),
+        stop,
+        step("", "run = \"2s\""),
+        step(comment, exec),
+        step("", "run = \"1s\""),
+    ]
 }
 
 fn restore() -> String {
@@ -248,7 +258,7 @@ impl Drills<'_> {
             "start_all = {}",
         ));
         steps.push(step("", "wait_ready = {}"));
-        steps.extend([restore(), run()]);
+        steps.extend([restore(), step("", "start_workload = {}"), run()]);
         self.file(&Drill {
             name: "lost-cluster",
             guarantee: "account-restore",
