@@ -7,6 +7,7 @@ mod busy;
 pub(crate) mod context;
 mod damage;
 mod eviction;
+mod hidden;
 mod interrupted;
 mod killed;
 mod model;

@@ -35,6 +35,8 @@ pub struct Archive {
     pub(super) first_sequence: u64,
     /// The size of the largest message, including deleted ones, once a scan has read all of them.
     pub(super) largest_message: Arc<OnceLock<u64>>,
+    /// See [`Archive::may_hide_subjects`].
+    pub(super) may_hide_subjects: Arc<OnceLock<bool>>,
 }
 
 #[derive(Clone)]
@@ -103,6 +105,7 @@ impl Archive {
             resync: None,
             first_sequence: 0,
             largest_message: Arc::default(),
+            may_hide_subjects: Arc::default(),
         }
     }
 
@@ -194,6 +197,15 @@ impl Archive {
             })?;
         }
         Ok((largest > limit).then_some(largest))
+    }
+
+    /// Whether a scan has found an index with which servers may not find a stored message by its subject.
+    ///
+    /// Servers up to 2.12 save only the first block of a subject with one message. After removals, that can be the block of a
+    /// removed message (nats-server#8254, #8285).
+    #[doc(hidden)]
+    pub fn may_hide_subjects(&self) -> bool {
+        self.may_hide_subjects.get() == Some(&true)
     }
 
     /// Reads the messages with the given sequences and skips damaged parts of the archive.

@@ -69,7 +69,9 @@ impl Archive {
             largest = largest.max(message.published_bytes());
             on_message(message);
         };
-        let mut scan = scan_all(self.open_reader(level)?, level, &mut measure)?;
+        let (mut scan, may_hide_subjects) =
+            scan_all(self.open_reader(level)?, level, &mut measure)?;
+        self.may_hide_subjects.get_or_init(|| may_hide_subjects);
         if level == Level::Content {
             self.largest_message.get_or_init(|| largest);
         }
@@ -90,7 +92,7 @@ impl Archive {
         on_message: &mut dyn FnMut(&Message<'_>),
     ) -> Result<Scan> {
         let decoder = Decoder::start(input, Level::Content)?.with_callback(on_decoded);
-        scan_all(ArchiveReader::new(decoder)?, Level::Content, on_message)
+        Ok(scan_all(ArchiveReader::new(decoder)?, Level::Content, on_message)?.0)
     }
 
     /// Completes the result of [`Archive::scan_reader`]. If the archive has no index that servers accept, this
@@ -106,11 +108,12 @@ impl Archive {
     }
 }
 
+/// Also returns the result of [`Archive::may_hide_subjects`].
 fn scan_all(
     mut reader: ArchiveReader,
     level: Level,
     on_message: &mut dyn FnMut(&Message<'_>),
-) -> Result<Scan> {
+) -> Result<(Scan, bool)> {
     let mut scanner = Scanner {
         scan: Scan {
             format: reader.format(),
@@ -131,7 +134,10 @@ fn scan_all(
         index: None,
     };
     reader.walk(level, None, &mut |item| scanner.visit(item))?;
-    Ok(scanner.finish(reader.bytes()))
+    let may_hide_subjects = scanner.index.as_ref().is_some_and(|index| {
+        index.lacks_last_blocks && index.last_block > 1 && index.messages < index.last_sequence
+    });
+    Ok((scanner.finish(reader.bytes()), may_hide_subjects))
 }
 
 impl Scanner<'_> {

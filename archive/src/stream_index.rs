@@ -16,6 +16,8 @@ pub(crate) struct Index {
     pub(crate) subjects: SubjectCounts,
     /// The hashes of its subjects, in ascending order. Empty unless they were requested and are not too many.
     pub(crate) subject_hashes: Vec<u64>,
+    /// Whether it has a subject with one message, and only the first block of that subject.
+    pub(crate) lacks_last_blocks: bool,
     /// The hash of the last record of the last block.
     pub(crate) last_hash: [u8; HASH_BYTES],
     pub(crate) last_block: u64,

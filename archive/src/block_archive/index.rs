@@ -139,7 +139,8 @@ fn read(cursor: &mut Cursor<'_>, version: u8, lists_subjects: bool) -> Option<In
         .uvarint()
         .filter(|sequence| *sequence <= MAX_SEQUENCE)?;
     let _last_time = cursor.varint()?;
-    let (subjects, subject_hashes) = read_subjects(cursor, version, lists_subjects)?;
+    let (subjects, subject_hashes, lacks_last_blocks) =
+        read_subjects(cursor, version, lists_subjects)?;
     let mut blocks = BTreeMap::new();
     for _ in 0..cursor.uvarint()? {
         let (number, block) = read_block(cursor, version)?;
@@ -153,6 +154,7 @@ fn read(cursor: &mut Cursor<'_>, version: u8, lists_subjects: bool) -> Option<In
         last_sequence,
         subjects,
         subject_hashes,
+        lacks_last_blocks,
         last_block: cursor.uvarint()?,
         last_hash: cursor.bytes(HASH_BYTES)?.try_into().ok()?,
         blocks,
@@ -163,9 +165,9 @@ fn read_subjects(
     cursor: &mut Cursor<'_>,
     version: u8,
     lists: bool,
-) -> Option<(SubjectCounts, Vec<u64>)> {
+) -> Option<(SubjectCounts, Vec<u64>, bool)> {
     let (mut subjects, mut hashes) = (SubjectCounts::default(), Vec::new());
-    let count = cursor.uvarint()?;
+    let (count, mut lacks_last_blocks) = (cursor.uvarint()?, false);
     for _ in 0..count {
         let length = usize::try_from(cursor.uvarint()?).ok()?;
         if length == 0 {
@@ -176,6 +178,8 @@ fn read_subjects(
         let _first_block = cursor.uvarint()?;
         if total > 1 || version >= LAST_BLOCK_VERSION {
             let _last_block = cursor.uvarint()?;
+        } else {
+            lacks_last_blocks = true;
         }
         subjects.add(subject, total);
         if lists && count <= MAX_LISTED_SUBJECTS {
@@ -183,7 +187,7 @@ fn read_subjects(
         }
     }
     hashes.sort_unstable();
-    Some((subjects, hashes))
+    Some((subjects, hashes, lacks_last_blocks))
 }
 
 fn read_block(cursor: &mut Cursor<'_>, version: u8) -> Option<(u64, IndexedBlock)> {

@@ -66,7 +66,7 @@ const JETSTREAM: Keys = Keys {
 };
 
 const JETSTREAM_LIMITS: Keys = Keys {
-    used: "max_ack_pending max_ha_assets max_request_batch duplicate_window",
+    used: "max_ack_pending max_ha_assets max_request_batch duplicate_window default_max_consumers",
     blocks: &[("batch", Block::Plain(&BATCH_LIMITS))],
     ..NONE
 };

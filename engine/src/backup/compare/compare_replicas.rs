@@ -229,7 +229,9 @@ impl RestoreJob<'_> {
                 difference: self.describe_mismatch(sequence).await,
             });
         }
-        MissingMessages::explain(self, differences.missing).await
+        let missing = MissingMessages::explain(self, differences.missing).await?;
+        self.compare_subjects().await?;
+        Ok(missing)
     }
 
     async fn describe_mismatch(&self, sequence: u64) -> String {

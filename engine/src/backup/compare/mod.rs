@@ -5,4 +5,5 @@ mod compare_archives;
 pub(super) mod compare_replicas;
 pub(super) mod missing_messages;
 mod rollups;
+mod subject_reads;
 mod verify_consumers;

@@ -122,7 +122,40 @@ fn exceeded_by(
     exceeded
 }
 
+/// The API level from which servers limit the consumers of a stream if neither it nor its account does (2.15).
+const LIMITS_CONSUMERS_SINCE: u64 = 5;
+/// That limit, unless `default_max_consumers` changes it. No account can read it.
+const DEFAULT_MAX_CONSUMERS: usize = 1000;
+
 impl RestorePlan {
+    /// Lets the stream keep more consumers than the servers admit by default, as it does in an upgrade. A limit of its own
+    /// overrides that default while it is restored.
+    pub(super) fn plan_consumer_limit(&mut self, totals: &AccountTotals) {
+        let usage = (totals.tiers.get(&tier_name(self.replicas()))).unwrap_or(&totals.usage);
+        let own = self.config.get("max_consumers").and_then(Value::as_i64);
+        if totals.api.level < LIMITS_CONSUMERS_SINCE
+            || own > Some(0)
+            || usage.limits.max_consumers > 0
+        {
+            return;
+        }
+        // A sealed stream accepts no update afterwards.
+        let is_sealed = self.config.get("sealed") == Some(&Value::Bool(true));
+        let count = self.consumers.len();
+        self.lifts_consumer_limit = !is_sealed && count > 1;
+        if count > DEFAULT_MAX_CONSUMERS && is_sealed {
+            self.obstacles.push(format!(
+                "it is sealed and has {count} consumers, but servers admit {DEFAULT_MAX_CONSUMERS} by default; use --set \
+                 max_consumers={count}"
+            ));
+        } else if count >= DEFAULT_MAX_CONSUMERS {
+            self.notes.push(format!(
+                "its {count} consumers are restored, but servers reject new ones from {DEFAULT_MAX_CONSUMERS} on, unless \
+                 default_max_consumers or the max_consumers of the stream is higher"
+            ));
+        }
+    }
+
     /// Describes the limits of the account that apply to a single stream and that this stream exceeds.
     pub(super) fn exceeded_stream_limits(&self, totals: &AccountTotals) -> Vec<String> {
         let tier = tier_name(self.replicas());

@@ -243,6 +243,10 @@ impl RestorePlan {
                 "the server would restore messages that were already removed from the stream",
             ),
             (
+                scan.is_exact && backup.archive.may_hide_subjects(),
+                "its index can hide the last message of a subject",
+            ),
+            (
                 is_mirror(&self.config) && has_late_index,
                 "the mirror would skip messages of its origin",
             ),

@@ -122,6 +122,7 @@ pub async fn plan_restore_into(
     plan.choose_consumers(backup, version.as_ref()).await?;
     plan.choose_sources(backup, version.as_ref()).await?;
     plan.choose_format(backup, version.as_ref(), overrides);
+    plan.plan_consumer_limit(&target.totals);
     plan.check_name(target, options.if_exists).await?;
     if plan.action == Action::Skip {
         plan.obstacles.clear();

@@ -1,7 +1,9 @@
 //! Checks, before a stream is replaced, that the target takes both the backup and the existing stream. Otherwise a failed
 //! restore would leave neither in service.
 
-use serde_json::{Value, json};
+use std::collections::BTreeSet;
+
+use serde_json::{Map, Value, json};
 
 use super::account_limits::exceeded_limits;
 use super::restore_plan::{Action, ExistingStream, RestorePlan};
@@ -10,12 +12,23 @@ use crate::backup::overrides::Overrides;
 use crate::backup::subject_guard::restore_subjects;
 use crate::jetstream::{Connection, RequestError, RestoreTuning, StreamInfo};
 use lifeboat_archive::offline::raise_size_limit;
+use lifeboat_archive::{Consumer, ConsumerState};
 
 /// JetStream's error numbers that the existing stream or a placeholder causes: name in use (two numbers), too many
 /// streams, and overlapping subjects.
 const CAUSED_BY_EXISTING: [u32; 4] = [10130, 10058, 10027, 10065];
 /// JetStream's error numbers for exhausted storage. The existing stream's reservation counts for them.
 const NO_STORAGE: [u32; 4] = [10002, 10023, 10028, 10047];
+/// JetStream's error numbers for a consumer above a limit: of pending acknowledgements, of batches, and of inactivity.
+const ABOVE_LIMIT: [u32; 3] = [10121, 10125, 10153];
+/// The settings of consumers that these limits concern.
+const LIMITED: [&str; 4] = [
+    "ack_policy",
+    "inactive_threshold",
+    "max_ack_pending",
+    "max_batch",
+];
+const ABSENT_CONSUMER: &str = "lifeboat-limit-check";
 
 impl RestorePlan {
     /// Adds the obstacles of a replacement.
@@ -58,14 +71,74 @@ impl RestorePlan {
             raise_size_limit(&mut plan.config, plan.bytes);
         }
         plan.existing = Some(ExistingStream::of(existing, &plan.config));
+        plan.add_existing_consumers(&target.connection).await;
+        plan.plan_consumer_limit(&target.totals);
         plan.check_servers(target).await;
         let limits = exceeded_limits(&[&plan], &target.totals);
         plan.obstacles.extend(limits);
-        if is_converted && plan.obstacles.is_empty() {
+        // Limits can be lowered below what a stream and its consumers have, and accounts can't read those of servers.
+        if plan.obstacles.is_empty() {
             let rejection = plan.ask_server(&target.connection).await;
+            plan.obstacles.extend(rejection);
+            let rejection = plan.ask_for_consumers(&target.connection).await;
             plan.obstacles.extend(rejection);
         }
         plan
+    }
+
+    /// Adds the consumers that count for limits.
+    async fn add_existing_consumers(&mut self, connection: &Connection) {
+        let list = match connection.list_consumers(&self.stream).await {
+            Ok(list) => list,
+            Err(error) => {
+                return self
+                    .obstacles
+                    .push(format!("its consumers are unknown: {error}"));
+            }
+        };
+        let infos = list.infos.into_iter().map(|info| (info.name, info.config));
+        let all = infos.chain(list.unresponsive.into_iter().map(|name| (name, Map::new())));
+        let all = all.map(|(name, config)| Consumer {
+            name,
+            config,
+            created: None,
+            state: ConsumerState::default(),
+        });
+        self.consumers = all.filter(|one| !one.is_sourcing()).collect();
+    }
+
+    /// Requests an update of a consumer that does not exist, for each distinct set of limited settings. That changes nothing,
+    /// and servers check the settings first. Returns why they would reject one.
+    async fn ask_for_consumers(&self, connection: &Connection) -> Option<String> {
+        let mut asked = BTreeSet::new();
+        for consumer in self.durable_consumers() {
+            let mut config = consumer.config.clone();
+            config.retain(|field, _| LIMITED.contains(&field.as_str()));
+            if !asked.insert(json!(config).to_string()) {
+                continue;
+            }
+            config.insert(String::from("durable_name"), json!(ABSENT_CONSUMER));
+            let Err(error) = connection
+                .put_consumer(&self.stream, ABSENT_CONSUMER, &config, false)
+                .await
+            else {
+                continue;
+            };
+            let name = &consumer.name;
+            if error
+                .err_code()
+                .is_some_and(|code| ABOVE_LIMIT.contains(&code))
+            {
+                return Some(format!(
+                    "the server would reject its consumer {name}: {error}"
+                ));
+            } else if !error.is_rejection() {
+                return Some(format!(
+                    "it is unknown whether the server accepts its consumer {name}: {error}"
+                ));
+            }
+        }
+        None
     }
 
     /// Requests the restore while the name is in use, which changes nothing: servers check the name last. Returns why the

@@ -19,6 +19,8 @@ pub struct RestorePlan {
     pub existing: Option<ExistingStream>,
     /// Whether a killed restore left a placeholder that has the subjects.
     pub(crate) has_placeholder: bool,
+    /// Whether the limit of consumers is lifted during the restore.
+    pub(crate) lifts_consumer_limit: bool,
     /// Configuration of the restored stream.
     pub config: Map<String, Value>,
     /// Format of the archive that is sent.
@@ -87,6 +89,7 @@ impl RestorePlan {
             action: Action::Create,
             existing: None,
             has_placeholder: false,
+            lifts_consumer_limit: false,
             format: ArchiveFormat::Block,
             rewrite_reason: None,
             consumers: Vec::new(),

@@ -23,6 +23,8 @@ use lifeboat_archive::offline::SourcePositions;
 const ACTIVATE_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long sources may take to connect to their upstreams.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// Unlike -1, it overrides the `default_max_consumers` of the servers.
+const NO_CONSUMER_LIMIT: i32 = i32::MAX;
 
 /// Returns the configuration to restore with. A sealed stream accepts no updates, so it gets the planned one.
 pub(super) fn staged_config(
@@ -38,6 +40,12 @@ pub(super) fn staged_config(
     // retention changes to interest.
     if plan.text("retention") == Some("interest") && !plan.consumers.is_empty() {
         config.insert(String::from("retention"), Value::from("limits"));
+    }
+    if plan.lifts_consumer_limit {
+        config.insert(
+            String::from("max_consumers"),
+            Value::from(NO_CONSUMER_LIMIT),
+        );
     }
     plan.sources.set_starts(&mut config);
     if plan.has_sources_on_one_replica() {
@@ -119,6 +127,13 @@ pub(super) async fn activate(
             remove_marker(config);
             restore_subjects(config);
             release_sources(config, plan, &waiting);
+            if config.get("max_consumers") == Some(&Value::from(NO_CONSUMER_LIMIT)) {
+                let planned = plan.config.get("max_consumers").cloned();
+                config.insert(
+                    String::from("max_consumers"),
+                    planned.unwrap_or(Value::from(-1)),
+                );
+            }
             if let Some(retention) = plan.config.get("retention") {
                 config.insert(String::from("retention"), retention.clone());
             }
