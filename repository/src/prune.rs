@@ -4,15 +4,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use futures_util::{StreamExt as _, TryStreamExt as _};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use time::OffsetDateTime;
 
 use crate::catalog::{Catalog, Moment, Pruned};
+use crate::chain::find_chain;
 use crate::document::{self, POINTS, PRUNES};
 use crate::error::{RepositoryError, Result};
 use crate::part::{DATA, PartId, directory_of};
 use crate::point::{Incident, Point};
 use crate::repository::Repository;
+use crate::store::PARALLEL;
 use lifeboat_archive::Sequences;
 use lifeboat_archive::model::NameFilter;
 
@@ -49,7 +51,7 @@ pub struct PruneSummary {
     pub bytes: u64,
 }
 
-/// The points whose parts are needed, by the directory of their stream.
+/// The points whose parts are needed, by the directory of their stream in lower case: some file systems ignore the case.
 type Needed = BTreeMap<String, Sequences>;
 
 impl Repository {
@@ -57,7 +59,8 @@ impl Repository {
     /// by the next one.
     ///
     /// # Errors
-    /// If the store can't be changed, or another prune runs. Damage that hides what a kept point needs is an error too.
+    /// If the store can't be changed, or another prune runs. Damage that hides what a kept point needs is an error too, and so
+    /// is a missing part of the newest one.
     pub async fn prune(&self, options: &PruneOptions) -> Result<PruneSummary> {
         let catalog = self.catalog().await?;
         let newest = catalog
@@ -73,8 +76,16 @@ impl Repository {
             forgotten,
             ..PruneSummary::default()
         };
+        if !summary.removed.is_empty() {
+            self.check_restorable(&newest).await?;
+        }
         let has_decided = !summary.removed.is_empty() || !summary.forgotten.is_empty();
         if has_decided && !options.dry_run {
+            if !summary.removed.is_empty() {
+                // The decision hides the points at once, also if the store then refuses to delete them.
+                let absent = vec![POINTS.name(0), format!("{DATA}/=absent")];
+                self.store.delete(absent).await?;
+            }
             let name = PRUNES.name(pruned.number);
             self.store
                 .commit(&name, document::encode(&name, &pruned)?)
@@ -84,7 +95,7 @@ impl Repository {
             let point = PartId::parse(name).map_or(u64::MAX, |id| id.point);
             let points = name
                 .rsplit_once('/')
-                .and_then(|(directory, _)| needed.get(directory));
+                .and_then(|(directory, _)| needed.get(&directory.to_lowercase()));
             std::future::ready(
                 point < pruned.first && !points.is_some_and(|points| points.contains(point)),
             )
@@ -111,6 +122,16 @@ impl Repository {
         Ok(summary)
     }
 
+    /// Checks that the parts of a point exist, before the points go that could replace it.
+    async fn check_restorable(&self, point: &Point) -> Result<()> {
+        let checks = point.streams().map(|stream| async move {
+            let version = point.version(&self.store, stream).await?;
+            find_chain(&self.store, stream, &version).await.map(drop)
+        });
+        let checks = stream::iter(checks.collect::<Vec<_>>()).buffer_unordered(PARALLEL);
+        checks.try_collect().await
+    }
+
     /// Later points need only what the first one needs, and their own parts.
     async fn find_needed(&self, pruned: &Pruned) -> Result<Needed> {
         let mut needed = Needed::new();
@@ -121,7 +142,9 @@ impl Repository {
         {
             let point = Point::read(&self.store, number).await?;
             for (stream, own) in &point.streams {
-                let points = needed.entry(directory_of(stream)).or_default();
+                let points = needed
+                    .entry(directory_of(stream).to_lowercase())
+                    .or_default();
                 *points |= point.version(&self.store, stream).await?.earlier;
                 points.insert(*own);
             }

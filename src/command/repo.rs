@@ -161,8 +161,8 @@ async fn prune(options: RepoPrune) -> Outcome {
         .await?;
     print_result(
         options.json,
-        || report::prune_json(&summary, prune.dry_run),
-        || report::prune_text(&summary, prune.dry_run),
+        || report::prune_json(&summary, &prune),
+        || report::prune_text(&summary, &prune),
     )?;
     Ok(Exit::Done)
 }

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use bytesize::ByteSize;
 use comfy_table::Table;
-use lifeboat_repository::{Incident, Point, PruneSummary, Round, StreamAtPoint, VerifyReport};
+use lifeboat_repository::{
+    Incident, Point, PruneOptions, PruneSummary, Round, StreamAtPoint, VerifyReport,
+};
 use serde_json::{Value, json};
 use time::OffsetDateTime;
 use time::macros::format_description;
@@ -278,9 +280,10 @@ pub(crate) fn repository_verification_text(report: &VerifyReport, result: Verify
     lines.join("\n")
 }
 
-pub(crate) fn prune_json(summary: &PruneSummary, is_dry_run: bool) -> Value {
+pub(crate) fn prune_json(summary: &PruneSummary, options: &PruneOptions) -> Value {
     json!({
-        "dry_run": is_dry_run,
+        "dry_run": options.dry_run,
+        "keep_since": options.keep_since.map(time_text),
         "removed": ranges(&summary.removed),
         "kept": ranges(&summary.kept),
         "parts": summary.parts,
@@ -290,8 +293,8 @@ pub(crate) fn prune_json(summary: &PruneSummary, is_dry_run: bool) -> Value {
     })
 }
 
-pub(crate) fn prune_text(summary: &PruneSummary, is_dry_run: bool) -> String {
-    let (removed, kept, closed) = match is_dry_run {
+pub(crate) fn prune_text(summary: &PruneSummary, options: &PruneOptions) -> String {
+    let (removed, kept, closed) = match options.dry_run {
         true => ("would remove", "would keep", "would close"),
         false => ("removed", "kept", "closed"),
     };
@@ -302,6 +305,8 @@ pub(crate) fn prune_text(summary: &PruneSummary, is_dry_run: bool) -> String {
         ByteSize::b(summary.bytes),
         points_text(&summary.kept)
     )];
+    let since = options.keep_since.map(time_text);
+    lines.extend(since.map(|time| format!("every moment since {time} stays restorable")));
     lines.extend(
         summary
             .forgotten

@@ -192,6 +192,52 @@ async fn a_missing_or_damaged_object_is_named_with_its_points() {
 }
 
 #[tokio::test]
+async fn a_prune_keeps_the_older_points_if_the_newest_one_lacks_a_part() {
+    let context = four_points().await;
+    fs::remove_file(&context.objects("data/T/*")[3]).unwrap();
+    context.run("repo prune --keep 0s", 13);
+    context.run("repo export out --at 3", 0);
+}
+
+#[tokio::test]
+async fn a_prune_keeps_parts_whose_directory_is_listed_in_another_case() {
+    let context = four_points().await;
+    context.create_stream("t", 1, &json!({})).await;
+    context.publish("t.a", "t").await;
+    context.add_point();
+    context.add_point();
+    // A file system that ignores the case has the part in the directory of the other stream.
+    let part = &context.objects("data/t/*")[0];
+    let listed = part
+        .parent()
+        .unwrap()
+        .with_file_name("T")
+        .join(part.file_name().unwrap());
+    fs::copy(part, &listed).unwrap();
+    let pruned = context.json("repo prune --keep 0s", 0);
+    assert!(
+        pruned["keep_since"].is_string() && listed.exists(),
+        "{pruned}"
+    );
+}
+
+#[tokio::test]
+async fn no_backup_has_a_stream_that_is_being_restored() {
+    let context = four_points().await;
+    let restore = context.connection.start_liveness().await.unwrap();
+    let mut config = context.connection.stream_info("T").await.unwrap().config;
+    config["metadata"] = json!({ "lifeboat-restoring": restore.subject() });
+    context.api("STREAM.UPDATE.T", &config).await.unwrap();
+    context.publish("T.a", "t").await;
+    let point = context.json("backup account", 12)["point"].take();
+    let failure = point["unconfirmed"]["T"]["failure"].to_string();
+    assert!(failure.contains("is restoring"), "{point}");
+    let _refused = context
+        .call_backup("T", &context.path("full"))
+        .expect_code(15);
+}
+
+#[tokio::test]
 async fn a_writer_starts_again_after_damage() {
     let context = four_points().await;
     fs::remove_file(&context.objects("data/T/*")[0]).unwrap();

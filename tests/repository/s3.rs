@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::process::{Command, Stdio};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
 use lifeboat_wait::{Probe, until};
 use serde_json::json;
@@ -28,6 +28,7 @@ struct Faults {
     unanswered: AtomicU32,
     injected: AtomicU32,
     deletions: AtomicU32,
+    denies_deletions: AtomicBool,
 }
 
 /// MinIO behind a proxy that injects faults.
@@ -145,6 +146,9 @@ async fn forward(
         faults.injected.fetch_add(1, Ordering::Relaxed);
         format!("HTTP/1.1 {status}\r\nconnection: close\r\ncontent-length: 0\r\n\r\n").into_bytes()
     };
+    if is_deletion && faults.denies_deletions.load(Ordering::Relaxed) {
+        return client.write_all(&failure("403 Forbidden")).await;
+    }
     if chance < faults.rejected.load(Ordering::Relaxed) {
         return client.write_all(&failure("503 Slow Down")).await;
     }
@@ -168,6 +172,11 @@ async fn points_restore_their_moment_and_writers_delete_nothing() {
     context.publish_bulk("LARGE", 20, 1_000_000).await;
     context.add_point();
     assert_eq!(s3.faults.deletions.load(Ordering::Relaxed), 0);
+    let listed = context.numbers();
+    s3.faults.denies_deletions.store(true, Ordering::Relaxed);
+    context.run("repo prune --keep 0s", 14);
+    assert_eq!(context.numbers(), listed);
+    s3.faults.denies_deletions.store(false, Ordering::Relaxed);
     assert!(context.json("repo prune --keep 0s --forget '*'", 0)["parts"].as_u64() > Some(0));
     let content = context.content("LARGE").await;
     context.delete_stream("LARGE").await;

@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::receive::ReceivedArchive;
 use crate::backup::error::{BackupError, Result};
+use crate::backup::restore_marker::{has_marker, is_abandoned};
 use crate::jetstream::{Connection, ConsumerInfo, ConsumerList, StreamInfo};
 use lifeboat_archive::model::did_you_mean;
 use lifeboat_archive::offline::{SaveReason, SavedConsumer};
@@ -47,6 +48,10 @@ impl SourceState {
             source: error.into(),
         })?;
         let info = require_leader(info)?;
+        // It has a temporary configuration, and may lack messages and consumers.
+        if has_marker(&info.config) && !is_abandoned(connection, &info.config).await {
+            return Err(BackupError::ConcurrentRestore(stream.to_owned()));
+        }
         let consumers = connection.list_consumers(stream).await.map_err(failed())?;
         Ok(Self {
             state: response["state"].clone(),
