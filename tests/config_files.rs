@@ -702,6 +702,33 @@ async fn consumers_are_created_in_the_mirror_that_replaces_their_stream() {
     assert!(called.stderr.contains(reason), "{}", called.stderr);
 }
 
+#[rstest]
+#[case::same_sequences(1, 0)]
+#[case::other_sequences(3, 15)]
+#[tokio::test]
+async fn a_position_applies_to_a_source_only_with_the_same_sequences(
+    #[case] first: u64,
+    #[case] code: i32,
+) {
+    let context = TestContext::start(1).await;
+    create_events_and_jobs(&context).await;
+    let config = json!({ "durable_name": "billing", "ack_policy": "explicit" });
+    context
+        .connection
+        .create_consumer("EVENTS", &config)
+        .await
+        .unwrap();
+    assert_eq!(consume(&context, "EVENTS", "billing", 5).await.len(), 5);
+    let saved = context.path("saved");
+    let _called = save(&context, &saved, &["--positions"]).expect_code(0);
+    let sources = json!({ "sources": [{ "name": "EVENTS", "opt_start_seq": first }] });
+    context.create_stream("NEW", 1, &sources).await;
+    context.wait_messages("NEW", 11 - first).await;
+    let options = ["--positions", "--mirror", "EVENTS=NEW"];
+    let called = apply(&context, &saved, &options).expect_code(code);
+    assert_eq!(called.stderr.contains("with other sequences"), code != 0);
+}
+
 #[tokio::test]
 async fn consumers_without_acknowledgements_keep_their_start() {
     let context = TestContext::start(1).await;

@@ -7,8 +7,10 @@ use super::error::{ConfigFilesError, Result};
 use super::plan::{Action, Plan, Step};
 use super::read::{Config, SavedConfigs};
 use crate::backup::BackupError;
+use crate::copies::SOURCE_HEADER;
 use crate::jetstream::{Connection, RequestError};
 use lifeboat_archive::model::config::config_to_create;
+use lifeboat_archive::model::upstreams;
 
 impl Plan {
     /// Plans to create the consumers that do not exist, each after its saved position. Streams and existing
@@ -26,8 +28,19 @@ impl Plan {
                 ));
                 continue;
             };
-            match plan_consumer(connection, stream, name, &consumer.config, position).await {
-                Ok(step) => steps.push(step),
+            let planned = async {
+                let step =
+                    plan_consumer(connection, stream, name, &consumer.config, position).await?;
+                let source = find_renumbering(connection, &step, saved.streams.get(stream)).await?;
+                Ok((step, source))
+            };
+            match planned.await {
+                Ok((step, None)) => steps.push(step),
+                Ok((_, Some(source))) => missing.push(format!(
+                    "{target} is not created: the stream copies its source {source} with other sequences, so position \
+                     {position} is that of another message; use a mirror, or create the consumer after the message whose \
+                     header {SOURCE_HEADER} has that sequence"
+                )),
                 Err(error @ RequestError::Disconnected { .. }) => {
                     return Err(BackupError::request(format!("reading {target}"))(error).into());
                 }
@@ -42,6 +55,45 @@ impl Plan {
         }
         Ok(Self { steps, missing })
     }
+}
+
+/// Returns a source that the saved stream did not have, and whose copies have changed the sequences up to a position.
+async fn find_renumbering(
+    connection: &Connection,
+    step: &Step,
+    saved: Option<&Config>,
+) -> Result<Option<String>, RequestError> {
+    let Some(after @ 1..) = step.after else {
+        return Ok(None);
+    };
+    let earlier: Vec<_> = saved.into_iter().flat_map(upstreams).collect();
+    let sources = connection.leader_info(&step.stream).await?.config["sources"].take();
+    let names = sources
+        .as_array()
+        .into_iter()
+        .flatten()
+        .filter_map(|one| one["name"].as_str());
+    let added: Vec<_> = names.filter(|name| !earlier.contains(name)).collect();
+    let origin_at = async |sequence| {
+        let message = connection.next_message(&step.stream, sequence).await?;
+        let origin = message.and_then(|message| {
+            let mut fields = message.header(SOURCE_HEADER)?.split(' ');
+            let name = fields.next()?.split(':').next()?;
+            let is_in_place = fields.next()?.parse() == Ok(message.sequence);
+            added
+                .contains(&name)
+                .then(|| (name.to_owned(), is_in_place))
+        });
+        Ok::<_, RequestError>(origin)
+    };
+    if added.is_empty() {
+        return Ok(None);
+    }
+    Ok(match origin_at(after).await? {
+        Some((name, is_in_place)) => (!is_in_place).then_some(name),
+        // Clients have published between the copies. A promoted mirror begins with no copy of a source.
+        None => origin_at(1).await?.map(|(name, _)| name),
+    })
 }
 
 /// Plans to create a consumer after its position, unless it exists.
@@ -63,7 +115,7 @@ async fn plan_consumer(
     if connection.consumer_config(stream, name).await?.is_some() {
         return Ok(step);
     }
-    let info = connection.stream_info(stream).await?;
+    let info = connection.leader_info(stream).await?;
     let mut config = config_to_create(saved);
     // The consumers of a work queue always start with its first message. It has only those that were not acknowledged.
     if info.config["retention"] != "workqueue" {
