@@ -327,3 +327,36 @@ async fn encrypted_store_opens_with_its_key_only() {
         .json();
     assert_eq!(extracted["consumers"].as_array().unwrap().len(), 4);
 }
+
+#[tokio::test]
+async fn a_stream_that_never_had_a_message_is_restored_from_its_salvage() {
+    let context = TestContext::start(1).await;
+    context.create_stream(STREAM, 1, &json!({})).await;
+    let alarm = json!({ "durable_name": "alarm", "ack_policy": "explicit" });
+    context
+        .connection
+        .create_consumer(STREAM, &alarm)
+        .await
+        .unwrap();
+    copy_disk(&context, "disk").await;
+    salvage(&context, "disk --out saved", 0);
+    context.delete_stream(STREAM).await;
+    let saved = context
+        .path("saved")
+        .join(&context.cluster.credentials().account);
+    let _restored = context
+        .call_restore(&saved.join(STREAM), &[])
+        .expect_code(0);
+    context.wait_consumers(STREAM, 1).await;
+}
+
+#[test]
+fn a_later_message_archive_is_unsupported_and_not_damaged() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("stream.arc.s2");
+    fs::write(&path, "NATSARC2 and its content").unwrap();
+    let called = Lifeboat::new()
+        .call(&["verify", path.to_str().unwrap()])
+        .expect_code(16);
+    assert!(called.stderr.contains("version 2"), "{}", called.stderr);
+}

@@ -311,6 +311,13 @@ impl ArchiveReader {
             decoder.consume(message_archive::MAGIC.len());
             return Ok(Self::Messages(decoder));
         }
+        if let Some([version @ b'2'..=b'9', ..]) = head.strip_prefix(b"NATSARC") {
+            let detail = format!(
+                "it is a message archive of version {}; upgrade Lifeboat",
+                char::from(*version)
+            );
+            return Err(ArchiveError::unsupported("this file", detail));
+        }
         let is_tar = head.len() < TAR_HEADER_BYTES
             || head[257..].starts_with(b"ustar")
             || head.iter().all(|byte| *byte == 0);

@@ -280,7 +280,10 @@ pub(super) fn new_state(backup: &BackupFiles, scan: &Scan, sums: MessageTotals) 
         first_ts: time_text(sums.first_time_ns),
         last_seq: last_sequence,
         // If the last message is deleted, only the reported state has its time.
-        last_ts: if live.max() == Some(last_sequence) || reported.last_seq != last_sequence {
+        last_ts: if live.max() == Some(last_sequence)
+            || reported.last_seq != last_sequence
+            || reported.last_ts.is_empty()
+        {
             time_text(sums.last_time_ns)
         } else {
             reported.last_ts
