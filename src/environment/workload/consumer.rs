@@ -40,7 +40,9 @@ impl Consumer {
     ) -> Self {
         let config = stream.consumer_fields(name);
         let rules = ConsumerRules(&config);
-        let can_miss = rules.gives_up_after().is_some() || rules.redelivers_late();
+        let can_miss = rules.gives_up_after().is_some()
+            || rules.redelivers_late()
+            || stream.retention.removes_messages();
         let can_return = rules.can_return_jobs();
         Self {
             workers: if can_return {

@@ -101,7 +101,7 @@ pub enum AccountFact {
         position: ConsumerPosition,
     },
     /// The workload received two consumer sequences that do not follow each other. Recorded only for consumers that do not
-    /// repeat every delivery soon.
+    /// repeat every delivery soon, or whose stream can remove the message before.
     DeliveryGap {
         /// Name of the stream.
         stream: String,

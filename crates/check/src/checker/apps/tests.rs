@@ -801,6 +801,32 @@ fn a_queue_that_comes_back_new_without_a_backlog_is_a_gap() {
 }
 
 #[test]
+fn a_delivery_of_an_earlier_life_passes_no_message_of_the_last_one() {
+    let run = Run::start()
+        .find("c", false)
+        .publish(1, "x")
+        .deliver("c", 1, "x")
+        .outside("backup");
+    let run = run
+        .publish(2, "y")
+        .publish(3, "z")
+        .outside("restore")
+        .wait(0)
+        .publish(2, "new");
+    let run = run
+        .deliver("c", 3, "z")
+        .wait(0)
+        .publish(3, "a")
+        .publish(4, "b")
+        .publish(5, "c");
+    let run = run.app(json!({ "ack-floor": [consumer("c"), [], 2] }));
+    assert_eq!(
+        run.violations(&json!({ "max_msgs": 2 }), &[(4, "b"), (5, "c")]),
+        ""
+    );
+}
+
+#[test]
 fn repeats_above_an_open_message_are_not_checked() {
     let run = Run::start()
         .find("c", false)

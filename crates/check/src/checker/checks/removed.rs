@@ -35,15 +35,26 @@ impl<'a> StreamCheck<'a> {
                 && lives.state(one) == ExpectedState::Stored
         };
         let removed = self.absences().filter(|(_, one, reason)| {
-            !reason.is_loss() && *reason != Reason::Consumed && is_due(one)
+            // The workload counts deliveries that did not arrive only if the stream itself removes messages.
+            let is_counted =
+                !consumer.is_of_workload || self.stream_rules.retention.removes_messages();
+            is_counted && !reason.is_loss() && *reason != Reason::Consumed && is_due(one)
         });
         let mut removed: Vec<_> = removed.map(|(_, one, _)| one).collect();
         if removed.len() as u64 <= consumer.missed {
             return;
         }
-        // The deliveries of the last life that went further than all before them.
+        // The deliveries that went further than all before them. A client can record a batch of an earlier life late, so only
+        // messages of the last one count.
+        let own =
+            (stream.acknowledged.iter()).filter(|one| !lives.is_renumbered(one.sent_event, END));
+        let own: Option<BTreeSet<_>> = lives
+            .is_renumbered(0, END)
+            .then(|| own.map(|one| one.key).collect());
         let (mut furthest, mut advances) = (0, Vec::new());
-        for one in (consumer.deliveries.iter()).filter(|one| !lives.is_renumbered(one.event, END)) {
+        for one in (consumer.deliveries.iter())
+            .filter(|one| own.as_ref().is_none_or(|own| own.contains(&one.key)))
+        {
             advances.extend((one.sequence > furthest).then_some((one.sequence, one.event)));
             furthest = furthest.max(one.sequence);
         }
