@@ -120,6 +120,36 @@ fn messages_that_a_limit_removes_later_are_checked(
 }
 
 #[rstest]
+#[case::right("", "true", 0, "")]
+#[case::skipped_and_purged("", "tool advance-consumer O c", 10, "passed 9 messages")]
+#[case::drained_and_evicted(", config.max_msgs = 60", "tool drain O c", 11, "a script took them")]
+fn a_skipped_backlog_is_found_after_the_stream_has_removed_it(
+    #[case] fields: &str,
+    #[case] mistake: &str,
+    #[case] code: i32,
+    #[case] cause: &str,
+) {
+    let top = format!("workload.rate = 0\nstream = [{{ {ORDERS}, consumers = ['c']{fields} }}]");
+    let publish = "{ publish = { stream = 'O', messages = 10 } }";
+    let (pause, stop) = ("{ run = '500ms' }", "{ stop_workload = {} }");
+    let before = [publish, publish, pause, stop, publish, BACK_UP];
+    let removal = match fields {
+        "" => "{ purge = { stream = 'O' } }",
+        _ => "{ publish = { stream = 'O', messages = 50 } }",
+    };
+    let after = [
+        "{ start_workload = {} }",
+        publish,
+        "{ run = '2s' }",
+        removal,
+        publish,
+    ];
+    let restore = format!("{RESTORE} && {mistake}");
+    let (_, findings) = drill(&top, [&before, &after], &restore, code);
+    assert!(findings.contains(cause), "{findings}");
+}
+
+#[rstest]
 #[case::wrong_subjects(
     r#"tool update-stream O '{"subjects": ["x"]}'; sleep 6; tool update-stream O '{"subjects": ["o.>"]}'"#
 )]

@@ -9,7 +9,7 @@ use futures_util::future::{join, join_all};
 use futures_util::stream::iter;
 use lifeboat_wait::{Probe, until};
 use serde_json::{Map, Value};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout_at};
 
 use super::absence::{is_consumer_absent, is_stream_absent, response_limit};
 use super::final_read::{PATIENCE, SettledStream};
@@ -219,19 +219,23 @@ impl Reader<'_, '_> {
     }
 
     async fn list_undeclared(&self) {
-        let names = self.connection.stream_names();
-        let Ok(Ok(mut streams)) = timeout(response_limit(self.context), names).await else {
-            let text = "no meta leader listed the streams, so undeclared ones are unknown";
-            return self.context.note(text.to_owned());
+        let names = until(response_limit(self.context), || async {
+            let names = self.connection.stream_names().await;
+            names.map_or_else(|error| Probe::Pending(error.to_string()), Probe::Ready)
+        });
+        let Ok(mut streams) = names.await else {
+            return record(self.context, AccountFact::Unlisted { stream: None });
         };
         let mut followed = self.context.followed_streams();
         followed.retain(|name| streams.contains(name));
-        let consumers =
-            iter(followed).for_each_concurrent(STREAMS_AT_ONCE, |name| self.list_consumers(name));
-        if timeout(PATIENCE, consumers).await.is_err() {
-            let text = "not all streams listed their consumers, so undeclared ones are unknown";
-            self.context.note(text.to_owned());
-        }
+        let deadline = Instant::now() + PATIENCE;
+        let consumers = iter(followed).for_each_concurrent(STREAMS_AT_ONCE, |name| async move {
+            let listed = timeout_at(deadline, self.list_consumers(name.clone())).await;
+            if !matches!(listed, Ok(Ok(()))) {
+                record(self.context, AccountFact::Unlisted { stream: Some(name) });
+            }
+        });
+        consumers.await;
         let declared = self.context.setup.streams.iter();
         let declared: BTreeSet<_> = declared.map(|stream| &stream.name).collect();
         streams.retain(|name| !declared.contains(name));
@@ -242,7 +246,7 @@ impl Reader<'_, '_> {
     }
 
     /// Records the durable consumers of a stream that nothing in the drill uses. One that does not respond may be durable.
-    async fn list_consumers(&self, stream: String) {
+    async fn list_consumers(&self, stream: String) -> Result<(), RequestError> {
         let context = self.context;
         let spec = context.setup.streams.iter().find(|one| one.name == stream);
         let intended = spec.and_then(|spec| context.intent().intended(spec));
@@ -253,12 +257,7 @@ impl Reader<'_, '_> {
             .filter(|one| one.stream == stream)
             .map(|one| one.name);
         let known: BTreeSet<_> = intended.map(|one| one.name).chain(of_apps).collect();
-        let names = match self.connection.consumer_names(&stream).await {
-            Ok(names) => names,
-            Err(error) => {
-                return context.note(format!("the consumers of {stream} are unknown: {error}"));
-            }
-        };
+        let names = self.connection.consumer_names(&stream).await?;
         let mut consumers = Vec::new();
         for name in names.into_iter().filter(|name| !known.contains(name)) {
             let is_durable = match self.connection.consumer(&stream, &name).info().await {
@@ -278,5 +277,6 @@ impl Reader<'_, '_> {
                 AccountFact::UndeclaredConsumers { stream, consumers },
             );
         }
+        Ok(())
     }
 }

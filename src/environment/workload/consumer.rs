@@ -27,8 +27,8 @@ pub(super) struct Consumer {
     name: String,
     config: Map<String, Value>,
     workers: Workers,
-    /// The consumer sequence of the last delivery. Set only if deliveries that do not arrive can explain missing messages.
-    last_delivery: Option<u64>,
+    /// The consumer sequence of the last delivery.
+    last_delivery: u64,
 }
 
 impl Consumer {
@@ -39,11 +39,7 @@ impl Consumer {
         workers: Workers,
     ) -> Self {
         let config = stream.consumer_fields(name);
-        let rules = ConsumerRules(&config);
-        let can_miss = rules.gives_up_after().is_some()
-            || rules.redelivers_late()
-            || stream.retention.removes_messages();
-        let can_return = rules.can_return_jobs();
+        let can_return = ConsumerRules(&config).can_return_jobs();
         Self {
             workers: if can_return {
                 workers
@@ -54,7 +50,7 @@ impl Consumer {
             stream: stream.name.clone(),
             name: name.to_owned(),
             config,
-            last_delivery: can_miss.then_some(0),
+            last_delivery: 0,
         }
     }
 
@@ -131,10 +127,7 @@ impl Consumer {
 
     /// Records that the next consumer sequence does not follow the last one.
     fn record_gap(&mut self, next: Option<u64>) {
-        let Some(last) = self.last_delivery else {
-            return;
-        };
-        self.last_delivery = next;
+        let last = std::mem::replace(&mut self.last_delivery, next.unwrap_or(0));
         if next != last.checked_add(1) {
             let fact = AccountFact::DeliveryGap {
                 stream: self.stream.clone(),

@@ -153,6 +153,8 @@ impl Survey {
                 | AccountFact::Probed { .. }
                 | AccountFact::Undeclared { .. }
                 | AccountFact::UndeclaredConsumers { .. }
+                | AccountFact::Unlisted { .. }
+                | AccountFact::DeliveryGap { .. }
                 | AccountFact::MaxDestroyed { .. }
                 | AccountFact::RepeatsAllowed
                 | AccountFact::PayloadSize { .. }

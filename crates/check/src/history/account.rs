@@ -51,6 +51,9 @@ pub enum AccountFact {
         stream: String,
         consumers: Vec<String>,
     },
+    /// The servers did not list the consumers of a stream, or the streams, so undeclared ones are unknown.
+    #[doc(hidden)]
+    Unlisted { stream: Option<String> },
     /// A stream was created whose settings the checkers need.
     StreamCreated {
         /// Name of the stream.
@@ -100,8 +103,7 @@ pub enum AccountFact {
         /// The position.
         position: ConsumerPosition,
     },
-    /// The workload received two consumer sequences that do not follow each other. Recorded only for consumers that do not
-    /// repeat every delivery soon, or whose stream can remove the message before.
+    /// The workload received two consumer sequences that do not follow each other.
     DeliveryGap {
         /// Name of the stream.
         stream: String,

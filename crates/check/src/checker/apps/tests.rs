@@ -787,6 +787,15 @@ fn a_consumer_returns_only_if_an_application_deleted_it_after_the_backup() {
 }
 
 #[test]
+fn streams_and_consumers_that_were_not_listed_are_a_gap() {
+    for stream in [Value::Null, json!("S")] {
+        let fact = json!({ "event": "account", "fact": { "unlisted": { "stream": stream } } });
+        let gaps = Run::start().publish(1, "x").event(fact).gaps(&[(1, "x")]);
+        assert!(gaps.contains("no leader listed them"), "{gaps}");
+    }
+}
+
+#[test]
 fn a_queue_that_comes_back_new_without_a_backlog_is_a_gap() {
     let has_gap = |next: u64| {
         let run = Run::start()

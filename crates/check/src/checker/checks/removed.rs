@@ -19,6 +19,10 @@ impl<'a> StreamCheck<'a> {
         out: &mut Subject<'_>,
     ) {
         let (stream, lives) = (self.stream, &self.state.lives);
+        // Earlier releases did not always record the deliveries that did not arrive.
+        if consumer.is_of_workload && !stream.settings.gaps.contains_key(consumer.name) {
+            return;
+        }
         let is_due = |one: &AckedMessage<'a>| {
             let subject = stream.subject_of(one);
             let time_ns = match one.client {
@@ -35,13 +39,12 @@ impl<'a> StreamCheck<'a> {
                 && lives.state(one) == ExpectedState::Stored
         };
         let removed = self.absences().filter(|(_, one, reason)| {
-            // The workload counts deliveries that did not arrive only if the stream itself removes messages.
-            let is_counted =
-                !consumer.is_of_workload || self.stream_rules.retention.removes_messages();
-            is_counted && !reason.is_loss() && *reason != Reason::Consumed && is_due(one)
+            !reason.is_loss() && *reason != Reason::Consumed && is_due(one)
         });
         let mut removed: Vec<_> = removed.map(|(_, one, _)| one).collect();
-        if removed.len() as u64 <= consumer.missed {
+        // A script can take deliveries too, so those that did not arrive after its restore excuse nothing.
+        let by_script = (consumer.restores.iter()).find(|one| one.saved.is_some());
+        if removed.len() as u64 <= consumer.missed && by_script.is_none() {
             return;
         }
         // The deliveries that went further than all before them. A client can record a batch of an earlier life late, so only
@@ -59,16 +62,25 @@ impl<'a> StreamCheck<'a> {
             furthest = furthest.max(one.sequence);
         }
         let may_be_removed = self.earliest_removals();
+        let passed_at = |one: &AckedMessage<'a>| {
+            let next = advances.partition_point(|(own, _)| *own <= one.sequence);
+            advances.get(next).map(|(_, event)| *event)
+        };
         removed.retain(|one| {
-            let next = advances.get(advances.partition_point(|(own, _)| *own <= one.sequence));
-            next.is_some_and(|(_, event)| one.sent_event < *event && !may_be_removed(one, *event))
+            passed_at(one).is_some_and(|at| one.sent_event < at && !may_be_removed(one, at))
         });
-        if removed.len() as u64 > consumer.missed {
+        let is_backlog = |one: &&AckedMessage<'a>| {
+            by_script
+                .is_some_and(|own| one.sent_event < own.end && passed_at(one) > Some(own.start))
+        };
+        let text = || {
             let all = describe("message", &removed);
-            let text = format!(
-                "it has passed {all} that no client received, before the stream removed them"
-            );
-            out.fail(FindingKind::Undelivered, &text);
+            format!("it has passed {all} that no client received, before the stream removed them")
+        };
+        if removed.len() as u64 > consumer.missed {
+            out.fail(FindingKind::Undelivered, &text());
+        } else if removed.iter().any(is_backlog) {
+            out.not_checked(&(text() + "; a script took them, or their deliveries got lost"));
         }
     }
 

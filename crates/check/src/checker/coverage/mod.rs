@@ -56,6 +56,8 @@ pub(crate) fn check(model: &Model<'_>, report: &mut CheckReport) -> Vec<Coverage
         .iter()
         .filter(|name| model.stream(name).is_none());
     parts.extend(unused.map(|name| Coverage::unused(format!("stream {name}"), name)));
+    let unlisted = model.index.unlisted.iter();
+    parts.extend(unlisted.map(|stream| Coverage::unlisted(*stream)));
     parts.extend(AppCheck::all(model.index).map(|app| of_app(&app)));
     for part in &mut parts {
         let own = (report.findings.iter())

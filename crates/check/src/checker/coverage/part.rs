@@ -54,6 +54,18 @@ impl Coverage {
         }
     }
 
+    pub(super) fn unlisted(stream: Option<&str>) -> Self {
+        let name = stream.map_or_else(
+            || String::from("other streams"),
+            |stream| format!("other consumers of {stream}"),
+        );
+        let text = "whether there are any, because no leader listed them";
+        Self {
+            unchecked: vec![String::from(text)],
+            ..Self::new(name, stream)
+        }
+    }
+
     /// Whether a finding is about it. Their texts begin with what they concern.
     pub(super) fn is_subject_of(&self, finding: &Finding) -> bool {
         let is_own = |text: &str| {

@@ -96,6 +96,7 @@ impl<'a> HistoryIndex<'a> {
             AccountFact::UndeclaredConsumers { stream, consumers } => {
                 self.stream(stream).account.undeclared = consumers;
             }
+            AccountFact::Unlisted { stream } => self.unlisted.push(stream.as_deref()),
             AccountFact::MaxDestroyed { messages } => self.max_destroyed = Some(*messages),
             AccountFact::RepeatsAllowed => self.allows_repeats = true,
             AccountFact::MustCheck { except } => self.must_check_except = Some(except),

@@ -57,6 +57,8 @@ pub struct HistoryIndex<'a> {
     pub(crate) workload_us: Option<(u64, Option<u64>)>,
     /// The streams of the account that the scenario does not declare.
     pub(crate) undeclared: &'a [String],
+    /// The streams whose consumers were not listed. `None` stands for the list of the streams.
+    pub(crate) unlisted: Vec<Option<&'a str>>,
     /// The most messages that the recovery may destroy.
     pub(crate) max_destroyed: Option<u64>,
     pub(crate) allows_repeats: bool,

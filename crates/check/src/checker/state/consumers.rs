@@ -259,7 +259,13 @@ impl<'a> Consumer<'a> {
             let restore =
                 (self.restores.iter()).rfind(|one| (previous..gap.event).contains(&one.start));
             let last = match restore {
-                Some(restore) if next <= gap.last => restore.position.delivered.consumer,
+                Some(restore) if next <= gap.last => match restore.saved {
+                    // The backup of another program has at least the deliveries before it.
+                    Some(saved) => (self.deliveries.partition_point(|one| one.event < saved)
+                        as u64)
+                        .saturating_add(initial),
+                    None => restore.position.delivered.consumer,
+                },
                 Some(_) | None => gap.last.max(initial),
             };
             self.missed = self
