@@ -275,15 +275,21 @@ impl Scanner<'_> {
             let detail = format!("it counts {counted} messages, but the archive contains {found}");
             self.report(DefectKind::Count.at(PLACE, detail));
         }
-        if found > 0 && (first < state.first_seq || last > state.last_seq) {
+        // With `--renumber`, some of its releases do not know the last sequence either.
+        let last_seq = if (counted, state.last_seq) == (0, 0) {
+            last
+        } else {
+            state.last_seq
+        };
+        if found > 0 && (first < state.first_seq || last > last_seq) {
             let detail = format!(
                 "it states the sequences {} to {}, but the messages have {first} to {last}",
                 state.first_seq, state.last_seq
             );
             self.report(DefectKind::SequenceOutOfRange.at(PLACE, detail));
         }
-        self.scan.last_sequence = state.last_seq;
-        self.scan.indexed_sequence = state.last_seq;
+        self.scan.last_sequence = last_seq;
+        self.scan.indexed_sequence = last_seq;
     }
     fn visit(&mut self, item: Item<'_>) -> VisitResult {
         let scan = &mut self.scan;

@@ -221,7 +221,7 @@ fn compare_state(
     // `nats backup edit` leaves the number of messages at 0.
     let have_counts = |inner: &StreamState| inner.messages > 0 && state.messages > 0;
     if let Some(inner) = &scan.state
-        && (inner.last_seq != state.last_seq
+        && (![inner.last_seq, scan.last_sequence].contains(&state.last_seq)
             || (inner.messages != state.messages && have_counts(inner)))
     {
         let detail = format!(

@@ -1,7 +1,7 @@
 //! The history file: one JSON line per event, appended as events happen. In a long history, a line packs many.
 
 use std::fs::File;
-use std::io::{self, BufRead as _, BufReader, BufWriter, Write as _};
+use std::io::{self, BufRead as _, BufReader, BufWriter, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
@@ -237,6 +237,8 @@ pub fn read_partial_history(
     Ok((events, partial))
 }
 
+const MAX_LINE_BYTES: u64 = 256 << 20;
+
 /// Like [`read_partial_history`], but passes on one event after the other.
 pub(crate) fn visit_history(
     path: &Path,
@@ -251,7 +253,12 @@ pub(crate) fn visit_history(
     let (mut packer, mut line) = (Packer::default(), Vec::new());
     for number in 1.. {
         line.clear();
-        if file.read_until(b'\n', &mut line).map_err(failed)? == 0 {
+        // A longer line is no event, and ends the history like a partial one.
+        let read = file
+            .by_ref()
+            .take(MAX_LINE_BYTES)
+            .read_until(b'\n', &mut line);
+        if read.map_err(failed)? == 0 {
             break;
         }
         if number == 1 {
