@@ -33,7 +33,14 @@ fn save(
     target: &Path,
 ) -> (SalvagedStream, BTreeMap<u64, StoredMessage>) {
     (options.target, options.keys) = (Some(target.to_owned()), fixture.keys.clone());
-    let mut report = salvage(&options, None).unwrap().streams;
+    // If damage has destroyed all that shows the account of a backup, a note advises this.
+    let first = salvage(&options, None).unwrap();
+    let mut report = first.streams;
+    if first.notes.iter().any(|note| note.contains("--account")) {
+        let _unless_unwritten = std::fs::remove_dir_all(target);
+        options.account = Some(fixture.cluster.credentials().account.clone());
+        report = salvage(&options, None).unwrap().streams;
+    }
     if report[0]
         .error
         .as_ref()
