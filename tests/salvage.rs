@@ -137,7 +137,7 @@ async fn damaged_disk_loses_one_message_and_says_so() {
         alone["lost"]
     );
     let later = salvage(&context, "alone nightly --dry-run", 0);
-    assert_eq!([&later["messages"], &later["possibly_revived"]], [100, 1]);
+    assert_eq!([&later["messages"], &later["possibly_revived"]], [100, 2]);
     assert_eq!(later["account"], alone["account"]);
 }
 
@@ -229,7 +229,7 @@ async fn what_no_source_shows_is_not_called_complete() {
         .expect_code(12)
         .stdout;
     assert!(
-        interrupted.contains("UNSAVED of account default: not saved"),
+        interrupted.contains("UNSAVED of account APP: not saved"),
         "{interrupted}"
     );
 }
@@ -359,4 +359,73 @@ fn a_later_message_archive_is_unsupported_and_not_damaged() {
         .call(&["verify", path.to_str().unwrap()])
         .expect_code(16);
     assert!(called.stderr.contains("version 2"), "{}", called.stderr);
+}
+
+#[tokio::test]
+async fn what_is_not_read_is_named_and_costs_only_itself() {
+    let (context, stream) = damage_a_disk().await;
+    fs::create_dir_all(context.path("more/empty")).unwrap();
+    let packed = fs::File::create(context.path("more/n2.tar")).unwrap();
+    let mut packed = tar::Builder::new(packed);
+    packed.append_dir_all("data", context.path("disk")).unwrap();
+    packed.finish().unwrap();
+    for other in [
+        "more",
+        "more/n2.tar",
+        "more/empty",
+        &format!("{stream}/msgs"),
+    ] {
+        let _alone = call(&context, &format!("salvage {other} --dry-run")).expect_code(2);
+        let line = format!("salvage disk nightly {other} --dry-run --json");
+        let report = call(&context, &line).expect_code(12).json();
+        assert_eq!(report["streams"][0]["messages"], 99);
+        assert!(
+            report["skipped"][0].as_str().unwrap().starts_with(other),
+            "{report}"
+        );
+    }
+
+    fs::create_dir(context.path("disk/lost+found")).unwrap();
+    fs::rename(context.path(&stream), context.path("disk/lost+found/#12")).unwrap();
+    let found = salvage(&context, "disk nightly --dry-run", 0);
+    assert_eq!(found["messages"], 99);
+    assert_eq!(found["account"], context.cluster.credentials().account);
+}
+
+#[tokio::test]
+async fn an_older_disk_announces_what_it_brings_back() {
+    let context = TestContext::start(1).await;
+    context.create_stream(STREAM, 1, &json!({})).await;
+    for name in ["billing", "retired"] {
+        let consumer = json!({ "durable_name": name, "ack_policy": "explicit" });
+        context
+            .connection
+            .create_consumer(STREAM, &consumer)
+            .await
+            .unwrap();
+    }
+    context.publish_bulk(STREAM, 50, 10).await;
+    context.consume(STREAM, "billing", 10, |_| true).await;
+    copy_disk(&context, "old").await;
+    context.consume(STREAM, "billing", 30, |_| true).await;
+    context
+        .api("CONSUMER.DELETE.ORDERS.retired", &json!({}))
+        .await
+        .unwrap();
+    let config = json!({ "name": STREAM, "subjects": ["ORDERS.>", "added"], "storage": "file" });
+    context.api("STREAM.UPDATE.ORDERS", &config).await.unwrap();
+    copy_disk(&context, "new").await;
+    let saved = salvage(&context, "old new --out saved", 0);
+    let notes = saved["notes"].to_string();
+    assert!(
+        notes.contains("billing receives up to 30 messages again"),
+        "{notes}"
+    );
+    assert!(notes.contains("consumer retired is from old/"), "{notes}");
+    let backup = context.path(saved["directory"].as_str().unwrap());
+    assert!(
+        fs::read_to_string(backup.join("backup.json"))
+            .unwrap()
+            .contains("added")
+    );
 }

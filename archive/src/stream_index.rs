@@ -13,6 +13,8 @@ pub(crate) struct Index {
     pub(crate) messages: u64,
     pub(crate) first_sequence: u64,
     pub(crate) last_sequence: u64,
+    /// The time of the last sequence, or 0.
+    pub(crate) last_time_ns: i64,
     pub(crate) subjects: SubjectCounts,
     /// The hashes of its subjects, in ascending order. Empty unless they were requested and are not too many.
     pub(crate) subject_hashes: Vec<u64>,

@@ -14,7 +14,7 @@ or a .tgz), or the directory of a stream in a server's store.";
 
 #[derive(Debug, Args)]
 pub(crate) struct Keys {
-    /// File with the key of a store that is encrypted at rest; can be repeated [default: the key in LIFEBOAT_STORE_KEY]
+    /// File with the key of a store that is encrypted at rest; can be repeated, and adds to the key in LIFEBOAT_STORE_KEY
     #[arg(long, value_name = "FILE", help_heading = "Encrypted stores")]
     pub key_file: Vec<PathBuf>,
     /// Account of an encrypted stream [default: the one in its path, or $G]

@@ -65,6 +65,26 @@ fn read_callback(progress: Arc<TransferProgress>, is_interrupted: Arc<AtomicBool
     })
 }
 
+/// Reads a file or a pipe, such as one from a secret store.
+fn read_small_text(path: &Path) -> Result<String, String> {
+    const MAX_BYTES: u64 = 16 << 20;
+    let mut bytes = Vec::new();
+    let read =
+        std::fs::File::open(path).and_then(|file| file.take(MAX_BYTES + 1).read_to_end(&mut bytes));
+    match read.map_err(|error| error.to_string())? as u64 {
+        ..=MAX_BYTES => decode_text(&bytes).map_err(ToString::to_string),
+        _ => Err(String::from("it is larger than 16 MiB; check the path")),
+    }
+}
+
+/// Adds a key, also without the white space around it. That of a server can end with a line break, if it came from a file.
+fn with_key(keys: StoreKeys, text: &str) -> StoreKeys {
+    (keys
+        .with_key(text.trim())
+        .with_key(text.trim_end_matches(['\r', '\n'])))
+    .with_key(text)
+}
+
 /// Reads a stream configuration from a file that contains only the configuration, or a `backup.json`.
 pub(super) fn read_stream_config(
     path: Option<&Path>,
@@ -76,8 +96,7 @@ pub(super) fn read_stream_config(
         let what = path.display().to_string();
         Failure::from(OfflineError::InvalidArgument { what, reason })
     };
-    let text = std::fs::read(path).map_err(|error| invalid(error.to_string()))?;
-    let text = decode_text(&text).map_err(|error| invalid(error.to_string()))?;
+    let text = read_small_text(path).map_err(invalid)?;
     let mut config: Map<String, Value> =
         serde_json::from_str(&text).map_err(|error| invalid(error.to_string()))?;
     if let Some(Value::Object(inner)) = config.remove("config") {
@@ -97,33 +116,25 @@ pub(super) fn read_store_keys(
     arguments: &Keys,
     account: Option<&str>,
 ) -> Result<StoreKeys, Failure> {
-    const MAX_BYTES: u64 = 64 << 10;
     let mut keys = StoreKeys::default();
     for path in &arguments.key_file {
         let invalid = |reason: String| {
             let what = format!("--key-file {}", path.display());
             Failure::from(OfflineError::InvalidArgument { what, reason })
         };
-        // It can be a pipe from a secret store.
-        let mut bytes = Vec::new();
-        let read =
-            std::fs::File::open(path).and_then(|file| file.take(MAX_BYTES).read_to_end(&mut bytes));
-        read.map_err(|error| invalid(error.to_string()))?;
-        let text = decode_text(&bytes).map_err(|error| invalid(error.to_string()))?;
+        let text = read_small_text(path).map_err(invalid)?;
         if text.trim().is_empty() {
             return Err(invalid(String::from(
                 "it is empty; it needs the value of `key` in the server's configuration",
             )));
         }
-        // The key of a server can end with a line break, if it came from such a file.
-        keys = keys
-            .with_key(text.trim())
-            .with_key(text.trim_end_matches(['\r', '\n']))
-            .with_key(&*text);
+        keys = with_key(keys, &text);
     }
-    let variable = std::env::var_os(KEY_VARIABLE).filter(|key| !key.is_empty());
-    if let Some(key) = variable.filter(|_| arguments.key_file.is_empty()) {
-        keys = keys.with_key(key.as_encoded_bytes());
+    if let Some(key) = std::env::var_os(KEY_VARIABLE).filter(|key| !key.is_empty()) {
+        keys = match key.to_str() {
+            Some(text) => with_key(keys, text),
+            None => keys.with_key(key.as_encoded_bytes()),
+        };
     }
     Ok(match arguments.key_account.as_deref().or(account) {
         Some(account) => keys.with_account(account),

@@ -28,7 +28,7 @@ pub(super) async fn run(arguments: Salvage) -> Outcome {
     let missing = result.missing();
     print_result(
         arguments.output.json,
-        || json!({ "dry_run": arguments.dry_run, "streams": result.streams, "missing": missing }),
+        || json!({ "dry_run": arguments.dry_run, "streams": result.streams, "missing": missing, "skipped": result.skipped, "notes": result.notes }),
         || report::salvage_text(&result, arguments.dry_run),
     )?;
     Ok(if missing.is_empty() {

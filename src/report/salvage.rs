@@ -15,10 +15,23 @@ pub(crate) fn salvage_text(report: &SalvageReport, is_dry_run: bool) -> String {
         .iter()
         .flat_map(|stream| stream_lines(stream, is_dry_run))
         .collect();
+    lines.extend(report.notes.iter().map(|text| format!("note: {text}")));
+    lines.extend(
+        report
+            .skipped
+            .iter()
+            .map(|text| format!("not read: {text}")),
+    );
     let is_complete = |one: &&SalvagedStream| one.error.is_none() && one.missing.is_empty();
     let complete = report.streams.iter().filter(is_complete).count();
     let streams = count(report.streams.len() as u64, "stream");
-    lines.push(format!("complete: {complete} of {streams}"));
+    lines.push(match report.skipped.len() as u64 {
+        0 => format!("complete: {complete} of {streams}"),
+        paths => format!(
+            "unknown whether it is complete: {} not read",
+            count(paths, "path")
+        ),
+    });
     let accounts = report
         .streams
         .iter()

@@ -355,3 +355,20 @@ async fn results_have_the_old_keys() {
     let manifest = &results["convert block {out}/converted --to message"]["manifest"];
     assert_eq!(manifest["converted_from"]["form"], "tar");
 }
+
+#[test]
+fn version_3_of_the_manifest_names_the_account() {
+    let samples = Samples::of("manifest-3");
+    let account = || {
+        samples
+            .call("salvage stream --dry-run --json")
+            .expect_code(0)
+            .json()["streams"][0]["account"]
+            .take()
+    };
+    assert_eq!(account(), "OWN");
+    samples.edit("stream/lifeboat.json", |manifest| {
+        manifest["origin"]["account"] = json!("OWL")
+    });
+    assert_eq!(account(), "default");
+}

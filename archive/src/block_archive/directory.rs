@@ -44,6 +44,9 @@ impl DirectoryFiles {
         };
         let mut files = Vec::new();
         directory.list("", &mut files)?;
+        directory
+            .defects
+            .extend(find_key_without_block(&files).filter(|_| resyncs));
         files.retain(|(name, _)| *name != FileName::Key);
         files.sort_by_cached_key(|(name, path)| (order(name), path.clone()));
         directory.files = files.into();
@@ -147,7 +150,7 @@ impl BlockFiles for DirectoryFiles {
                 .as_mut()
                 .map(|one| one.decrypt(&name, content));
             if decrypted == Some(false) {
-                let detail = "it can't be decrypted, because it or its key file is damaged";
+                let detail = "it can't be decrypted, because it or its key file is damaged, or needs the server's `prev_key` too";
                 self.defects
                     .push(DefectKind::Metadata.at(format!("`{path}`"), detail));
             }
@@ -159,6 +162,22 @@ impl BlockFiles for DirectoryFiles {
     fn take_defects(&mut self) -> Vec<Defect> {
         std::mem::take(&mut self.defects)
     }
+}
+
+/// Finds the key file of a block after the last one, which shows that the end of the stream is gone.
+fn find_key_without_block(files: &[(FileName, String)]) -> Option<Defect> {
+    let last = |extension: &str| {
+        let numbers = files.iter().filter_map(|(_, path)| {
+            let digits = path.strip_prefix("msgs/")?.strip_suffix(extension)?;
+            digits.parse::<u64>().ok()
+        });
+        numbers.max()
+    };
+    let number = last(".key").filter(|number| Some(*number) > last(".blk"))?;
+    Some(DefectKind::Entry.at(
+        format!("`msgs/{number}.blk`"),
+        "it is missing, but its key file exists",
+    ))
 }
 
 /// Returns the sort key of a file. It gives the files the order of a server's tar, with the blocks by number.

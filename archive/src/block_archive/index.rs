@@ -138,7 +138,7 @@ fn read(cursor: &mut Cursor<'_>, version: u8, lists_subjects: bool) -> Option<In
     let last_sequence = cursor
         .uvarint()
         .filter(|sequence| *sequence <= MAX_SEQUENCE)?;
-    let _last_time = cursor.varint()?;
+    let last_time_ns = cursor.varint()?;
     let (subjects, subject_hashes, lacks_last_blocks) =
         read_subjects(cursor, version, lists_subjects)?;
     let mut blocks = BTreeMap::new();
@@ -149,6 +149,7 @@ fn read(cursor: &mut Cursor<'_>, version: u8, lists_subjects: bool) -> Option<In
         }
     }
     Some(Index {
+        last_time_ns,
         messages,
         first_sequence,
         last_sequence,

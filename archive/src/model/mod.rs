@@ -5,6 +5,7 @@ pub mod config;
 mod consumer;
 mod digest;
 mod encoding;
+mod identity;
 mod message;
 mod name_filter;
 mod retention;
@@ -19,6 +20,9 @@ pub use consumer::{
 };
 pub use digest::Digest;
 pub use encoding::decode_text;
+#[doc(hidden)]
+pub use identity::parse_time_ns;
+pub use identity::{Identity, Life, Origin};
 pub(crate) use message::header_value;
 pub use message::{Fingerprint, StoredMessage};
 pub use name_filter::{NameFilter, PLACEHOLDER_PREFIX};

@@ -62,7 +62,7 @@ pub fn convert(
             archive_sha256,
         )
     };
-    manifest.write(&staging, backup.notes())?;
+    manifest.write_from(&backup.origin(), &staging, backup.notes())?;
     staging.commit(on_read)?;
     Ok(manifest)
 }

@@ -6,14 +6,15 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
+use super::digest::sha256;
 use super::document::{DocumentError, read_document};
 use super::error::{OfflineError, Result};
 use super::staging::{Staging, replace_json};
-use crate::model::ConsumerPosition;
+use crate::model::{ConsumerPosition, Origin};
 use crate::{ArchiveFormat, BackupLayout, Consumer, MANIFEST_FILE, Scan, compat, files};
 
-/// The manifest version that we write. Version 2 added the notes.
-const VERSION: u32 = 2;
+/// The manifest version that we write. Version 2 added the notes, and version 3 the account.
+const VERSION: u32 = 3;
 
 /// The content of the file. The notes are not a field of [`Manifest`], which other programs construct.
 #[derive(Serialize, Deserialize)]
@@ -25,6 +26,15 @@ pub(super) struct ManifestFile {
     pub(super) notes: Option<Vec<String>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) salvage: Option<SalvageRecord>,
+    #[serde(default)]
+    origin: Origin,
+    /// A damaged name must not pass for that of another account.
+    #[serde(default)]
+    origin_sha256: String,
+}
+
+fn digest_of(origin: &Origin) -> String {
+    sha256(&serde_json::to_vec(origin).unwrap_or_default())
 }
 
 /// What a salvage has lost, so that a later one with more sources can continue.
@@ -39,6 +49,11 @@ pub(super) struct SalvageRecord {
 }
 
 impl ManifestFile {
+    pub(super) fn origin(&self) -> Origin {
+        let is_intact = self.origin_sha256 == digest_of(&self.origin);
+        is_intact.then(|| self.origin.clone()).unwrap_or_default()
+    }
+
     pub(super) fn read(path: &Path) -> Result<Self, DocumentError> {
         read_document(path, VERSION, compat::upgrade_manifest).map(|(file, _)| file)
     }
@@ -135,11 +150,20 @@ impl Manifest {
     /// # Errors
     /// Fails if the file can't be written.
     pub fn write(&self, staging: &Staging, notes: Vec<String>) -> Result<()> {
-        self.write_with(staging, notes, None)
+        self.write_from(&Origin::default(), staging, notes)
+    }
+
+    /// Like [`Manifest::write`], with the account of the stream.
+    ///
+    /// # Errors
+    /// Fails if the file can't be written.
+    pub fn write_from(&self, origin: &Origin, staging: &Staging, notes: Vec<String>) -> Result<()> {
+        self.write_with(origin, staging, notes, None)
     }
 
     pub(super) fn write_with(
         &self,
+        origin: &Origin,
         staging: &Staging,
         notes: Vec<String>,
         salvage: Option<SalvageRecord>,
@@ -148,6 +172,8 @@ impl Manifest {
             manifest: self.clone(),
             notes: Some(notes),
             salvage,
+            origin: origin.clone(),
+            origin_sha256: digest_of(origin),
         };
         staging.write_json(MANIFEST_FILE, &file).map(drop)
     }

@@ -9,7 +9,7 @@ use super::backup_files::BackupFiles;
 use super::consumers::SaveReason;
 use super::manifest::{BackupMethod, Manifest, ManifestFile};
 use crate::BackupLayout;
-use crate::model::{Retention, count};
+use crate::model::{Origin, Retention, count};
 
 impl BackupFiles {
     /// Returns the notes of the backup, in sentences. A backup without a manifest has none.
@@ -17,12 +17,24 @@ impl BackupFiles {
         let Some(manifest) = &self.manifest else {
             return Vec::new();
         };
-        let directory = self.archive_path.parent().unwrap_or(Path::new(""));
-        let file = ManifestFile::read(&BackupLayout::at(directory).manifest());
-        match file.ok().and_then(|file| file.notes) {
+        match self.manifest_file().and_then(|file| file.notes) {
             Some(notes) => notes,
             None => self.notes_of_version_1(manifest),
         }
+    }
+
+    /// Returns the account of the stream. That of earlier releases and other tools is unknown.
+    pub fn origin(&self) -> Origin {
+        let file = self.manifest.as_ref().and_then(|_| self.manifest_file());
+        file.map(|file| file.origin()).unwrap_or_default()
+    }
+
+    fn manifest_file(&self) -> Option<ManifestFile> {
+        let directory = match self.path.is_dir() {
+            true => &self.path,
+            false => self.archive_path.parent()?,
+        };
+        ManifestFile::read(&BackupLayout::at(directory).manifest()).ok()
     }
 
     /// Such manifests have no notes, and their backups were not repaired.

@@ -1,4 +1,4 @@
-//! Detects a backup directory that was packed with tar. It has to be unpacked first.
+//! Detects a backup or data directory that was packed with tar. It has to be unpacked first.
 
 use std::io::{BufRead as _, BufReader, Read};
 use std::path::Path;
@@ -15,17 +15,16 @@ const MAX_ENTRIES: usize = 16;
 const MAX_BYTES: u64 = 16 << 20;
 const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
 
-/// Rejects a tar file that contains a backup directory.
+/// Rejects a tar file that contains a backup or data directory.
 pub(super) fn check_unpacked(path: &Path) -> Result<()> {
     if contains_backup(path).unwrap_or(false) {
-        let reason =
-            "it is a packed backup directory; unpack it with `tar xf` and pass the directory";
+        let reason = "it is a packed backup or data directory; unpack it with `tar xf` and pass the directory";
         return Err(OfflineError::invalid(path.display(), reason));
     }
     Ok(())
 }
 
-/// Whether one of the first entries of a tar file belongs to a backup directory. Fails if it is not a tar file.
+/// Whether one of the first entries of a tar file belongs to such a directory. Fails if it is not a tar file.
 fn contains_backup(path: &Path) -> std::io::Result<bool> {
     let mut file = BufReader::new(files::open(path)?);
     let content: Box<dyn Read> = if file.fill_buf()?.starts_with(&GZIP_MAGIC) {
@@ -44,10 +43,17 @@ fn contains_backup(path: &Path) -> std::io::Result<bool> {
     for entry in tar::Archive::new(content).entries()?.take(MAX_ENTRIES) {
         let entry = entry?;
         let path = entry.path()?;
-        if path.starts_with("meta.inf") {
+        let path = path.strip_prefix(".").unwrap_or(&path);
+        if ["meta.inf", "msgs", "obs"]
+            .iter()
+            .any(|name| path.starts_with(name))
+        {
             return Ok(false);
         }
-        if backup_files.iter().any(|name| path.ends_with(name)) {
+        let is_store = path
+            .iter()
+            .any(|part| part == "jetstream" || part == "msgs");
+        if is_store || (backup_files.iter().chain(&["meta.inf"])).any(|name| path.ends_with(name)) {
             return Ok(true);
         }
     }

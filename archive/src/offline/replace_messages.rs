@@ -69,7 +69,7 @@ pub fn replace_messages(
         taken_at: time_text(Some(source.made_at_ns)),
         ..Manifest::for_archive(&source.meta.name, &source.scan, bytes, sha256)
     };
-    manifest.write(&staging, notes)?;
+    manifest.write_from(&backup.origin(), &staging, notes)?;
     staging.commit(None)?;
     Ok(manifest)
 }

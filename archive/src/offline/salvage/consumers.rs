@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::super::consumers::SaveReason;
+use super::super::consumers::{SaveReason, SavedConsumer};
 use super::survey::Survey;
 use crate::model::{Retention, RetentionPolicy, SequencePair, count, filter_subjects};
 use crate::{Consumer, ConsumerState};
@@ -10,6 +10,8 @@ use crate::{Consumer, ConsumerState};
 #[derive(Default)]
 pub(super) struct Consumers {
     pub(super) all: Vec<Consumer>,
+    /// How far those were that are set back. A restore counts the repeated deliveries by them.
+    pub(super) reports: Vec<SavedConsumer>,
     /// The highest sequence that a consumer on a disk has received.
     pub(super) reached: u64,
     pub(super) missing: Vec<String>,
@@ -23,11 +25,15 @@ pub(super) struct Consumers {
 struct Copies {
     /// The newest intact configuration.
     config: Option<Consumer>,
-    /// The states on disks. Their files have no checksum.
-    stored: Vec<ConsumerState>,
-    /// The state in the newest backup.
-    saved: Option<ConsumerState>,
-    is_on_disk: bool,
+    /// The states on disks, each after the last sequence of its disk. Their files have no checksum.
+    stored: Vec<(u64, ConsumerState)>,
+    /// The state in the newest backup, after its last sequence.
+    saved: Option<(u64, ConsumerState)>,
+    /// How far the consumer was, if that backup has set it back.
+    report: Option<SavedConsumer>,
+    /// The numbers of the sources that have it, and of those that have its state.
+    holders: BTreeSet<usize>,
+    with_state: BTreeSet<usize>,
     /// Whether a source with damage has it. Servers 2.10 write no state before the first delivery.
     may_have_lost_state: bool,
 }
@@ -36,8 +42,8 @@ impl Consumers {
     /// `surveys` has the newest source first.
     pub(super) fn of(surveys: &[&Survey]) -> Self {
         let mut copies: BTreeMap<String, Copies> = BTreeMap::new();
-        for survey in surveys {
-            add_source(survey, &mut copies);
+        for (number, survey) in surveys.iter().enumerate() {
+            add_source((number, survey), &mut copies);
         }
         let mut consumers = Self::default();
         // The counts of backups also include ephemeral consumers.
@@ -57,24 +63,17 @@ impl Consumers {
                 )
             }));
         }
-        let has_sound_disk = surveys
-            .iter()
-            .any(|one| one.source.is_store && !one.is_damaged());
+        let last = surveys.first().map_or(0, |newest| newest.last);
         for (name, copies) in copies {
-            if has_sound_disk && !copies.is_on_disk && copies.config.is_some() {
-                consumers.notes.push(format!(
-                    "only a backup has consumer {name}; it may have been deleted since"
-                ));
-            }
-            consumers.add(&name, copies);
+            consumers.notes.extend(copies.describe_absence(surveys));
+            consumers.add(&name, copies, last);
         }
         consumers
     }
 
-    fn add(&mut self, name: &str, copies: Copies) {
-        let received = copies
-            .stored
-            .iter()
+    /// `last` is the last sequence of the newest source.
+    fn add(&mut self, name: &str, copies: Copies, last: u64) {
+        let received = (copies.stored.iter().map(|(_, state)| state))
             .filter(|state| state.delivered.consumer > 0);
         let received = received.map(|state| {
             state
@@ -84,24 +83,25 @@ impl Consumers {
                 .fold(state.ack_floor.stream, u64::max)
         });
         self.reached = received.fold(self.reached, u64::max);
-        let Some(mut consumer) = copies.config else {
+        let Some(mut consumer) = copies.config.clone() else {
             self.lost.insert(name.to_owned());
             return self
                 .missing
                 .push(format!("consumer {name} is lost; create it again"));
         };
-        let lowest = copies
-            .stored
-            .into_iter()
-            .min_by_key(|state| state.ack_floor.stream);
-        if let Some(state) = lowest {
-            consumer.state = state;
+        let chosen = copies.choose_state();
+        // An emptied file looks like that of a new consumer, which could skip to the end.
+        if let Some((state, is_stored)) =
+            chosen.filter(|(own, is_stored)| !is_stored || **own != ConsumerState::default())
+        {
+            consumer.state = state.clone();
             // Without any position, servers would choose the start of such a consumer again.
-            if consumer.state.ack_floor.stream > 0 || !consumer.starts_at_end() {
+            if is_stored && (state.ack_floor.stream > 0 || !consumer.starts_at_end()) {
                 consumer.resume_at_ack_floor();
+                // Servers keep a dead letter only for its entry.
+                let passed = state.redelivered.range(..=state.ack_floor.stream);
+                consumer.state.redelivered.extend(passed);
             }
-        } else if let Some(state) = copies.saved {
-            consumer.state = state;
         } else if consumer.is_short_lived() {
             return;
         } else {
@@ -114,17 +114,18 @@ impl Consumers {
                 ack_floor: start,
                 ..ConsumerState::default()
             };
-            if copies.may_have_lost_state {
+            if copies.may_have_lost_state && chosen.is_none() {
                 self.lost_positions.insert(name.to_owned());
                 self.missing.push(format!(
                     "the position of consumer {name} is lost, so it starts at the first message"
                 ));
-            } else {
+            } else if last > 0 {
                 self.notes.push(format!(
                     "consumer {name} has no stored position, so it starts at the first message"
                 ));
             }
         }
+        self.reports.extend(copies.furthest(&consumer, last));
         self.all.push(consumer);
     }
 
@@ -136,7 +137,12 @@ impl Consumers {
             .map(|consumer| consumer.state.ack_floor.stream);
         let takes_all = |consumer: &Consumer| filter_subjects(&consumer.config).all(str::is_empty);
         match retention.policy {
-            _ if !self.missing.is_empty() => 0,
+            // An ack floor also passes a message that has reached `max_deliver`.
+            _ if !self.missing.is_empty()
+                || self.all.iter().any(|one| one.max_deliver().is_some()) =>
+            {
+                0
+            }
             RetentionPolicy::WorkQueue if self.all.iter().any(takes_all) => {
                 floors.min().unwrap_or(0)
             }
@@ -146,37 +152,122 @@ impl Consumers {
     }
 }
 
-fn add_source(survey: &Survey, all: &mut BTreeMap<String, Copies>) {
+impl Copies {
+    /// Returns the state from which it resumes, and whether that is from a disk.
+    fn choose_state(&self) -> Option<(&ConsumerState, bool)> {
+        let last = self.stored.iter().map(|(last, _)| *last).max();
+        if let Some((_, state)) = self.saved.as_ref().filter(|(own, _)| Some(*own) > last) {
+            return Some((state, false));
+        }
+        let (newest, older): (Vec<_>, Vec<_>) =
+            self.stored.iter().partition(|(own, _)| Some(*own) == last);
+        let floor = |one: &&(u64, ConsumerState)| one.1.ack_floor.stream;
+        // A second disk has to confirm a position.
+        let second = older
+            .into_iter()
+            .max_by_key(floor)
+            .filter(|_| newest.len() == 1);
+        let lowest = newest.into_iter().chain(second).min_by_key(floor);
+        lowest.map(|(_, state)| (state, true))
+    }
+
+    /// Returns how far the consumer was, if that is beyond the state with which it is saved.
+    fn furthest(&self, consumer: &Consumer, last: u64) -> Option<SavedConsumer> {
+        let report = |delivered, ack_floor, pending: usize| SavedConsumer {
+            name: consumer.name.clone(),
+            reason: SaveReason::ResetToAckFloor,
+            created: consumer.created.clone(),
+            config: consumer.config.clone(),
+            delivered,
+            ack_floor,
+            num_ack_pending: pending as u64,
+        };
+        let states = self.stored.iter().chain(&self.saved);
+        let known = states.map(|(_, own)| report(own.delivered, own.ack_floor, own.pending.len()));
+        // The newest source has lost its state, so it may have finished everything.
+        let is_unknown =
+            !self.with_state.is_empty() && self.holders.first() < self.with_state.first();
+        let end = SequencePair {
+            consumer: last,
+            stream: last,
+        };
+        let all = known
+            .chain(self.report.clone())
+            .chain(is_unknown.then(|| report(end, end, 0)));
+        let mut furthest = all.max_by_key(|one| (one.delivered.stream, one.ack_floor.stream))?;
+        furthest.delivered.stream = furthest.delivered.stream.min(last);
+        Some(furthest).filter(|one| one.delivered.stream > consumer.state.delivered.stream)
+    }
+
+    /// Describes that a source lacks the consumer, although it is not older than those that have it.
+    fn describe_absence(&self, surveys: &[&Survey]) -> Option<String> {
+        let consumer = self.config.as_ref().filter(|one| !one.is_short_lived())?;
+        let holder = surveys.get(*self.holders.first()?)?;
+        // Only one disk has a consumer with one replica.
+        let is_local = holder.source.is_store
+            && consumer
+                .config
+                .get("num_replicas")
+                .is_some_and(|one| one == 1);
+        let (_, other) = surveys.iter().enumerate().find(|(number, one)| {
+            let is_peer =
+                one.last == holder.last && one.source.is_store && !one.is_damaged() && !is_local;
+            !self.holders.contains(number) && (one.age() > holder.age() || is_peer)
+        })?;
+        Some(format!(
+            "consumer {} is from {}; {} lacks it, so it may have been deleted since",
+            consumer.name,
+            holder.source.path.display(),
+            other.source.path.display()
+        ))
+    }
+}
+
+fn add_source((number, survey): (usize, &Survey), all: &mut BTreeMap<String, Copies>) {
     let backup = &survey.source.backup;
     for saved in &backup.saved_consumers {
         let is_archived = survey.consumers.iter().any(|one| one.name == saved.name)
             && !survey.lost_states.contains(&saved.name);
         let consumer = saved.to_consumer(u64::MAX);
-        if (saved.reason == SaveReason::Advanced || !is_archived) && !consumer.is_short_lived() {
-            let copies = all.entry(saved.name.clone()).or_default();
-            copies.saved.get_or_insert_with(|| consumer.state.clone());
+        if consumer.is_short_lived() {
+            continue;
+        }
+        let copies = all.entry(saved.name.clone()).or_default();
+        let reason = SaveReason::ResetToAckFloor;
+        copies.report.get_or_insert_with(|| SavedConsumer {
+            reason,
+            ..saved.clone()
+        });
+        copies.holders.insert(number);
+        if saved.reason == SaveReason::Advanced || !is_archived {
+            copies.with_state.insert(number);
+            copies
+                .saved
+                .get_or_insert_with(|| (survey.last, consumer.state.clone()));
             copies.config.get_or_insert(consumer);
         }
     }
     for consumer in &survey.consumers {
         let copies = all.entry(consumer.name.clone()).or_default();
-        copies.is_on_disk |= survey.source.is_store;
+        copies.holders.insert(number);
         copies.may_have_lost_state |=
             survey.is_damaged() || survey.source.earlier.is_some() || !consumer.check().is_empty();
         if !survey.lost_configs.contains(&consumer.name) {
             copies.config.get_or_insert_with(|| consumer.clone());
         }
-        if survey.lost_states.contains(&consumer.name) || !consumer.check().is_empty() {
-            continue;
-        }
-        // An emptied file looks like that of a new consumer, which would skip to the end.
-        let is_emptied = consumer.starts_at_end()
+        let is_emptied = survey.source.is_store
+            && consumer.starts_at_end()
             && consumer.state == ConsumerState::default()
             && survey.is_damaged();
-        if !survey.source.is_store {
-            copies.saved.get_or_insert_with(|| consumer.state.clone());
-        } else if !is_emptied {
-            copies.stored.push(consumer.state.clone());
+        if survey.lost_states.contains(&consumer.name) || !consumer.check().is_empty() || is_emptied
+        {
+            continue;
+        }
+        copies.with_state.insert(number);
+        let state = (survey.last, consumer.state.clone());
+        match survey.source.is_store {
+            true => copies.stored.push(state),
+            false => copies.saved = copies.saved.take().or(Some(state)),
         }
     }
     let sealed = backup.manifest.iter().flat_map(|manifest| {
@@ -191,6 +282,6 @@ fn add_source(survey: &Survey, all: &mut BTreeMap<String, Copies>) {
         .chain(&survey.lost_configs)
         .chain(&survey.lost_states)
     {
-        all.entry(name.clone()).or_default();
+        all.entry(name.clone()).or_default().holders.insert(number);
     }
 }

@@ -2,14 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use time::OffsetDateTime;
-use time::format_description::well_known::Rfc3339;
-
 use super::merge::{Part, merge};
 use super::report::Fork;
 use super::survey::Survey;
+use crate::model::{Identity, Life, parse_time_ns};
 use crate::resync::Stamp;
-use crate::{Message, Result, Sequences, time_text};
+use crate::{Message, Result, Sequences, VisitStop, time_text};
 
 /// Two sources by their numbers, the lower one first.
 type Pair = (usize, usize);
@@ -58,6 +56,7 @@ pub(super) fn reconcile(surveys: &mut [Survey]) -> Result<Agreement> {
         Ok(())
     })?;
     comparison.add_recreations();
+    comparison.add_other_lives();
     let Comparison {
         forks,
         outvoted,
@@ -191,6 +190,28 @@ impl Comparison<'_> {
         }
     }
 
+    /// Adds the sources that have used a sequence for different messages, although one of them no longer has its own.
+    fn add_other_lives(&mut self) {
+        for (one, own) in self.surveys.iter().enumerate() {
+            for (other, survey) in self.surveys.iter().enumerate().skip(one + 1) {
+                let common = self.last_common.get(&(one, other)).copied();
+                // Messages are better evidence than the time in a state, which a conversion may have estimated.
+                let [own_life, life] = [own, survey].map(|survey| {
+                    let end = survey.end_time_ns.filter(|_| common.is_none());
+                    Life::new(survey.created(), survey.last, end)
+                        .with_messages(survey.ends.into_iter().flatten())
+                });
+                if own_life.compare(&life) == Identity::Another {
+                    let time = |one: &Survey| one.end_time_ns.max(created_ns(one)).unwrap_or(0);
+                    self.add_fork(
+                        [(one, time(own)), (other, time(survey))],
+                        common.unwrap_or(0) + 1,
+                    );
+                }
+            }
+        }
+    }
+
     /// Adds the sources whose stream was created after the messages of another one, with none in common. Their deletions
     /// would otherwise remove those messages.
     fn add_recreations(&mut self) {
@@ -217,27 +238,25 @@ impl Comparison<'_> {
     }
 }
 
+/// Whether two sources have a message or their creation time in common, so that they are copies of one stream.
+pub(super) fn share_history([one, other]: &[Survey; 2]) -> Result<bool> {
+    let mut is_shared = created_ns(one).is_some_and(|own| Some(own) == created_ns(other));
+    if !is_shared {
+        let parts = [one, other].map(|own| Part::new(own, &one.present & &other.present));
+        merge(&parts, None, &mut |messages| {
+            is_shared = matches!(messages, [(_, one), (_, other)] if has_same_bytes(one, other));
+            if is_shared {
+                Err(VisitStop::EndedEarly)
+            } else {
+                Ok(())
+            }
+        })?;
+    }
+    Ok(is_shared)
+}
+
 fn created_ns(survey: &Survey) -> Option<i64> {
-    let sealed = || {
-        survey
-            .source
-            .backup
-            .manifest
-            .as_ref()?
-            .stream_created
-            .as_deref()
-    };
-    let created = survey
-        .meta
-        .as_ref()
-        .and_then(|meta| meta.created.as_deref())
-        .or_else(sealed)?;
-    i64::try_from(
-        OffsetDateTime::parse(created, &Rfc3339)
-            .ok()?
-            .unix_timestamp_nanos(),
-    )
-    .ok()
+    survey.created().and_then(parse_time_ns)
 }
 
 fn is_same(one: &Message<'_>, other: &Message<'_>) -> bool {

@@ -3,8 +3,11 @@
 //! `reading` surveys each source with readers that continue after damage. `forks` compares the sources, `plan` decides which
 //! messages the stream has, and `merge` presents them as one archive, which is written like a converted one.
 
+mod accounts;
+mod config;
 mod consumers;
 mod discover;
+mod evictions;
 mod forks;
 mod merge;
 mod options;
@@ -12,6 +15,7 @@ mod plan;
 mod ranges;
 mod reading;
 mod report;
+mod search;
 mod source;
 mod stream;
 mod subjects;
@@ -28,7 +32,8 @@ use super::error::{OfflineError, Result};
 use super::manifest::Manifest;
 use super::staging::Staging;
 use crate::{ArchiveError, ReadCallback};
-use discover::{find_streams, is_account_name, real_path};
+use discover::{find_streams, real_path};
+use search::is_account_name;
 
 /// Salvages streams into `<target>/<account>/<stream>`. Each account becomes an ordinary backup, whose manifests state what
 /// is lost. A stream that can't be saved has an error in the report, and does not stop the others.
@@ -45,15 +50,15 @@ use discover::{find_streams, is_account_name, real_path};
 /// ```
 ///
 /// # Errors
-/// Fails if the target exists, a source has no stream, no key opens an encrypted one, or a file can't be opened or written.
+/// Fails if the target exists, no source has a stream, no key opens any encrypted one, or a file can't be opened or written.
 /// The target is not created then, nor if no stream can be saved.
 pub fn salvage(options: &SalvageOptions, on_read: Option<&ReadCallback>) -> Result<SalvageReport> {
     if let Some(target) = &options.target {
         check_target(target, options)?;
     }
-    let streams = find_streams(options)?;
-    let staging = options.target.as_deref().map(Staging::create).transpose()?;
     let (mut report, mut records) = (SalvageReport::default(), BTreeMap::new());
+    let streams = find_streams(options, &mut report, on_read)?;
+    let staging = options.target.as_deref().map(Staging::create).transpose()?;
     for ((account, stream), sources) in streams {
         let inside = Path::new(&account).join(&stream);
         let target = staging.as_ref().map(|staging| staging.path().join(&inside));
@@ -87,7 +92,8 @@ pub fn salvage(options: &SalvageOptions, on_read: Option<&ReadCallback>) -> Resu
     }
     records.retain(|_, record| record.saved().next().is_some());
     if let Some(staging) = staging.filter(|_| !records.is_empty()) {
-        for (account, record) in records {
+        for (account, mut record) in records {
+            record.unexplained.extend(report.describe_skipped());
             record.write(&staging.path().join(account))?;
         }
         staging.commit(on_read)?;

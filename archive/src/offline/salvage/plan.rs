@@ -1,16 +1,12 @@
 //! Decides which messages of the sources a stream has, and which sequences are lost.
 
-use std::collections::HashMap;
-
+use super::evictions::{replaced, within_limits};
 use super::merge::merged;
 use super::ranges::Ranges;
 use super::report::LostRange;
 use super::survey::Survey;
 use crate::model::Retention;
-use crate::stats::subject_hash;
-use crate::{
-    Archive, ArchiveError, MessageTotals, Result, Scan, Sequences, StreamMeta, limits, time_text,
-};
+use crate::{Archive, ArchiveError, MessageTotals, Result, Sequences, StreamMeta, time_text};
 
 /// The messages to save.
 pub(super) struct Plan {
@@ -47,7 +43,41 @@ struct Combined {
     deleted: u64,
 }
 
-fn combine(surveys: &[Survey], consumed: Consumed) -> Combined {
+/// Returns the sources than which no other one is known to be newer.
+fn newest(surveys: &[Survey]) -> impl Iterator<Item = &Survey> {
+    let age = surveys.iter().map(Survey::age).max();
+    surveys.iter().filter(move |one| Some(one.age()) == age)
+}
+
+/// Whether a source shows which messages the stream had at the end.
+fn is_exact(surveys: &[Survey]) -> bool {
+    newest(surveys).any(|one| one.is_exact)
+}
+
+fn is_append_only(meta: &StreamMeta) -> bool {
+    let is_set = |field: &str| meta.config.get(field).is_some_and(|value| value == true);
+    is_set("deny_delete")
+        && is_set("deny_purge")
+        && !Retention::from_config(&meta.config).removes_messages()
+}
+
+/// Returns the messages that the newest sources lack, where a removed block looks like a lost one.
+fn lacked_by_newest(surveys: &[Survey], live: &Sequences) -> Sequences {
+    let mut lacked = Sequences::new();
+    if !is_exact(surveys) {
+        lacked = newest(surveys).fold(live.clone(), |rest, one| rest - &one.present);
+    }
+    for survey in newest(surveys).filter(|one| !one.is_exact) {
+        let mut absent = live - &survey.present;
+        for (first, last) in survey.damaged.iter() {
+            absent.remove_range(first..=last);
+        }
+        lacked |= absent;
+    }
+    lacked
+}
+
+fn combine(surveys: &[Survey], meta: &StreamMeta, consumed: Consumed) -> Combined {
     let (mut live, mut revived, mut known) = (Sequences::new(), Sequences::new(), Sequences::new());
     for survey in surveys {
         live |= survey.live();
@@ -64,6 +94,9 @@ fn combine(surveys: &[Survey], consumed: Consumed) -> Combined {
             true => live -= absent,
             false => revived |= absent,
         }
+    }
+    if !is_append_only(meta) {
+        revived |= lacked_by_newest(surveys, &live);
     }
     let mut completed = revived.clone();
     completed.remove_range(consumed.completed.saturating_add(1)..);
@@ -88,7 +121,7 @@ impl Plan {
             mut revived,
             known,
             deleted,
-        } = combine(surveys, consumed);
+        } = combine(surveys, meta, consumed);
         let archive = merged(surveys, &live);
         let last_time_ns = surveys
             .iter()
@@ -96,7 +129,7 @@ impl Plan {
             .max();
         let mut evicted = 0;
         if !matches!(surveys, [only] if only.is_exact && is_own_config) {
-            live -= rolled_up(&archive, &live, meta)?;
+            live -= replaced(surveys, &live, meta, is_exact(surveys))?;
             evicted = live.len();
             live = within_limits(&archive, live, meta, last_time_ns)?;
             evicted -= live.len();
@@ -105,14 +138,6 @@ impl Plan {
             .iter()
             .map(|survey| survey.last)
             .fold(consumed.reached, u64::max);
-        let first = surveys
-            .iter()
-            .map(|survey| survey.first)
-            .fold(consumed.completed.saturating_add(1), u64::max);
-        let suspect = surveys
-            .iter()
-            .map(|survey| survey.suspect.with_all_after(survey.last));
-        let lost = suspect.fold(Ranges::of(first, last), |all, own| all.intersection(&own));
         let unconfirmed = live.rank(last_unconfirmed(surveys, meta, last));
         revived.remove_range(..=last_unconfirmed(surveys, meta, last));
         let mut plan = Self {
@@ -123,7 +148,7 @@ impl Plan {
                 .map(|survey| survey.used)
                 .chain(live.max())
                 .fold(last, u64::max),
-            lost: lost_ranges(surveys, &lost.without(&known), last, consumed),
+            lost: lost_ranges(surveys, &known, last, consumed),
             live,
             totals: MessageTotals::default(),
             largest: 0,
@@ -211,70 +236,8 @@ fn absent_from(survey: &Survey, messages: &Sequences) -> Sequences {
     absent
 }
 
-/// Returns the messages that a later one has replaced by its header `Nats-Rollup`, as the purge of a key does.
-fn rolled_up(archive: &Archive, live: &Sequences, meta: &StreamMeta) -> Result<Sequences> {
-    let mut replaced = Sequences::new();
-    if meta
-        .config
-        .get("allow_rollup_hdrs")
-        .is_none_or(|allows| allows != true)
-    {
-        return Ok(replaced);
-    }
-    let (mut all, mut by_subject) = (0, HashMap::new());
-    archive.messages(Some(live), &mut |message| {
-        // Servers compare the name exactly.
-        let is_rollup = memchr::memmem::find(message.headers, b"\nNats-Rollup:").is_some();
-        match message.header("Nats-Rollup").filter(|_| is_rollup) {
-            Some("all") => all = message.sequence,
-            Some("sub") => drop(by_subject.insert(subject_hash(message.subject), message.sequence)),
-            Some(_) | None => {}
-        }
-        Ok(())
-    })?;
-    if all > 0 || !by_subject.is_empty() {
-        archive.messages(Some(live), &mut |message| {
-            let own = by_subject.get(&subject_hash(message.subject)).copied();
-            replaced
-                .extend((message.sequence < all.max(own.unwrap_or(0))).then_some(message.sequence));
-            Ok(())
-        })?;
-    }
-    Ok(replaced)
-}
-
-/// Removes the messages that the limits had evicted. Blocks do not record that.
-fn within_limits(
-    archive: &Archive,
-    live: Sequences,
-    meta: &StreamMeta,
-    last_time_ns: Option<i64>,
-) -> Result<Sequences> {
-    let mut meta = meta.clone();
-    // Messages count less in memory than in a block.
-    if meta
-        .config
-        .get("storage")
-        .is_some_and(|storage| storage == "memory")
-    {
-        meta.config.remove("max_bytes");
-    }
-    let mut scan = Scan {
-        meta: Some(meta),
-        live,
-        last_time_ns,
-        ..Scan::default()
-    };
-    limits::apply(archive, &mut scan)?;
-    Ok(scan.live)
-}
-
 /// Returns the last message whose tombstone can be destroyed in all sources.
 fn last_unconfirmed(surveys: &[Survey], meta: &StreamMeta, last: u64) -> u64 {
-    let is_set = |field: &str| meta.config.get(field).is_some_and(|value| value == true);
-    let is_append_only = is_set("deny_delete")
-        && is_set("deny_purge")
-        && !Retention::from_config(&meta.config).removes_messages();
     let exact_until = surveys
         .iter()
         .filter(|one| one.is_exact)
@@ -287,11 +250,27 @@ fn last_unconfirmed(surveys: &[Survey], meta: &StreamMeta, last: u64) -> u64 {
         Ranges::of(exact_until.unwrap_or(0), last.saturating_add(1)),
         |all, own| all.intersection(&own),
     );
-    let newest = blind.iter().next_back().filter(|_| !is_append_only);
+    let newest = blind.iter().next_back().filter(|_| !is_append_only(meta));
     newest.map_or(0, |(first, _)| first.saturating_sub(1))
 }
 
-fn lost_ranges(surveys: &[Survey], lost: &Ranges, last: u64, consumed: Consumed) -> Vec<LostRange> {
+fn lost_ranges(
+    surveys: &[Survey],
+    known: &Sequences,
+    last: u64,
+    consumed: Consumed,
+) -> Vec<LostRange> {
+    // An index that lists a message is better evidence than an ack floor above it.
+    let completed = if is_exact(surveys) {
+        0
+    } else {
+        consumed.completed
+    };
+    let first =
+        (surveys.iter().map(|survey| survey.first)).fold(completed.saturating_add(1), u64::max);
+    let suspect = (surveys.iter()).map(|survey| survey.suspect.with_all_after(survey.last));
+    let lost = suspect.fold(Ranges::of(first, last), |all, own| all.intersection(&own));
+    let lost = lost.without(known);
     let ranges = lost.iter().map(|(first, end)| LostRange {
         first_sequence: first,
         last_sequence: Some(end),

@@ -11,7 +11,7 @@ use super::ranges::Ranges;
 use super::source::Source;
 use super::subjects::Subjects;
 use super::survey::Survey;
-use crate::model::{Retention, RetentionPolicy};
+use crate::model::{Retention, RetentionPolicy, parse_time_ns};
 use crate::resync::Resync;
 use crate::sequences::SequenceCollector;
 use crate::stream_index::Index;
@@ -58,10 +58,12 @@ fn read(source: Source, format: ArchiveFormat, on_read: Option<&ReadCallback>) -
         Some(archive) => archive.walk(&mut |item| reading.visit(item))?,
         None => {
             reading.gap = Gap::Damage;
-            reading
-                .survey
-                .defects
-                .push(DefectKind::Truncated.at("the backup", "its archive is missing"));
+            let defect = match reading.survey.source.unread {
+                Some(_) => DefectKind::Metadata
+                    .at("its key files", "they are damaged, or need another key"),
+                None => DefectKind::Truncated.at("the backup", "its archive is missing"),
+            };
+            reading.survey.defects.push(defect);
         }
     }
     Ok(reading.finish())
@@ -103,6 +105,7 @@ struct Reading {
     index: Option<Index>,
     subjects: Subjects,
     has_unread_files: bool,
+    has_damaged_index: bool,
 }
 
 impl Reading {
@@ -149,6 +152,7 @@ impl Reading {
         let has_ended = self.index.is_some() || !self.survey.consumers.is_empty();
         self.has_unread_files |= [Entry, TooLarge].contains(&defect.kind) && is_store;
         self.has_unread_files |= defect.kind == ServerError;
+        self.has_damaged_index |= defect.place == "index.db" && defect.kind != DefectKind::NoIndex;
         if [NotClosed, Truncated].contains(&defect.kind) && !has_ended && !is_store {
             self.has_unread_files = true;
         }
@@ -162,6 +166,9 @@ impl Reading {
             self.subjects.add(message.subject);
         }
         self.survey.last_time_ns = self.survey.last_time_ns.max(Some(message.time_ns));
+        let stamp = (message.sequence, message.time_ns);
+        let [first, last] = self.survey.ends.unwrap_or([stamp; 2]);
+        self.survey.ends = Some([first.min(stamp), last.max(stamp)]);
         Ok(self.present.push(message.sequence)?)
     }
 
@@ -214,16 +221,28 @@ impl Reading {
         self.survey.state.clone().or(saved)
     }
 
-    /// Whether a store lacks all records, although a new stream has only the empty block 1.
-    fn is_emptied(&self) -> bool {
-        self.previous == 0 && self.survey.last == 0 && !self.blocks.contains_key(&1)
+    /// Whether records are missing after the last one that was read.
+    fn is_cut(&self) -> bool {
+        let survey = &self.survey;
+        let is_emptied = self.previous == 0
+            && match survey.source.is_store {
+                // A new stream has only the empty block 1.
+                true => survey.last == 0 && !self.blocks.contains_key(&1),
+                false => self.blocks.is_empty() && survey.meta.is_none() && survey.state.is_none(),
+            };
+        // Servers begin a block with its first record, so what has damaged the index may have emptied it.
+        let ends_empty =
+            survey.source.is_store && self.has_damaged_index && self.last_hash == [0; 8];
+        self.gap == Gap::Damage || self.has_unread_files || is_emptied || ends_empty
     }
 
     fn find_end(&mut self, index: Option<&Index>, is_accepted: bool) {
-        let is_emptied = self.is_emptied();
+        let is_cut = self.is_cut();
         let (state, survey) = (self.state(), &mut self.survey);
         let is_store = survey.source.is_store;
-        let is_cut = self.gap == Gap::Damage || self.has_unread_files || (is_store && is_emptied);
+        let of_state =
+            (state.as_ref()).and_then(|one| Some((one.last_seq, parse_time_ns(&one.last_ts)?)));
+        let of_index = index.map(|index| (index.last_sequence, index.last_time_ns));
         let sealed = survey
             .source
             .backup
@@ -239,6 +258,13 @@ impl Reading {
             .into_iter()
             .flatten()
             .fold(survey.last, u64::max);
+        let ends = [of_state, of_index, survey.ends.map(|[_, last]| last)]
+            .into_iter()
+            .flatten();
+        let times = ends
+            .filter(|(last, _)| *last == survey.last)
+            .map(|(_, time_ns)| time_ns);
+        survey.end_time_ns = times.max();
         survey.used = survey.last.max(indexed.unwrap_or(0));
         survey.has_open_end =
             is_cut && stated.is_none() && !is_accepted && indexed <= Some(self.previous);

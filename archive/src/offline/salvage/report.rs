@@ -13,16 +13,24 @@ use crate::model::count;
 pub struct SalvageReport {
     /// The streams, by account and name.
     pub streams: Vec<SalvagedStream>,
+    /// The paths that were not read, each with the reason. They can have more.
+    pub skipped: Vec<String>,
+    /// Additional information about the sources, in sentences.
+    pub notes: Vec<String>,
 }
 
 impl SalvageReport {
-    /// Describes everything that is missing, each after the name of its stream.
+    /// Describes everything that is missing, each after the name of its stream, and what was not read.
     pub fn missing(&self) -> Vec<String> {
         let all = self.streams.iter().flat_map(|one| {
             let missing = one.error.iter().chain(&one.missing);
             missing.map(move |text| format!("stream {}: {text}", one.stream))
         });
-        all.collect()
+        all.chain(self.describe_skipped()).collect()
+    }
+
+    pub(super) fn describe_skipped(&self) -> impl Iterator<Item = String> {
+        (self.skipped.iter()).map(|text| format!("the salvage did not read {text}"))
     }
 }
 

@@ -9,6 +9,7 @@ use super::super::digest::sha256;
 use super::super::error::{OfflineError, Result};
 use super::super::manifest::SalvageRecord;
 use super::options::SalvageOptions;
+use crate::model::Origin;
 use crate::resync::Resync;
 use crate::visitor::{Item, LostPart};
 use crate::{Archive, ArchiveFormat, VisitStop, files, is_valid_name};
@@ -29,6 +30,10 @@ pub(super) struct Source {
     pub(super) earlier: Option<SalvageRecord>,
     /// The account in its path or its manifest.
     pub(super) account: Option<String>,
+    /// What its manifest states about that account.
+    pub(super) origin: Origin,
+    /// Why no key opens it.
+    pub(super) unread: Option<String>,
 }
 
 impl Source {

@@ -6,21 +6,24 @@ use std::path::Path;
 use time::OffsetDateTime;
 
 use super::super::backup_files::BackupFiles;
+use super::super::consumers::SavedConsumer;
 use super::super::error::Result;
 use super::super::manifest::{Manifest, SalvageRecord};
+use super::super::resumption::describe_repeated_deliveries;
 use super::super::rewrite_source::{RewriteSource, is_mirror, new_state};
 use super::super::staging::Staging;
+use super::accounts::UNKNOWN_ACCOUNT;
+use super::config::ChosenConfig;
 use super::consumers::Consumers;
-use super::discover::UNKNOWN_ACCOUNT;
 use super::forks::reconcile;
 use super::options::SalvageOptions;
 use super::plan::{Consumed, Plan};
 use super::reading::survey;
 use super::report::{LostRange, SalvagedStream};
-use super::source::{Source, name_of};
-use super::survey::Survey;
+use super::source::Source;
+use super::survey::{Survey, measure_progress};
 use crate::block_archive::MAX_RECORD_BYTES;
-use crate::model::{Retention, count};
+use crate::model::{Origin, Retention, count};
 use crate::{ArchiveFormat, BackupLayout, Consumer, ReadCallback, Scan, StreamMeta, time_text};
 
 /// The lost ranges that get a sentence of their own.
@@ -48,23 +51,26 @@ pub(super) fn salvage_stream(
         report.fork = Some(fork);
         return Ok(None);
     }
+    measure_progress(&mut surveys);
     let mut newest: Vec<_> = surveys.iter().collect();
-    newest.sort_by_key(|survey| Reverse((survey.last, survey.source.is_store)));
-    let Some((meta, origin)) = choose_meta(&report.stream, &newest, options) else {
-        let has_files = surveys.iter().any(|survey| survey.archive.is_some());
-        report.error = Some(if has_files { NO_CONFIG } else { NO_FILES }.to_owned());
+    newest.sort_by_key(|survey| Reverse((survey.age(), survey.source.is_store)));
+    let Some(config) = ChosenConfig::find(&report.stream, &newest, options) else {
+        let has_files = newest.iter().any(|survey| survey.archive.is_some());
+        let unread = newest.iter().find_map(|one| one.source.unread.as_deref());
+        let error = if has_files {
+            NO_CONFIG
+        } else {
+            unread.unwrap_or(NO_FILES)
+        };
+        report.error = Some(error.to_owned());
         return Ok(None);
     };
-    let mut consumers = Consumers::of(&newest);
-    let completed = consumers.completed(&Retention::from_config(&meta.config));
-    let mut plan = Plan::new(
-        &surveys,
-        (&meta, origin == Origin::Newest),
-        Consumed {
-            reached: consumers.reached,
-            completed,
-        },
-    )?;
+    let (meta, mut consumers) = (&config.meta, Consumers::of(&newest));
+    let consumed = Consumed {
+        reached: consumers.reached,
+        completed: consumers.completed(&Retention::from_config(&meta.config)),
+    };
+    let mut plan = Plan::new(&surveys, (meta, config.is_newest()), consumed)?;
     if is_mirror(&meta.config) && !plan.live.is_empty() {
         // A mirror copies its lost end again.
         plan.last_sequence = plan.live.max().unwrap_or(0);
@@ -83,22 +89,26 @@ pub(super) fn salvage_stream(
     report.notes.append(&mut consumers.notes);
     report.consumers = consumers.all.len();
     add_plan(report, &plan);
-    add_origin(report, origin, plan.evicted);
+    config.describe(report, plan.evicted);
     add_ends(report, &newest);
+    let record = SalvageRecord {
+        account: Some(report.account.clone()).filter(|account| account != UNKNOWN_ACCOUNT),
+        lost_sequences: (plan
+            .lost
+            .iter()
+            .map(|one| (one.first_sequence, one.last_sequence)))
+        .collect(),
+        lost_consumers: consumers.lost,
+        lost_positions: consumers.lost_positions,
+    };
+    let (source, format) = rewrite_source(plan, config.meta, consumers.all);
+    let (scan, saved) = (&source.scan, &consumers.reports);
+    let repeats = describe_repeated_deliveries(&source.archive, scan, &source.meta.config, saved);
+    report.notes.extend(repeats?);
     let written = target.map(|target| {
-        let record = SalvageRecord {
-            account: Some(report.account.clone()).filter(|account| account != UNKNOWN_ACCOUNT),
-            lost_sequences: plan
-                .lost
-                .iter()
-                .map(|one| (one.first_sequence, one.last_sequence))
-                .collect(),
-            lost_consumers: consumers.lost,
-            lost_positions: consumers.lost_positions,
-        };
         write(
             (report, record),
-            rewrite_source(plan, meta, consumers.all),
+            (&source, saved, format),
             &newest,
             target,
             on_read,
@@ -138,58 +148,6 @@ fn rewrite_source(
     (source, format)
 }
 
-/// Where the configuration comes from.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Origin<'a> {
-    Given,
-    Newest,
-    Older(&'a Path),
-}
-
-fn choose_meta<'a>(
-    name: &str,
-    newest: &[&'a Survey],
-    options: &SalvageOptions,
-) -> Option<(StreamMeta, Origin<'a>)> {
-    let given = options.configs.iter().map(|config| (config, Origin::Given));
-    let found = newest.iter().filter_map(|survey| {
-        let source = &survey.source;
-        let saved = |is_intact| {
-            (source.backup.config()).filter(|_| source.has_intact_metadata() == is_intact)
-        };
-        let config = saved(Some(true))
-            .or(survey.meta.as_ref().map(|meta| &meta.config))
-            .or(saved(None))?;
-        // The replicas of a stream have one configuration.
-        let is_newest = source.is_store || survey.last >= newest[0].last;
-        Some((
-            config,
-            if is_newest {
-                Origin::Newest
-            } else {
-                Origin::Older(&source.path)
-            },
-        ))
-    });
-    let (config, origin) = given
-        .chain(found)
-        .find(|(config, _)| name_of(config) == Some(name))?;
-    let mut config = config.clone();
-    // A user can pass a `meta.inf`.
-    config.shift_remove("Created");
-    let created = newest
-        .iter()
-        .find_map(|survey| survey.meta.as_ref()?.created.clone());
-    Some((
-        StreamMeta {
-            name: name.to_owned(),
-            config,
-            created,
-        },
-        origin,
-    ))
-}
-
 fn describe(lost: &[LostRange]) -> Vec<String> {
     let (described, rest) = lost.split_at(lost.len().min(DESCRIBED_RANGES));
     let rest = rest.iter().map(|range| match range.last_sequence {
@@ -226,19 +184,6 @@ fn add_plan(report: &mut SalvagedStream, plan: &Plan) {
     }
 }
 
-fn add_origin(report: &mut SalvagedStream, origin: Origin<'_>, evicted: u64) {
-    let messages = count(evicted, "message");
-    match origin {
-        Origin::Older(path) if evicted > 0 => report.missing.push(format!(
-            "the limits in the older configuration of {} leave out {messages}; if they were raised since, pass --config",
-            path.display()
-        )),
-        Origin::Older(path) => (report.notes).push(format!("the configuration is the older one of {}", path.display())),
-        Origin::Given if evicted > 0 => (report.notes).push(format!("the limits of --config leave out {messages}")),
-        Origin::Given | Origin::Newest => {}
-    }
-}
-
 /// Describes what the sources do not show about the end of the stream, and what the newest one lacked already.
 fn add_ends(report: &mut SalvagedStream, newest: &[&Survey]) {
     let Some(first) = newest.first() else {
@@ -260,7 +205,7 @@ fn add_ends(report: &mut SalvagedStream, newest: &[&Survey]) {
     let Some(store) = stores.first() else {
         return;
     };
-    let is_exact = stores.iter().any(|survey| survey.is_exact);
+    let is_exact = (stores.iter()).any(|one| one.is_exact && one.age() == store.age());
     if store.last < first.last {
         let text = format!(
             "the disks end at sequence {}, before the backup does: they are older, or the stream has lost its end or was \
@@ -282,7 +227,7 @@ fn add_ends(report: &mut SalvagedStream, newest: &[&Survey]) {
 
 fn write(
     (report, record): (&SalvagedStream, SalvageRecord),
-    (source, format): (RewriteSource, ArchiveFormat),
+    (source, saved, format): (&RewriteSource, &[SavedConsumer], ArchiveFormat),
     newest: &[&Survey],
     target: &Path,
     on_read: Option<&ReadCallback>,
@@ -301,19 +246,26 @@ fn write(
         .last_time_ns
         .map(|time_ns| time_text(Some(time_ns)));
     let taken_at = stored_at.max(sealed.map(|(_, manifest)| manifest.taken_at.clone()));
+    let saved_consumers_sha256 =
+        (!saved.is_empty()).then(|| SavedConsumer::write_all(saved, &staging));
     let manifest = Manifest {
         metadata_sha256: staging.write_metadata(&source.meta.config, &source.state)?,
+        saved_consumers_sha256: saved_consumers_sha256.transpose()?,
         missing: report.missing.clone(),
         server: sealed.and_then(|(_, manifest)| manifest.server.clone()),
         taken_at: taken_at.unwrap_or_else(|| time_text(Some(source.made_at_ns))),
         ..Manifest::for_archive(&source.meta.name, &scan, archive_bytes, archive_sha256)
     };
-    let origin = format!(
+    let mut origins = newest.iter().map(|one| &one.source.origin);
+    let origin = origins.find(|one| one.account == record.account).cloned();
+    let mut origin: Origin = origin.unwrap_or_default();
+    origin.account.clone_from(&record.account);
+    let made = format!(
         "`lifeboat salvage` made this backup from {}",
         count(newest.len() as u64, "source")
     );
-    let notes = [origin].into_iter().chain(report.notes.iter().cloned());
-    manifest.write_with(&staging, notes.collect(), Some(record))?;
+    let notes = [made].into_iter().chain(report.notes.iter().cloned());
+    manifest.write_with(&origin, &staging, notes.collect(), Some(record))?;
     staging.commit(on_read)?;
     Ok(manifest)
 }

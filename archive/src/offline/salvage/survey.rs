@@ -1,6 +1,6 @@
 //! What one source has of a stream: which messages are intact, which it proves deleted, and where damage may hide others.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::ranges::Ranges;
@@ -46,13 +46,53 @@ pub(super) struct Survey {
     pub(super) lost_configs: BTreeSet<String>,
     pub(super) lost_states: BTreeSet<String>,
     pub(super) last_time_ns: Option<i64>,
+    /// The sequences and times of its first and its last intact message.
+    pub(super) ends: Option<[(u64, i64); 2]>,
+    /// The time of the sequence `last`, according to an index or a state.
+    pub(super) end_time_ns: Option<i64>,
+    /// How far the consumers are that all sources have.
+    pub(super) progress: u64,
     pub(super) subjects: Arc<Subjects>,
     pub(super) defects: Defects,
+}
+
+/// Sets how far the consumers of each source are, which orders those with the same last sequence.
+pub(super) fn measure_progress(surveys: &mut [Survey]) {
+    let mut holders = BTreeMap::<String, usize>::new();
+    for consumer in surveys.iter().flat_map(|one| &one.consumers) {
+        *holders.entry(consumer.name.clone()).or_default() += 1;
+    }
+    let all = surveys
+        .iter()
+        .filter(|one| !one.consumers.is_empty())
+        .count();
+    for survey in surveys {
+        let common = (survey.consumers.iter()).filter(|one| holders.get(&one.name) == Some(&all));
+        let steps = common.flat_map(|one| [one.state.delivered.stream, one.state.ack_floor.stream]);
+        survey.progress = steps.fold(0, u64::saturating_add);
+    }
 }
 
 impl Survey {
     pub(super) fn is_damaged(&self) -> bool {
         self.defects.first_damage().is_some()
+    }
+
+    /// Orders the sources of one history: a newer one has a higher value.
+    pub(super) fn age(&self) -> (u64, u64) {
+        (self.last, self.progress)
+    }
+
+    pub(super) fn created(&self) -> Option<&str> {
+        let sealed = || {
+            self.source
+                .backup
+                .manifest
+                .as_ref()?
+                .stream_created
+                .as_deref()
+        };
+        (self.meta.as_ref().and_then(|meta| meta.created.as_deref())).or_else(sealed)
     }
 
     /// The messages that it does not show as deleted.
