@@ -144,3 +144,20 @@ async fn a_replica_without_a_leader_does_not_decide_which_messages_exist() {
     started.unwrap();
     assert_eq!(stored.unwrap().iter().count(), 6);
 }
+
+#[tokio::test]
+async fn a_stream_with_a_first_sequence_keeps_its_messages_on_2_10() {
+    let context = TestContext::start_version(1, "2.10.26").await;
+    context
+        .create_stream("S", 1, &json!({ "first_seq": 1000 }))
+        .await;
+    context.publish_bulk("S", 10, 10).await;
+    let _saved = context.call_backup("S", &context.path("b")).expect_code(0);
+    context.delete_stream("S").await;
+    let _restored = context.call_restore(&context.path("b"), &[]).expect_code(0);
+    let info = context.api("STREAM.INFO.S", &json!({})).await.unwrap();
+    assert_eq!(
+        [&info["config"]["first_seq"], &info["state"]["messages"]],
+        [1000, 10]
+    );
+}

@@ -45,4 +45,5 @@ pub use save::backup_account::back_up_account;
 pub use save::backup_changes::{Changes, StreamChange, back_up_changes};
 pub use save::backup_stream::back_up_stream;
 pub use save::changes::baseline::{Baseline, Continuity};
+pub use save::changes::losses::Loss;
 pub use summary::{BackupSummary, RestoreSummary};

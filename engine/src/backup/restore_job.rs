@@ -22,6 +22,8 @@ pub(super) struct RestoreJob<'a> {
     pub(super) progress: &'a dyn Progress,
     pub(super) stop: Stop<'a>,
     pub(super) turn: &'a JobTurn,
+    /// What its comparison could not check.
+    pub(super) unchecked: &'a std::sync::OnceLock<String>,
 }
 
 /// The turn of a job to add and delete streams.

@@ -1,6 +1,6 @@
 //! A connection to an account, with requests, API calls and the messages of transfers.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::pin::pin;
 use std::sync::Arc;
@@ -19,6 +19,7 @@ use tokio::sync::Mutex;
 use tokio::time::timeout;
 use tracing::debug;
 
+use super::cache::Cache;
 use super::command_line::ConnectOptions;
 use super::error::{RequestError, Result};
 use super::response::decode;
@@ -50,12 +51,9 @@ pub struct Connection {
     transfers: Transfers,
     /// Locked by the restore that may add and delete streams.
     turns: Arc<Mutex<()>>,
-    old_versions: OldVersions,
+    cache: Arc<Cache>,
     options: Arc<ConnectOptions>,
 }
-
-/// The versions of servers before 2.11, which streams do not report, by API prefix and server name.
-type OldVersions = Arc<Mutex<BTreeMap<(String, Option<String>), Option<Version>>>>;
 
 impl Connection {
     /// Connects to a server. The client reconnects automatically as long as any server is reachable.
@@ -90,7 +88,7 @@ impl Connection {
         Ok(Self {
             transfers: Transfers::default(),
             turns: Arc::default(),
-            old_versions: Arc::default(),
+            cache: Arc::default(),
             options: Arc::new(ConnectOptions::of(settings, None)),
             violations,
             client,
@@ -223,8 +221,8 @@ impl Connection {
         &self.turns
     }
 
-    pub(super) fn old_versions(&self) -> &OldVersions {
-        &self.old_versions
+    pub(super) fn cache(&self) -> &Cache {
+        &self.cache
     }
 
     pub(super) fn api_prefix(&self) -> &str {

@@ -3,6 +3,7 @@
 mod account;
 mod advisories;
 mod buckets;
+mod cache;
 mod command_line;
 mod config_check;
 pub(crate) mod config_fields;
@@ -17,6 +18,7 @@ mod liveness;
 mod login;
 mod messages;
 mod name_lock;
+mod origin;
 mod pages;
 mod publish;
 mod pull_consumer;

@@ -62,7 +62,7 @@ impl Connection {
             return self.server_version();
         }
         let key = (self.api_prefix().to_owned(), leader.map(str::to_owned));
-        let mut known = self.old_versions().lock().await;
+        let mut known = self.cache().old_versions.lock().await;
         if let Some(version) = known.get(&key) {
             return version.clone();
         }

@@ -230,7 +230,9 @@ impl RestoreJob<'_> {
             });
         }
         let missing = MissingMessages::explain(self, differences.missing).await?;
-        self.compare_subjects().await?;
+        if let Some(note) = self.compare_subjects().await? {
+            self.unchecked.get_or_init(|| note);
+        }
         Ok(missing)
     }
 

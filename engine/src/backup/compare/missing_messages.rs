@@ -12,7 +12,7 @@ use super::rollups::find_rolled_up;
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::restore_job::RestoreJob;
-use crate::jetstream::{Connection, read_messages};
+use crate::jetstream::read_messages;
 use lifeboat_archive::model::Retention;
 use lifeboat_archive::model::count;
 use lifeboat_archive::{Expiry, Message, Sequences};
@@ -115,7 +115,7 @@ impl MissingMessages {
             unexplained.retain(|sequence| !rolled_up.contains(*sequence));
         }
         let stream = &job.plan.stream;
-        check_stored(job.connection, stream, unexplained, may_be_deleted).await?;
+        check_stored(job, unexplained, may_be_deleted).await?;
         if unclear > 0 {
             let reason = format!(
                 "consumers delivered and removed {}, but it is unknown whether clients acknowledged the deliveries",
@@ -129,11 +129,21 @@ impl MissingMessages {
 
 /// Reads messages that a snapshot lacked. If the stream has them, only the snapshot was incomplete.
 async fn check_stored(
-    connection: &Connection,
-    stream: &str,
+    job: &RestoreJob<'_>,
     sequences: Vec<u64>,
     may_be_deleted: bool,
 ) -> Result<()> {
+    let (connection, stream, config) = (job.connection, job.plan.stream.as_str(), &job.plan.config);
+    let has_ttls = config
+        .get("allow_msg_ttl")
+        .is_some_and(|allows| allows == true);
+    let hint = match has_ttls && Retention::from_config(config).age_ns.is_some() {
+        true => {
+            "; a server that loads a block older than max_age also removes its messages with `Nats-TTL: never`, so \
+                 restore with --set max_age=0"
+        }
+        false => "",
+    };
     let total = sequences.len();
     let mut stored = std::pin::pin!(read_messages(connection, stream, sequences.clone()));
     let mut index = 0;
@@ -142,7 +152,8 @@ async fn check_stored(
             Ok(_) => index += 1,
             Err(error) if error.is_message_not_found() => {
                 let first = sequences.get(index).copied().unwrap_or_default();
-                let difference = format!("message {first} is missing, and up to {total} in total");
+                let difference =
+                    format!("message {first} is missing, and up to {total} in total{hint}");
                 if may_be_deleted {
                     let reason = format!("{difference}; clients may have deleted them");
                     return Err(BackupError::comparison_incomplete(stream, &reason));

@@ -26,11 +26,11 @@ fn is_literal(subject: &str) -> bool {
 }
 
 impl RestoreJob<'_> {
-    /// Checks that the leader finds the subjects of evenly spread messages.
-    pub(super) async fn compare_subjects(&self) -> Result<()> {
+    /// Checks that the leader finds the subjects of evenly spread messages. Returns a note if the user may not read them.
+    pub(super) async fn compare_subjects(&self) -> Result<Option<String>> {
         let stream = &self.plan.stream;
         match self.find_hidden_message().await {
-            Ok(None) => Ok(()),
+            Ok(None) => Ok(None),
             Ok(Some((sequence, subject))) => Err(BackupError::ContentMismatch {
                 stream: stream.clone(),
                 difference: format!(
@@ -38,12 +38,9 @@ impl RestoreJob<'_> {
                      convert` writes the backup with a new index"
                 ),
             }),
-            Err(RequestError::PublishDenied(subject)) => {
-                self.progress.note(&format!(
-                    "{stream}: reads by subject were not checked; allow this user to publish to {subject}"
-                ));
-                Ok(())
-            }
+            Err(RequestError::PublishDenied(subject)) => Ok(Some(format!(
+                "reads by subject were not checked; allow this user to publish to {subject}"
+            ))),
             Err(error) => Err(BackupError::comparison_incomplete(stream, &error)),
         }
     }

@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
+use semver::Version;
 use tracing::debug;
 
 use super::permissions::check_permissions;
@@ -15,7 +16,7 @@ use crate::backup::error::{Result, check_name};
 use crate::backup::options::RestoreOptions;
 use crate::backup::overrides::{StoredAmount, eviction_obstacles};
 use crate::jetstream::Connection;
-use lifeboat_archive::model::SubjectPattern;
+use lifeboat_archive::model::{Identity, SubjectPattern};
 use lifeboat_archive::offline::{BackupFiles, Resumption, raise_size_limit};
 
 /// How long to listen for publishers.
@@ -42,12 +43,20 @@ pub async fn plan_restore(
     let mut plan = plan_restore_into(&target, &backup, options).await?;
     let surroundings = check_surroundings(&target, vec![(&backup, &mut plan)]).await?;
     plan.obstacles.extend(surroundings.exceeded_limits);
+    plan.notes.extend(describe_accounts(&backup, &target));
     plan.notes.extend(surroundings.notes);
     if plan.sends_messages() {
         plan.warn_about_publisher(published.as_deref());
         check_permissions(connection, vec![&mut plan]).await?;
     }
     Ok((backup, plan))
+}
+
+/// Names the accounts of a backup and of its target, unless they are known to be the same.
+pub(crate) fn describe_accounts(backup: &StreamBackup, target: &TargetAccount) -> Option<String> {
+    let (saved, own) = (backup.files.origin(), &target.origin);
+    (saved.compare(own) != Identity::Same)
+        .then(|| format!("the backup is of {saved}; the target is {own}"))
 }
 
 /// Returns the first subject of the backed up stream on which a message arrives.
@@ -102,16 +111,13 @@ pub async fn plan_restore_into(
         bytes,
         ..RestorePlan::new(stream, config)
     };
-    let manifest = backup.files.manifest.as_ref();
-    if manifest.is_some_and(|manifest| manifest.replaced) {
-        plan.notes.push(String::from(
-            "this backup was created automatically by --if-exists replace",
-        ));
-    }
-    let version = match plan.depends_on_version(backup) {
+    let has_first_sequence =
+        messages > 0 && plan.config.get("first_seq").is_some_and(|first| first != 0);
+    let version = match has_first_sequence || plan.depends_on_version(backup) {
         true => target.version(&plan.config).await,
         false => None,
     };
+    plan.delays_first_sequence = has_first_sequence && version < Some(Version::new(2, 11, 0));
     plan.choose_storage(version.as_ref(), overrides);
     let was_in_memory = original
         .get("storage")
@@ -149,6 +155,11 @@ pub async fn plan_restore_into(
 fn notes_of(backup: &StreamBackup) -> Vec<String> {
     let mut notes = backup.files.notes();
     notes.retain(|note| !note.starts_with(Resumption::NOTE_PREFIX));
+    if (backup.files.manifest.as_ref()).is_some_and(|manifest| manifest.replaced) {
+        notes.push(String::from(
+            "this backup was created automatically by --if-exists replace",
+        ));
+    }
     notes
 }
 

@@ -132,7 +132,7 @@ impl RestorePlan {
                 return Some(format!(
                     "the server would reject its consumer {name}: {error}"
                 ));
-            } else if !error.is_rejection() {
+            } else if !error.is_rejection() || error.err_code().is_none() {
                 return Some(format!(
                     "it is unknown whether the server accepts its consumer {name}: {error}"
                 ));

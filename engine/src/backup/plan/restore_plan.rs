@@ -21,6 +21,8 @@ pub struct RestorePlan {
     pub(crate) has_placeholder: bool,
     /// Whether the limit of consumers is lifted during the restore.
     pub(crate) lifts_consumer_limit: bool,
+    /// Whether `first_seq` is set only after the restore, because servers 2.10 purge a stream that they load with it.
+    pub(crate) delays_first_sequence: bool,
     /// Configuration of the restored stream.
     pub config: Map<String, Value>,
     /// Format of the archive that is sent.
@@ -90,6 +92,7 @@ impl RestorePlan {
             existing: None,
             has_placeholder: false,
             lifts_consumer_limit: false,
+            delays_first_sequence: false,
             format: ArchiveFormat::Block,
             rewrite_reason: None,
             consumers: Vec::new(),

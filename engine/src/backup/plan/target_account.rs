@@ -11,7 +11,7 @@ use super::placement::{Placement, check_placement};
 use crate::backup::error::{BackupError, Result};
 use crate::backup::subject_guard::placeholder_of;
 use crate::jetstream::{AccountTotals, Connection, Server, StreamInfo, StreamListing};
-use lifeboat_archive::model::SubjectPattern;
+use lifeboat_archive::model::{Origin, SubjectPattern};
 
 /// The state of an account before a restore.
 #[derive(Debug)]
@@ -19,6 +19,7 @@ pub struct TargetAccount {
     pub(crate) connection: Connection,
     pub(crate) streams: StreamListing,
     pub(crate) totals: AccountTotals,
+    pub(super) origin: Origin,
     subjects: SubjectIndex,
     /// The placements that were checked, with the reason if the cluster rejects them.
     placements: Mutex<BTreeMap<Placement, Option<String>>>,
@@ -37,6 +38,7 @@ impl TargetAccount {
         let streams = connection.list_streams(|_| true).await.map_err(failed())?;
         Ok(Self {
             subjects: SubjectIndex::of(&streams.infos),
+            origin: connection.origin(&streams.infos).await,
             connection: connection.clone(),
             streams,
             totals,

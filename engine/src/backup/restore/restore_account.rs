@@ -1,7 +1,7 @@
 //! Restores an account. All streams are planned before the first one is restored, and origins are restored before
 //! their mirrors. A stream that fails does not stop the others.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::future::Future;
 use std::path::{Path, PathBuf};
@@ -16,7 +16,7 @@ use crate::backup::account_progress::AccountProgress;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::options::{AccountRestoreOptions, RestoreOptions};
 use crate::backup::plan::permissions::check_permissions;
-use crate::backup::plan::plan_stream::{detect_publisher, plan_restore_into};
+use crate::backup::plan::plan_stream::{describe_accounts, detect_publisher, plan_restore_into};
 use crate::backup::plan::restore_plan::{Action, RestorePlan};
 use crate::backup::plan::store_probe::NO_STORAGE;
 use crate::backup::plan::stream_backup::StreamBackup;
@@ -134,6 +134,10 @@ pub async fn plan_account(
             }
         }
     }
+    let accounts = streams
+        .iter()
+        .filter_map(|one| describe_accounts(&one.backup, &target));
+    account.notes.extend(accounts.collect::<BTreeSet<_>>());
     let plans = streams.iter_mut().map(|stream| &mut stream.plan);
     check_permissions(connection, plans.collect()).await?;
     let mut streams = account.exclude_impossible(streams);

@@ -102,6 +102,7 @@ pub async fn restore_as_planned(
         options,
         progress,
         stop: stop.boxed().shared(),
+        unchecked: &std::sync::OnceLock::new(),
     };
     let result = execute(&job).await;
     turn.end().await;
@@ -109,6 +110,7 @@ pub async fn restore_as_planned(
     let (comparison, replaced_backup) = result?;
     summary.replaced_backup = replaced_backup;
     summary.notes.extend(comparison.missing_messages.notes());
+    summary.notes.extend(job.unchecked.get().cloned());
     summary.replicas = comparison.replicas;
     summary.missing_messages = comparison.missing_messages;
     (summary.missing).extend_from_slice(&comparison.misplaced_consumers);

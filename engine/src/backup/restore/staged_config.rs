@@ -47,6 +47,9 @@ pub(super) fn staged_config(
             Value::from(NO_CONSUMER_LIMIT),
         );
     }
+    if plan.delays_first_sequence {
+        config.remove("first_seq");
+    }
     plan.sources.set_starts(&mut config);
     if plan.has_sources_on_one_replica() {
         // No sourced message fits, because each has a header. Removing the sources would remove their positions.
@@ -134,8 +137,10 @@ pub(super) async fn activate(
                     planned.unwrap_or(Value::from(-1)),
                 );
             }
-            if let Some(retention) = plan.config.get("retention") {
-                config.insert(String::from("retention"), retention.clone());
+            for field in ["retention", "first_seq"] {
+                config.extend(
+                    (plan.config.get(field)).map(|value| (field.to_owned(), value.clone())),
+                );
             }
         }
         match connection.update_stream(stream, &config).await {

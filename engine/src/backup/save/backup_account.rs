@@ -13,9 +13,10 @@ use super::account_run::{AccountRun, AccountSummary, NOT_CURRENT};
 use super::account_staging::AccountStaging;
 use super::backup_stream::now;
 use crate::backup::account_progress::AccountProgress;
-use crate::backup::error::Result;
+use crate::backup::error::{BackupError, Result};
 use crate::backup::options::AccountOptions;
 use crate::jetstream::Connection;
+use lifeboat_archive::model::Identity;
 use lifeboat_archive::offline::{AccountFiles, AccountRecord, BackupFiles, StreamRecord};
 
 const COUNTS_DIFFER: &str = "the account counts";
@@ -39,6 +40,7 @@ pub async fn back_up_account(
     let mut staging = AccountStaging::open(target, options.resume)?;
     let options = &staging.resume_options(options)?;
     let mut selection = StreamSelection::fetch(connection, options, false).await?;
+    check_same_account(connection, &staging.path, &selection).await?;
     progress.begin(selection.groups.iter().map(Vec::len).sum());
     let record = begin_record(&staging, &selection, options)?;
     let records = (&record, staging.earlier.as_ref());
@@ -99,6 +101,27 @@ impl AccountRun<'_> {
             Some(_) | None => Ok(self.summary),
         }
     }
+}
+
+/// Refuses to continue the backup of another account.
+async fn check_same_account(
+    connection: &Connection,
+    directory: &Path,
+    selection: &StreamSelection,
+) -> Result<()> {
+    let infos: Vec<_> = selection.infos.values().cloned().collect();
+    let own = connection.origin(&infos).await;
+    for name in AccountFiles::open(directory)?.streams {
+        let files = BackupFiles::open(&directory.join(name));
+        let saved = files.map(|files| files.origin()).unwrap_or_default();
+        if saved.compare(&own) == Identity::Another {
+            return Err(BackupError::InvalidInput(format!(
+                "{} has streams of {saved}, but this is {own}; back it up to another directory",
+                directory.display()
+            )));
+        }
+    }
+    Ok(())
 }
 
 /// Creates the record with the name patterns and the streams that an earlier run saved.

@@ -13,6 +13,7 @@ use super::backup_account::complete_record;
 use super::backup_stream::now;
 use super::changes::baseline::{Baseline, Continuity};
 use super::changes::increments::{Capture, Increments};
+use super::changes::losses::Loss;
 use crate::backup::account_progress::AccountProgress;
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
@@ -47,6 +48,8 @@ pub struct StreamChange {
     pub is_snapshot: bool,
     /// What the stream had and the backup does not have, in sentences.
     pub missing: Vec<String>,
+    /// What the stream has lost since its earlier backup, unless it was replaced.
+    pub loss: Loss,
 }
 
 /// Backs up the streams that differ from their baseline, into an existing directory. It creates no consumer and changes
@@ -92,9 +95,16 @@ pub async fn back_up_changes(
         let Some(capture) = increments.take(&name) else {
             continue;
         };
-        let previous = baselines.get(&name).cloned();
+        let (previous, info) = (baselines.get(&name).cloned(), capture.info.clone());
         let compare = move || compare(saved.directory, capture, previous.as_ref());
-        streams.insert(name, run_blocking(compare).await??);
+        let mut change = run_blocking(compare).await??;
+        if let Some(previous) = baselines.get(&name)
+            && change.continuity != Continuity::Replaced
+        {
+            let removal = previous.removal(previous.live() - change.baseline.live());
+            change.loss.messages = removal.count_unexplained(connection, &info).await;
+        }
+        streams.insert(name, change);
     }
     let record = summary.record;
     Ok(Changes { record, streams })
@@ -133,5 +143,10 @@ fn compare(
         continuity,
         is_snapshot: capture.retained.is_none(),
         missing: backup.missing(),
+        loss: Loss {
+            messages: 0,
+            consumers: capture.lost_consumers,
+            is_copy: capture.info.mirror.is_some() || !capture.info.sources.is_empty(),
+        },
     })
 }

@@ -162,7 +162,13 @@ pub(super) async fn finish(
         ..Manifest::default()
     };
     let notes = [manifest.describe(), remarks.notes].concat();
-    seal(&staging, &received, gaps.saved, (manifest, notes)).await?;
+    seal(
+        &staging,
+        &received,
+        gaps.saved,
+        (manifest, &before.origin, notes),
+    )
+    .await?;
     staging.commit(None)?;
     Ok(received.scan)
 }

@@ -10,7 +10,7 @@ use super::receive::ReceivedArchive;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::restore_marker::{has_marker, is_abandoned};
 use crate::jetstream::{Connection, ConsumerInfo, ConsumerList, StreamInfo};
-use lifeboat_archive::model::did_you_mean;
+use lifeboat_archive::model::{Origin, did_you_mean};
 use lifeboat_archive::offline::{SaveReason, SavedConsumer};
 use lifeboat_archive::{Consumer, Scan, Sequences};
 
@@ -27,6 +27,7 @@ pub(super) struct SourceState {
     consumers_set_back: BTreeSet<String>,
     /// The version of the server that leads the stream.
     pub(super) server: Option<Version>,
+    pub(super) origin: Origin,
 }
 
 impl SourceState {
@@ -56,6 +57,7 @@ impl SourceState {
         Ok(Self {
             state: response["state"].clone(),
             server: connection.leader_version(&info).await,
+            origin: connection.origin(std::slice::from_ref(&info)).await,
             info,
             consumers,
             consumers_set_back: BTreeSet::new(),

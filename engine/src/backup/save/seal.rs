@@ -13,6 +13,7 @@ use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::summary::BackupSummary;
 use crate::jetstream::StreamState;
+use lifeboat_archive::model::Origin;
 use lifeboat_archive::offline::{
     BackupFiles, Manifest, Resumption, SavedConsumer, Staging, assess_scan, commit_directory,
     describe_repeated_deliveries,
@@ -25,7 +26,7 @@ pub(super) async fn seal(
     staging: &Staging,
     received: &ReceivedArchive,
     saved: Vec<SavedConsumer>,
-    (manifest, mut notes): (Manifest, Vec<String>),
+    (manifest, origin, mut notes): (Manifest, &Origin, Vec<String>),
 ) -> Result<()> {
     let mut saved_consumers_sha256 = None;
     notes.retain(|note| !note.starts_with(Resumption::NOTE_PREFIX));
@@ -54,7 +55,7 @@ pub(super) async fn seal(
         taken_at: manifest.taken_at,
         ..found
     };
-    Ok(manifest.write(staging, notes)?)
+    Ok(manifest.write_from(origin, staging, notes)?)
 }
 
 /// Summarizes a sealed backup with the same assessment that all other commands use.
@@ -136,7 +137,13 @@ impl SealedBackup {
         }
         self.files.source_positions()?.write(staging)?;
         let saved = self.files.saved_consumers.clone();
-        seal(staging, &repaired, saved, (manifest, notes)).await?;
+        seal(
+            staging,
+            &repaired,
+            saved,
+            (manifest, &self.files.origin(), notes),
+        )
+        .await?;
         let removed = create_staging(directory)?;
         let moved = fs::rename(directory, removed.path().join("replaced"));
         moved.map_err(BackupError::io("replacing", directory))?;

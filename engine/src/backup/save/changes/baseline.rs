@@ -5,14 +5,14 @@
 
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use time::OffsetDateTime;
-use time::format_description::well_known::Rfc3339;
 
+use super::losses::{Holdings, Removal};
 use crate::backup::error::Result;
 use crate::backup::save::preflight::SourceState;
-use lifeboat_archive::model::is_short_lived;
+use crate::jetstream::ConsumerList;
+use lifeboat_archive::model::{Life, is_short_lived, parse_time_ns};
 use lifeboat_archive::offline::{BackupFiles, sha256};
-use lifeboat_archive::{Level, Sequences, sequences_as_text};
+use lifeboat_archive::{Consumer, Level, Sequences, sequences_as_text};
 
 /// What the backups of a stream contain. It has no subjects, headers or payloads. Repositories store its serialized form.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -28,6 +28,8 @@ pub struct Baseline {
     created: Option<String>,
     /// The digest of the configuration, the state and the consumers.
     fingerprint: String,
+    #[serde(default)]
+    holdings: Holdings,
     #[serde(skip)]
     needs_full_backup: bool,
 }
@@ -62,6 +64,65 @@ impl Baseline {
         self.needs_full_backup = true;
     }
 
+    /// Replaces the names of the consumers by digests, for a repository that is encrypted.
+    pub fn conceal_consumers(&mut self) {
+        self.holdings.conceal_consumers();
+    }
+
+    /// Describes a full backup with these messages and consumers.
+    pub(crate) fn of_backup(files: &BackupFiles, live: Sequences, consumers: &[Consumer]) -> Self {
+        let (state, config) = (files.state().unwrap_or_default(), files.config().cloned());
+        let consumers = consumers.iter().map(|one| (&one.name, &one.config));
+        let mut holdings = Holdings::new(&config.unwrap_or_default(), consumers);
+        let last_ns = parse_time_ns(&state.last_ts);
+        let ends = [
+            (state.first_seq, parse_time_ns(&state.first_ts)),
+            (state.last_seq, last_ns),
+        ];
+        for (sequence, time_ns) in ends {
+            time_ns.inspect(|time_ns| holdings.add_message(sequence, *time_ns));
+        }
+        Self {
+            live,
+            last_sequence: state.last_seq,
+            latest_time_ns: last_ns.unwrap_or(0),
+            created: (files.manifest.as_ref()).and_then(|one| one.stream_created.clone()),
+            holdings,
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn life(&self) -> Life {
+        let created = self.created.as_deref();
+        Life::new(created, self.last_sequence, Some(self.latest_time_ns)).with_messages(self.newest)
+    }
+
+    /// Describes that the stream no longer has these of its messages.
+    pub(crate) fn removal(&self, sequences: Sequences) -> Removal<'_> {
+        Removal {
+            sequences,
+            earlier: &self.holdings,
+            last_sequence: self.last_sequence,
+            newest: self.newest,
+        }
+    }
+
+    /// Returns its lasting consumers that have none of these names.
+    pub(crate) fn lacking_consumers<'a>(
+        &self,
+        names: impl Iterator<Item = &'a String>,
+    ) -> Vec<String> {
+        self.holdings.split_consumers(names).1
+    }
+
+    /// Keeps the earlier consumers that did not respond, and returns those that are gone.
+    pub(super) fn follow_consumers(&mut self, earlier: &Self, list: &ConsumerList) -> Vec<String> {
+        let silent = earlier.holdings.split_consumers(list.unresponsive.iter());
+        self.holdings.add_consumers(silent.0);
+        let names = list.infos.iter().map(|one| &one.name);
+        earlier.lacking_consumers(names.chain(&list.unresponsive))
+    }
+
     pub(super) fn may_continue(&self) -> bool {
         !self.needs_full_backup
     }
@@ -84,11 +145,12 @@ impl Baseline {
             without_consumers,
         ]);
         let last_time = before.state["last_ts"].as_str().unwrap_or_default();
-        let last_time = OffsetDateTime::parse(last_time, &Rfc3339).ok();
-        let last_time = last_time.and_then(|time| time.unix_timestamp_nanos().try_into().ok());
+        let config = before.info.config.as_object().cloned().unwrap_or_default();
+        let consumers = (before.consumers.infos.iter()).map(|one| (&one.name, &one.config));
         Self {
             last_sequence: before.info.state.last_seq,
-            latest_time_ns: last_time.unwrap_or(0),
+            latest_time_ns: parse_time_ns(last_time).unwrap_or(0),
+            holdings: Holdings::new(&config, consumers),
             created: before.info.created.clone(),
             fingerprint: sha256(described.to_string().as_bytes()),
             ..Self::default()
@@ -114,9 +176,13 @@ impl Baseline {
         previous: Option<&Self>,
     ) -> Result<Continuity> {
         let mut contradicting = Sequences::default();
+        if let Some((previous, retained)) = previous.zip(retained) {
+            self.holdings.retain_from(&previous.holdings, retained);
+        }
         let archive = backup.require_archive()?;
         let scan = archive.scan_with(Level::Checksums, &mut |message| {
             let (sequence, time_ns) = (message.sequence, message.time_ns);
+            self.holdings.add_message(sequence, time_ns);
             self.newest = self.newest.max(Some((sequence, time_ns)));
             self.latest_time_ns = self.latest_time_ns.max(time_ns);
             if previous.is_some_and(|previous| previous.is_contradicted_by(sequence, time_ns)) {

@@ -45,6 +45,9 @@ pub(crate) struct Increments<'a> {
 pub(crate) struct Capture {
     /// The stream before its messages were read.
     pub(crate) baseline: Baseline,
+    pub(crate) info: StreamInfo,
+    /// The consumers of its earlier backup that are gone.
+    pub(crate) lost_consumers: Vec<String>,
     seen_at: String,
     /// The messages that the backup leaves out, unless it is a snapshot.
     pub(crate) retained: Option<Sequences>,
@@ -180,10 +183,14 @@ impl<'a> Increments<'a> {
         if !has_consumers {
             before.consumers = ConsumerList::default();
         }
-        let baseline = Baseline::of(&before, !has_consumers);
+        let (mut baseline, info) = (Baseline::of(&before, !has_consumers), before.info.clone());
+        let lost_consumers = (previous.filter(|_| has_consumers))
+            .map(|previous| baseline.follow_consumers(previous, &before.consumers));
         let record = |retained, unchanged| {
             let capture = Capture {
                 baseline: baseline.clone(),
+                info: info.clone(),
+                lost_consumers: lost_consumers.clone().unwrap_or_default(),
                 seen_at: now(),
                 retained,
                 unchanged,

@@ -2,3 +2,4 @@
 
 pub(crate) mod baseline;
 pub(super) mod increments;
+pub(crate) mod losses;

@@ -1,0 +1,247 @@
+//! Finds what a stream has lost since its earlier backup, and its configuration does not explain.
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
+use time::OffsetDateTime;
+
+use crate::jetstream::{Connection, StreamInfo};
+use lifeboat_archive::Sequences;
+use lifeboat_archive::model::{
+    Retention, RetentionPolicy, inactive_threshold, is_durable, parse_time_ns,
+};
+use lifeboat_archive::offline::sha256;
+
+/// The number of messages whose times are kept for each `max_age`.
+const STAMPS_PER_AGE: u64 = 8;
+/// The most times that are kept. Only messages that never expire need more.
+const MAX_STAMPS: usize = 16;
+/// By how much the clock of a server can be ahead of another one's.
+const CLOCK_SKEW_NS: i64 = 5_000_000_000;
+/// The fields by which servers remove single messages at times that only these messages show.
+const TIMERS: [&str; 2] = ["allow_msg_ttl", "allow_msg_schedules"];
+
+/// What a stream has lost, although its configuration does not remove it.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Loss {
+    /// The least number of messages.
+    pub messages: u64,
+    /// The durable consumers. A name that begins with `*` was [concealed](super::baseline::Baseline::conceal_consumers).
+    pub consumers: Vec<String>,
+    /// Whether the stream is a mirror or has sources, so that a wipe does not change its sequences.
+    pub is_copy: bool,
+}
+
+/// What a later backup needs to know to tell a loss from the work of limits.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Holdings {
+    /// The consumers that only a client deletes.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    consumers: Vec<String>,
+    /// The digest of the limits. Earlier releases did not record it.
+    limits: String,
+    /// The sequences and times of a few messages, in ascending order. Only for a stream with `max_age`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    stamps: Vec<(u64, i64)>,
+    #[serde(skip)]
+    age_ns: Option<u64>,
+}
+
+fn concealed(name: &str) -> String {
+    format!("*{}", &sha256(name.as_bytes())[..12])
+}
+
+fn is_set(config: &Map<String, Value>, field: &str) -> bool {
+    config.get(field) == Some(&Value::Bool(true))
+}
+
+fn digest_of_limits(config: &Map<String, Value>) -> String {
+    let limits = json!(Retention::from_config(config));
+    sha256(limits.to_string().as_bytes())[..12].to_owned()
+}
+
+impl Holdings {
+    pub(crate) fn new<'a>(
+        config: &Map<String, Value>,
+        consumers: impl Iterator<Item = (&'a String, &'a Map<String, Value>)>,
+    ) -> Self {
+        // Servers create and delete the consumers of mirrors and sources.
+        let lasting = consumers.filter(|(_, own)| {
+            is_durable(own) && inactive_threshold(own).is_none() && !is_set(own, "sourcing")
+        });
+        Self {
+            consumers: lasting.map(|(name, _)| name.clone()).collect(),
+            limits: digest_of_limits(config),
+            stamps: Vec::new(),
+            age_ns: Retention::from_config(config).age_ns,
+        }
+    }
+
+    /// Adds a message. They have to come in the order of their sequences.
+    pub(crate) fn add_message(&mut self, sequence: u64, time_ns: i64) {
+        let Some(age_ns) = self.age_ns else {
+            return;
+        };
+        let is_due = |(last, last_ns): &(u64, i64)| {
+            sequence > *last && time_ns.abs_diff(*last_ns) >= age_ns / STAMPS_PER_AGE
+        };
+        if self.stamps.last().is_none_or(is_due) {
+            if self.stamps.len() == MAX_STAMPS {
+                self.stamps.remove(0);
+            }
+            self.stamps.push((sequence, time_ns));
+        }
+    }
+
+    /// Keeps the times of the earlier messages that the stream has retained.
+    pub(super) fn retain_from(&mut self, earlier: &Self, retained: &Sequences) {
+        let stamps = earlier.stamps.iter();
+        for (sequence, time_ns) in stamps.filter(|(sequence, _)| retained.contains(*sequence)) {
+            self.add_message(*sequence, *time_ns);
+        }
+    }
+
+    pub(super) fn conceal_consumers(&mut self) {
+        for name in self
+            .consumers
+            .iter_mut()
+            .filter(|one| !one.starts_with('*'))
+        {
+            *name = concealed(name);
+        }
+    }
+
+    /// Splits its consumers into those that have one of these names, and the others.
+    pub(crate) fn split_consumers<'a>(
+        &self,
+        names: impl Iterator<Item = &'a String>,
+    ) -> (Vec<String>, Vec<String>) {
+        let names = names.flat_map(|name| [concealed(name), name.clone()]);
+        let names: std::collections::BTreeSet<_> = names.collect();
+        (self.consumers.iter().cloned()).partition(|name| names.contains(name))
+    }
+
+    pub(super) fn add_consumers(&mut self, names: Vec<String>) {
+        self.consumers.extend(names);
+    }
+}
+
+/// The messages of an earlier backup that a stream no longer has.
+pub(crate) struct Removal<'a> {
+    pub(super) sequences: Sequences,
+    pub(super) earlier: &'a Holdings,
+    /// The last sequence of the stream at that backup.
+    pub(super) last_sequence: u64,
+    /// The sequence and time of its newest message.
+    pub(super) newest: Option<(u64, i64)>,
+}
+
+impl Removal<'_> {
+    /// Counts the messages that the configuration does not explain. `info` can be older than the removal.
+    pub(crate) async fn count_unexplained(
+        &self,
+        connection: &Connection,
+        info: &StreamInfo,
+    ) -> u64 {
+        let max_payload = connection.max_payload() as u64;
+        if self.unexplained(info, i64::MIN, max_payload) == 0 {
+            return 0;
+        }
+        let response = connection
+            .ask_leader::<Value>(info.name(), &json!({}), 0)
+            .await;
+        let response = response.unwrap_or_default();
+        // Messages expire by the clock of their server.
+        let own_ns = i64::try_from(OffsetDateTime::now_utc().unix_timestamp_nanos());
+        let now_ns = response["ts"].as_str().and_then(parse_time_ns);
+        let current = StreamInfo::deserialize(&response);
+        let now_ns = now_ns.or(own_ns.ok()).unwrap_or(0);
+        self.unexplained(current.as_ref().unwrap_or(info), now_ns, max_payload)
+    }
+
+    fn unexplained(&self, info: &StreamInfo, now_ns: i64, max_payload: u64) -> u64 {
+        let config = info.config.as_object().cloned().unwrap_or_default();
+        let (limits, state, earlier) = (Retention::from_config(&config), info.state, self.earlier);
+        let has_other_limits =
+            !earlier.limits.is_empty() && earlier.limits != digest_of_limits(&config);
+        if limits.policy != RetentionPolicy::Limits
+            || TIMERS.iter().any(|field| is_set(&config, field))
+            || has_other_limits
+        {
+            return 0;
+        }
+        let mut rest = self.sequences.clone();
+        if let Some(age_ns) = limits.age_ns {
+            let due_ns = now_ns.saturating_add(CLOCK_SKEW_NS);
+            let mut stamps = earlier.stamps.iter().chain(&self.newest);
+            let young =
+                stamps.find(|(_, time_ns)| time_ns.saturating_add_unsigned(age_ns) > due_ns);
+            rest.remove_range(..young.map_or(u64::MAX, |(sequence, _)| *sequence));
+        }
+        // An eviction and a rollup leave the message that caused them, unless that has expired.
+        let added = state.last_seq.saturating_sub(self.last_sequence);
+        let is_object_store = info.name().starts_with("OBJ_");
+        if state.messages == 0 && !is_object_store {
+            return rest.len();
+        }
+        if let Some(messages) = limits.messages {
+            rest.remove_range(..=state.last_seq.saturating_sub(messages));
+        }
+        let is_full = |bytes| state.bytes.saturating_add(max_payload.saturating_mul(2)) >= bytes;
+        let replaced = match (limits.per_subject, is_set(&config, "allow_rollup_hdrs")) {
+            _ if added > 0 && limits.bytes.is_some_and(is_full) => u64::MAX,
+            (Some(history), true) => added.saturating_mul(history),
+            (Some(_), false) => added,
+            // Clients purge the chunks of an object after they have replaced its description.
+            (None, true) if added > 0 || (is_object_store && state.messages > 0) => u64::MAX,
+            (None, _) => 0,
+        };
+        rest.len().saturating_sub(replaced)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const HOUR: i64 = 3_600_000_000_000;
+
+    /// The earlier backup had the messages 1 to 100, one from each hour. Now it is hour 100, and up to 40 they are gone.
+    fn unexplained(mut config: Value, (messages, last_seq): (u64, u64)) -> u64 {
+        config["name"] = json!("S");
+        let mut earlier = Holdings::new(config.as_object().unwrap(), std::iter::empty());
+        (1..=100).for_each(|hour: i64| earlier.add_message(hour.cast_unsigned(), hour * HOUR));
+        let removal = Removal {
+            sequences: (1..=40).collect(),
+            earlier: &earlier,
+            last_sequence: 100,
+            newest: Some((100, 100 * HOUR)),
+        };
+        let state = json!({ "messages": messages, "bytes": messages * 1000, "first_seq": 41, "last_seq": last_seq });
+        let info = StreamInfo::deserialize(json!({ "config": config, "state": state }));
+        removal.unexplained(&info.unwrap(), 100 * HOUR, 1000)
+    }
+
+    #[test]
+    fn only_limits_that_were_reached_explain_a_removal() {
+        for (config, state, expected) in [
+            (json!({}), (60, 100), 40),
+            (json!({ "retention": "workqueue" }), (60, 100), 0),
+            (json!({ "max_msgs": 100 }), (100, 140), 0),
+            (json!({ "max_msgs": 100 }), (70, 110), 30),
+            (json!({ "max_msgs": 100, "discard": "new" }), (100, 140), 40),
+            (json!({ "max_bytes": 100_000 }), (100, 140), 0),
+            (json!({ "max_bytes": 100_000 }), (70, 110), 40),
+            (json!({ "max_msgs_per_subject": 1 }), (100, 140), 0),
+            (json!({ "max_msgs_per_subject": 1 }), (70, 110), 30),
+            (json!({ "max_age": 60 * HOUR }), (60, 100), 0),
+            (json!({ "max_age": 80 * HOUR }), (60, 100), 20),
+            (json!({ "max_age": 800 * HOUR }), (60, 100), 40),
+            (json!({ "allow_rollup_hdrs": true }), (61, 101), 0),
+            (json!({ "allow_rollup_hdrs": true }), (60, 100), 40),
+        ] {
+            assert_eq!(unexplained(config.clone(), state), expected, "{config}");
+        }
+    }
+}

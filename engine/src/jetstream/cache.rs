@@ -1,0 +1,27 @@
+//! The responses that all clones of a connection share, because requesting them again would be slow or noisy.
+
+use std::collections::BTreeMap;
+use std::time::Instant;
+
+use semver::Version;
+use tokio::sync::Mutex;
+
+/// An API prefix, and the name of a server.
+type ServerKey = (String, Option<String>);
+
+#[derive(Debug, Default)]
+pub(super) struct Cache {
+    /// The versions of servers before 2.11, which streams do not report.
+    pub(super) old_versions: Mutex<BTreeMap<ServerKey, Option<Version>>>,
+    pub(super) account: Mutex<Option<KnownAccount>>,
+}
+
+/// The name of the user's account.
+#[derive(Debug)]
+pub(super) struct KnownAccount {
+    pub(super) name: Option<String>,
+    /// The next server can belong to another system.
+    pub(super) connect_count: u64,
+    /// Set if the request has to be repeated.
+    pub(super) until: Option<Instant>,
+}

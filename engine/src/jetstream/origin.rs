@@ -1,0 +1,64 @@
+//! Finds out which account a connection reads.
+
+use std::time::{Duration, Instant};
+
+use super::cache::KnownAccount;
+use super::connection::Connection;
+use super::error::{RequestError, Result};
+use super::stream::StreamInfo;
+use lifeboat_archive::model::Origin;
+
+/// How long a request for the account that got no response is not repeated.
+const REPEAT_AFTER: Duration = Duration::from_secs(60);
+
+impl Connection {
+    /// Describes the account of some of its streams. What the user may not ask for stays unknown.
+    pub async fn origin(&self, streams: &[StreamInfo]) -> Origin {
+        let clusters = streams.iter().map(|info| {
+            let name = info.cluster.as_ref().and_then(|group| group.name.clone());
+            name.unwrap_or_default()
+        });
+        let mut origin = Origin::default();
+        origin.clusters = clusters.collect();
+        let (server, prefix) = (self.client().server_info(), self.api_prefix());
+        let own = (server.jetstream).then(|| server.domain.unwrap_or_default());
+        let named = (prefix.strip_prefix("$JS.")).and_then(|rest| rest.strip_suffix(".API"));
+        origin.domain = match named {
+            Some(domain) => Some(domain.to_owned()),
+            None => own.clone().filter(|_| prefix == "$JS.API"),
+        };
+        // Behind a leaf node or an import, the streams belong to an account with another name.
+        if own.is_some() && origin.domain == own {
+            origin.clusters.insert(server.cluster.unwrap_or_default());
+            origin.account = self.cached_account().await;
+        }
+        origin
+    }
+
+    /// Like [`Connection::origin`], with all streams of the account.
+    ///
+    /// # Errors
+    /// If the streams can't be listed.
+    pub async fn account_origin(&self) -> Result<Origin> {
+        let streams = self.list_streams(|_| true).await?;
+        Ok(self.origin(&streams.infos).await)
+    }
+
+    /// Asks once for each connection to a server, because servers log each denied request.
+    async fn cached_account(&self) -> Option<String> {
+        let (mut known, connect_count) = (self.cache().account.lock().await, self.connect_count());
+        known.take_if(|one| {
+            one.connect_count != connect_count || one.until.is_some_and(|end| end < Instant::now())
+        });
+        if known.is_none() {
+            let name = self.account_name().await;
+            let is_final = matches!(name, Ok(_) | Err(RequestError::PublishDenied(_)));
+            *known = Some(KnownAccount {
+                name: name.ok(),
+                connect_count,
+                until: (!is_final).then(|| Instant::now() + REPEAT_AFTER),
+            });
+        }
+        known.as_ref()?.name.clone()
+    }
+}
