@@ -11,6 +11,7 @@ mod app_logins;
 mod apps;
 mod archives;
 mod audit;
+mod audit_absences;
 mod audit_consumers;
 mod backup;
 mod browser;

@@ -1,6 +1,6 @@
 //! Which points a repository lists, which incidents are open, and which point a moment selects.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::str::FromStr;
 
@@ -10,14 +10,14 @@ use time::format_description::well_known::Rfc3339;
 
 use crate::document::{self, POINTS, PRUNES};
 use crate::error::{RepositoryError, Result, unless_damaged};
-use crate::point::{Incident, Point, time_text};
+use crate::incident::Incident;
+use crate::point::{Point, time_text};
 use crate::repository::Repository;
 use crate::store::Store;
 use lifeboat_archive::Sequences;
-use lifeboat_archive::model::NameFilter;
 
 /// The number of points that are tried until one is undamaged.
-const MAX_DAMAGED: usize = 64;
+pub(crate) const MAX_DAMAGED: usize = 64;
 
 /// What a prune has decided. It is written before anything is deleted.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -31,6 +31,9 @@ pub(crate) struct Pruned {
     pub(crate) newest: u64,
     /// The open incidents up to that point.
     pub(crate) incidents: Vec<Incident>,
+    /// The last point whose version of a stream is removed.
+    #[serde(default)]
+    pub(crate) dropped: BTreeMap<String, u64>,
 }
 
 impl Pruned {
@@ -56,6 +59,19 @@ impl Pruned {
             };
         }
         Ok(())
+    }
+
+    /// Reads a point without the versions that were dropped.
+    pub(crate) async fn read_point(&self, store: &Store, number: u64) -> Result<Point> {
+        let mut point = Point::read(store, number).await?;
+        for (stream, last) in &self.dropped {
+            if point.streams.get(stream).is_some_and(|own| own <= last) {
+                point.streams.remove(stream);
+                point.versions.remove(stream);
+                point.unconfirmed.remove(stream);
+            }
+        }
+        Ok(point)
     }
 
     /// Returns the incidents of a point that this prune has not seen.
@@ -91,12 +107,14 @@ pub enum Moment {
     Point(u64),
     /// The last point that has ended by this time.
     Time(OffsetDateTime),
+    /// The newest point, but each stream with an open incident as it was before that.
+    LastGood,
 }
 
 impl FromStr for Moment {
     type Err = String;
 
-    /// Parses `latest`, a number, a time in RFC 3339, or a duration such as `10m ago`.
+    /// Parses `latest`, `last-good`, a number, a time in RFC 3339, or a duration such as `10m ago`.
     fn from_str(text: &str) -> Result<Self, String> {
         let text = text.trim();
         let ago = || {
@@ -109,8 +127,10 @@ impl FromStr for Moment {
             let (minute, zone) = text.split_at_checked(16)?;
             OffsetDateTime::parse(&format!("{minute}:00{zone}"), &Rfc3339).ok()
         };
-        if text == "latest" {
-            return Ok(Self::Latest);
+        match &*text.to_ascii_lowercase() {
+            "latest" | "now" => return Ok(Self::Latest),
+            "last-good" => return Ok(Self::LastGood),
+            _ => {}
         }
         if let Ok(number) = text.parse() {
             return Ok(Self::Point(number));
@@ -119,7 +139,7 @@ impl FromStr for Moment {
         time.or_else(without_seconds).or_else(ago).map(Self::Time).ok_or_else(|| {
             String::from(
                 "expected a time with its zone, such as 2026-12-24T14:05:00Z or 2026-12-24T15:05+01:00; a duration, such \
-                 as 10m; the number of a point; or `latest`",
+                 as 10m; the number of a point; `latest`; or `last-good`",
             )
         })
     }
@@ -129,6 +149,7 @@ impl fmt::Display for Moment {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Latest => f.write_str("latest"),
+            Self::LastGood => f.write_str("last-good"),
             Self::Point(number) => write!(f, "{number}"),
             Self::Time(time) => f.write_str(&time_text(*time)),
         }
@@ -177,10 +198,10 @@ impl Catalog {
         if !self.listed.contains(number) {
             return Err(self.no_point(&format!("point {number}")));
         }
-        Point::read(&self.store, number).await
+        self.pruned.read_point(&self.store, number).await
     }
 
-    fn no_point(&self, what: &str) -> RepositoryError {
+    pub(crate) fn no_point(&self, what: &str) -> RepositoryError {
         let location = self.store.location();
         RepositoryError::InvalidInput(match self.listed.is_empty() {
             true => format!("{location} has no point yet"),
@@ -192,7 +213,7 @@ impl Catalog {
     async fn newest_among(&self, numbers: &Sequences) -> Result<Option<Point>> {
         let mut damage = None;
         for number in numbers.iter().rev().take(MAX_DAMAGED) {
-            match unless_damaged(Point::read(&self.store, number).await)? {
+            match unless_damaged(self.point(number).await)? {
                 Ok(point) => return Ok(Some(point)),
                 Err(error) => damage = damage.or(Some(error)),
             }
@@ -212,85 +233,6 @@ impl Catalog {
         let newest = self.newest_undamaged().await?;
         Ok(newest.map_or_else(Vec::new, |newest| self.pruned.open_incidents(&newest)))
     }
-
-    /// Returns the last undamaged point that has ended by a time, and the damage of a later one that may have too.
-    pub(crate) async fn last_until(
-        &self,
-        time: OffsetDateTime,
-    ) -> Result<(Option<Point>, Option<RepositoryError>)> {
-        let (mut open, mut found, mut damaged) = (self.listed.clone(), None::<Point>, Vec::new());
-        let mut too_late = u64::MAX;
-        while let Some(number) = open.select(open.len() / 2) {
-            match unless_damaged(Point::read(&self.store, number).await)? {
-                Ok(point) if point.ended_at <= time => {
-                    open.remove_range(..=number);
-                    found = Some(point);
-                }
-                Ok(_) => {
-                    open.remove_range(number..);
-                    too_late = number;
-                }
-                Err(error) if damaged.len() == MAX_DAMAGED => return Err(error),
-                Err(error) => {
-                    open.remove(number);
-                    damaged.push((number, error));
-                }
-            }
-        }
-        let between = found.as_ref().map_or(0, |point| point.number)..too_late;
-        let damage = damaged
-            .into_iter()
-            .find(|(number, _)| between.contains(number));
-        Ok((found, damage.map(|(_, error)| error)))
-    }
-
-    /// Returns the point for a restore of these streams. Without a moment it is the newest one, unless one of them has an
-    /// open incident.
-    ///
-    /// # Errors
-    /// [`RepositoryError::Refused`] after an incident. Other errors if there is no such point, or it is damaged.
-    pub async fn choose(&self, moment: Option<Moment>, names: &NameFilter) -> Result<Point> {
-        let newest = self.listed.max().unwrap_or(0);
-        let point = match moment {
-            None | Some(Moment::Latest) => self.point(newest).await?,
-            Some(Moment::Point(number)) => self.point(number).await?,
-            Some(Moment::Time(time)) => match self.last_until(time).await? {
-                (_, Some(damage)) => return Err(damage),
-                (Some(point), None) => point,
-                (None, None) => {
-                    return Err(self.no_point(&format!("point before {}", time_text(time))));
-                }
-            },
-        };
-        let mut incidents = self.pruned.open_incidents(&point);
-        incidents.retain(|incident| moment.is_none() && names.matches(&incident.stream));
-        match incidents.is_empty() {
-            true => Ok(point),
-            false => Err(RepositoryError::Refused(describe_choice(&incidents))),
-        }
-    }
-}
-
-fn describe_choice(incidents: &[Incident]) -> String {
-    const SHOWN: usize = 10;
-    let mut lines = vec![String::from(
-        "the newest point may lack the data that you need:",
-    )];
-    let hidden = incidents.len().saturating_sub(SHOWN);
-    lines.extend(
-        (hidden > 0)
-            .then(|| format!("  {hidden} earlier incidents; `lifeboat repo list` shows them")),
-    );
-    lines.extend(
-        incidents[hidden..]
-            .iter()
-            .map(|incident| format!("  {incident}")),
-    );
-    lines.push(String::from(
-        "choose a point with --at NUMBER, or use --at latest. If the changes were intended, `lifeboat repo prune --forget \
-         STREAM` closes the incidents",
-    ));
-    lines.join("\n")
 }
 
 #[cfg(test)]

@@ -11,8 +11,10 @@ use crate::store::Store;
 use lifeboat_archive::Sequences;
 use lifeboat_archive::offline::sha256;
 
-/// The version of the format of repositories.
-const VERSION: u64 = 1;
+/// The version of the format of repositories. Version 2 added accounts, losses, steps of the clock and dropped streams.
+const VERSION: u64 = 2;
+/// The most values in a document. Each needs over 100 bytes of memory.
+const MAX_VALUES: usize = 3_000_000;
 
 /// Documents with consecutive numbers from 1 on. None is ever changed.
 #[derive(Clone, Copy)]
@@ -51,11 +53,36 @@ pub(crate) fn encode(name: &str, content: &impl Serialize) -> Result<Bytes> {
     }
     let digest = sha256(&serde_json::to_vec(&document).map_err(invalid)?);
     document.insert(String::from("sha256"), digest.into());
-    Ok(serde_json::to_vec(&document).map_err(invalid)?.into())
+    let text = serde_json::to_vec(&document).map_err(invalid)?;
+    if has_too_many_values(&text) {
+        let reason = format!(
+            "{name} would have over {MAX_VALUES} values; use several repositories for these streams"
+        );
+        return Err(RepositoryError::Refused(reason));
+    }
+    Ok(text.into())
+}
+
+/// Estimates the number of values by what precedes each of them outside of texts.
+fn has_too_many_values(text: &[u8]) -> bool {
+    let (mut is_text, mut is_escaped) = (false, false);
+    let mut separators = text.iter().filter(|byte| {
+        let was_escaped = is_escaped;
+        is_escaped = !was_escaped && **byte == b'\\';
+        is_text ^= !was_escaped && **byte == b'"';
+        !is_text && b",[{".contains(byte)
+    });
+    text.len() > MAX_VALUES && separators.nth(MAX_VALUES).is_some()
 }
 
 pub(crate) fn decode<T: DeserializeOwned>(name: &str, text: &[u8]) -> Result<T> {
     let invalid = |error| RepositoryError::damaged(name, format!("is damaged: {error}"));
+    if has_too_many_values(text) {
+        return Err(RepositoryError::damaged(
+            name,
+            format!("has over {MAX_VALUES} values"),
+        ));
+    }
     let mut document: Map<String, Value> = serde_json::from_slice(text).map_err(invalid)?;
     let recorded = document.shift_remove("sha256").unwrap_or_default();
     if recorded != sha256(&serde_json::to_vec(&document).map_err(invalid)?) {

@@ -20,6 +20,19 @@ pub enum RepositoryError {
     /// A precondition is not met. Nothing was changed.
     #[error("{0}")]
     Refused(String),
+    /// The repository has the points of another account. Nothing was changed.
+    #[error(
+        "{location} has the points of {owner}, but this is {other}; use another repository. If this account replaces that \
+         one, pass --adopt-account once"
+    )]
+    OtherAccount {
+        /// The repository.
+        location: String,
+        /// A description of its account.
+        owner: String,
+        /// A description of the account of the connection.
+        other: String,
+    },
     /// Another process has added a point, or pruned, at the same time. Nothing was lost.
     #[error(
         "another process has created {0} at the same time, so this attempt has changed nothing and can be repeated"

@@ -30,15 +30,22 @@ impl Recipients {
     /// If one is no public key, or they are of different kinds.
     pub fn parse(keys: &[String]) -> Result<Self> {
         let mut recipients = Self::default();
-        for (index, key) in keys.iter().enumerate() {
+        for (index, key) in keys
+            .iter()
+            .flat_map(|text| text.trim().split('\n'))
+            .enumerate()
+        {
             #[expect(deprecated, reason = "`age-keygen` creates such keys by default")]
             let classic = recipients.add::<x25519::Recipient>(key);
-            classic.or_else(|| recipients.add::<pq::Recipient>(key)).ok_or_else(|| {
-                RepositoryError::InvalidInput(format!(
-                    "recipient {} is no public key of age; `age-keygen -y FILE` prints one, which begins with age1",
-                    index + 1
-                ))
-            })?;
+            classic
+                .or_else(|| recipients.add::<pq::Recipient>(key))
+                .ok_or_else(|| {
+                    RepositoryError::InvalidInput(format!(
+                        "recipient {} is no public key of age; pass the key, not its file: \
+                     \"$(age-keygen -y FILE)\" begins with age1",
+                        index + 1
+                    ))
+                })?;
         }
         if !recipients.is_empty() && recipients.encrypt(io::sink()).is_err() {
             let reason =
@@ -95,6 +102,11 @@ impl fmt::Debug for Identities {
 }
 
 impl Identities {
+    /// Adds the keys of another file.
+    pub fn append(&mut self, mut other: Self) {
+        self.0.append(&mut other.0);
+    }
+
     /// Reads a file as `age-keygen` writes it: one key on each line, and comments after `#`.
     ///
     /// # Errors

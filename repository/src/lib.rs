@@ -4,14 +4,17 @@
 //! `lifeboat-engine` and the `nats` CLI restore.
 //!
 //! The modules build on each other: `store` reads and writes objects, `document` and `part` are the two kinds of objects,
-//! `point` and `catalog` interpret the documents, and `chain` and `download` find and read the parts of a stream. The others are operations.
+//! `point`, `catalog` and `timeline` interpret the documents, and `chain` and `download` find and read the parts of a stream. The others are operations.
 
 mod catalog;
 mod chain;
+mod choice;
 mod document;
 mod download;
+mod dropping;
 mod error;
 mod export;
+mod incident;
 mod keys;
 mod location;
 mod part;
@@ -20,15 +23,17 @@ mod prune;
 mod repository;
 mod scratch;
 mod store;
+mod timeline;
 mod verify;
 mod writer;
 
 pub use catalog::{Catalog, Moment};
 pub use error::{RepositoryError, Result};
 pub use export::{Export, ExportOptions};
+pub use incident::{Incident, IncidentKind};
 pub use keys::{Identities, Recipients};
 pub use location::is_bucket;
-pub use point::{Incident, IncidentKind, Point, StreamAtPoint, Unconfirmed};
+pub use point::{Point, StreamAtPoint, Unconfirmed};
 pub use prune::{PruneOptions, PruneSummary};
 pub use repository::Repository;
 pub use scratch::Scratch;

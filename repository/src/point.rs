@@ -1,7 +1,6 @@
 //! A restore point: the document that commits one backup of an account.
 
 use std::collections::BTreeMap;
-use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
@@ -10,7 +9,9 @@ use time::serde::rfc3339;
 
 use crate::document::{self, POINTS};
 use crate::error::{RepositoryError, Result};
+use crate::incident::Incident;
 use crate::store::Store;
+use lifeboat_archive::model::Origin;
 use lifeboat_archive::{Sequences, sequences_as_text};
 use lifeboat_engine::backup::Baseline;
 
@@ -36,6 +37,15 @@ pub struct Point {
     pub unconfirmed: BTreeMap<String, Unconfirmed>,
     /// What the account had and the point lacks, in sentences.
     pub missing: Vec<String>,
+    /// The account that it was read from. That of the first format is unknown.
+    #[serde(default)]
+    pub origin: Origin,
+    /// What all points since the last adoption show about their account.
+    #[serde(default)]
+    pub(crate) owner: Origin,
+    /// The points so far whose time is before that of their predecessor.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) clock_steps: Vec<u64>,
     /// What is missing between streams, or is not part of any.
     pub(crate) unexplained: Vec<String>,
     /// The incidents so far, apart from those that a prune has taken over.
@@ -68,6 +78,9 @@ pub(crate) struct Version {
     pub(crate) earlier: Sequences,
     /// The exclusive or of their marks. Interrupted writers leave other parts with the same numbers.
     pub(crate) earlier_marks: String,
+    /// The point with its last full backup, or 0 if that is unknown.
+    #[serde(default)]
+    pub(crate) since: u64,
     pub(crate) is_incomplete: bool,
     pub(crate) stream: Baseline,
 }
@@ -85,53 +98,9 @@ pub struct StreamAtPoint {
     pub last_sequence: u64,
     /// Whether its backup lacks something. An export says what.
     pub is_incomplete: bool,
-}
-
-/// A stream has lost its history. The point before is kept until the incident is forgotten.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct Incident {
-    /// The stream.
-    pub stream: String,
-    /// What happened.
-    pub kind: IncidentKind,
-    /// The first point that shows it.
-    pub point: u64,
-    /// The end of that point.
-    #[serde(with = "rfc3339")]
-    pub noticed_at: OffsetDateTime,
-    /// The last point with the earlier stream.
-    pub point_before: u64,
-    /// The number of messages that the stream has there.
-    pub messages_before: u64,
-}
-
-/// How a stream has lost its history.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
-pub enum IncidentKind {
-    /// The account no longer has it.
-    Deleted,
-    /// It was wiped, created again or restored.
-    Replaced,
-}
-
-impl fmt::Display for Incident {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let what = match self.kind {
-            IncidentKind::Deleted => "deleted or lost",
-            IncidentKind::Replaced => "wiped, created again or restored",
-        };
-        write!(
-            f,
-            "stream {} was {what} before {}; point {} has it with {}",
-            self.stream,
-            time_text(self.noticed_at),
-            self.point_before,
-            lifeboat_archive::model::count(self.messages_before, "message")
-        )
-    }
+    /// What it contains.
+    #[serde(skip)]
+    pub content: Baseline,
 }
 
 impl Point {
@@ -153,12 +122,30 @@ impl Point {
             .unwrap_or(self.ended_at)
     }
 
+    /// Gives a stream the state that it has in an earlier point.
+    pub(crate) fn take_stream_of(&mut self, earlier: &Self, stream: &str) {
+        let Some(version) = earlier.streams.get(stream) else {
+            return;
+        };
+        self.streams.insert(stream.to_owned(), *version);
+        self.versions.remove(stream);
+        let (last_read_at, failure) = (Some(earlier.time_of(stream)), None);
+        (self.unconfirmed).insert(
+            stream.to_owned(),
+            Unconfirmed {
+                last_read_at,
+                failure,
+            },
+        );
+    }
+
     pub(crate) fn describe(&self, stream: &str, version: &Version) -> StreamAtPoint {
         StreamAtPoint {
             at: self.time_of(stream),
             messages: version.stream.live().len(),
             last_sequence: version.stream.cursor(),
             is_incomplete: version.is_incomplete,
+            content: version.stream.clone(),
         }
     }
 

@@ -10,9 +10,11 @@ use time::OffsetDateTime;
 use crate::catalog::{Catalog, Moment, Pruned};
 use crate::chain::find_chain;
 use crate::document::{self, POINTS, PRUNES};
+use crate::dropping::decide_drops;
 use crate::error::{RepositoryError, Result};
-use crate::part::{DATA, PartId, directory_of};
-use crate::point::{Incident, Point};
+use crate::incident::Incident;
+use crate::part::{self, DATA, PartId, directory_of};
+use crate::point::Point;
 use crate::repository::Repository;
 use crate::store::PARALLEL;
 use lifeboat_archive::Sequences;
@@ -29,6 +31,14 @@ pub struct PruneOptions {
     pub keep_since: Option<OffsetDateTime>,
     /// The streams whose incidents are closed, so that `keep_since` applies to the points before them.
     pub forget: Option<NameFilter>,
+    /// The first point that stays listed, instead of a time.
+    pub keep_from: Option<u64>,
+    /// The streams to remove from all points. Backups must no longer select them.
+    pub drop_streams: BTreeSet<String>,
+    /// The streams to remove from the points before their last full backup.
+    pub drop_histories: BTreeSet<String>,
+    /// Whether to check only that the parts of the newest point exist, and not to read them.
+    pub is_quick: bool,
     /// Whether to change nothing.
     pub dry_run: bool,
 }
@@ -45,6 +55,8 @@ pub struct PruneSummary {
     pub forgotten: Vec<Incident>,
     /// The incidents that are still open.
     pub incidents: Vec<Incident>,
+    /// The dropped streams, each with the last point whose version of it is removed.
+    pub dropped: BTreeMap<String, u64>,
     /// The number of deleted parts.
     pub parts: u64,
     /// Their size in bytes.
@@ -60,13 +72,15 @@ impl Repository {
     ///
     /// # Errors
     /// If the store can't be changed, or another prune runs. Damage that hides what a kept point needs is an error too, and so
-    /// is a missing part of the newest one.
+    /// is a missing or damaged part of the newest one.
     pub async fn prune(&self, options: &PruneOptions) -> Result<PruneSummary> {
         let catalog = self.catalog().await?;
         let newest = catalog
             .choose(Some(Moment::Latest), &NameFilter::default())
             .await?;
-        let (pruned, forgotten) = decide(&catalog, &newest, options).await?;
+        let (streams, histories) = (&options.drop_streams, &options.drop_histories);
+        let dropped = decide_drops((&catalog, &newest), streams, histories).await?;
+        let (pruned, forgotten) = decide((&catalog, &newest), &dropped, options).await?;
         let needed = self.find_needed(&pruned).await?;
         let kept = pruned.listed(newest.number);
         let mut summary = PruneSummary {
@@ -74,14 +88,16 @@ impl Repository {
             incidents: pruned.incidents.clone(),
             kept,
             forgotten,
+            dropped,
             ..PruneSummary::default()
         };
-        if !summary.removed.is_empty() {
-            self.check_restorable(&newest).await?;
+        let deletes = !summary.removed.is_empty() || !summary.dropped.is_empty();
+        if deletes {
+            let newest = pruned.read_point(&self.store, newest.number).await?;
+            self.check_restorable(&newest, options.is_quick).await?;
         }
-        let has_decided = !summary.removed.is_empty() || !summary.forgotten.is_empty();
-        if has_decided && !options.dry_run {
-            if !summary.removed.is_empty() {
+        if (deletes || !summary.forgotten.is_empty()) && !options.dry_run {
+            if deletes {
                 // The decision hides the points at once, also if the store then refuses to delete them.
                 let absent = vec![POINTS.name(0), format!("{DATA}/=absent")];
                 self.store.delete(absent).await?;
@@ -91,25 +107,8 @@ impl Repository {
                 .commit(&name, document::encode(&name, &pruned)?)
                 .await?;
         }
-        let garbage = self.store.list(DATA, "").try_filter(|(name, _)| {
-            let point = PartId::parse(name).map_or(u64::MAX, |id| id.point);
-            let points = name
-                .rsplit_once('/')
-                .and_then(|(directory, _)| needed.get(&directory.to_lowercase()));
-            std::future::ready(
-                point < pruned.first && !points.is_some_and(|points| points.contains(point)),
-            )
-        });
-        let mut batches = garbage.chunks(BATCH);
-        while let Some(batch) = batches.next().await {
-            let (names, sizes): (Vec<String>, Vec<u64>) =
-                batch.into_iter().collect::<Result<_>>()?;
-            summary.parts += names.len() as u64;
-            summary.bytes += sizes.iter().sum::<u64>();
-            if !options.dry_run {
-                self.store.delete(names).await?;
-            }
-        }
+        (summary.parts, summary.bytes) =
+            self.remove_parts(&pruned, &needed, options.dry_run).await?;
         if !options.dry_run {
             let mut unused = needed
                 .values()
@@ -122,11 +121,47 @@ impl Repository {
         Ok(summary)
     }
 
-    /// Checks that the parts of a point exist, before the points go that could replace it.
-    async fn check_restorable(&self, point: &Point) -> Result<()> {
+    /// Deletes the parts that no listed point needs. Returns their number and size.
+    async fn remove_parts(
+        &self,
+        pruned: &Pruned,
+        needed: &Needed,
+        dry_run: bool,
+    ) -> Result<(u64, u64)> {
+        let dropped = pruned.dropped.iter();
+        let dropped: BTreeMap<_, _> = dropped
+            .map(|(name, last)| (directory_of(name), *last))
+            .collect();
+        let garbage = self.store.list(DATA, "").try_filter(|(name, _)| {
+            let point = PartId::parse(name).map_or(u64::MAX, |id| id.point);
+            let directory = name.rsplit_once('/').map_or("", |(directory, _)| directory);
+            let is_needed =
+                (needed.get(&directory.to_lowercase())).is_some_and(|all| all.contains(point));
+            let is_dropped = dropped.get(directory).is_some_and(|last| point <= *last);
+            std::future::ready(is_dropped || (point < pruned.first && !is_needed))
+        });
+        let (mut batches, mut parts, mut bytes) = (garbage.chunks(BATCH), 0, 0);
+        while let Some(batch) = batches.next().await {
+            let (names, sizes): (Vec<String>, Vec<u64>) =
+                batch.into_iter().collect::<Result<_>>()?;
+            parts += names.len() as u64;
+            bytes += sizes.iter().sum::<u64>();
+            if !dry_run {
+                self.store.delete(names).await?;
+            }
+        }
+        Ok((parts, bytes))
+    }
+
+    /// Checks the parts of a point, before the points go that could replace it.
+    async fn check_restorable(&self, point: &Point, is_quick: bool) -> Result<()> {
         let checks = point.streams().map(|stream| async move {
             let version = point.version(&self.store, stream).await?;
-            find_chain(&self.store, stream, &version).await.map(drop)
+            let parts = find_chain(&self.store, stream, &version).await?;
+            for part in parts.iter().filter(|_| !is_quick) {
+                part::verify(&self.store, &part.name).await?;
+            }
+            Ok(())
         });
         let checks = stream::iter(checks.collect::<Vec<_>>()).buffer_unordered(PARALLEL);
         checks.try_collect().await
@@ -140,7 +175,7 @@ impl Repository {
             .iter()
             .filter(|number| *number > 1 || pruned.first > 1)
         {
-            let point = Point::read(&self.store, number).await?;
+            let point = pruned.read_point(&self.store, number).await?;
             for (stream, own) in &point.streams {
                 let points = needed
                     .entry(directory_of(stream).to_lowercase())
@@ -155,26 +190,21 @@ impl Repository {
 
 /// Returns what stays listed, and the incidents that are closed.
 async fn decide(
-    catalog: &Catalog,
-    newest: &Point,
+    (catalog, newest): (&Catalog, &Point),
+    dropped: &BTreeMap<String, u64>,
     options: &PruneOptions,
 ) -> Result<(Pruned, Vec<Incident>)> {
     let earlier = &catalog.pruned;
     let mut first = earlier.first.max(1);
     if let Some(time) = options.keep_since {
-        first = first.max(
-            catalog
-                .last_until(time)
-                .await?
-                .0
-                .map_or(0, |point| point.number),
-        );
+        first = first.max(catalog.first_needed_since(time).await?);
+    }
+    if let Some(number) = options.keep_from {
+        first = first.max(catalog.point(number).await?.number);
     }
     let is_forgotten = |incident: &Incident| {
-        options
-            .forget
-            .as_ref()
-            .is_some_and(|names| names.matches(&incident.stream))
+        (options.forget.as_ref()).is_some_and(|names| names.matches(&incident.stream))
+            || dropped.get(&incident.stream) >= Some(&incident.point_before)
     };
     let (forgotten, incidents): (Vec<_>, Vec<_>) = earlier
         .open_incidents(newest)
@@ -185,7 +215,7 @@ async fn decide(
         return Err(RepositoryError::InvalidInput(reason.into()));
     }
     let mut kept: BTreeSet<u64> = incidents.iter().map(|one| one.point_before).collect();
-    if options.keep_since.is_none() {
+    if options.keep_since.is_none() && options.keep_from.is_none() {
         kept.extend(&earlier.kept);
     }
     let pruned = Pruned {
@@ -194,6 +224,12 @@ async fn decide(
         first,
         newest: newest.number,
         incidents,
+        dropped: earlier
+            .dropped
+            .clone()
+            .into_iter()
+            .chain(dropped.clone())
+            .collect(),
     };
     Ok((pruned, forgotten))
 }

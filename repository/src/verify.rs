@@ -63,11 +63,12 @@ impl Repository {
     /// # Errors
     /// If the store can't be read. Damage is part of the report.
     pub async fn verify(&self) -> Result<VerifyReport> {
-        let (numbers, store) = (self.catalog().await?.numbers().clone(), &self.store);
+        let (catalog, store) = (&self.catalog().await?, &self.store);
+        let numbers = catalog.numbers().clone();
         let (mut report, mut streams) =
             (VerifyReport::default(), BTreeMap::<String, Checked>::new());
         let points = stream::iter(numbers.clone())
-            .map(|number| async move { (number, Point::read(store, number).await) });
+            .map(|number| async move { (number, catalog.point(number).await) });
         let mut points = points.buffered(PARALLEL);
         while let Some((number, point)) = points.next().await {
             let point = match unless_damaged(point)? {

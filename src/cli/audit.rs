@@ -6,6 +6,7 @@ use std::time::Duration;
 use clap::builder::PossibleValuesParser;
 use clap::{ArgGroup, Args};
 
+use super::shared::pattern;
 use super::{Connect, EXIT_CODES, Names, Output};
 
 #[derive(Debug, Args)]
@@ -30,6 +31,11 @@ pub(crate) struct Audit {
         value_parser = humantime::parse_duration
     )]
     pub max_age: Option<Duration>,
+    /// Do not report what the backups have and the account lacks of these streams; can be repeated
+    ///
+    /// STREAM/CONSUMER dismisses a consumer. Both parts can be patterns.
+    #[arg(long, value_name = "PATTERN", requires = "sources", value_parser = pattern)]
+    pub dismiss: Vec<glob::Pattern>,
     /// Maximum number of operations that a replica may be behind its leader
     #[arg(long, value_name = "OPERATIONS", default_value_t = 0)]
     pub max_lag: u64,

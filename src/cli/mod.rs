@@ -11,6 +11,7 @@ mod merge;
 mod notes;
 mod offline;
 mod online;
+mod period;
 mod repo;
 mod report;
 mod restore_test;
@@ -38,6 +39,7 @@ pub(crate) use online::{
     Backup, BackupAccount, BackupArgs, BackupStream, Restore, RestoreAccount, RestoreArgs,
     RestoreStream,
 };
+pub(crate) use period::Period;
 pub(crate) use repo::{FromRepo, Repo, RepoExport, RepoList, RepoPrune, RepoVerify, ToRepo};
 pub(crate) use report::Report;
 pub(crate) use restore_test::{RestoreTest, RestoreTestArgs};

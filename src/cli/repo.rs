@@ -6,6 +6,7 @@ use std::time::Duration;
 use clap::{ArgGroup, Args, Subcommand};
 use lifeboat_repository::Moment;
 
+use super::period::Period;
 use super::shared::{directory, pattern};
 use super::{EXIT_CODES, Names, Output};
 
@@ -15,7 +16,8 @@ const MIN_INTERVAL: Duration = Duration::from_millis(100);
 pub(crate) enum Repo {
     /// List the restore points, the streams of one point, and the incidents
     ///
-    /// An incident is a stream that was deleted, wiped, created again or restored.
+    /// An incident is a stream that was deleted, wiped, created again or restored, or that has lost messages or
+    /// consumers that its limits do not remove.
     List(RepoList),
     /// Read every object that a point needs, and compare it with its checksum
     ///
@@ -45,7 +47,7 @@ pub(crate) struct RepoList {
     #[command(flatten)]
     pub location: Location,
     /// End the list at this time or point, and show its streams [default: latest]
-    #[arg(long, value_name = "TIME")]
+    #[arg(long, value_name = "TIME", value_parser = moment)]
     pub at: Option<Moment>,
     /// Show the number of messages that this stream has at each point
     #[arg(long, value_name = "NAME")]
@@ -81,13 +83,29 @@ pub(crate) struct RepoExport {
 }
 
 #[derive(Debug, Args)]
-#[command(group = ArgGroup::new("removal").args(["keep", "forget"]).multiple(true).required(true))]
+#[command(group = ArgGroup::new("removal").args(["keep", "keep_from", "forget", "drop", "drop_history"]).multiple(true).required(true))]
 pub(crate) struct RepoPrune {
     #[command(flatten)]
     pub location: Location,
     /// Keep every moment of this time restorable, such as 30d
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     pub keep: Option<Duration>,
+    /// Keep the points from this number on, for a repository whose times are wrong
+    #[arg(long, value_name = "NUMBER", conflicts_with = "keep")]
+    pub keep_from: Option<u64>,
+    /// Remove a stream from all points; can be repeated
+    ///
+    /// The stream has to be deleted, or excluded from the backups. This can't be undone.
+    #[arg(long, value_name = "STREAM")]
+    pub drop: Vec<String>,
+    /// Remove a stream from the points before its last full backup; can be repeated
+    ///
+    /// After `backup stream --full`, that removes the messages that the stream has erased. This can't be undone.
+    #[arg(long, value_name = "STREAM")]
+    pub drop_history: Vec<String>,
+    /// Check only that the parts of the newest point exist, instead of reading them
+    #[arg(long)]
+    pub quick: bool,
     /// Close the incidents of streams with matching names; can be repeated
     ///
     /// Restores then use the newest point again, and --keep removes the point before the incident like any other.
@@ -122,6 +140,15 @@ pub(crate) struct ToRepo {
         conflicts_with = "directory"
     )]
     pub recipient: Vec<String>,
+    /// Continue a repository of another account, domain or cluster, as after a rebuild
+    #[arg(long, requires = "repo", conflicts_with = "directory")]
+    pub adopt_account: bool,
+    /// Save the streams in full for the next point
+    #[arg(long, requires = "repo", conflicts_with = "directory")]
+    pub full: bool,
+    /// Record no incident if clients delete messages or consumers of these streams; can be repeated
+    #[arg(long, value_name = "PATTERN", requires = "repo", conflicts_with = "directory", value_parser = pattern)]
+    pub allow_deletions: Vec<glob::Pattern>,
     /// Write OpenMetrics text with the age of the newest point, for a collector that reads files
     #[arg(
         long,
@@ -147,18 +174,23 @@ pub(crate) struct FromRepo {
     /// Use a point of this repository: a directory, or s3://, gs:// or az:// with a bucket and a prefix
     #[arg(long, value_name = "LOCATION")]
     pub repo: Option<String>,
-    /// Use the last point before this time: 2026-12-24T14:05Z, `10m ago`, the number of a point, or `latest`
+    /// Use the last point before this time: 2026-12-24T14:05Z, `10m ago`, the number of a point, `latest` or `last-good`
     ///
-    /// By default it is the newest point. After a stream was deleted, wiped, created again or restored, --at is
-    /// required.
-    #[arg(long, value_name = "TIME", requires = "repo")]
+    /// By default it is the newest point. After a stream was deleted, wiped, created again, restored or emptied, --at is
+    /// required. `last-good` gives each stream its state before its incident. A time without a zone is in UTC.
+    #[arg(long, value_name = "TIME", requires = "repo", value_parser = moment)]
     pub at: Option<Moment>,
-    /// File with a private key of age, for an encrypted repository
+    /// File with private keys of age, or `-` for standard input; can be repeated
     #[arg(long, value_name = "FILE", requires = "repo")]
-    pub identity: Option<PathBuf>,
+    pub identity: Vec<PathBuf>,
     /// Directory for unencrypted temporary files [default: TMPDIR, or /tmp]
     #[arg(long, value_name = "DIR", requires = "repo")]
     pub work_dir: Option<PathBuf>,
+}
+
+fn moment(text: &str) -> Result<Moment, String> {
+    let period = |error| Period::parse(text.trim()).ok_or(error);
+    (text.parse()).or_else(|error| period(error).map(|period| Moment::Time(period.start)))
 }
 
 fn interval(text: &str) -> Result<Duration, String> {

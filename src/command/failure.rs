@@ -181,7 +181,9 @@ impl From<RepositoryError> for Failure {
     fn from(error: RepositoryError) -> Self {
         let exit = match &error {
             RepositoryError::InvalidInput(_) => Exit::Usage,
-            RepositoryError::Refused(_) | RepositoryError::Conflict(_) => Exit::Refused,
+            RepositoryError::Refused(_)
+            | RepositoryError::OtherAccount { .. }
+            | RepositoryError::Conflict(_) => Exit::Refused,
             RepositoryError::Damaged { .. } => Exit::Damaged,
             RepositoryError::Unsupported { .. } => Exit::Unsupported,
             RepositoryError::Store { .. } => Exit::NotReady,

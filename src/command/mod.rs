@@ -1,6 +1,7 @@
 //! Runs the commands.
 
 mod audit;
+mod audit_backups;
 mod backup;
 mod backup_account;
 mod cat;

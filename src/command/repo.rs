@@ -147,18 +147,26 @@ async fn prune(options: RepoPrune) -> Outcome {
         ui::enable_json_events();
     }
     let mut prune = PruneOptions::default();
-    let since =
-        |keep: std::time::Duration| OffsetDateTime::now_utc().checked_sub(keep.try_into().ok()?);
-    prune.keep_since = options.keep.and_then(since);
+    let repository = Repository::open(&options.location.repo).await?;
+    if let Some(keep) = options.keep {
+        let catalog = repository.catalog().await?;
+        let newest = catalog
+            .choose(Some(Moment::Latest), &NameFilter::default())
+            .await?;
+        // Neither stopped backups nor a clock that is ahead may cost the last points.
+        let now =
+            OffsetDateTime::now_utc().min(newest.ended_at.saturating_add(time::Duration::HOUR));
+        prune.keep_since = keep.try_into().ok().and_then(|keep| now.checked_sub(keep));
+    }
+    (prune.keep_from, prune.is_quick) = (options.keep_from, options.quick);
+    prune.drop_streams = options.drop.into_iter().collect();
+    prune.drop_histories = options.drop_history.into_iter().collect();
     prune.forget = (!options.forget.is_empty()).then(|| NameFilter {
         include: options.forget,
         exclude: Vec::new(),
     });
     prune.dry_run = options.dry_run;
-    let summary = Repository::open(&options.location.repo)
-        .await?
-        .prune(&prune)
-        .await?;
+    let summary = repository.prune(&prune).await?;
     print_result(
         options.json,
         || report::prune_json(&summary, &prune),

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use lifeboat_repository::{Recipients, Repository, Round, Scratch, Writer};
+use lifeboat_repository::{Recipients, Repository, RepositoryError, Round, Scratch, Writer};
 use lifeboat_wait::pause_for;
 use serde_json::json;
 use tokio::sync::watch;
@@ -16,6 +16,7 @@ use crate::cli::{Connect, Output, ToRepo};
 use crate::exit::Exit;
 use crate::report::{WriterStatus, point_json, round_text, writer_as_metrics};
 use crate::ui::{self, AccountBars};
+use lifeboat_archive::model::NameFilter;
 use lifeboat_engine::backup::{AccountOptions, BackupError};
 use lifeboat_engine::jetstream::Connection;
 
@@ -49,9 +50,11 @@ pub(super) async fn run(
         }
         let repository = Repository::open_or_create(location, &recipients).await?;
         let mut writer = Writer::new(repository.clone(), account, work);
+        configure(&mut writer, to);
         let mut status = WriterStatus::new(repository);
         if let Some(interval) = to.every {
-            let metrics = to.metrics.as_deref();
+            let (metrics, every) = (to.metrics.as_deref(), humantime::format_duration(interval));
+            ui::status(&format!("reading the account every {every}"));
             return follow(
                 (&mut writer, &connection),
                 interval,
@@ -78,6 +81,21 @@ pub(super) async fn run(
     }
 }
 
+fn configure(writer: &mut Writer, to: &ToRepo) {
+    if to.adopt_account {
+        writer.adopt_account();
+    }
+    if to.full {
+        writer.request_full_backup();
+    }
+    if !to.allow_deletions.is_empty() {
+        writer.allow_deletions(NameFilter {
+            include: to.allow_deletions.clone(),
+            exclude: Vec::new(),
+        });
+    }
+}
+
 /// A backup of streams that do not exist must not succeed, also if they were deleted.
 async fn require_match(connection: &Connection, account: &AccountOptions) -> Result<(), Failure> {
     let all = connection.stream_names().await?;
@@ -91,7 +109,8 @@ async fn require_match(connection: &Connection, account: &AccountOptions) -> Res
     Err(Failure::new(Exit::Usage, text))
 }
 
-/// Adds points until the command is interrupted. Only a repository that a later release has changed ends it.
+/// Adds points until the command is interrupted. It ends if a later release has changed the repository, or if it
+/// begins with the wrong account.
 async fn follow(
     (writer, connection): (&mut Writer, &Connection),
     interval: Duration,
@@ -101,16 +120,17 @@ async fn follow(
     let (status, mut statuses) = watch::channel(status);
     let rounds = async {
         loop {
-            match writer
-                .follow(connection, interval)
-                .await
-                .map_err(Failure::from)
-            {
+            let round = writer.follow(connection, interval).await;
+            let is_misdirected = status.borrow().round.is_none()
+                && matches!(round, Err(RepositoryError::OtherAccount { .. }));
+            match round.map_err(Failure::from) {
                 Ok(round) => {
                     report_round(&round, as_json);
                     status.send_modify(|status| status.round = Some(round));
                 }
-                Err(failure) if failure.exit == Exit::Unsupported => return Err(failure),
+                Err(failure) if failure.exit == Exit::Unsupported || is_misdirected => {
+                    return Err(failure);
+                }
                 Err(failure) => {
                     ui::status(&format!("warning: no point was added: {failure}"));
                     status.send_modify(|status| status.failures += 1);

@@ -1,8 +1,11 @@
 //! The backup that a restore reads: a directory, or a point of a repository, which is exported first.
 
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
-use lifeboat_repository::{Export, ExportOptions, Identities, Point, Repository, Scratch};
+use lifeboat_repository::{
+    Catalog, Export, ExportOptions, Identities, Moment, Point, Repository, Scratch,
+};
 use serde_json::{Value, json};
 use time::OffsetDateTime;
 use time::macros::format_description;
@@ -13,6 +16,9 @@ use crate::exit::Exit;
 use crate::report::moments_text;
 use crate::ui;
 use lifeboat_archive::model::NameFilter;
+
+/// A backup that keeps running adds a point at least twice in this time.
+const MAX_PAUSE: Duration = Duration::from_secs(600);
 
 /// An ordinary backup. An exported one is removed when this is dropped.
 pub(super) struct Source {
@@ -36,7 +42,7 @@ impl Source {
         names: &NameFilter,
     ) -> Result<Self, Failure> {
         if from.repo.is_none() {
-            if from.at.is_some() || from.identity.is_some() || from.work_dir.is_some() {
+            if from.at.is_some() || !from.identity.is_empty() || from.work_dir.is_some() {
                 return Err(Failure::new(
                     Exit::Usage,
                     "--at, --identity and --work-dir require --repo",
@@ -125,26 +131,20 @@ impl Exported {
     ) -> Result<Self, Failure> {
         let mut options = ExportOptions::default();
         options.work_directory = work_directory(from.work_dir.as_deref());
-        if let Some(path) = &from.identity {
-            options.identities = Identities::read(path)?;
+        for path in &from.identity {
+            let is_input = path.as_os_str() == "-";
+            let path = if is_input {
+                Path::new("/dev/stdin")
+            } else {
+                path
+            };
+            options.identities.append(Identities::read(path)?);
         }
         let location = from.repo.clone().unwrap_or_default();
         let repository = Repository::open(&location).await?;
         let catalog = repository.catalog().await?;
         let point = catalog.choose(from.at, names).await?;
-        let mut incidents = Vec::new();
-        if from.at.is_some() {
-            incidents = catalog.incidents().await?;
-            incidents.retain(|one| names.matches(&one.stream));
-        }
-        for incident in incidents.iter().filter(|one| one.point <= point.number) {
-            ui::status(&format!("warning: {incident}"));
-        }
-        if !incidents.is_empty() {
-            ui::status(
-                "note: when the streams are as they should be, close their incidents with `lifeboat repo prune --forget STREAM`",
-            );
-        }
+        announce_choice(&catalog, (from.at, &point), names).await?;
         let export = Box::pin(repository.export(&point, names, target, &options)).await?;
         Ok(Self {
             location,
@@ -158,8 +158,49 @@ impl Exported {
     }
 
     pub(super) fn json(&self) -> Value {
-        json!({ "repository": self.location, "number": self.point.number, "streams": self.export.streams })
+        json!({ "repository": self.location, "number": self.point.number, "origin": self.point.origin, "streams": self.export.streams })
     }
+}
+
+/// Says how a point differs from what the user may expect of a moment.
+async fn announce_choice(
+    catalog: &Catalog,
+    (moment, point): (Option<Moment>, &Point),
+    names: &NameFilter,
+) -> Result<(), Failure> {
+    if let Some(Moment::Time(time)) = moment {
+        let (moment, age) = (
+            Moment::Time(time.truncate_to_second()),
+            time - point.ended_at,
+        );
+        let age = Duration::from_secs(age.whole_seconds().unsigned_abs());
+        let label = if age > MAX_PAUSE { "warning" } else { "note" };
+        ui::status(&format!(
+            "{label}: --at is {moment}; point {} is the last before, and {} older",
+            point.number,
+            humantime::format_duration(age)
+        ));
+    }
+    let mut incidents = catalog.incidents().await?;
+    incidents.retain(|one| names.matches(&one.stream));
+    let undone = match moment {
+        Some(Moment::LastGood) => catalog.incidents_to_undo(names).await?,
+        _ => Vec::new(),
+    };
+    for incident in incidents.iter().filter(|one| one.point <= point.number) {
+        let label = if undone.contains(incident) {
+            "undone"
+        } else {
+            "warning"
+        };
+        ui::status(&format!("{label}: {incident}"));
+    }
+    if !incidents.is_empty() {
+        ui::status(
+            "note: when the streams are as they should be, close their incidents with `lifeboat repo prune --forget STREAM`",
+        );
+    }
+    Ok(())
 }
 
 pub(super) fn work_directory(chosen: Option<&Path>) -> PathBuf {

@@ -11,7 +11,7 @@ use std::sync::atomic::AtomicU64;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-use super::audit::AuditView;
+use super::audit::{AuditReport, AuditView};
 use crate::checker::{Details, RunRecord};
 use crate::compat::drill_data::metrics::{OldMetric, old_guarantee_label};
 use crate::model::TestResult;
@@ -225,58 +225,64 @@ pub fn restore_test_as_metrics(restore_test: &RestoreTest) -> Result<String, fmt
 /// # Errors
 /// Does not fail in practice, because the text is written to memory.
 pub fn audit_as_metrics(view: &AuditView<'_>) -> Result<String, fmt::Error> {
-    let mut metrics = Metrics::new("lifeboat_audit");
-    let now = view.rules.now - OffsetDateTime::UNIX_EPOCH;
-    let at = metrics.seconds("timestamp", "Time of the audit");
-    set(&at, &Labels::new(), now.as_seconds_f64());
-    let help = "Checks without a response from the servers";
-    let unanswered = metrics.numbers("unanswered", help);
-    let unchecked = view.facts.unchecked.iter();
-    let no_response = unchecked.filter(|check| check.no_response).count();
-    set(&unanswered, &Labels::new(), count(no_response as u64));
-    add_findings(&mut metrics, view);
-    let help = "Number of operations by which the replica is behind its leader";
-    let lag = metrics.numbers("replica_lag_operations", help);
-    let help = "Time since the leader last heard from the replica";
-    let last_seen = metrics.seconds("replica_last_seen", help);
-    let help = "Age of the newest sealed backup of the stream";
-    let age = metrics.seconds("backup_age", help);
-    let help = "Messages that were published since that backup";
-    let since = metrics.numbers("messages_since_backup", help);
-    for stream in &view.facts.streams {
-        let labels = vec![("stream", stream.name.clone())];
-        for replica in stream.followers() {
-            let labels = with(&labels, "node", &replica.name);
-            set(&lag, &labels, count(replica.lag));
-            let seconds = replica.last_seen().map(|time| time.as_secs_f64());
-            set(&last_seen, &labels, seconds);
-        }
-        let coverage = coverage(view.facts, stream, view.rules);
-        let backup_age = coverage
-            .backup()
-            .map(|backup| audit::age(backup, view.rules));
-        set(&age, &labels, backup_age.map(|time| time.as_secs_f64()));
-        let messages = messages_since(stream, coverage);
-        set(&since, &labels, messages.map(count));
-    }
-    metrics.text()
+    AuditReport::new(view, &[]).metrics()
 }
 
-fn add_findings(metrics: &mut Metrics, view: &AuditView<'_>) {
+impl AuditReport<'_> {
+    pub(crate) fn metrics(&self) -> Result<String, fmt::Error> {
+        let (mut metrics, view) = (Metrics::new("lifeboat_audit"), self.view);
+        let now = view.rules.now - OffsetDateTime::UNIX_EPOCH;
+        let at = metrics.seconds("timestamp", "Time of the audit");
+        set(&at, &Labels::new(), now.as_seconds_f64());
+        let help = "Checks without a response from the servers";
+        let unanswered = metrics.numbers("unanswered", help);
+        let unchecked = view.facts.unchecked.iter();
+        let no_response = unchecked.filter(|check| check.no_response).count();
+        set(&unanswered, &Labels::new(), count(no_response as u64));
+        add_findings(&mut metrics, self);
+        let help = "Number of operations by which the replica is behind its leader";
+        let lag = metrics.numbers("replica_lag_operations", help);
+        let help = "Time since the leader last heard from the replica";
+        let last_seen = metrics.seconds("replica_last_seen", help);
+        let help = "Age of the newest sealed backup of the stream";
+        let age = metrics.seconds("backup_age", help);
+        let help = "Messages that were published since that backup";
+        let since = metrics.numbers("messages_since_backup", help);
+        for stream in &view.facts.streams {
+            let labels = vec![("stream", stream.name.clone())];
+            for replica in stream.followers() {
+                let labels = with(&labels, "node", &replica.name);
+                set(&lag, &labels, count(replica.lag));
+                let seconds = replica.last_seen().map(|time| time.as_secs_f64());
+                set(&last_seen, &labels, seconds);
+            }
+            let coverage = coverage(view.facts, stream, view.rules);
+            let backup_age = coverage
+                .backup()
+                .map(|backup| audit::age(backup, view.rules));
+            set(&age, &labels, backup_age.map(|time| time.as_secs_f64()));
+            let messages = messages_since(stream, coverage);
+            set(&since, &labels, messages.map(count));
+        }
+        metrics.text()
+    }
+}
+
+fn add_findings(metrics: &mut Metrics, report: &AuditReport<'_>) {
     let totals = metrics.numbers("findings", "Number of findings with this severity");
     for severity in [Severity::Critical, Severity::Warning, Severity::Note] {
         let labels = vec![("severity", severity.name().to_owned())];
-        set(&totals, &labels, count(view.count(severity)));
+        set(&totals, &labels, count(report.count(severity)));
     }
     let details = metrics.numbers("finding", "A finding");
-    for finding in view.findings {
-        let text = |value: &Option<String>| value.clone().unwrap_or_default();
+    for finding in &report.rows {
+        let text = |value: Option<&str>| value.unwrap_or_default().to_owned();
         let labels = vec![
             ("severity", finding.severity.name().to_owned()),
-            ("kind", finding.kind.to_string()),
-            ("stream", text(&finding.stream)),
-            ("consumer", text(&finding.consumer)),
-            ("node", text(&finding.node)),
+            ("kind", finding.kind.clone()),
+            ("stream", text(finding.stream)),
+            ("consumer", text(finding.consumer)),
+            ("node", text(finding.node)),
         ];
         set(&details, &labels, 1.0);
     }

@@ -25,6 +25,7 @@ mod text;
 pub use crate::compat::rust_api::kept_modules::report::*;
 pub use account::{account_text, account_verification_json, account_verification_text};
 pub(crate) use apps::app_answers;
+pub(crate) use audit::AuditReport;
 pub use audit::{AuditView, audit_json, audit_text};
 pub use backup::{info_json, info_text, message_line, verification_json, verification_text};
 pub use catalogue::{catalogue, drills_text};

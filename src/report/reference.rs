@@ -46,8 +46,10 @@ pub fn findings_reference() -> String {
 
 /// The findings of audits as a Markdown table.
 pub fn audit_reference() -> String {
-    let kinds = audit::Kind::ALL.iter();
-    let rows = kinds.map(|(kind, meaning)| [code(&kind.to_string()), (*meaning).to_owned()]);
+    let kinds = (audit::Kind::ALL.iter()).map(|(kind, meaning)| (kind.to_string(), meaning));
+    let absences =
+        (audit::AbsenceKind::ALL.iter()).map(|(kind, meaning)| (kind.to_string(), meaning));
+    let rows = (kinds.chain(absences)).map(|(kind, meaning)| [code(&kind), (*meaning).to_owned()]);
     table(["finding", "meaning"], rows)
 }
 

@@ -91,6 +91,7 @@ pub(crate) fn point_json(point: &Point) -> Value {
         "added_bytes": point.added_bytes,
         "unconfirmed": point.unconfirmed,
         "missing": point.missing,
+        "origin": point.origin,
     })
 }
 
@@ -193,6 +194,7 @@ pub(crate) fn listing_text(listing: &Listing) -> String {
         points_text(&listing.numbers)
     )];
     if let Some(last) = listing.points.last() {
+        lines.push(format!("Point {} is of {}.", last.number, last.origin));
         let points = points_table(listing);
         let mut streams = text_table();
         streams.set_header([
@@ -288,6 +290,7 @@ pub(crate) fn prune_json(summary: &PruneSummary, options: &PruneOptions) -> Valu
         "kept": ranges(&summary.kept),
         "parts": summary.parts,
         "bytes": summary.bytes,
+        "dropped": summary.dropped,
         "forgotten": summary.forgotten,
         "incidents": summary.incidents,
     })
@@ -306,6 +309,11 @@ pub(crate) fn prune_text(summary: &PruneSummary, options: &PruneOptions) -> Stri
         points_text(&summary.kept)
     )];
     let since = options.keep_since.map(time_text);
+    for (stream, last) in &summary.dropped {
+        lines.push(format!(
+            "{removed} all that the points up to {last} have saved of stream {stream}"
+        ));
+    }
     lines.extend(since.map(|time| format!("every moment since {time} stays restorable")));
     lines.extend(
         summary

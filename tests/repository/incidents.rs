@@ -13,6 +13,7 @@ enum Disaster {
     Refilled,
     /// An older backup was restored, and new messages have reused its sequences.
     RolledBack,
+    Purged,
 }
 
 #[rstest]
@@ -20,6 +21,7 @@ enum Disaster {
 #[case::empty(Disaster::Empty)]
 #[case::refilled(Disaster::Refilled)]
 #[case::rolled_back(Disaster::RolledBack)]
+#[case::purged(Disaster::Purged)]
 #[tokio::test]
 async fn the_point_before_is_kept_and_has_to_be_chosen(#[case] disaster: Disaster) {
     let context = RepoContext::start(1).await;
@@ -32,9 +34,12 @@ async fn the_point_before_is_kept_and_has_to_be_chosen(#[case] disaster: Disaste
     context.add_point();
     let good = context.content("S").await;
 
-    context.delete_stream("S").await;
+    if !matches!(disaster, Disaster::Purged) {
+        context.delete_stream("S").await;
+    }
     match disaster {
         Disaster::Deleted => {}
+        Disaster::Purged => drop(context.api("STREAM.PURGE.S", &json!({})).await.unwrap()),
         Disaster::Empty | Disaster::Refilled => context.create_stream("S", 1, &json!({})).await,
         Disaster::RolledBack => drop(context.json("restore stream S --at 1", 0)),
     }
@@ -47,7 +52,7 @@ async fn the_point_before_is_kept_and_has_to_be_chosen(#[case] disaster: Disaste
         result["warnings"][0]
             .as_str()
             .unwrap()
-            .starts_with("stream S was")
+            .starts_with("stream S ")
     );
     assert_eq!(context.add_point()["warnings"], json!([]));
     context.run("repo prune --keep 0s", 0);
@@ -72,7 +77,18 @@ async fn the_point_before_is_kept_and_has_to_be_chosen(#[case] disaster: Disaste
     }
     context.run("repo export other --include OTHER", 0);
     context.run("repo export latest --at latest", 0);
-    context.run("restore stream S --at 2 --if-exists replace", 0);
+    let streams = &context.json("repo export good --at last-good", 0)["point"]["streams"];
+    assert_eq!(
+        [&streams["S"]["messages"], &streams["OTHER"]["messages"]],
+        [10, 5]
+    );
+    assert!(
+        context
+            .run("audit --fail-on warning", 10)
+            .stdout
+            .contains("-gone S: ")
+    );
+    context.run("restore stream S --at last-good --if-exists replace", 0);
     assert_eq!(context.content("S").await, good);
 
     context.add_point();
@@ -98,7 +114,7 @@ async fn a_purge_is_undone_and_the_backups_continue() {
     context.publish_bulk("S", 5, 10).await;
     context.add_point();
     context.connection.purge_stream("S", 2).await.unwrap();
-    assert_eq!(context.add_point()["incidents"], json!([]));
+    assert_eq!(context.add_point()["incidents"][0]["lost_messages"], 3);
     context.run("restore stream S --at 1 --if-exists replace", 0);
     let result = context.add_point();
     assert_eq!(result["point"]["added_messages"], 5);
@@ -188,4 +204,125 @@ async fn an_unavailable_stream_keeps_its_state_and_stops_no_other() {
         "{exported}"
     );
     assert_eq!(context.metric("incidents"), Some(0.0));
+}
+
+#[tokio::test]
+async fn a_small_loss_keeps_its_point_and_stops_no_restore() {
+    let context = RepoContext::start(1).await;
+    context
+        .create_stream("S", 1, &json!({ "max_msgs": 10 }))
+        .await;
+    let consumer = json!({ "durable_name": "billing", "ack_policy": "explicit" });
+    context
+        .connection
+        .create_consumer("S", &consumer)
+        .await
+        .unwrap();
+    for _ in 0..2 {
+        context.publish_bulk("S", 8, 10).await;
+        assert_eq!(context.add_point()["incidents"], json!([]));
+    }
+    context.remove("S", 10).await;
+    assert_eq!(
+        context.json("backup account --allow-deletions S", 0)["incidents"],
+        json!([])
+    );
+    context.remove("S", 11).await;
+    context
+        .api("CONSUMER.DELETE.S.billing", &json!({}))
+        .await
+        .unwrap();
+    let incident = &context.add_point()["incidents"][0];
+    assert_eq!(
+        [&incident["lost_messages"], &incident["lost_consumers"]],
+        [&json!(1), &json!(["billing"])]
+    );
+    context.run("repo prune --keep 0s", 0);
+    assert_eq!(context.numbers(), [3, 4]);
+    let warned = context.run("repo export newest", 0).stderr;
+    assert!(
+        warned.contains("has lost consumer billing and 1 message"),
+        "{warned}"
+    );
+}
+
+#[tokio::test]
+async fn a_stream_and_an_erased_message_can_leave_the_repository() {
+    let context = RepoContext::start(1).await;
+    for stream in ["S", "OLD"] {
+        context.create_stream(stream, 1, &json!({})).await;
+        context.publish_bulk(stream, 5, 10).await;
+    }
+    context.add_point();
+    context.remove("S", 2).await;
+    context.add_point();
+    context.run("repo prune --drop OLD", 15);
+    context.run("repo prune --drop-history S", 2);
+    context.run("backup stream S --full", 0);
+    context.run("repo prune --drop OLD --drop-history S --dry-run", 0);
+    assert_eq!(context.objects("data/*/*").len(), 4);
+    let pruned = context.json("repo prune --drop OLD --drop-history S", 0);
+    assert_eq!(pruned["incidents"], json!([]));
+    assert_eq!(
+        context.objects("data/*/*"),
+        context.objects("data/S/000000000003-*")
+    );
+    context.run("repo verify", 0);
+    context.run("restore stream S --at 1 --rename T", 2);
+    assert_eq!(context.add_point()["snapshots"], json!(["OLD"]));
+    let streams = &context.json("repo export all", 0)["point"]["streams"];
+    assert_eq!(
+        [&streams["S"]["messages"], &streams["OLD"]["messages"]],
+        [4, 5]
+    );
+}
+
+#[tokio::test]
+async fn a_prune_keeps_the_old_points_if_the_newest_is_damaged() {
+    let context = RepoContext::start(1).await;
+    context.create_stream("S", 1, &json!({})).await;
+    for _ in 0..2 {
+        context.publish_bulk("S", 5, 10).await;
+        context.add_point();
+    }
+    let part = context.objects("data/S/*").remove(1);
+    let size = std::fs::read(&part).unwrap().len();
+    std::fs::write(part, vec![0; size]).unwrap();
+    context.run("repo prune --keep 0s", 13);
+    assert_eq!(context.numbers(), [1, 2]);
+}
+
+#[tokio::test]
+async fn another_account_is_refused_until_it_is_adopted() {
+    let own = RepoContext::start(1).await;
+    let mut other = RepoContext::start(3).await;
+    other.location.clone_from(&own.location);
+    for context in [&own, &other] {
+        context.create_stream("S", 1, &json!({})).await;
+        context.publish_bulk("S", 5, 10).await;
+    }
+    assert_eq!(own.add_point()["warnings"], json!([]));
+    for line in [
+        "backup account",
+        "backup stream S",
+        "backup account --every 1s",
+    ] {
+        assert!(other.run(line, 15).stderr.contains("--adopt-account"));
+    }
+    assert!(
+        other
+            .run("audit", 10)
+            .stdout
+            .contains("this is another account")
+    );
+    let plan = other
+        .run("restore stream S --if-exists replace --dry-run", 0)
+        .stdout;
+    assert!(
+        plan.contains("on a single server; the target is account"),
+        "{plan}"
+    );
+    other.run("backup account --adopt-account", 0);
+    other.add_point();
+    own.run("backup account", 15);
 }

@@ -177,7 +177,7 @@ async fn only_a_private_key_opens_an_encrypted_repository() {
     restore_each_point(&context, 1, "--identity right").await;
     for object in context.objects("**/*") {
         let content = fs::read(&object).unwrap();
-        for plain in ["ORDERS.a", "evicts the", "durable_name"] {
+        for plain in ["ORDERS.a", "evicts the", "durable_name", "billing"] {
             assert!(
                 memchr::memmem::find(&content, plain.as_bytes()).is_none(),
                 "{object:?} has {plain}"
@@ -185,7 +185,7 @@ async fn only_a_private_key_opens_an_encrypted_repository() {
         }
     }
     for options in ["", "--identity wrong"] {
-        let refused = context.run(&format!("repo export out {options}"), 2);
+        let refused = context.run(&format!("repo export out --at latest {options}"), 2);
         assert!(refused.stderr.contains("--identity"), "{}", refused.stderr);
     }
 }
@@ -270,4 +270,30 @@ fn the_first_format_opens() {
     let messages = lifeboat.call(&["cat", "out/S"]).expect_code(0).stdout;
     let found = ["first", "second", "third"].map(|text| messages.contains(text));
     assert_eq!(found, [true, false, true], "{messages}");
+}
+
+/// The sample has a purge, and a stream that was dropped.
+#[test]
+fn the_second_format_opens() {
+    let lifeboat = crate::support::Lifeboat::new();
+    let sample = root().join("tests/compat/samples/repository-2");
+    let call = |line: &str| {
+        let words: Vec<_> = line
+            .split(' ')
+            .chain(["--json", "--repo", sample.to_str().unwrap()])
+            .collect();
+        lifeboat.call(&words).expect_code(0).json()
+    };
+    call("repo verify");
+    let listed = call("repo list");
+    assert_eq!(listed["points"][0]["streams"], json!(["S"]));
+    assert_eq!(listed["incidents"][0]["kind"], "emptied");
+    let point = &call("repo export out --at last-good")["point"];
+    assert_eq!(
+        (
+            &point["origin"]["account"],
+            &point["streams"]["S"]["messages"]
+        ),
+        (&json!("OWN"), &json!(2))
+    );
 }

@@ -1,7 +1,7 @@
 //! Finds the newest usable backup of each stream, and backups that are rejected. The newest backup of a stream is
 //! read completely and assessed with the code of `verify`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -10,7 +10,8 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use super::finding::Kind;
-use lifeboat_archive::model::NameFilter;
+use crate::backup::Baseline;
+use lifeboat_archive::model::{Identity, NameFilter, Origin};
 use lifeboat_archive::offline::{
     AccountFiles, BackupFiles, Manifest, OfflineError, PARTIAL_PREFIX, assess,
 };
@@ -29,6 +30,33 @@ pub struct Backups {
     pub newest: BTreeMap<String, Backup>,
     /// Directories that look like backups but are not usable.
     pub rejected: Vec<RejectedBackup>,
+}
+
+/// What the newest backup of a stream contains.
+#[derive(Debug, Clone)]
+pub struct BackupContent {
+    pub(super) baseline: Baseline,
+    /// Whether it is of the audited account.
+    pub(super) account: Identity,
+}
+
+impl BackupContent {
+    /// Describes a backup. `account` is the result of comparing its account with the audited one.
+    pub fn new(baseline: Baseline, account: Identity) -> Self {
+        Self { baseline, account }
+    }
+}
+
+/// The backups of one account.
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
+pub struct AccountBackups {
+    /// The newest ones, and the rejected ones.
+    pub backups: Backups,
+    /// What each of the newest ones contains.
+    pub contents: BTreeMap<String, BackupContent>,
+    /// Descriptions of the other accounts whose backups were ignored.
+    pub other_accounts: BTreeSet<String>,
 }
 
 /// A sealed backup.
@@ -77,7 +105,20 @@ pub fn find_backups(
     names: &NameFilter,
     on_read: Option<&ReadCallback>,
 ) -> Result<Backups, OfflineError> {
-    let mut search = list_backups(directories)?;
+    find_backups_of(&Origin::default(), directories, names, on_read).map(|found| found.backups)
+}
+
+/// Like [`find_backups`], without the backups of other accounts.
+///
+/// # Errors
+/// See [`find_backups`].
+pub fn find_backups_of(
+    account: &Origin,
+    directories: &[PathBuf],
+    names: &NameFilter,
+    on_read: Option<&ReadCallback>,
+) -> Result<AccountBackups, OfflineError> {
+    let (mut search, mut found) = (list_backups(directories)?, AccountBackups::default());
     // It may be the newest backup of any stream, so findings about the others could be wrong.
     if let Some(error) = search.unsupported.take() {
         return Err(error);
@@ -92,14 +133,20 @@ pub fn find_backups(
         backups.sort_by_key(|backup| backup.taken_at);
         while let Some(mut backup) = backups.pop() {
             let files = BackupFiles::open(&backup.path);
-            let assessed = files.and_then(|files| assess(&files, Level::Content, on_read));
+            let origin = files.as_ref().map(BackupFiles::origin).unwrap_or_default();
+            if origin.compare(account) == Identity::Another {
+                found.other_accounts.insert(origin.to_string());
+                continue;
+            }
+            let assessed =
+                files.and_then(|files| Ok((assess(&files, Level::Content, on_read)?, files)));
             let mut reject = |reason: &dyn Display| {
                 let stream = Some(stream.clone());
                 search.reject(&backup.path, stream, Kind::BackupUnusable, reason);
             };
             // An older backup may still be usable.
-            let assessment = match assessed {
-                Ok(assessment) => assessment,
+            let (assessment, files) = match assessed {
+                Ok(assessed) => assessed,
                 Err(error) => {
                     reject(&error);
                     continue;
@@ -110,11 +157,16 @@ pub fn find_backups(
                 continue;
             }
             backup.missing = assessment.missing();
+            let live = assessment.scan.map(|scan| scan.live).unwrap_or_default();
+            let baseline = Baseline::of_backup(&files, live, &assessment.consumers);
+            let content = BackupContent::new(baseline, origin.compare(account));
+            found.contents.insert(stream.clone(), content);
             search.found.newest.insert(stream, backup);
             break;
         }
     }
-    Ok(search.found)
+    found.backups = search.found;
+    Ok(found)
 }
 
 /// Returns the path of the newest backup in a directory. Reads no archives.

@@ -65,6 +65,13 @@ pub fn coverage<'a>(facts: &'a Facts, stream: &StreamFacts, rules: &Rules) -> Ba
     }
 }
 
+/// Whether the state of a stream alone shows that a backup is not of it.
+pub(super) fn contradicts(backup: &Backup, stream: &StreamFacts) -> bool {
+    let is_ahead =
+        (stream.info.as_ref()).is_some_and(|info| info.state.last_seq < backup.last_sequence);
+    is_ahead || is_of_earlier_stream(backup, stream)
+}
+
 /// Whether the stream was created after the backup, and not restored from it: then its first message is older.
 fn is_of_earlier_stream(backup: &Backup, stream: &StreamFacts) -> bool {
     let Some(info) = &stream.info else {

@@ -1,6 +1,7 @@
 //! Reports what an account would lose if a node failed now. Collects the state of streams, consumers, replicas
 //! and backups, then checks it. Nothing on a server is changed.
 
+mod absences;
 mod backups;
 mod check;
 mod check_consumers;
@@ -19,7 +20,11 @@ mod tests;
 mod text;
 mod upstreams;
 
-pub use backups::{Backup, Backups, RejectedBackup, find_backups, newest_backup};
+pub use absences::{Absence, AbsenceKind, find_absences};
+pub use backups::{
+    AccountBackups, Backup, BackupContent, Backups, RejectedBackup, find_backups, find_backups_of,
+    newest_backup,
+};
 pub use check::check;
 pub use collect::observe;
 pub use coverage::{BackupCoverage, age, coverage, messages_since};

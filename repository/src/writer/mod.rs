@@ -2,6 +2,7 @@
 //! create each point.
 
 mod next_point;
+mod owner;
 mod pace;
 mod state;
 
@@ -14,15 +15,18 @@ use time::OffsetDateTime;
 
 use crate::document::{self, POINTS};
 use crate::error::{RepositoryError, Result};
+use crate::incident::Incident;
 use crate::part;
-use crate::point::{Incident, Point, now};
+use crate::point::{Point, now};
 use crate::repository::Repository;
 use crate::scratch::Scratch;
+use lifeboat_archive::model::NameFilter;
 use lifeboat_engine::backup::{
-    AccountOptions, AccountProgress, BackupError, Changes, Continuity, back_up_changes,
+    AccountOptions, AccountProgress, BackupError, Changes, Continuity, Loss, back_up_changes,
 };
 use lifeboat_engine::jetstream::Connection;
 use next_point::{differs, next_point};
+use owner::check_owner;
 use pace::Pace;
 use state::State;
 
@@ -44,6 +48,11 @@ pub struct Writer {
     failures: u32,
     next_round: Instant,
     warnings: Vec<String>,
+    /// Whether the next point may be of another account.
+    is_adopting: bool,
+    /// Whether the next point gets full backups.
+    is_full: bool,
+    allowed_deletions: Option<NameFilter>,
 }
 
 /// The result of reading an account once.
@@ -77,7 +86,25 @@ impl Writer {
             failures: 0,
             next_round: Instant::now(),
             warnings: Vec::new(),
+            is_adopting: false,
+            is_full: false,
+            allowed_deletions: None,
         }
+    }
+
+    /// Lets the next point be of another account than the earlier ones, as after a rebuild.
+    pub fn adopt_account(&mut self) {
+        self.is_adopting = true;
+    }
+
+    /// Makes the next point save its streams in full, so that it needs none of their earlier parts.
+    pub fn request_full_backup(&mut self) {
+        self.is_full = true;
+    }
+
+    /// States that clients delete messages and consumers of these streams on purpose. That is no incident then.
+    pub fn allow_deletions(&mut self, streams: NameFilter) {
+        self.allowed_deletions = Some(streams);
     }
 
     /// Adds a point, even if nothing has changed. A stream that fails keeps its earlier state: callers should check
@@ -164,20 +191,16 @@ impl Writer {
                 .map(|()| state)?,
             unread => unread.insert(State::read(repository, &mut self.warnings).await?),
         };
+        let owner = (repository.location(), self.is_adopting);
+        let ownership = check_owner(connection, state.newest.as_ref(), owner).await?;
+        for baseline in state.baselines.values_mut().filter(|_| self.is_full) {
+            baseline.request_full_backup();
+        }
         let (scratch, began_at) = (Scratch::create_in(&self.work_directory)?, now(false));
-        let changes = back_up_changes(
-            connection,
-            (scratch.path(), &state.baselines),
-            options,
-            progress,
-        )
-        .await?;
-        let mut point = next_point(state, &changes, (began_at, now(true)));
-        let snapshots = changes
-            .streams
-            .iter()
-            .filter(|(_, change)| change.is_snapshot);
-        let snapshots: Vec<String> = snapshots.map(|(stream, _)| stream.clone()).collect();
+        let earlier = (scratch.path(), &state.baselines);
+        let mut changes = back_up_changes(connection, earlier, options, progress).await?;
+        adjust(&mut changes, repository, self.allowed_deletions.as_ref());
+        let mut point = next_point(state, (&changes, &ownership), (began_at, now(true)));
         let is_current = |newest: &&Point| {
             !is_forced && !differs(&point, newest) && began_at < newest.began_at + HEARTBEAT
         };
@@ -192,16 +215,20 @@ impl Writer {
             }
             upload(repository, state, &changes, &mut point).await?;
             self.commit(&point).await?;
+            self.warnings.extend(ownership.warning);
             self.warnings.extend(warnings_of(&point, &changes));
         }
+        (self.is_adopting, self.is_full) = (false, false);
+        let snapshots = changes.streams.iter().filter(|(_, one)| one.is_snapshot);
+        let snapshots = snapshots.map(|(stream, _)| stream.clone()).collect();
         let point = current.unwrap_or(point);
-        let incidents = self
-            .state
-            .as_ref()
-            .map(|state| state.pruned.open_incidents(&point));
+        let incidents = match &self.state {
+            Some(state) => state.pruned.open_incidents(&point),
+            None => self.repository.catalog().await?.incidents().await?,
+        };
         Ok(Round {
             missing: missing_of(&point, &changes),
-            incidents: incidents.unwrap_or_default(),
+            incidents,
             warnings: std::mem::take(&mut self.warnings),
             point,
             is_new,
@@ -216,13 +243,27 @@ impl Writer {
         let mut state = state.ok_or_else(|| RepositoryError::Conflict(name.clone()))?;
         store.commit(&name, document::encode(&name, point)?).await?;
         // Another writer may have taken this number so long ago that its point is pruned. This one is then not listed.
+        let dropped = state.pruned.dropped.clone();
         state.pruned.update(store).await?;
         if point.number < state.pruned.first {
             return Err(RepositoryError::Conflict(name));
         }
         state.advance(point.clone());
-        self.state = Some(state);
+        // It must not continue a stream that was dropped meanwhile.
+        self.state = Some(state).filter(|state| state.pruned.dropped == dropped);
         Ok(())
+    }
+}
+
+/// Removes the losses that are allowed, and the names that an encrypted repository must not show.
+fn adjust(changes: &mut Changes, repository: &Repository, allowed: Option<&NameFilter>) {
+    for (stream, change) in &mut changes.streams {
+        if allowed.is_some_and(|names| names.matches(stream)) {
+            change.loss = Loss::default();
+        }
+        if repository.is_encrypted() {
+            change.baseline.conceal_consumers();
+        }
     }
 }
 
@@ -265,7 +306,18 @@ fn warnings_of(point: &Point, changes: &Changes) -> Vec<String> {
     let returned = returned.map(|(stream, _)| {
         format!("stream {stream} has messages again that it had removed, as after a restore, and got a full backup")
     });
-    incidents.map(ToString::to_string).chain(returned).collect()
+    let unrecorded = changes.streams.iter().filter(|(stream, change)| {
+        (change.loss.messages > 0 || !change.loss.consumers.is_empty())
+            && incidents.clone().all(|one| one.stream != **stream)
+    });
+    let unrecorded = unrecorded.map(|(stream, _)| {
+        format!("stream {stream} has lost messages or consumers again; if its clients delete them, pass --allow-deletions")
+    });
+    let clock = (point.clock_steps.last() == Some(&point.number)).then(|| {
+        String::from("the clock of this machine is behind the previous point; one of them is wrong, so choose these points by number")
+    });
+    let all = incidents.clone().map(ToString::to_string).chain(returned);
+    all.chain(unrecorded).chain(clock).collect()
 }
 
 fn missing_of(point: &Point, changes: &Changes) -> Vec<String> {

@@ -2,17 +2,26 @@
 
 use std::collections::BTreeMap;
 
-use time::OffsetDateTime;
+use time::{Duration, OffsetDateTime};
 
+use super::owner::Ownership;
 use super::state::State;
-use crate::point::{Incident, IncidentKind, Point, Unconfirmed};
+use crate::incident::{Incident, IncidentKind};
+use crate::point::{Point, Unconfirmed};
 use lifeboat_archive::offline::StreamRecord;
-use lifeboat_engine::backup::{Changes, Continuity, PLACEMENT_PROBE_PREFIX};
+use lifeboat_engine::backup::{Changes, Continuity, Loss, PLACEMENT_PROBE_PREFIX};
+
+/// A clock that is behind by up to this much gives a point the end of its predecessor.
+const CLOCK_SKEW: Duration = Duration::MINUTE;
+/// The most steps of the clock that a point lists. Each costs a search.
+const MAX_CLOCK_STEPS: usize = 100;
+/// The most open incidents of a stream to which a smaller loss adds another, because each keeps a point.
+const MAX_INCIDENTS: usize = 8;
 
 /// Returns the next point, without the versions of the changed streams.
 pub(super) fn next_point(
     state: &State,
-    changes: &Changes,
+    (changes, ownership): (&Changes, &Ownership),
     (began_at, ended_at): (OffsetDateTime, OffsetDateTime),
 ) -> Point {
     let previous = state.newest.as_ref();
@@ -29,6 +38,9 @@ pub(super) fn next_point(
         added_bytes: 0,
         unconfirmed: BTreeMap::new(),
         missing: changes.record.missing_streams(),
+        origin: ownership.origin.clone(),
+        owner: ownership.owner.clone(),
+        clock_steps: Vec::new(),
         unexplained: changes.record.unexplained.clone(),
         incidents: previous
             .map_or_else(Vec::new, |previous| state.pruned.later_incidents(previous)),
@@ -49,6 +61,7 @@ pub(super) fn next_point(
         }
     }
     if let Some(previous) = previous {
+        follow_clock(&mut point, previous, state.pruned.first);
         carry_over(&mut point, (state, previous), changes);
     }
     point.streams.extend(
@@ -57,6 +70,11 @@ pub(super) fn next_point(
             .keys()
             .map(|stream| (stream.clone(), state.next)),
     );
+    add_totals(&mut point, state, changes);
+    point
+}
+
+fn add_totals(point: &mut Point, state: &State, changes: &Changes) {
     for stream in point.streams.keys() {
         let change = changes.streams.get(stream);
         let baseline = change
@@ -76,19 +94,53 @@ pub(super) fn next_point(
                 .push(format!("stream {stream} lacks messages or consumers"));
         }
     }
-    point
 }
 
-/// Adds the streams of the previous point that still exist, and the incidents of those that have lost their history.
+/// Records whether the clock has gone back, so that searches by time can rely on the order of the other points.
+fn follow_clock(point: &mut Point, previous: &Point, first_listed: u64) {
+    let steps = previous.clock_steps.iter();
+    // The kept points before the first listed one are few.
+    let is_needed =
+        |step: &&u64| **step > first_listed || previous.clock_steps.len() < MAX_CLOCK_STEPS;
+    point.clock_steps = steps.filter(is_needed).copied().collect();
+    if point.ended_at + CLOCK_SKEW < previous.ended_at && point.clock_steps.len() < MAX_CLOCK_STEPS
+    {
+        point.clock_steps.push(point.number);
+    } else {
+        point.ended_at = point.ended_at.max(previous.ended_at);
+    }
+}
+
+/// Returns the kind of incident that a loss is, if it is one.
+fn classify(loss: &Loss, messages_before: u64, open: &[&Incident]) -> Option<IncidentKind> {
+    if loss.messages > 0 && (loss.is_copy || loss.messages >= messages_before.div_ceil(2)) {
+        return Some(IncidentKind::Emptied);
+    }
+    let is_largest = open.iter().all(|one| one.lost_messages < loss.messages);
+    let is_loss = loss.messages > 0 || !loss.consumers.is_empty();
+    (is_loss && (open.len() < MAX_INCIDENTS || is_largest)).then_some(IncidentKind::Reduced)
+}
+
+/// Adds the streams of the previous point that still exist, and the incidents of those that have lost something.
 fn carry_over(point: &mut Point, (state, previous): (&State, &Point), changes: &Changes) {
+    let open = state.pruned.open_incidents(previous);
     for (stream, version) in &previous.streams {
-        let mut incident = None;
+        let (mut incident, mut loss) = (None, Loss::default());
+        let baseline =
+            (state.baselines.get(stream)).filter(|_| !stream.starts_with(PLACEMENT_PROBE_PREFIX));
+        let messages_before = baseline.map_or(0, |baseline| baseline.live().len());
         match changes.record.streams.get(stream) {
-            Some(StreamRecord::Saved { .. }) => {
-                let continuity = changes.streams.get(stream).map(|change| change.continuity);
-                incident =
-                    (continuity == Some(Continuity::Replaced)).then_some(IncidentKind::Replaced);
-            }
+            Some(StreamRecord::Saved { .. }) => match changes.streams.get(stream) {
+                Some(change) if change.continuity == Continuity::Replaced => {
+                    incident = Some(IncidentKind::Replaced);
+                }
+                Some(change) => {
+                    let own: Vec<_> = open.iter().filter(|one| one.stream == *stream).collect();
+                    loss = change.loss.clone();
+                    incident = classify(&loss, messages_before, &own);
+                }
+                None => {}
+            },
             None | Some(StreamRecord::Deleted) => incident = Some(IncidentKind::Deleted),
             Some(
                 StreamRecord::Failed { .. } | StreamRecord::Excluded | StreamRecord::CreatedLater,
@@ -107,18 +159,20 @@ fn carry_over(point: &mut Point, (state, previous): (&State, &Point), changes: &
         if incident != Some(IncidentKind::Deleted) {
             point.streams.insert(stream.clone(), *version);
         }
-        let baseline =
-            (state.baselines.get(stream)).filter(|_| !stream.starts_with(PLACEMENT_PROBE_PREFIX));
-        point
-            .incidents
-            .extend(incident.zip(baseline).map(|(kind, baseline)| Incident {
-                stream: stream.clone(),
-                kind,
-                point: point.number,
-                noticed_at: point.ended_at,
-                point_before: previous.number,
-                messages_before: baseline.live().len(),
-            }));
+        point.incidents.extend(
+            incident
+                .filter(|_| baseline.is_some())
+                .map(|kind| Incident {
+                    stream: stream.clone(),
+                    kind,
+                    point: point.number,
+                    noticed_at: point.ended_at,
+                    point_before: previous.number,
+                    messages_before,
+                    lost_messages: loss.messages,
+                    lost_consumers: loss.consumers,
+                }),
+        );
     }
 }
 
@@ -131,6 +185,9 @@ pub(super) fn differs(point: &Point, previous: &Point) -> bool {
             .collect::<Vec<_>>()
     };
     point.streams != previous.streams
+        || point.owner != previous.owner
+        || point.origin.account != previous.origin.account
+        || point.clock_steps.last() == Some(&point.number)
         || point.unexplained != previous.unexplained
         || failed(point) != failed(previous)
 }

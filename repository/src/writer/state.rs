@@ -34,6 +34,7 @@ pub(super) struct State {
 #[derive(Default)]
 pub(super) struct Chain {
     parts: Vec<PartId>,
+    since: u64,
     pub(super) is_incomplete: bool,
 }
 
@@ -69,6 +70,7 @@ impl State {
             let is_incomplete = version
                 .as_ref()
                 .is_some_and(|version| version.is_incomplete);
+            let since = version.as_ref().map_or(0, |version| version.since);
             let mut baseline = version.map(|version| version.stream).unwrap_or_default();
             let parts = unless_damaged(parts)?.unwrap_or_else(|error| {
                 warnings.push(format!("stream {stream} gets a full backup: {error}"));
@@ -83,6 +85,7 @@ impl State {
                 stream.to_owned(),
                 Chain {
                     parts,
+                    since,
                     is_incomplete,
                 },
             );
@@ -116,6 +119,7 @@ impl State {
             part,
             earlier: earlier.iter().map(|part| part.point).collect(),
             earlier_marks: marks_text(earlier.iter().map(|part| part.mark)),
+            since: chain.map_or(self.next, |chain| chain.since),
             is_incomplete: !change.missing.is_empty(),
             stream: change.baseline.clone(),
         }
@@ -136,7 +140,7 @@ impl State {
                 .parts
                 .retain(|part| version.earlier.contains(part.point));
             chain.parts.extend(PartId::parse(&version.part));
-            chain.is_incomplete = version.is_incomplete;
+            (chain.since, chain.is_incomplete) = (version.since, version.is_incomplete);
             if chain.parts.len() >= MAX_PARTS {
                 baseline.request_full_backup();
             }

@@ -1,0 +1,75 @@
+//! Chooses the point for a restore.
+
+use crate::catalog::{Catalog, Moment};
+use crate::error::{RepositoryError, Result};
+use crate::incident::Incident;
+use crate::point::Point;
+use lifeboat_archive::model::NameFilter;
+
+impl Catalog {
+    /// Returns the point for a restore of these streams. Without a moment it is the newest one, unless one of them has a
+    /// severe incident.
+    ///
+    /// # Errors
+    /// [`RepositoryError::Refused`] after an incident. Other errors if there is no such point, or it is damaged.
+    pub async fn choose(&self, moment: Option<Moment>, names: &NameFilter) -> Result<Point> {
+        let newest = self.numbers().max().unwrap_or(0);
+        let point = match moment {
+            None | Some(Moment::Latest) => self.point(newest).await?,
+            Some(Moment::Point(number)) => self.point(number).await?,
+            Some(Moment::Time(time)) => self.last_until(time).await?,
+            Some(Moment::LastGood) => self.last_good(names).await?,
+        };
+        let mut incidents = self.pruned.open_incidents(&point);
+        incidents.retain(|incident| {
+            moment.is_none() && incident.is_severe() && names.matches(&incident.stream)
+        });
+        match incidents.is_empty() {
+            true => Ok(point),
+            false => Err(RepositoryError::Refused(describe_choice(&incidents))),
+        }
+    }
+
+    /// Returns the incident that [`Moment::LastGood`] undoes for each of these streams: the first severe one, or else the
+    /// first one.
+    ///
+    /// # Errors
+    /// If the store can't be read.
+    pub async fn incidents_to_undo(&self, names: &NameFilter) -> Result<Vec<Incident>> {
+        let mut incidents = self.incidents().await?;
+        incidents.retain(|one| names.matches(&one.stream));
+        incidents.sort_by_key(|one| (one.stream.clone(), !one.is_severe(), one.point));
+        incidents.dedup_by(|later, first| later.stream == first.stream);
+        Ok(incidents)
+    }
+
+    async fn last_good(&self, names: &NameFilter) -> Result<Point> {
+        let mut point = self.point(self.numbers().max().unwrap_or(0)).await?;
+        for incident in self.incidents_to_undo(names).await? {
+            point.take_stream_of(&self.point(incident.point_before).await?, &incident.stream);
+        }
+        Ok(point)
+    }
+}
+
+fn describe_choice(incidents: &[Incident]) -> String {
+    const SHOWN: usize = 10;
+    let mut lines = vec![String::from(
+        "the newest point may lack the data that you need:",
+    )];
+    let hidden = incidents.len().saturating_sub(SHOWN);
+    lines.extend(
+        (hidden > 0)
+            .then(|| format!("  {hidden} earlier incidents; `lifeboat repo list` shows them")),
+    );
+    lines.extend(
+        incidents[hidden..]
+            .iter()
+            .map(|incident| format!("  {incident}")),
+    );
+    lines.push(String::from(
+        "use --at last-good for the state before each incident, or choose --at NUMBER or --at latest. If the changes were \
+         intended, `lifeboat repo prune --forget STREAM` closes the incidents",
+    ));
+    lines.join("\n")
+}

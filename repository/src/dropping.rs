@@ -1,0 +1,65 @@
+//! Decides up to which point a prune removes the versions of single streams.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures_util::TryStreamExt as _;
+
+use crate::catalog::Catalog;
+use crate::error::{RepositoryError, Result};
+use crate::part::{PartId, directory_of};
+use crate::point::Point;
+
+/// Returns the last point whose version is removed, for each stream to drop and each whose history is dropped.
+pub(crate) async fn decide_drops(
+    (catalog, newest): (&Catalog, &Point),
+    streams: &BTreeSet<String>,
+    histories: &BTreeSet<String>,
+) -> Result<BTreeMap<String, u64>> {
+    let mut dropped = BTreeMap::new();
+    for stream in streams.union(histories) {
+        let refused = |reason: &str| RepositoryError::Refused(format!("stream {stream} {reason}"));
+        // Some file systems keep the parts of both in one directory.
+        if let Some(twin) =
+            (newest.streams()).find(|one| one != stream && one.eq_ignore_ascii_case(stream))
+        {
+            return Err(refused(&format!(
+                "can't be dropped while the repository has {twin}"
+            )));
+        }
+        let is_selected = (newest.unconfirmed.get(stream)).is_none_or(|one| one.failure.is_some());
+        let last = match (
+            newest.streams.contains_key(stream),
+            streams.contains(stream),
+        ) {
+            (true, true) if is_selected => {
+                return Err(refused(
+                    "is still backed up; delete it or add it to --exclude, and drop it after the next point",
+                ));
+            }
+            (_, true) => newest.number,
+            (true, false) => {
+                (newest.version(&catalog.store, stream).await?.since).saturating_sub(1)
+            }
+            (false, false) => return Err(refused("is not in the newest point; use --drop")),
+        };
+        let (mut parts, mut has_parts) = (catalog.store.list(&directory_of(stream), ""), false);
+        while !has_parts && let Some((name, _)) = parts.try_next().await? {
+            has_parts = PartId::parse(&name).is_some_and(|id| id.point <= last);
+        }
+        if !has_parts {
+            return Err(RepositoryError::InvalidInput(
+                match streams.contains(stream) {
+                    true => format!(
+                        "the repository has no stream {stream}; `lifeboat repo list` shows its streams"
+                    ),
+                    false => format!(
+                        "stream {stream} has nothing from before its last full backup; add one with `lifeboat backup stream \
+                     {stream} --repo LOCATION --full`"
+                    ),
+                },
+            ));
+        }
+        dropped.insert(stream.clone(), last);
+    }
+    Ok(dropped)
+}

@@ -1,0 +1,89 @@
+//! An incident: a stream has lost something that an earlier point has.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
+use time::serde::rfc3339;
+
+use lifeboat_archive::model::count;
+
+/// A stream has lost something. The point before is kept until the incident is forgotten.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Incident {
+    /// The stream.
+    pub stream: String,
+    /// What happened.
+    pub kind: IncidentKind,
+    /// The first point that shows it.
+    pub point: u64,
+    /// The end of that point.
+    #[serde(with = "rfc3339")]
+    pub noticed_at: OffsetDateTime,
+    /// The last point with the earlier stream.
+    pub point_before: u64,
+    /// The number of messages that the stream has there.
+    pub messages_before: u64,
+    /// The least number of these that it has lost, if it was emptied or reduced.
+    #[serde(default)]
+    pub lost_messages: u64,
+    /// The consumers that it has lost then. An encrypted repository has a digest of each name, after a `*`.
+    #[serde(default)]
+    pub lost_consumers: Vec<String>,
+}
+
+/// What a stream has lost.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum IncidentKind {
+    /// The account no longer has it.
+    Deleted,
+    /// It was wiped, created again or restored.
+    Replaced,
+    /// It has lost at least half of its messages, or is a copy and has lost any. Its limits do not explain that.
+    Emptied,
+    /// It has lost fewer messages, or consumers.
+    Reduced,
+}
+
+impl Incident {
+    /// Whether a restore of the stream needs the choice of a point.
+    pub fn is_severe(&self) -> bool {
+        self.kind != IncidentKind::Reduced
+    }
+
+    fn describe_loss(&self) -> String {
+        let messages = count(self.lost_messages, "message");
+        let messages = format!("{messages} that its limits do not remove");
+        let consumers = match &self.lost_consumers[..] {
+            [name] if !name.starts_with('*') => format!("consumer {name}"),
+            all => count(all.len() as u64, "consumer"),
+        };
+        match (self.lost_messages, self.lost_consumers.len()) {
+            (0, _) => format!("has lost {consumers}"),
+            (_, 0) => format!("has lost {messages}"),
+            _ => format!("has lost {consumers} and {messages}"),
+        }
+    }
+}
+
+impl fmt::Display for Incident {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let what = match self.kind {
+            IncidentKind::Deleted => String::from("was deleted or lost"),
+            IncidentKind::Replaced => String::from("was wiped, created again or restored"),
+            IncidentKind::Emptied | IncidentKind::Reduced => self.describe_loss() + ",",
+        };
+        write!(
+            f,
+            "stream {} {what} before {}; point {} has it with {}",
+            self.stream,
+            self.noticed_at.format(&Rfc3339).unwrap_or_default(),
+            self.point_before,
+            count(self.messages_before, "message")
+        )
+    }
+}

@@ -1,0 +1,114 @@
+//! Finds points by their times, also if the clock of a writer has jumped.
+//!
+//! Between two steps back of the clock, the times of points ascend. Each point lists the earlier steps.
+
+use time::OffsetDateTime;
+
+use crate::catalog::{Catalog, MAX_DAMAGED};
+use crate::error::{RepositoryError, Result, unless_damaged};
+use crate::point::{Point, time_text};
+use lifeboat_archive::Sequences;
+
+/// Where a time is among points whose times ascend.
+struct Place {
+    numbers: Sequences,
+    /// The last undamaged point that has ended by then.
+    last: Option<Point>,
+    /// Whether a point has ended later.
+    has_later: bool,
+    /// The damage of a point that may have ended in between.
+    damage: Option<RepositoryError>,
+}
+
+impl Catalog {
+    /// Returns the place of a time between all steps of the clock, oldest first.
+    async fn places(&self, time: OffsetDateTime) -> Result<Vec<Place>> {
+        let newest = self.newest_undamaged().await?;
+        let steps = newest.map_or_else(Vec::new, |point| point.clock_steps);
+        let (mut rest, mut places) = (self.numbers().clone(), Vec::new());
+        for step in steps.into_iter().chain([u64::MAX]) {
+            let mut numbers = rest.clone();
+            numbers.remove_range(step..);
+            rest -= &numbers;
+            if !numbers.is_empty() {
+                places.push(self.search(numbers, time).await?);
+            }
+        }
+        Ok(places)
+    }
+
+    async fn search(&self, numbers: Sequences, time: OffsetDateTime) -> Result<Place> {
+        let (mut open, mut last, mut damaged) = (numbers.clone(), None::<Point>, Vec::new());
+        let mut too_late = u64::MAX;
+        while let Some(number) = open.select(open.len() / 2) {
+            match unless_damaged(self.point(number).await)? {
+                Ok(point) if point.ended_at <= time => {
+                    open.remove_range(..=number);
+                    last = Some(point);
+                }
+                Ok(_) => {
+                    open.remove_range(number..);
+                    too_late = number;
+                }
+                Err(error) if damaged.len() == MAX_DAMAGED => return Err(error),
+                Err(error) => {
+                    open.remove(number);
+                    damaged.push((number, error));
+                }
+            }
+        }
+        let between = last.as_ref().map_or(0, |point| point.number)..too_late;
+        let damage = (damaged.into_iter()).find(|(number, _)| between.contains(number));
+        Ok(Place {
+            numbers,
+            last,
+            has_later: too_late < u64::MAX,
+            damage: damage.map(|(_, error)| error),
+        })
+    }
+
+    /// Returns the last point that has ended by a time like all before it, or 0.
+    pub(crate) async fn first_needed_since(&self, time: OffsetDateTime) -> Result<u64> {
+        let mut first = 0;
+        for place in self.places(time).await? {
+            first = place.last.map_or(first, |point| point.number);
+            if place.has_later || place.damage.is_some() {
+                break;
+            }
+        }
+        Ok(first)
+    }
+
+    /// Returns the last point that has ended by a time. Fails if another one may have been that point.
+    pub(crate) async fn last_until(&self, time: OffsetDateTime) -> Result<Point> {
+        let mut places = self.places(time).await?;
+        if let Some(damage) = places.iter_mut().find_map(|place| place.damage.take()) {
+            return Err(damage);
+        }
+        let places = places.into_iter();
+        let found = places.filter_map(|place| Some((place.last?, place.has_later, place.numbers)));
+        let (mut found, moment) = (found.collect::<Vec<_>>(), time_text(time));
+        let Some((point, _, numbers)) = found.pop() else {
+            return Err(self.no_point(&format!("point before {moment}")));
+        };
+        for (other, has_later, _) in found {
+            let began = self.point(numbers.min().unwrap_or(0)).await?.ended_at;
+            if other.ended_at > point.ended_at || (has_later && other.ended_at >= began) {
+                return Err(RepositoryError::Refused(format!(
+                    "the clock of the backup has gone back, so {moment} can be point {} or point {}; choose one with \
+                     --at NUMBER",
+                    other.number, point.number
+                )));
+            }
+        }
+        let next = point.number + 1;
+        if point.ended_at < time && next < self.pruned.first && !self.numbers().contains(next) {
+            return Err(RepositoryError::Refused(format!(
+                "the points around {moment} were pruned; the last earlier one is from {}: choose it with --at {}",
+                time_text(point.ended_at),
+                point.number
+            )));
+        }
+        Ok(point)
+    }
+}
