@@ -635,6 +635,20 @@ async fn create_events_and_jobs(context: &TestContext) {
     }
 }
 
+/// Gives another server the messages of EVENTS without its consumers, as a mirror has them.
+fn copy_events(from: &TestContext, to: &TestContext, options: &[&str]) {
+    let path = from.path("copy");
+    let backup = [
+        "backup",
+        "stream",
+        "EVENTS",
+        path.to_str().unwrap(),
+        "--no-consumers",
+    ];
+    let _saved = from.call(&backup).expect_code(0);
+    let _restored = to.call_restore(&path, options).expect_code(0);
+}
+
 #[rstest]
 #[tokio::test]
 async fn creates_consumers_at_their_saved_positions(#[values("2.15.1", "2.10.26")] version: &str) {
@@ -692,6 +706,13 @@ async fn consumers_are_created_in_the_mirror_that_replaces_their_stream() {
     other.create_stream("EVENTS_DR", 1, &json!({})).await;
     other.publish_bulk("EVENTS_DR", 10, 10).await;
     let options = ["--positions", "--mirror", "EVENTS=EVENTS_DR"];
+    let foreign = apply(&other, &saved, &options).expect_code(15).stderr;
+    assert!(
+        foreign.contains("has other messages up to position 9"),
+        "{foreign}"
+    );
+    other.delete_stream("EVENTS_DR").await;
+    copy_events(&context, &other, &["--rename", "EVENTS_DR"]);
     let called = apply(&other, &saved, &options).expect_code(12);
     let missing = "consumer billing of stream JOBS is not created: ";
     assert!(called.stderr.contains(missing), "{}", called.stderr);
@@ -753,13 +774,13 @@ async fn new_messages_are_delivered_if_the_stream_lacks_the_last_ones() {
     let config = json!({ "durable_name": "billing", "ack_policy": "explicit" });
     let created = context.connection.create_consumer("EVENTS", &config);
     created.await.unwrap();
-    assert_eq!(consume(&context, "EVENTS", "billing", 10).await.len(), 10);
+    let other = TestContext::start(1).await;
+    copy_events(&context, &other, &[]);
+    context.publish_bulk("EVENTS", 3, 10).await;
+    assert_eq!(consume(&context, "EVENTS", "billing", 13).await.len(), 13);
     let saved = context.path("saved");
     let _called = save(&context, &saved, &["--positions"]).expect_code(0);
-    let other = TestContext::start(1).await;
-    other.create_stream("EVENTS", 1, &json!({})).await;
-    other.publish_bulk("EVENTS", 7, 10).await;
     let _called = apply(&other, &saved, &["--positions"]).expect_code(0);
     other.publish_bulk("EVENTS", 1, 10).await;
-    assert_eq!(consume(&other, "EVENTS", "billing", 1).await, [8]);
+    assert_eq!(consume(&other, "EVENTS", "billing", 1).await, [11]);
 }

@@ -94,3 +94,60 @@ fn an_error_in_a_list_names_its_item() {
         assert!(error.contains(expected), "{text}: {error}");
     }
 }
+
+fn resource(kind: &str, spec: &str) -> String {
+    format!("apiVersion: jetstream.nats.io/v1beta2\nkind: {kind}\nspec: {spec}\n")
+}
+
+#[test]
+fn fields_that_depend_on_others_are_read_as_the_controller_does() {
+    let stream = only_stream(
+        "s.yaml",
+        &resource("Stream", "{ name: S, discardPerSubject: true }"),
+    );
+    assert_eq!(stream.unwrap()["discard"], "new");
+    let spec = "{ streamName: S, durableName: c, backoff: [1s, 5s], optStartSeq: 7 }";
+    let saved = read_text("c.yaml", &resource("Consumer", spec)).unwrap();
+    let (_, _, config) = saved.consumers().next().unwrap();
+    assert_eq!(config["ack_wait"], 1_000_000_000);
+    assert!(!config.contains_key("opt_start_seq"));
+}
+
+#[test]
+fn mistakes_in_yaml_get_advice_for_its_author() {
+    let error = |spec: &str| read_text("s.yaml", &resource("Stream", spec)).unwrap_err();
+    assert!(error("{ name: S, replica: 1 }").ends_with("`replicas`?"));
+    let twice = error("{ name: S, name: T }");
+    assert!(
+        twice.contains("duplicate") && !twice.contains("Options"),
+        "{twice}"
+    );
+    let right = resource("Stream", "{ name: S }");
+    let saved = read_text(
+        "s.yaml",
+        &format!("{right}---\n{}", right.replace("nats.io", "nats")),
+    );
+    assert!(saved.unwrap().notes[0].contains("apiVersion `jetstream.nats/v1beta2`"));
+}
+
+#[test]
+fn files_can_have_thousands_of_definitions() {
+    let documents = (0..1500).map(|number| resource("Stream", &format!("{{ name: S{number} }}")));
+    let saved = read_text("all.yaml", &documents.collect::<Vec<_>>().join("---\n"));
+    assert_eq!(saved.unwrap().streams().count(), 1500);
+    let pairs = (0..1500).flat_map(|number| {
+        let filter = format!("jobs.{number}.{}", ["new", "*"][number % 2]);
+        [
+            json!({ "name": format!("S{number}"), "subjects": [format!("jobs.{number}.>")] }),
+            json!({ "durable_name": format!("S{number}"), "filter_subject": filter }),
+        ]
+    });
+    let saved = read_text("all.json", &pairs.collect::<Value>().to_string()).unwrap();
+    assert_eq!(
+        saved
+            .consumers()
+            .filter(|(stream, name, _)| stream == name)
+            .count(),
+        1500
+    );
+}

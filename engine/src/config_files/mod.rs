@@ -4,6 +4,7 @@
 mod apply;
 mod data;
 mod error;
+mod feeders;
 mod fields;
 mod file;
 mod from_backup;
@@ -13,6 +14,7 @@ mod plan;
 mod positions;
 mod read;
 mod save;
+mod witnesses;
 
 pub use apply::{ApplySummary, apply};
 pub use data::SavedData;

@@ -16,6 +16,9 @@ type Config = Map<String, Value>;
 
 /// The API group of the resources.
 pub(super) const GROUP: &str = "jetstream.nats.io";
+/// The limits of one YAML file.
+const MAX_DOCUMENTS: usize = 50_000;
+const MAX_NODES: usize = 2_000_000;
 /// Fields that instruct the controller. Some contain secrets.
 const CONTROLLER_FIELDS: [&str; 10] = [
     "account",
@@ -51,10 +54,20 @@ pub(super) fn parse_yaml(path: &Path, text: &str) -> Result<Vec<Value>> {
     // The lines around an error can belong to a secret.
     options.with_snippet = false;
     options.strict_booleans = true;
+    if let Some(budget) = &mut options.budget {
+        budget.max_documents = MAX_DOCUMENTS;
+        (budget.max_nodes, budget.max_events) = (MAX_NODES, 2 * MAX_NODES);
+    }
     serde_saphyr::from_multiple_with_options(text, options).map_err(|error| {
-        let hint = match text.contains("{{ .") || text.contains("{{-") {
-            true => "; render the template first, for example with `helm template`",
-            false => "",
+        let error = error
+            .to_string()
+            .replace(", set DuplicateKeyPolicy in Options if acceptable", "");
+        let hint = if text.contains("{{ .") || text.contains("{{-") {
+            "; render the template first, for example with `helm template`"
+        } else if error.contains("budget breached") {
+            "; the file exceeds a limit, so split it"
+        } else {
+            ""
         };
         invalid(path, "content", &format!("not valid YAML: {error}{hint}"))
     })
@@ -76,9 +89,10 @@ pub(super) fn convert(
         let version = document["apiVersion"].as_str().unwrap_or_default();
         if !version.starts_with(GROUP) || kind == "Account" {
             let path = path.display();
-            notes.push(format!(
-                "{path}: skipped one {kind}, which is no stream, consumer or bucket"
-            ));
+            notes.push(match ["Stream", "Consumer", "KeyValue", "ObjectStore"].contains(&kind) {
+                true => format!("{path}: skipped one {kind}, because its apiVersion `{version}` is not of {GROUP}"),
+                false => format!("{path}: skipped one {kind}, which is no stream, consumer or bucket"),
+            });
             continue;
         }
         let name = document["metadata"]["name"].as_str().unwrap_or("(unnamed)");
@@ -140,7 +154,10 @@ impl Resource<'_> {
             let field = intended_field(renamed.map_or(key, |(_, new)| new), known);
             let Some((field, field_type)) = known.iter().find(|(name, _)| Some(*name) == field)
             else {
-                let names: Vec<_> = known.iter().map(|(name, _)| camel_case(name)).collect();
+                let names = known
+                    .iter()
+                    .map(|(name, _)| camel_case(name.trim_start_matches("num_")));
+                let names: Vec<_> = names.collect();
                 let reason = format!("unknown field{}", did_you_mean(key, &names));
                 return Err(self.error(key, &reason));
             };
@@ -152,7 +169,10 @@ impl Resource<'_> {
     }
 
     fn stream(&self) -> Result<ConfigFile> {
-        let config = self.fields(&STREAM_FIELDS, &["name"])?;
+        let mut config = self.fields(&STREAM_FIELDS, &["name"])?;
+        if config.get("discard_new_per_subject") == Some(&json!(true)) {
+            config.insert(String::from("discard"), json!("new"));
+        }
         let defaults = json!({ "storage": "memory" });
         Ok(stream(self.name_in("name")?, config, defaults))
     }
@@ -161,6 +181,19 @@ impl Resource<'_> {
         let mut config = self.fields(&CONSUMER_FIELDS, &[])?;
         let defaults = json!({ "deliver_policy": "all", "ack_policy": "none", "ack_wait": 1 });
         add_defaults(&mut config, defaults);
+        // Servers do this, whatever the request says.
+        if let Some(first) = config.get("backoff").and_then(|all| all.get(0)).cloned() {
+            config.insert(String::from("ack_wait"), first);
+        }
+        // The controller ignores these fields without the ones that they belong to.
+        if config["deliver_policy"] != "by_start_sequence" {
+            config.shift_remove("opt_start_seq");
+        }
+        if config.get("priority_policy") == Some(&json!("pinned_client"))
+            && !config.contains_key("priority_timeout")
+        {
+            config.retain(|field, _| !field.starts_with("priority_"));
+        }
         Ok(ConfigFile::Consumer {
             stream: Some(self.name_in("streamName")?),
             name: self.name_in("durableName")?,

@@ -6,6 +6,7 @@ use serde_json::{Map, json};
 use super::error::{ConfigFilesError, Result};
 use super::plan::{Action, Plan, Step};
 use super::read::{Config, SavedConfigs};
+use super::witnesses::has_other_messages;
 use crate::backup::BackupError;
 use crate::copies::SOURCE_HEADER;
 use crate::jetstream::{Connection, RequestError};
@@ -32,11 +33,17 @@ impl Plan {
                 let step =
                     plan_consumer(connection, stream, name, &consumer.config, position).await?;
                 let source = find_renumbering(connection, &step, saved.streams.get(stream)).await?;
-                Ok((step, source))
+                let place = (stream.as_str(), step.after.unwrap_or(0));
+                let is_foreign = has_other_messages(connection, place, &consumer.witnesses).await?;
+                Ok((step, source, is_foreign))
             };
             match planned.await {
-                Ok((step, None)) => steps.push(step),
-                Ok((_, Some(source))) => missing.push(format!(
+                Ok((step, None, false)) => steps.push(step),
+                Ok((_, None, true)) => missing.push(format!(
+                    "{target} is not created: the stream has other messages up to position {position} than the saved one, \
+                     so the consumer would skip them; restore the stream first, or apply without --positions"
+                )),
+                Ok((_, Some(source), _)) => missing.push(format!(
                     "{target} is not created: the stream copies its source {source} with other sequences, so position \
                      {position} is that of another message; use a mirror, or create the consumer after the message whose \
                      header {SOURCE_HEADER} has that sequence"

@@ -8,15 +8,17 @@ use std::path::{Path, PathBuf};
 use serde_json::{Map, Value};
 
 use super::error::{ConfigFilesError, Result};
+use super::feeders::Feeders;
 use super::fields::convert_fields;
 use super::file::{
     self, ConfigFile, POSITIONS_FILE, Positions, consumer_file, invalid, read_positions,
 };
 use super::json::{self, Item};
+use super::witnesses::{Witness, Witnesses, read_witnesses};
 use super::{from_backup, nack};
 use crate::backup::BackupError;
 use lifeboat_archive::model::config::{ConfigKind, config_to_create};
-use lifeboat_archive::model::{SubjectPattern, filter_subjects, group_upstreams_first};
+use lifeboat_archive::model::group_upstreams_first;
 use lifeboat_archive::offline::AccountFiles;
 
 /// The saved configuration of a stream or consumer.
@@ -28,6 +30,8 @@ pub(super) struct SavedConsumer {
     pub(super) config: Config,
     /// The last sequence that it does not need any more, if it was saved.
     pub(super) position: Option<u64>,
+    /// The messages that its stream had at the saved positions.
+    pub(super) witnesses: Vec<Witness>,
 }
 
 /// The configurations in a directory.
@@ -37,6 +41,7 @@ pub struct SavedConfigs {
     pub(super) streams: BTreeMap<String, Config>,
     /// The consumers, by the names of the stream and the consumer.
     pub(super) consumers: BTreeMap<(String, String), SavedConsumer>,
+    feeders: Feeders,
     /// The files and backups that contain the data of streams.
     pub data_files: Vec<PathBuf>,
     /// Descriptions of the files that cannot be applied.
@@ -72,6 +77,7 @@ pub fn read_all(paths: &[impl AsRef<Path>]) -> Result<SavedConfigs> {
         mut saved,
         mut files,
         positions,
+        witnesses,
     } = reader;
     // The stream of a consumer can follow from the files of the streams.
     files.sort_by_key(|(file, ..)| matches!(file, ConfigFile::Consumer { .. }));
@@ -81,6 +87,7 @@ pub fn read_all(paths: &[impl AsRef<Path>]) -> Result<SavedConfigs> {
     for ((stream, name), consumer) in &mut saved.consumers {
         let position = positions.get(stream).and_then(|names| names.get(name));
         consumer.position = position.copied();
+        consumer.witnesses = witnesses.get(stream).cloned().unwrap_or_default();
     }
     Ok(saved)
 }
@@ -90,6 +97,7 @@ struct Reader {
     saved: SavedConfigs,
     files: Vec<(ConfigFile, PathBuf, Item)>,
     positions: Positions,
+    witnesses: Witnesses,
 }
 
 fn has_extension(path: &Path, extensions: &[&str]) -> bool {
@@ -124,6 +132,7 @@ impl Reader {
         let positions = path.join(POSITIONS_FILE);
         if paths.remove(&positions) {
             self.positions.extend(read_positions(&positions)?);
+            self.witnesses.extend(read_witnesses(path)?);
         }
         for path in paths {
             let name = path.file_name().unwrap_or_default().to_string_lossy();
@@ -194,6 +203,7 @@ impl SavedConfigs {
             ConfigFile::Stream { name, mut config } => {
                 let notes = convert_fields(path, ConfigKind::Stream, &mut config)?;
                 self.notes.extend(notes);
+                self.feeders.add(&name, &config);
                 self.streams.insert(name, config).is_some()
             }
             ConfigFile::Consumer {
@@ -210,6 +220,7 @@ impl SavedConfigs {
                 let consumer = SavedConsumer {
                     config,
                     position: None,
+                    witnesses: Vec::new(),
                 };
                 self.consumers.insert((stream, name), consumer).is_some()
             }
@@ -233,9 +244,7 @@ impl SavedConfigs {
 
     /// Returns the only stream of the directory that can have the subjects of a consumer.
     fn infer_stream(&mut self, path: &Path, name: &str, consumer: &Config) -> Result<String> {
-        let streams = self.streams.iter();
-        let streams = streams.filter(|(stream, config)| can_feed(stream, config, consumer));
-        let streams: Vec<&str> = streams.map(|(stream, _)| stream.as_str()).collect();
+        let streams = Vec::from_iter(self.feeders.of(consumer));
         if let [stream] = streams[..] {
             let path = path.display();
             self.notes.push(format!(
@@ -278,31 +287,4 @@ impl SavedConfigs {
         });
         groups.into_iter().flatten().map(|(name, _)| name).collect()
     }
-}
-
-/// Whether a stream can have messages for every filter of a consumer.
-fn can_feed(name: &str, stream: &Config, consumer: &Config) -> bool {
-    // These streams store other subjects than they listen to.
-    let is_set = |field| match stream.get(field) {
-        Some(Value::Array(items)) => !items.is_empty(),
-        other => other.is_some_and(Value::is_object),
-    };
-    if ["mirror", "sources", "subject_transform"]
-        .into_iter()
-        .any(is_set)
-    {
-        return true;
-    }
-    let subjects = stream.get("subjects").and_then(Value::as_array);
-    let subjects = subjects.into_iter().flatten().filter_map(Value::as_str);
-    let mut subjects: Vec<&str> = subjects.collect();
-    if subjects.is_empty() {
-        subjects.push(name);
-    }
-    let overlap = |a: &str, b: &str| match (a.parse::<SubjectPattern>(), b.parse()) {
-        (Ok(a), Ok(b)) => a.overlaps(&b),
-        _ => false,
-    };
-    let mut filters = filter_subjects(consumer).filter(|filter| !filter.is_empty());
-    filters.all(|filter| subjects.iter().any(|subject| overlap(subject, filter)))
 }

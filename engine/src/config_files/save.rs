@@ -10,6 +10,7 @@ use serde_json::Value;
 use super::data::{SavedData, save_data};
 use super::error::{ConfigFilesError, Result};
 use super::file::{POSITIONS_FILE, Positions, consumer_file, stream_file, write};
+use super::witnesses::{Witness, Witnesses, write_witnesses};
 use crate::backup::{BackupError, Progress};
 use crate::jetstream::{
     AccountTotals, Connection, ConsumerInfo, ConsumerList, RequestError, StreamInfo,
@@ -109,6 +110,17 @@ pub async fn save(
     }
     summary.write_streams(&streams, staging.path())?;
     summary.write_consumers(&streams, options.positions, staging.path())?;
+    if options.positions {
+        let mut witnesses = Witnesses::new();
+        for (info, consumers) in &streams {
+            let (name, positions) = (info.name(), consumers.infos.iter().map(position));
+            witnesses.insert(
+                name.to_owned(),
+                Witness::fetch(connection, name, positions.collect()).await,
+            );
+        }
+        write_witnesses(staging.path(), witnesses)?;
+    }
     for (info, _) in streams.iter().filter(|_| options.data) {
         let saving = summary.add_data(connection, info, staging.path(), target, &progress);
         saving.await?;
