@@ -11,6 +11,7 @@ import json
 import os
 import socket
 import time
+from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 Json = dict[str, Any]
@@ -26,20 +27,25 @@ class Message(NamedTuple):
 
 
 class Client:
-    def __init__(self) -> None:
+    def __init__(self, environment: Mapping[str, str] = os.environ) -> None:
+        self.environment = environment
         self.inbox, self.requests = f"_INBOX.{os.getpid()}", 0
         self.connect()
 
     def connect(self) -> None:
-        host, _, port = os.environ["NATS_URL"].rpartition("@")[2].rpartition(":")
+        host, _, port = self.environment["NATS_URL"].rpartition("@")[2].rpartition(":")
         connection = socket.create_connection((host, int(port)), timeout=5)
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.file = connection.makefile("rwb")
-        login = {"user": os.environ["NATS_USER"], "pass": os.environ["NATS_PASSWORD"]}
+        login = {
+            "user": self.environment["NATS_USER"],
+            "pass": self.environment["NATS_PASSWORD"],
+        }
         options = {**login, "verbose": False, "headers": True, "no_responders": True}
         self.file.readline()
         self.file.write(f"CONNECT {json.dumps(options)}\r\n".encode())
         self.file.write(f"SUB {self.inbox}.* 1\r\n".encode())
+        self.file.flush()
 
     def send(self, subject: str, payload: bytes, headers: dict[str, str]) -> str:
         """Returns the subject of the response."""

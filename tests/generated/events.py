@@ -1,0 +1,198 @@
+"""What happens to a system over weeks, and the record of the states that it had."""
+
+from __future__ import annotations
+
+import json
+import random
+import shutil
+import time
+from dataclasses import dataclass, field
+
+from client import Client
+from system import CONFIGS, OTHER, OWN, States, System
+
+# The events that remove what no limit and no consumer would remove.
+DISASTERS = ("remove", "purge", "recreate", "delete", "wipe", "forget", "roll_back")
+
+
+@dataclass
+class Source:
+    """A backup or the copy of a disk, with what it has of the own account."""
+
+    path: str
+    states: States
+    # The payloads that had been published.
+    published: frozenset[bytes]
+    is_backup: bool
+    is_clean: bool = True
+
+
+@dataclass
+class Events:
+    """Each method without an underscore is an event. Most concern the own account."""
+
+    system: System
+    rng: random.Random
+    log: list[str] = field(default_factory=list)
+    sources: list[Source] = field(default_factory=list)
+    published: set[bytes] = field(default_factory=set)
+    purged: set[bytes] = field(default_factory=set)
+    counter: int = 0
+
+    def _unique(self, account: str) -> str:
+        self.counter += 1
+        return f"{account}-{self.counter}"
+
+    def _choose(self, account: str, *without: str) -> tuple[Client, str]:
+        names = [n for n in sorted(self.system.names(account)) if n not in without]
+        if not names:
+            self._create(account, "LOG")
+        name = self.rng.choice(names or ["LOG"])
+        self.log[-1] += f" {name} of {account}"
+        return self.system.clients[account], name
+
+    def _create(self, account: str, name: str) -> None:
+        config = {"name": name, "description": self._unique(account), **CONFIGS[name]}
+        self.system.clients[account].request(f"STREAM.CREATE.{name}", config)
+        if name != "COPY":
+            self._add_consumer(account, name)
+
+    def _add_consumer(self, account: str, name: str) -> None:
+        config = {"durable_name": "pull", "ack_policy": "explicit"}
+        body = {"stream_name": name, "config": config}
+        self.system.clients[account].request(f"CONSUMER.CREATE.{name}.pull", body)
+
+    def _publish(self, account: str, name: str) -> None:
+        client = self.system.clients[account]
+        for _ in range(self.rng.randint(1, 7)):
+            payload = self._unique(account).encode()
+            client.send(f"{name}.{self.rng.randrange(5)}", payload, {})
+            assert "seq" in json.loads(client.receive()[2])
+            self.published.add(payload)
+        if name == "RING":
+            self._wait_for_copy(account)
+
+    def _wait_for_copy(self, account: str) -> None:
+        """The mirror is not checked, if it lags."""
+        client, deadline = self.system.clients[account], time.monotonic() + 1
+        while time.monotonic() < deadline:
+            infos = [client.request(f"STREAM.INFO.{n}") for n in ("COPY", "RING")]
+            if not all(infos):
+                return
+            copy, ring = (info["state"] for info in infos)
+            if copy["last_seq"] >= ring["last_seq"] or not ring["messages"]:
+                return
+            time.sleep(0.01)
+
+    def _add_source(self, path: str, states: States, *, is_backup: bool) -> Source:
+        self.sources.append(Source(path, states, frozenset(self.published), is_backup))
+        self.log[-1] += f" {path}"
+        return self.sources[-1]
+
+    def begin(self) -> None:
+        for account in (OWN, OTHER):
+            for name in CONFIGS:
+                self._create(account, name)
+        for account in (OWN, OTHER):
+            for name in ["LOG", "RING", "RING", "RING", "KEYS", "JOBS"]:
+                self._publish(account, name)
+
+    def publish(self) -> None:
+        account = self.rng.choice([OWN, OWN, OWN, OTHER])
+        self._publish(account, self._choose(account, "COPY")[1])
+
+    def consume(self) -> None:
+        client, name = self._choose(OWN, "COPY")
+        pending = client.request(f"CONSUMER.INFO.{name}.pull").get("num_pending", 0)
+        for _ in range(min(pending, self.rng.choice([2, 4, 100]))):
+            client.send(f"$JS.API.CONSUMER.MSG.NEXT.{name}.pull", b"1", {})
+            client.send(client.receive()[1], b"+ACK", {})
+            client.receive()
+        # Servers remove a job, and write a position, after the confirmation.
+        time.sleep(0.15)
+
+    def edit(self) -> None:
+        client, name = self._choose(OWN)
+        config = client.request(f"STREAM.INFO.{name}")["config"]
+        config["description"] = self._unique(OWN)
+        client.request(f"STREAM.UPDATE.{name}", config)
+
+    def create(self) -> None:
+        for name in sorted(set(CONFIGS) - set(self.system.names(OWN))):
+            self._create(OWN, name)
+
+    def remove(self) -> None:
+        client, name = self._choose(OWN, "COPY")
+        if sequences := list(self.system.read(OWN)[name].messages):
+            body = {"seq": self.rng.choice(sequences), "no_erase": True}
+            client.request(f"STREAM.MSG.DELETE.{name}", body)
+
+    def purge(self) -> None:
+        client, name = self._choose(OWN, "COPY")
+        self.purged |= self.system.read(OWN)[name].payloads
+        client.request(f"STREAM.PURGE.{name}", {"keep": self.rng.choice([0, 0, 2])})
+
+    def delete(self) -> None:
+        client, name = self._choose(OWN)
+        client.request(f"STREAM.DELETE.{name}")
+
+    def recreate(self) -> None:
+        client, name = self._choose(OWN)
+        client.request(f"STREAM.DELETE.{name}")
+        self._create(OWN, name)
+        if name != "COPY" and self.rng.random() < 0.7:
+            self._publish(OWN, name)
+
+    def forget(self) -> None:
+        """Deletes a consumer, and often creates it again."""
+        client, name = self._choose(OWN, "COPY")
+        client.request(f"CONSUMER.DELETE.{name}.pull")
+        if self.rng.random() < 0.5:
+            self._add_consumer(OWN, name)
+
+    def wipe(self) -> None:
+        """As in a cluster, the stream returns empty, with its creation time."""
+        _, name = self._choose(OWN)
+        self.system.stop()
+        stream = self.system.store / "jetstream" / OWN / "streams" / name
+        shutil.rmtree(stream / "msgs")
+        for state in stream.glob("obs/*/o.dat"):
+            state.unlink()
+        self.system.start()
+
+    def back_up(self) -> None:
+        account = self.rng.choice([OWN, OWN, OTHER])
+        self._wait_for_copy(account)
+        path = f"backups/{self._unique(account)}"
+        if self.system.call(f"backup account {path}", account).code != 0:
+            raise RuntimeError(f"{path} failed")
+        states = self.system.read(OWN) if account == OWN else {}
+        self._add_source(path, states, is_backup=True)
+        if self.rng.random() < 0.3:
+            self.log[-1] += ", as by an earlier release"
+            for file in (self.system.directory / path).glob("*/lifeboat.json"):
+                manifest = json.loads(file.read_text()).items()
+                kept = {key: value for key, value in manifest if "origin" not in key}
+                file.write_text(json.dumps(kept))
+
+    def copy_disk(self) -> None:
+        kills = self.rng.random() < 0.3
+        self._wait_for_copy(OWN)
+        path = f"disks/{self._unique('disk')}"
+        source = self._add_source(path, self.system.read(OWN), is_backup=False)
+        source.is_clean = not kills
+        self.log[-1] += ", after a kill" if kills else ""
+        time.sleep(0.15 if kills else 0)
+        self.system.stop(kills=kills)
+        shutil.copytree(self.system.store, self.system.directory / path)
+        self.system.start()
+
+    def roll_back(self) -> None:
+        """Replaces a stream by one of its backups."""
+        client, name = self._choose(OWN, "COPY", "RING")
+        if backups := [s for s in self.sources if s.is_backup and name in s.states]:
+            client.request(f"STREAM.DELETE.{name}")
+            path = f"{self.rng.choice(backups).path}/{name}"
+            self.log[-1] += f" to {path}"
+            if (result := self.system.call(f"restore stream {path}")).code != 0:
+                raise RuntimeError(f"{path} is not restored: {result.text}")
