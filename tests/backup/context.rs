@@ -465,7 +465,15 @@ impl TestContext {
         );
         let mut expected = serde_json::to_value(manifest).unwrap();
         expected["notes"] = json!(summary.notes);
-        assert_eq!(read_json(&layout.manifest()), expected);
+        let written = read_json(&layout.manifest());
+        assert_eq!(
+            written["origin"]["account"],
+            self.cluster.credentials().account
+        );
+        for field in ["origin", "origin_sha256"] {
+            expected[field] = written[field].clone();
+        }
+        assert_eq!(written, expected);
         let metadata = read_json(&layout.metadata());
         assert_eq!(
             strip_server_metadata(metadata["config"].clone()),
