@@ -61,8 +61,8 @@ async fn what_only_the_backups_have_is_a_finding_until_it_is_dismissed() {
         .unwrap();
     let expected = [
         "critical stream-gone DELETED",
+        "critical messages-gone PURGED",
         "critical messages-gone REFILLED",
-        "warning messages-gone PURGED",
         "warning consumer-gone UNREAD",
     ];
     assert_eq!(audit(&context, &[]), expected);

@@ -429,3 +429,41 @@ async fn an_older_disk_announces_what_it_brings_back() {
             .contains("added")
     );
 }
+
+#[tokio::test]
+async fn a_disk_from_before_a_rollback_is_not_mixed_with_a_later_backup() {
+    let context = TestContext::start(1).await;
+    context
+        .create_stream(
+            STREAM,
+            1,
+            &json!({ "max_msgs_per_subject": 1, "allow_msg_ttl": true }),
+        )
+        .await;
+    let put = async |keys: &str| {
+        for key in keys.chars() {
+            let response = context
+                .client
+                .request(format!("ORDERS.{key}"), "value".into());
+            response.await.unwrap();
+        }
+    };
+    put("abc").await;
+    let _saved = context
+        .call_backup(STREAM, &context.path("monday"))
+        .expect_code(0);
+    put("abd").await;
+    copy_disk(&context, "disk").await;
+    context.wait_messages(STREAM, 4).await;
+    context.delete_stream(STREAM).await;
+    context.restore(&context.path("monday"), None).await;
+    put("xxxxx").await;
+    let _saved = context
+        .call_backup(STREAM, &context.path("friday"))
+        .expect_code(0);
+    assert!(salvage(&context, "disk friday --dry-run", 12)["fork"].is_object());
+    assert_eq!(
+        salvage(&context, "disk friday --dry-run --prefer friday", 0)["messages"],
+        4
+    );
+}

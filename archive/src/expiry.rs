@@ -34,6 +34,11 @@ impl Expiry {
         self.max_age_ns.is_some() || self.has_message_ttls
     }
 
+    /// Whether a message has a time to live of its own. Some clients allow that in every bucket, and never use it.
+    pub fn has_own_ttl(message: &Message<'_>) -> bool {
+        !message.headers.is_empty() && message.header(TTL_HEADER).is_some()
+    }
+
     /// Whether a message has expired at `now_ns`, in nanoseconds since 1970.
     pub fn is_expired(&self, message: &Message<'_>, now_ns: i64) -> bool {
         let ttl = message.header(TTL_HEADER).filter(|_| self.has_message_ttls);

@@ -114,6 +114,11 @@ impl Point {
         self.versions.keys().map(String::as_str)
     }
 
+    /// Returns what this point and the earlier ones show about their account.
+    pub fn owner(&self) -> &Origin {
+        &self.owner
+    }
+
     /// Returns the moment that a restore gives a stream.
     pub fn time_of(&self, stream: &str) -> OffsetDateTime {
         let unconfirmed = self.unconfirmed.get(stream);

@@ -210,6 +210,17 @@ async fn decide(
         .open_incidents(newest)
         .into_iter()
         .partition(is_forgotten);
+    let is_unasked = |one: &&Incident| {
+        let is_named = options.drop_streams.contains(&one.stream)
+            || (options.forget.as_ref()).is_some_and(|names| names.matches(&one.stream));
+        one.is_severe() && !is_named
+    };
+    if let Some(incident) = forgotten.iter().find(is_unasked) {
+        return Err(RepositoryError::Refused(format!(
+            "{incident}; --drop-history would remove that state, so add --forget {} if it is no longer needed",
+            incident.stream
+        )));
+    }
     if options.forget.is_some() && forgotten.is_empty() {
         let reason = "no stream of this name has an open incident; `lifeboat repo list` shows them";
         return Err(RepositoryError::InvalidInput(reason.into()));

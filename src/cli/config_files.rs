@@ -51,7 +51,7 @@ pub(crate) struct ConfigApply {
     ///
     /// For streams that already have their messages, such as a promoted mirror, which lacks the consumers of its upstream.
     /// A consumer receives all messages after its saved position, so that it can receive some of them again.
-    /// Streams and existing consumers stay unchanged.
+    /// Streams and existing consumers stay unchanged. It needs a directory of `config save --positions`.
     #[arg(long, conflicts_with = "update_streams")]
     pub positions: bool,
     /// Create the consumers of a stream in the mirror that replaces it; can be repeated

@@ -156,8 +156,8 @@ pub(crate) struct Extract {
 
 #[derive(Debug, Args)]
 #[command(after_help = format!("\
-The result is DIR/ACCOUNT/STREAM. Backups do not record their account: they join the account whose stores have their
-streams, and otherwise the account `default`. The exit code is 12 if anything is missing.
+The result is DIR/ACCOUNT/STREAM. A source that does not name its account joins the one with which it shares a message,
+and otherwise the account `default`. The exit code is 12 if anything is missing.
 
 {EXIT_CODES}"))]
 pub(crate) struct Salvage {

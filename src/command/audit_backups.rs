@@ -65,13 +65,7 @@ impl Saved {
         }
         facts.backups = Some(self.found.backups);
         let mut absences = find_absences(connection, facts, &self.found.contents).await;
-        for mut incident in self.incidents {
-            let is_back = facts.streams.iter().any(|one| one.name == incident.stream);
-            if incident.kind == AbsenceKind::StreamGone && is_back {
-                incident.severity = Severity::Warning;
-            }
-            absences.push(incident);
-        }
+        absences.extend(self.incidents);
         absences.retain(|one| {
             let path = (one.consumer.as_ref()).map(|name| format!("{}/{name}", one.stream));
             let mut names = path.iter().chain([&one.stream]);
@@ -120,8 +114,8 @@ impl Saved {
             point => point?,
         };
         let identity = point.origin.compare(account);
-        if identity == Identity::Another {
-            self.found.other_accounts.insert(point.origin.to_string());
+        if point.owner().compare(account) == Identity::Another {
+            self.found.other_accounts.insert(point.owner().to_string());
             return Ok(());
         }
         let incidents = catalog.incidents().await?.into_iter();
@@ -168,5 +162,9 @@ fn absence_of(incident: &Incident, location: &str) -> Absence {
     };
     let detail =
         format!("{location}: {incident}; `lifeboat repo prune --forget` closes this incident");
-    Absence::new(kind, &incident.stream, detail)
+    let mut absence = Absence::new(kind, &incident.stream, detail);
+    if incident.is_severe() && incident.messages_before > 0 {
+        absence.severity = Severity::Critical;
+    }
+    absence
 }

@@ -171,7 +171,11 @@ async fn compares_the_largest_message_with_max_payload() {
     let in_memory = plan(&target, &backup, &[], 15);
     expect(&texts(&in_memory, "obstacles"), &[remedy]);
     let as_file = target.call_restore(&backup, &["--set", "storage=file", "--json"]);
-    expect(&texts(&as_file.expect_code(0).json(), "notes"), &[remedy]);
+    let notes = texts(&as_file.expect_code(0).json(), "notes");
+    expect(
+        &notes,
+        &[remedy, "the target is account APP on a single server"],
+    );
 
     // The servers of a restore test get the limits that the backup needs.
     let large = format!("max_bytes={}", 1_u64 << 62);

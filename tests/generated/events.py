@@ -12,7 +12,16 @@ from client import Client
 from system import CONFIGS, OTHER, OWN, States, System
 
 # The events that remove what no limit and no consumer would remove.
-DISASTERS = ("remove", "purge", "recreate", "delete", "wipe", "forget", "roll_back")
+DISASTERS = (
+    "remove",
+    "purge",
+    "recreate",
+    "delete",
+    "wipe",
+    "forget",
+    "roll_back",
+    "boot_old_disk",
+)
 
 
 @dataclass
@@ -159,6 +168,16 @@ class Events:
         for state in stream.glob("obs/*/o.dat"):
             state.unlink()
         self.system.start()
+
+    def boot_old_disk(self) -> None:
+        """Starts the server on an earlier copy of its disk."""
+        if disks := [s for s in self.sources if not s.is_backup]:
+            path = self.rng.choice(disks).path
+            self.log[-1] += f" {path}"
+            self.system.stop()
+            shutil.rmtree(self.system.store)
+            shutil.copytree(self.system.directory / path, self.system.store)
+            self.system.start()
 
     def back_up(self) -> None:
         account = self.rng.choice([OWN, OWN, OTHER])

@@ -137,7 +137,10 @@ class Properties:
             require(not is_alarm or self.was_rolled_back(name), f"alarm: {findings}")
 
     def was_rolled_back(self, name: str) -> bool:
-        return any(line.startswith(f"roll_back {name}") for line in self.events.log)
+        return any(
+            line.startswith((f"roll_back {name}", "boot_old"))
+            for line in self.events.log
+        )
 
     def check_salvage(self) -> None:
         system, rng, known = self.events.system, self.events.rng, self.events.sources
@@ -149,7 +152,9 @@ class Properties:
         result = system.call(line)
         self.events.log[-1] += f" {line}: {result.code}"
         reports = {
-            r["stream"]: r for r in result.output["streams"] if r["account"] == OWN
+            r["stream"]: r
+            for r in result.output.get("streams", [])
+            if r["account"] == OWN
         }
         if result.code != 0 or not reports:
             return

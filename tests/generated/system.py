@@ -17,7 +17,11 @@ OWN, OTHER, TARGET = "OWN", "OTHER", "TARGET"
 CONFIGS: dict[str, Json] = {
     "LOG": {"subjects": ["LOG.*"]},
     "RING": {"subjects": ["RING.*"], "max_msgs": 8},
-    "KEYS": {"subjects": ["KEYS.*"], "max_msgs_per_subject": 1},
+    "KEYS": {
+        "subjects": ["KEYS.*"],
+        "max_msgs_per_subject": 1,
+        "allow_rollup_hdrs": True,
+    },
     "JOBS": {"subjects": ["JOBS.*"], "retention": "workqueue"},
     "COPY": {"mirror": {"name": "RING"}},
 }

@@ -235,6 +235,15 @@ async fn no_backup_has_a_stream_that_is_being_restored() {
     let _refused = context
         .call_backup("T", &context.path("full"))
         .expect_code(15);
+    config["metadata"] = json!({ "lifeboat-restoring": "_INBOX.ended" });
+    context.api("STREAM.UPDATE.T", &config).await.unwrap();
+    let point = context.json("backup account", 12)["point"].take();
+    assert!(
+        point["unconfirmed"]["T"]
+            .to_string()
+            .contains("was interrupted"),
+        "{point}"
+    );
 }
 
 #[tokio::test]

@@ -326,3 +326,50 @@ async fn another_account_is_refused_until_it_is_adopted() {
     other.add_point();
     own.run("backup account", 15);
 }
+
+#[tokio::test]
+async fn new_values_of_one_key_hide_no_purge_of_the_others() {
+    let context = RepoContext::start(1).await;
+    let config =
+        json!({ "max_msgs_per_subject": 1, "allow_rollup_hdrs": true, "allow_msg_ttl": true });
+    context.create_stream("S", 1, &config).await;
+    for _ in 0..2 {
+        for key in 0..10 {
+            context.publish(&format!("S.{key}"), "value").await;
+        }
+        assert_eq!(context.add_point()["incidents"], json!([]));
+    }
+    context.api("STREAM.PURGE.S", &json!({})).await.unwrap();
+    context.publish_bulk("S", 30, 10).await;
+    assert!(
+        context
+            .run("audit", 10)
+            .stdout
+            .contains("has lost 9 messages")
+    );
+    assert_eq!(context.add_point()["incidents"][0]["kind"], "emptied");
+    context.run("backup stream S --full", 0);
+    context.run("repo prune --drop-history S", 15);
+    context.run("repo prune --drop-history S --forget S", 0);
+}
+
+#[tokio::test]
+async fn elections_in_a_restored_stream_are_no_incident() {
+    let context = RepoContext::start(3).await;
+    context
+        .create_stream("S", 3, &json!({ "max_msgs": 2 }))
+        .await;
+    context.publish_bulk("S", 3, 10).await;
+    let _saved = context.call_backup("S", &context.path("b")).expect_code(0);
+    let _restored =
+        (context.call_restore(&context.path("b"), &["--if-exists", "replace"])).expect_code(0);
+    for _ in 0..3 {
+        context.publish_bulk("S", 3, 10).await;
+        assert_eq!(context.add_point()["incidents"], json!([]));
+        context
+            .api("STREAM.LEADER.STEPDOWN.S", &json!({}))
+            .await
+            .unwrap();
+        context.wait_messages("S", 2).await;
+    }
+}

@@ -50,8 +50,10 @@ pub(super) struct SalvageRecord {
 
 impl ManifestFile {
     pub(super) fn origin(&self) -> Origin {
-        let is_intact = self.origin_sha256 == digest_of(&self.origin);
-        is_intact.then(|| self.origin.clone()).unwrap_or_default()
+        match self.origin_sha256 == digest_of(&self.origin) {
+            true => self.origin.clone(),
+            false => Origin::default(),
+        }
     }
 
     pub(super) fn read(path: &Path) -> Result<Self, DocumentError> {

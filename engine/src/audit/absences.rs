@@ -12,11 +12,15 @@ use super::facts::{Facts, StreamFacts};
 use super::finding::{Kind, Severity};
 use super::text::names;
 use crate::backup::{Baseline, PLACEMENT_PROBE_PREFIX};
-use crate::jetstream::{Connection, StreamInfo};
+use crate::jetstream::{Connection, RequestError, StreamInfo};
 use lifeboat_archive::model::{Identity, Life, count};
 
 /// The number of streams that are compared at the same time.
 const MAX_CONCURRENT: usize = 8;
+const UNKNOWN_ACCOUNT: &str =
+    "whether these backups are of this account, because they or the servers do not name it";
+const UNREAD: &str =
+    "whether these streams were rolled back, because `STREAM.MSG.GET` is denied or has no response";
 
 /// What an account lacks of its backups. These findings are beside those of [`Kind`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -73,7 +77,7 @@ pub struct Absence {
 }
 
 impl Absence {
-    /// Describes an absence. Only that of a consumer is no more than a warning.
+    /// Describes an absence. That of a stream is critical, and the others are warnings.
     pub fn new(kind: AbsenceKind, stream: &str, detail: String) -> Self {
         Self {
             severity: match kind {
@@ -89,7 +93,7 @@ impl Absence {
 }
 
 /// Compares the newest backups with their streams. Those of another life of their stream no longer count as its backups.
-/// It reads one message of each stream.
+/// It reads a few messages of each stream.
 pub async fn find_absences(
     connection: &Connection,
     facts: &mut Facts,
@@ -102,119 +106,182 @@ pub async fn find_absences(
     let saved =
         (backups.newest.iter()).filter(|(name, _)| !name.starts_with(PLACEMENT_PROBE_PREFIX));
     let comparisons = saved.filter_map(|(name, backup)| {
-        let (content, stream) = (contents.get(name)?, streams.get(name).copied());
-        Some(async move {
-            let (life, absences) = compare(connection, (name, stream), (backup, content)).await;
-            (name.clone(), content.account, life, absences)
-        })
+        let pair = Pair {
+            connection,
+            name,
+            backup,
+            content: contents.get(name)?,
+        };
+        Some(pair.compare(streams.get(name).copied()))
     });
     let comparisons = futures_util::stream::iter(comparisons.collect::<Vec<_>>());
     let results: Vec<_> = comparisons.buffered(MAX_CONCURRENT).collect().await;
-    let (mut all, mut unproved) = (Vec::new(), Vec::new());
-    for (name, account, life, absences) in results {
-        all.extend(absences);
-        if life == Identity::Another {
-            backups
-                .rejected
-                .extend(backups.newest.remove(&name).map(|backup| RejectedBackup {
-                    path: backup.path,
-                    stream: Some(name),
-                    kind: Kind::BackupOfEarlierStream,
-                    reason: String::from("the stream was wiped, created again or restored since"),
-                }));
-        } else if life != Identity::Same && account != Identity::Same {
-            unproved.push(name);
+    let (mut all, mut unchecked) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
+    for result in results {
+        all.extend(result.absences);
+        if result.is_void
+            && let Some(backup) = backups.newest.remove(&result.stream)
+        {
+            backups.rejected.push(RejectedBackup {
+                path: backup.path,
+                stream: Some(result.stream),
+                kind: Kind::BackupOfEarlierStream,
+                reason: String::from("the stream was wiped, created again or restored since"),
+            });
+        } else if let Some(what) = result.unchecked {
+            unchecked.entry(what).or_default().push(result.stream);
         }
     }
-    if !unproved.is_empty() {
+    for (what, streams) in unchecked {
         facts.skip_check(format!(
-            "whether these backups are of this account, because they or the servers do not name it: {}",
-            names(unproved.iter().map(String::as_str), "")
+            "{what}: {}",
+            names(streams.iter().map(String::as_str), "")
         ));
     }
     facts.backups = Some(backups);
     all
 }
 
-async fn compare(
-    connection: &Connection,
-    (name, stream): (&str, Option<&StreamFacts>),
-    (backup, BackupContent { baseline, .. }): (&Backup, &BackupContent),
-) -> (Identity, Vec<Absence>) {
-    let place = format!(
-        "its backup of {} at {}",
-        backup.taken_at_text(),
-        backup.path.display()
-    );
-    let absence = |kind, what: &str| {
-        let detail = format!("{what}; restore {place}, or pass --dismiss if that is intended");
-        Absence::new(kind, name, detail)
-    };
-    let Some(stream) = stream else {
-        let what = format!(
-            "the account lacks this stream, which had {}",
-            count(backup.messages, "message")
-        );
-        return (
-            Identity::Unknown,
-            vec![absence(AbsenceKind::StreamGone, &what)],
-        );
-    };
-    let Some(info) = stream.info.as_ref().filter(|info| info.is_from_leader()) else {
-        return (Identity::Unknown, Vec::new());
-    };
-    let mut life = baseline
-        .life()
-        .compare(&read_life(connection, info, baseline).await);
-    let mut absences = Vec::new();
-    if life == Identity::Another || info.state.last_seq < backup.last_sequence {
-        let what = "the stream has lost its history: it was wiped, created again or restored";
-        let mut lost = absence(AbsenceKind::MessagesGone, what);
-        lost.severity = Severity::Critical;
-        absences.extend((backup.messages > 0).then_some(lost));
-        // The checks of the backup report these cases by their own kinds.
-        if contradicts(backup, stream) {
-            life = Identity::Same;
-        }
-    } else {
-        let mut removed = baseline.live().clone();
-        removed.remove_range(info.state.first_seq..);
-        let removal = baseline.removal(removed);
-        let lost = removal.count_unexplained(connection, info).await;
-        let what = format!(
-            "it has lost {} that its limits do not remove",
-            count(lost, "message")
-        );
-        absences.extend((lost > 0).then(|| absence(AbsenceKind::MessagesGone, &what)));
-    }
-    let listed = stream.consumers.iter().map(|one| &one.name);
-    if !baseline.lacking_consumers(listed).is_empty()
-        && let Ok(names) = connection.consumer_names(name).await
-    {
-        let lacking = baseline.lacking_consumers(names.iter()).into_iter();
-        absences.extend(lacking.map(|consumer| Absence {
-            consumer: Some(consumer),
-            ..absence(AbsenceKind::ConsumerGone, "the stream lacks this consumer")
-        }));
-    }
-    (life, absences)
+/// A stream and its newest backup.
+#[derive(Clone, Copy)]
+struct Pair<'a> {
+    connection: &'a Connection,
+    name: &'a str,
+    backup: &'a Backup,
+    content: &'a BackupContent,
 }
 
-/// Describes a stream by its first message, and by the newest one of its backup.
-async fn read_life(connection: &Connection, info: &StreamInfo, baseline: &Baseline) -> Life {
+#[derive(Default)]
+struct Comparison {
+    stream: String,
+    absences: Vec<Absence>,
+    /// Whether the backup is of another life, which the state of the stream alone does not show.
+    is_void: bool,
+    unchecked: Option<&'static str>,
+}
+
+impl Pair<'_> {
+    fn absence(self, kind: AbsenceKind, what: &str, is_critical: bool) -> Absence {
+        let (time, path) = (self.backup.taken_at_text(), self.backup.path.display());
+        let detail = format!(
+            "{what}; restore its backup of {time} at {path}, or pass --dismiss if that is intended"
+        );
+        Absence {
+            severity: if is_critical {
+                Severity::Critical
+            } else {
+                Severity::Warning
+            },
+            ..Absence::new(kind, self.name, detail)
+        }
+    }
+
+    async fn compare(self, stream: Option<&StreamFacts>) -> Comparison {
+        let (baseline, messages) = (&self.content.baseline, self.backup.messages);
+        let mut result = Comparison {
+            stream: self.name.to_owned(),
+            unchecked: (self.content.account != Identity::Same).then_some(UNKNOWN_ACCOUNT),
+            ..Comparison::default()
+        };
+        let Some(stream) = stream else {
+            let what = format!(
+                "the account lacks this stream, which had {}",
+                count(messages, "message")
+            );
+            result
+                .absences
+                .push(self.absence(AbsenceKind::StreamGone, &what, true));
+            return result;
+        };
+        let Some(info) = stream.info.as_ref().filter(|info| info.is_from_leader()) else {
+            return result;
+        };
+        let (life, read) = read_life(self.connection, info, baseline).await;
+        let life = baseline.life().compare(&life);
+        if read.is_err() {
+            result.unchecked = Some(UNREAD);
+        } else if life == Identity::Same {
+            result.unchecked = None;
+        }
+        if life == Identity::Another || info.state.last_seq < self.backup.last_sequence {
+            let what = "the stream has lost its history: it was wiped, created again or restored";
+            (result.absences).extend(
+                (messages > 0).then(|| self.absence(AbsenceKind::MessagesGone, what, true)),
+            );
+            result.is_void = !contradicts(self.backup, stream);
+        } else {
+            result.absences.extend(self.find_lost_messages(info).await);
+        }
+        result
+            .absences
+            .extend(self.find_lost_consumers(stream).await);
+        result
+    }
+
+    async fn find_lost_messages(self, info: &StreamInfo) -> Option<Absence> {
+        let (baseline, kind) = (&self.content.baseline, AbsenceKind::MessagesGone);
+        let mut removed = baseline.live().clone();
+        removed.remove_range(info.state.first_seq..);
+        let has_none = !removed.is_empty() && removed.len() == baseline.live().len();
+        let removal = baseline.removal(removed);
+        let lost = removal.count_unexplained(self.connection, info, None).await;
+        if lost > 0 {
+            let what = format!(
+                "it has lost {} that its limits do not remove",
+                count(lost, "message")
+            );
+            return Some(self.absence(kind, &what, lost >= self.backup.messages.div_ceil(2)));
+        }
+        let what =
+            "it was created again or restored since its backup, and has none of its messages";
+        (has_none && baseline.precedes(info.created.as_deref()))
+            .then(|| self.absence(kind, what, false))
+    }
+
+    async fn find_lost_consumers(self, stream: &StreamFacts) -> Vec<Absence> {
+        let (baseline, listed) = (&self.content.baseline, stream.consumers.iter());
+        if baseline
+            .lacking_consumers(listed.map(|one| &one.name))
+            .is_empty()
+        {
+            return Vec::new();
+        }
+        // The audit reports a list without a response by itself.
+        let names = self.connection.consumer_names(self.name).await;
+        let lacking = names.map(|names| baseline.lacking_consumers(names.iter()));
+        let absences = lacking.into_iter().flatten().map(|consumer| Absence {
+            consumer: Some(consumer),
+            ..self.absence(
+                AbsenceKind::ConsumerGone,
+                "the stream lacks this consumer",
+                false,
+            )
+        });
+        absences.collect()
+    }
+}
+
+/// Describes a stream by its first message, and by its last one that the backup can have. Also returns whether that was read.
+async fn read_life(
+    connection: &Connection,
+    info: &StreamInfo,
+    baseline: &Baseline,
+) -> (Life, Result<(), RequestError>) {
     let state = info.state;
     let first_ns = (state.first_ts).and_then(|time| time.unix_timestamp_nanos().try_into().ok());
-    let first = first_ns
-        .filter(|_| state.messages > 0)
-        .map(|time_ns| (state.first_seq, time_ns));
-    let mut witness = None;
-    if let Some(sequence) =
-        (baseline.live().max()).filter(|one| (state.first_seq..=state.last_seq).contains(one))
+    let first = (first_ns.filter(|_| state.messages > 0)).map(|time_ns| (state.first_seq, time_ns));
+    let last = match baseline
+        .live()
+        .max()
+        .filter(|last| state.first_seq <= *last)
     {
-        // Without the permission, the first message has to do.
-        let message = connection.message_at(info.name(), sequence).await;
-        witness = message.ok().flatten().map(|one| (sequence, one.time_ns));
-    }
-    Life::new(info.created.as_deref(), state.last_seq, None)
-        .with_messages(first.into_iter().chain(witness))
+        Some(last) => connection.message_up_to(info.name(), last).await,
+        None => Ok(None),
+    };
+    let witness = (last.iter().flatten()).map(|one| (one.sequence, one.time_ns));
+    let life = Life::new(info.created.as_deref(), state.last_seq, None);
+    (
+        life.with_messages(first.into_iter().chain(witness)),
+        last.map(drop),
+    )
 }

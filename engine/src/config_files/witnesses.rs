@@ -95,7 +95,15 @@ pub(super) async fn has_other_messages(
     if saved.is_empty() || position == 0 {
         return Ok(false);
     }
-    let message = match connection.next_message(stream, position).await {
+    // A witness can be after its position.
+    let after = saved
+        .iter()
+        .map(|one| one.sequence)
+        .filter(|sequence| *sequence >= position);
+    let message = match connection
+        .message_up_to(stream, after.min().unwrap_or(position))
+        .await
+    {
         Err(RequestError::PublishDenied(_)) => None,
         message => message?,
     };

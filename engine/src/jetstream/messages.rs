@@ -163,6 +163,29 @@ impl Connection {
         self.read_message(stream, &body).await
     }
 
+    /// Returns the last message of a stream up to a sequence, if there is one. It needs at most 65 requests.
+    pub(crate) async fn message_up_to(
+        &self,
+        stream: &str,
+        last: u64,
+    ) -> Result<Option<StoredMessage>> {
+        let (mut open, mut found) = (1..=last, None);
+        // Most streams have that message, and most others have no earlier one.
+        let mut first_probes = [last, 1].into_iter();
+        while !open.is_empty() {
+            let (start, end) = open.into_inner();
+            let from = first_probes.next().unwrap_or(start.midpoint(end));
+            match self.next_message(stream, from).await? {
+                Some(message) if (from..=end).contains(&message.sequence) => {
+                    open = message.sequence.saturating_add(1)..=end.min(u64::MAX - 1);
+                    found = Some(message);
+                }
+                Some(_) | None => open = start..=from - 1,
+            }
+        }
+        Ok(found)
+    }
+
     /// Returns the message that a request selects, if there is one. The request is repeated during an election.
     pub(super) async fn read_message(
         &self,

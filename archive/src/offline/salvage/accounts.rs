@@ -24,7 +24,16 @@ pub(super) fn by_account(
     notes: &mut Vec<String>,
     on_read: Option<&ReadCallback>,
 ) -> Result<Streams> {
-    notes.extend(describe_systems(&sources));
+    match describe_systems(&sources) {
+        Some(text) if selected.is_some() => notes.push(text),
+        Some(text) => {
+            let reason = format!(
+                "{text}; salvage them separately, or pass --account if one has replaced the other"
+            );
+            return Err(OfflineError::invalid("the sources", &reason));
+        }
+        None => {}
+    }
     let has_selected = sources.iter().any(|one| one.account.as_deref() == selected);
     for (path, members) in groups(&sources) {
         let own = members.iter().find_map(|one| sources[*one].account.clone());
@@ -96,7 +105,7 @@ fn describe_systems(sources: &[Source]) -> Option<String> {
         (one.origin.compare(&other.origin) == Identity::Another).then(|| {
             let [other, one] =
                 [other, one].map(|own| format!("{} is of {}", own.path.display(), own.origin));
-            format!("{other}, but {one}; unless one replaced the other, salvage them separately")
+            format!("{other}, but {one}")
         })
     })
 }

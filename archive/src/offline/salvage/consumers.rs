@@ -66,13 +66,13 @@ impl Consumers {
         let last = surveys.first().map_or(0, |newest| newest.last);
         for (name, copies) in copies {
             consumers.notes.extend(copies.describe_absence(surveys));
-            consumers.add(&name, copies, last);
+            consumers.add(&name, &copies, last);
         }
         consumers
     }
 
     /// `last` is the last sequence of the newest source.
-    fn add(&mut self, name: &str, copies: Copies, last: u64) {
+    fn add(&mut self, name: &str, copies: &Copies, last: u64) {
         let received = (copies.stored.iter().map(|(_, state)| state))
             .filter(|state| state.delivered.consumer > 0);
         let received = received.map(|state| {

@@ -23,7 +23,8 @@ pub(super) fn replaced(
     for survey in surveys.iter().filter(|_| !is_exact) {
         known |= &survey.present;
     }
-    if !allows_rollups && !(keeps_one && known.len() > live.len()) {
+    let may_replace = allows_rollups || (keeps_one && known.len() > live.len());
+    if !may_replace {
         return Ok(replaced);
     }
     let (archive, mut all, mut by_subject) = (merged(surveys, &known), 0, HashMap::new());

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::merge::{Part, merge};
 use super::report::Fork;
 use super::survey::Survey;
-use crate::model::{Identity, Life, parse_time_ns};
+use crate::model::{Identity, Life, Retention, RetentionPolicy, parse_time_ns};
 use crate::resync::Stamp;
 use crate::{Message, Result, Sequences, VisitStop, time_text};
 
@@ -31,6 +31,8 @@ struct Comparison<'a> {
     previous: Vec<(usize, Stamp)>,
     /// The messages of each source in which a length is damaged.
     outvoted: Vec<Sequences>,
+    /// The sources that only their names connect, in sentences.
+    doubts: Vec<String>,
     ambiguous: Sequences,
 }
 
@@ -49,6 +51,7 @@ pub(super) fn reconcile(surveys: &mut [Survey]) -> Result<Agreement> {
         forks: BTreeMap::new(),
         previous: Vec::new(),
         outvoted: vec![Sequences::new(); surveys.len()],
+        doubts: Vec::new(),
         ambiguous: Sequences::new(),
     };
     merge(&parts, None, &mut |messages| {
@@ -61,6 +64,7 @@ pub(super) fn reconcile(surveys: &mut [Survey]) -> Result<Agreement> {
         forks,
         outvoted,
         ambiguous,
+        doubts,
         ..
     } = comparison;
     for (survey, outvoted) in surveys.iter_mut().zip(outvoted) {
@@ -71,9 +75,11 @@ pub(super) fn reconcile(surveys: &mut [Survey]) -> Result<Agreement> {
             .collect();
         survey.present -= outvoted;
     }
+    let mut agreement = decide(surveys, forks);
+    agreement.notes.extend(doubts);
     Ok(Agreement {
         ambiguous,
-        ..decide(surveys, forks)
+        ..agreement
     })
 }
 
@@ -201,12 +207,27 @@ impl Comparison<'_> {
                     Life::new(survey.created(), survey.last, end)
                         .with_messages(survey.ends.into_iter().flatten())
                 });
-                if own_life.compare(&life) == Identity::Another {
+                let doubt = unrelated(own, survey).filter(|_| common.is_none());
+                // Such a backup would fill the stream of the disk.
+                let is_ahead =
+                    doubt.is_some_and(|(disk, backup)| disk.is_exact && disk.last < backup.last);
+                let identity = own_life.compare(&life);
+                if identity == Identity::Another
+                    || is_ahead
+                    || has_returned(own, survey)
+                    || has_returned(survey, own)
+                {
                     let time = |one: &Survey| one.end_time_ns.max(created_ns(one)).unwrap_or(0);
                     self.add_fork(
                         [(one, time(own)), (other, time(survey))],
                         common.unwrap_or(0) + 1,
                     );
+                } else if let Some((disk, backup)) = doubt {
+                    self.doubts.push(format!(
+                        "{} and {} have no message or creation time in common; only their names show that they are one stream",
+                        disk.source.path.display(),
+                        backup.source.path.display()
+                    ));
                 }
             }
         }
@@ -253,6 +274,35 @@ pub(super) fn share_history([one, other]: &[Survey; 2]) -> Result<bool> {
         })?;
     }
     Ok(is_shared)
+}
+
+/// Whether a source has messages that an older one had removed, as after the restore of an earlier state. Each replica
+/// removes finished and expired messages at its own time, so those show nothing.
+fn has_returned(newer: &Survey, older: &Survey) -> bool {
+    let config = (newer.meta.as_ref().map(|meta| &meta.config)).or(newer.source.backup.config());
+    let has_timing = (config.map(Retention::from_config)).is_none_or(|own| {
+        own.policy != RetentionPolicy::Limits || own.age_ns.is_some() || newer.has_ttls
+    });
+    let is_proof = |one: &Survey| one.is_exact && !one.is_damaged() && one.source.earlier.is_none();
+    if has_timing || newer.last <= older.last || !is_proof(newer) || !is_proof(older) {
+        return false;
+    }
+    (newer.live() - older.live())
+        .min()
+        .is_some_and(|first| first <= older.last)
+}
+
+/// Returns a disk and a backup with messages, if their creation times differ.
+fn unrelated<'a>(one: &'a Survey, other: &'a Survey) -> Option<(&'a Survey, &'a Survey)> {
+    let (disk, backup) = if one.source.is_store {
+        (one, other)
+    } else {
+        (other, one)
+    };
+    let differs =
+        (created_ns(disk).zip(created_ns(backup))).is_some_and(|(own, other)| own != other);
+    (disk.source.is_store && !backup.source.is_store && !backup.present.is_empty() && differs)
+        .then_some((disk, backup))
 }
 
 fn created_ns(survey: &Survey) -> Option<i64> {

@@ -17,7 +17,8 @@ use crate::sequences::SequenceCollector;
 use crate::stream_index::Index;
 use crate::visitor::{Item, LostPart};
 use crate::{
-    ArchiveFormat, Defect, DefectKind, Message, ReadCallback, Result, StreamState, VisitResult,
+    ArchiveFormat, Defect, DefectKind, Expiry, Message, ReadCallback, Result, StreamState,
+    VisitResult,
 };
 
 pub(super) fn survey(source: Source, on_read: Option<&ReadCallback>) -> Result<Survey> {
@@ -166,6 +167,7 @@ impl Reading {
             self.subjects.add(message.subject);
         }
         self.survey.last_time_ns = self.survey.last_time_ns.max(Some(message.time_ns));
+        self.survey.has_ttls = self.survey.has_ttls || Expiry::has_own_ttl(message);
         let stamp = (message.sequence, message.time_ns);
         let [first, last] = self.survey.ends.unwrap_or([stamp; 2]);
         self.survey.ends = Some([first.min(stamp), last.max(stamp)]);

@@ -55,14 +55,7 @@ pub(super) fn salvage_stream(
     let mut newest: Vec<_> = surveys.iter().collect();
     newest.sort_by_key(|survey| Reverse((survey.age(), survey.source.is_store)));
     let Some(config) = ChosenConfig::find(&report.stream, &newest, options) else {
-        let has_files = newest.iter().any(|survey| survey.archive.is_some());
-        let unread = newest.iter().find_map(|one| one.source.unread.as_deref());
-        let error = if has_files {
-            NO_CONFIG
-        } else {
-            unread.unwrap_or(NO_FILES)
-        };
-        report.error = Some(error.to_owned());
+        report.error = Some(explain_missing_config(&newest).to_owned());
         return Ok(None);
     };
     let (meta, mut consumers) = (&config.meta, Consumers::of(&newest));
@@ -115,6 +108,14 @@ pub(super) fn salvage_stream(
         )
     });
     written.transpose()
+}
+
+fn explain_missing_config<'a>(surveys: &[&'a Survey]) -> &'a str {
+    let unread = surveys.iter().find_map(|one| one.source.unread.as_deref());
+    match surveys.iter().any(|survey| survey.archive.is_some()) {
+        true => NO_CONFIG,
+        false => unread.unwrap_or(NO_FILES),
+    }
 }
 
 fn rewrite_source(

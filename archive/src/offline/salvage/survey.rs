@@ -50,6 +50,8 @@ pub(super) struct Survey {
     pub(super) ends: Option<[(u64, i64); 2]>,
     /// The time of the sequence `last`, according to an index or a state.
     pub(super) end_time_ns: Option<i64>,
+    /// Whether one of its messages has a time to live.
+    pub(super) has_ttls: bool,
     /// How far the consumers are that all sources have.
     pub(super) progress: u64,
     pub(super) subjects: Arc<Subjects>,

@@ -100,9 +100,12 @@ pub async fn back_up_changes(
         let mut change = run_blocking(compare).await??;
         if let Some(previous) = baselines.get(&name)
             && change.continuity != Continuity::Replaced
+            && !previous.live().is_subset(change.baseline.live())
         {
             let removal = previous.removal(previous.live() - change.baseline.live());
-            change.loss.messages = removal.count_unexplained(connection, &info).await;
+            change.loss.messages = removal
+                .count_unexplained(connection, &info, Some(change.baseline.holdings()))
+                .await;
         }
         streams.insert(name, change);
     }

@@ -10,7 +10,7 @@ use super::receive::ReceivedArchive;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::restore_marker::{has_marker, is_abandoned};
 use crate::jetstream::{Connection, ConsumerInfo, ConsumerList, StreamInfo};
-use lifeboat_archive::model::{Origin, did_you_mean};
+use lifeboat_archive::model::{Origin, did_you_mean, parse_time_ns};
 use lifeboat_archive::offline::{SaveReason, SavedConsumer};
 use lifeboat_archive::{Consumer, Scan, Sequences};
 
@@ -28,6 +28,8 @@ pub(super) struct SourceState {
     /// The version of the server that leads the stream.
     pub(super) server: Option<Version>,
     pub(super) origin: Origin,
+    /// The time of that server.
+    pub(super) read_at_ns: Option<i64>,
 }
 
 impl SourceState {
@@ -58,6 +60,7 @@ impl SourceState {
             state: response["state"].clone(),
             server: connection.leader_version(&info).await,
             origin: connection.origin(std::slice::from_ref(&info)).await,
+            read_at_ns: response["ts"].as_str().and_then(parse_time_ns),
             info,
             consumers,
             consumers_set_back: BTreeSet::new(),

@@ -12,7 +12,7 @@ use crate::backup::save::preflight::SourceState;
 use crate::jetstream::ConsumerList;
 use lifeboat_archive::model::{Life, is_short_lived, parse_time_ns};
 use lifeboat_archive::offline::{BackupFiles, sha256};
-use lifeboat_archive::{Consumer, Level, Sequences, sequences_as_text};
+use lifeboat_archive::{Consumer, Expiry, Level, Message, Sequences, sequences_as_text};
 
 /// What the backups of a stream contain. It has no subjects, headers or payloads. Repositories store its serialized form.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -48,6 +48,24 @@ pub enum Continuity {
     Replaced,
 }
 
+/// Whether a message of a backup has a time to live. The archive is read only if its stream allows that.
+fn find_ttls(files: &BackupFiles) -> Option<bool> {
+    let mut has_ttls = false;
+    if files
+        .config()?
+        .get("allow_msg_ttl")
+        .is_some_and(|allows| allows == true)
+    {
+        let on_message = &mut |message: &Message<'_>| has_ttls |= Expiry::has_own_ttl(message);
+        files
+            .archive
+            .as_ref()?
+            .scan_with(Level::Checksums, on_message)
+            .ok()?;
+    }
+    Some(has_ttls)
+}
+
 impl Baseline {
     /// Returns the sequences of the messages.
     pub fn live(&self) -> &Sequences {
@@ -73,7 +91,10 @@ impl Baseline {
     pub(crate) fn of_backup(files: &BackupFiles, live: Sequences, consumers: &[Consumer]) -> Self {
         let (state, config) = (files.state().unwrap_or_default(), files.config().cloned());
         let consumers = consumers.iter().map(|one| (&one.name, &one.config));
-        let mut holdings = Holdings::new(&config.unwrap_or_default(), consumers);
+        let mut holdings = Holdings::new(&config.unwrap_or_default(), &json!(state), consumers);
+        holdings.read_at_ns =
+            (files.manifest.as_ref()).and_then(|one| parse_time_ns(&one.taken_at));
+        holdings.has_ttls = find_ttls(files);
         let last_ns = parse_time_ns(&state.last_ts);
         let ends = [
             (state.first_seq, parse_time_ns(&state.first_ts)),
@@ -95,6 +116,25 @@ impl Baseline {
     pub(crate) fn life(&self) -> Life {
         let created = self.created.as_deref();
         Life::new(created, self.last_sequence, Some(self.latest_time_ns)).with_messages(self.newest)
+    }
+
+    /// Whether a stream was created after this one was read. After a restore or an update, servers can report several
+    /// earlier times for one stream.
+    pub(crate) fn precedes(&self, created: Option<&str>) -> bool {
+        let read_ns = self.holdings.read_at_ns.unwrap_or(self.latest_time_ns);
+        created != self.created.as_deref()
+            && created
+                .and_then(parse_time_ns)
+                .is_none_or(|own| own > read_ns)
+    }
+
+    pub(crate) fn holdings(&self) -> &Holdings {
+        &self.holdings
+    }
+
+    /// Keeps the consumers of an earlier backup, for one without consumers.
+    pub(super) fn keep_consumers_of(&mut self, earlier: &Self) {
+        self.holdings.keep_consumers_of(&earlier.holdings);
     }
 
     /// Describes that the stream no longer has these of its messages.
@@ -147,10 +187,12 @@ impl Baseline {
         let last_time = before.state["last_ts"].as_str().unwrap_or_default();
         let config = before.info.config.as_object().cloned().unwrap_or_default();
         let consumers = (before.consumers.infos.iter()).map(|one| (&one.name, &one.config));
+        let mut holdings = Holdings::new(&config, &before.state, consumers);
+        holdings.read_at_ns = before.read_at_ns;
         Self {
             last_sequence: before.info.state.last_seq,
             latest_time_ns: parse_time_ns(last_time).unwrap_or(0),
-            holdings: Holdings::new(&config, consumers),
+            holdings,
             created: before.info.created.clone(),
             fingerprint: sha256(described.to_string().as_bytes()),
             ..Self::default()
@@ -179,10 +221,18 @@ impl Baseline {
         if let Some((previous, retained)) = previous.zip(retained) {
             self.holdings.retain_from(&previous.holdings, retained);
         }
+        // A stream that has used TTLs can have had further ones since.
+        self.holdings.has_ttls = match previous.map(|one| one.holdings.has_ttls) {
+            Some(None) if retained.is_some() => None,
+            earlier => earlier.flatten().or(Some(false)),
+        };
         let archive = backup.require_archive()?;
         let scan = archive.scan_with(Level::Checksums, &mut |message| {
             let (sequence, time_ns) = (message.sequence, message.time_ns);
             self.holdings.add_message(sequence, time_ns);
+            if Expiry::has_own_ttl(message) {
+                self.holdings.has_ttls = Some(true);
+            }
             self.newest = self.newest.max(Some((sequence, time_ns)));
             self.latest_time_ns = self.latest_time_ns.max(time_ns);
             if previous.is_some_and(|previous| previous.is_contradicted_by(sequence, time_ns)) {
@@ -204,7 +254,7 @@ impl Baseline {
         };
         // Without a common message, only the creation time shows another stream.
         let is_unrelated = self.live.is_disjoint(&previous.live) && !previous.live.is_empty();
-        if is_unrelated && self.created != previous.created {
+        if is_unrelated && previous.precedes(self.created.as_deref()) {
             return Ok(Continuity::Replaced);
         }
         if continuity == Continuity::Continued {

@@ -12,6 +12,7 @@ use super::baseline::Baseline;
 use crate::backup::Progress;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::options::BackupOptions;
+use crate::backup::restore_marker::{KEY, has_marker};
 use crate::backup::save::backup_stream::{finish, now};
 use crate::backup::save::preflight::SourceState;
 use crate::backup::save::repair::{Additions, Remarks, is_queue, read_increment, write_increment};
@@ -178,6 +179,11 @@ impl<'a> Increments<'a> {
             pause_for(APPLY_TIME).await;
             before = SourceState::fetch(connection, stream).await?;
         }
+        if has_marker(&before.info.config) {
+            return Err(BackupError::InvalidInput(format!(
+                "the restore of stream {stream} was interrupted; repeat it, or remove `{KEY}` from the stream's metadata"
+            )));
+        }
         before.use_positions(earlier);
         let has_consumers = !options.snapshot.no_consumers;
         if !has_consumers {
@@ -186,6 +192,9 @@ impl<'a> Increments<'a> {
         let (mut baseline, info) = (Baseline::of(&before, !has_consumers), before.info.clone());
         let lost_consumers = (previous.filter(|_| has_consumers))
             .map(|previous| baseline.follow_consumers(previous, &before.consumers));
+        if let Some(previous) = previous.filter(|_| !has_consumers) {
+            baseline.keep_consumers_of(previous);
+        }
         let record = |retained, unchanged| {
             let capture = Capture {
                 baseline: baseline.clone(),

@@ -17,8 +17,6 @@ const STAMPS_PER_AGE: u64 = 8;
 const MAX_STAMPS: usize = 16;
 /// By how much the clock of a server can be ahead of another one's.
 const CLOCK_SKEW_NS: i64 = 5_000_000_000;
-/// The fields by which servers remove single messages at times that only these messages show.
-const TIMERS: [&str; 2] = ["allow_msg_ttl", "allow_msg_schedules"];
 
 /// What a stream has lost, although its configuration does not remove it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -41,6 +39,13 @@ pub(crate) struct Holdings {
     consumers: Vec<String>,
     /// The digest of the limits. Earlier releases did not record it.
     limits: String,
+    /// The size of the stream, which no message exceeds, and the number of its subjects.
+    bytes: Option<u64>,
+    subjects: Option<u64>,
+    /// Whether a saved message had a time to live. Not set if that is unknown.
+    pub(super) has_ttls: Option<bool>,
+    /// When the stream was read, by the clock of its server.
+    pub(super) read_at_ns: Option<i64>,
     /// The sequences and times of a few messages, in ascending order. Only for a stream with `max_age`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     stamps: Vec<(u64, i64)>,
@@ -64,6 +69,7 @@ fn digest_of_limits(config: &Map<String, Value>) -> String {
 impl Holdings {
     pub(crate) fn new<'a>(
         config: &Map<String, Value>,
+        state: &Value,
         consumers: impl Iterator<Item = (&'a String, &'a Map<String, Value>)>,
     ) -> Self {
         // Servers create and delete the consumers of mirrors and sources.
@@ -73,6 +79,10 @@ impl Holdings {
         Self {
             consumers: lasting.map(|(name, _)| name.clone()).collect(),
             limits: digest_of_limits(config),
+            bytes: state["bytes"].as_u64(),
+            subjects: state["num_subjects"].as_u64(),
+            has_ttls: Some(false),
+            read_at_ns: None,
             stamps: Vec::new(),
             age_ns: Retention::from_config(config).age_ns,
         }
@@ -122,6 +132,10 @@ impl Holdings {
         (self.consumers.iter().cloned()).partition(|name| names.contains(name))
     }
 
+    pub(super) fn keep_consumers_of(&mut self, earlier: &Self) {
+        self.consumers.clone_from(&earlier.consumers);
+    }
+
     pub(super) fn add_consumers(&mut self, names: Vec<String>) {
         self.consumers.extend(names);
     }
@@ -137,43 +151,84 @@ pub(crate) struct Removal<'a> {
     pub(super) newest: Option<(u64, i64)>,
 }
 
+/// A stream after a removal. What is unknown has the value that explains the least.
+#[derive(Clone, Copy)]
+struct Now<'a> {
+    info: &'a StreamInfo,
+    subjects: u64,
+    has_ttls: bool,
+    time_ns: i64,
+    max_payload: u64,
+}
+
 impl Removal<'_> {
-    /// Counts the messages that the configuration does not explain. `info` can be older than the removal.
+    /// Counts the messages that the configuration does not explain. `info` and a `later` backup can be older than the removal.
     pub(crate) async fn count_unexplained(
         &self,
         connection: &Connection,
         info: &StreamInfo,
+        later: Option<&Holdings>,
     ) -> u64 {
-        let max_payload = connection.max_payload() as u64;
-        if self.unexplained(info, i64::MIN, max_payload) == 0 {
+        let subjects = later.and_then(|later| later.subjects);
+        let mut now = Now {
+            has_ttls: later
+                .into_iter()
+                .chain([self.earlier])
+                .any(|one| one.has_ttls != Some(false)),
+            info,
+            subjects: subjects.unwrap_or(0),
+            time_ns: i64::MIN,
+            max_payload: connection.max_payload() as u64,
+        };
+        if self.unexplained(now) == 0 {
             return 0;
         }
         let response = connection
             .ask_leader::<Value>(info.name(), &json!({}), 0)
             .await;
         let response = response.unwrap_or_default();
+        let current = StreamInfo::deserialize(&response);
+        now.info = current.as_ref().unwrap_or(info);
+        now.subjects =
+            (response["state"]["num_subjects"].as_u64().or(subjects)).unwrap_or(u64::MAX);
         // Messages expire by the clock of their server.
         let own_ns = i64::try_from(OffsetDateTime::now_utc().unix_timestamp_nanos());
-        let now_ns = response["ts"].as_str().and_then(parse_time_ns);
-        let current = StreamInfo::deserialize(&response);
-        let now_ns = now_ns.or(own_ns.ok()).unwrap_or(0);
-        self.unexplained(current.as_ref().unwrap_or(info), now_ns, max_payload)
+        now.time_ns = (response["ts"]
+            .as_str()
+            .and_then(parse_time_ns)
+            .or(own_ns.ok()))
+        .unwrap_or(0);
+        let lost = self.unexplained(now);
+        if lost > 0 && now.info.config["allow_rollup_hdrs"] == true {
+            let first = connection
+                .message_at(info.name(), now.info.state.first_seq)
+                .await;
+            if (first.ok().flatten()).is_some_and(|one| one.header("Nats-Rollup") == Some("all")) {
+                return 0;
+            }
+        }
+        lost
     }
 
-    fn unexplained(&self, info: &StreamInfo, now_ns: i64, max_payload: u64) -> u64 {
-        let config = info.config.as_object().cloned().unwrap_or_default();
-        let (limits, state, earlier) = (Retention::from_config(&config), info.state, self.earlier);
+    fn unexplained(&self, now: Now<'_>) -> u64 {
+        let config = now.info.config.as_object().cloned().unwrap_or_default();
+        let (limits, state, earlier) = (
+            Retention::from_config(&config),
+            now.info.state,
+            self.earlier,
+        );
         let has_other_limits =
             !earlier.limits.is_empty() && earlier.limits != digest_of_limits(&config);
         if limits.policy != RetentionPolicy::Limits
-            || TIMERS.iter().any(|field| is_set(&config, field))
+            || is_set(&config, "allow_msg_schedules")
+            || (is_set(&config, "allow_msg_ttl") && now.has_ttls)
             || has_other_limits
         {
             return 0;
         }
         let mut rest = self.sequences.clone();
         if let Some(age_ns) = limits.age_ns {
-            let due_ns = now_ns.saturating_add(CLOCK_SKEW_NS);
+            let due_ns = now.time_ns.saturating_add(CLOCK_SKEW_NS);
             let mut stamps = earlier.stamps.iter().chain(&self.newest);
             let young =
                 stamps.find(|(_, time_ns)| time_ns.saturating_add_unsigned(age_ns) > due_ns);
@@ -181,23 +236,44 @@ impl Removal<'_> {
         }
         // An eviction and a rollup leave the message that caused them, unless that has expired.
         let added = state.last_seq.saturating_sub(self.last_sequence);
-        let is_object_store = info.name().starts_with("OBJ_");
+        let is_object_store = now.info.name().starts_with("OBJ_");
         if state.messages == 0 && !is_object_store {
             return rest.len();
         }
         if let Some(messages) = limits.messages {
             rest.remove_range(..=state.last_seq.saturating_sub(messages));
         }
-        let is_full = |bytes| state.bytes.saturating_add(max_payload.saturating_mul(2)) >= bytes;
+        if added > 0 && self.is_full(&limits, now) {
+            return 0;
+        }
         let replaced = match (limits.per_subject, is_set(&config, "allow_rollup_hdrs")) {
-            _ if added > 0 && limits.bytes.is_some_and(is_full) => u64::MAX,
             (Some(history), true) => added.saturating_mul(history),
             (Some(_), false) => added,
             // Clients purge the chunks of an object after they have replaced its description.
             (None, true) if added > 0 || (is_object_store && state.messages > 0) => u64::MAX,
             (None, _) => 0,
         };
-        rest.len().saturating_sub(replaced)
+        // A replaced message leaves its subject, and a deleted object one of its two.
+        let kept = earlier.subjects.unwrap_or(0) / if is_object_store { 3 } else { 1 };
+        let has_evicted = rest.len() < self.sequences.len();
+        let lost_subjects = if has_evicted {
+            0
+        } else {
+            kept.saturating_sub(now.subjects)
+        };
+        let lost_subjects = lost_subjects * if is_object_store { 2 } else { 1 };
+        rest.len().saturating_sub(replaced).max(lost_subjects)
+    }
+
+    /// Whether the stream has no room for the last message that it may have evicted.
+    fn is_full(&self, limits: &Retention, now: Now<'_>) -> bool {
+        let state = now.info.state;
+        let is_earlier =
+            state.first_seq <= self.last_sequence.saturating_add(1) && limits.per_subject.is_none();
+        let largest = now.max_payload.saturating_mul(2);
+        let largest =
+            (self.earlier.bytes.filter(|_| is_earlier)).map_or(largest, |all| all.min(largest));
+        (limits.bytes).is_some_and(|limit| state.bytes.saturating_add(largest) >= limit)
     }
 }
 
@@ -210,7 +286,11 @@ mod tests {
     /// The earlier backup had the messages 1 to 100, one from each hour. Now it is hour 100, and up to 40 they are gone.
     fn unexplained(mut config: Value, (messages, last_seq): (u64, u64)) -> u64 {
         config["name"] = json!("S");
-        let mut earlier = Holdings::new(config.as_object().unwrap(), std::iter::empty());
+        let mut earlier = Holdings::new(
+            config.as_object().unwrap(),
+            &json!({ "num_subjects": 100 }),
+            std::iter::empty(),
+        );
         (1..=100).for_each(|hour: i64| earlier.add_message(hour.cast_unsigned(), hour * HOUR));
         let removal = Removal {
             sequences: (1..=40).collect(),
@@ -220,7 +300,13 @@ mod tests {
         };
         let state = json!({ "messages": messages, "bytes": messages * 1000, "first_seq": 41, "last_seq": last_seq });
         let info = StreamInfo::deserialize(json!({ "config": config, "state": state }));
-        removal.unexplained(&info.unwrap(), 100 * HOUR, 1000)
+        removal.unexplained(Now {
+            info: &info.unwrap(),
+            subjects: messages,
+            has_ttls: false,
+            time_ns: 100 * HOUR,
+            max_payload: 1000,
+        })
     }
 
     #[test]
@@ -238,7 +324,9 @@ mod tests {
             (json!({ "max_age": 60 * HOUR }), (60, 100), 0),
             (json!({ "max_age": 80 * HOUR }), (60, 100), 20),
             (json!({ "max_age": 800 * HOUR }), (60, 100), 40),
-            (json!({ "allow_rollup_hdrs": true }), (61, 101), 0),
+            (json!({ "max_msgs_per_subject": 1 }), (61, 900), 39),
+            (json!({ "allow_rollup_hdrs": true }), (100, 140), 0),
+            (json!({ "allow_rollup_hdrs": true }), (61, 101), 39),
             (json!({ "allow_rollup_hdrs": true }), (60, 100), 40),
         ] {
             assert_eq!(unexplained(config.clone(), state), expected, "{config}");
