@@ -45,7 +45,7 @@ pub struct Point {
     pub(crate) owner: Origin,
     /// The points so far whose time is before that of their predecessor.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) clock_steps: Vec<u64>,
+    pub(crate) clock_steps: Vec<ClockStep>,
     /// What is missing between streams, or is not part of any.
     pub(crate) unexplained: Vec<String>,
     /// The incidents so far, apart from those that a prune has taken over.
@@ -55,6 +55,15 @@ pub struct Point {
     /// The streams that have changed.
     pub(crate) versions: BTreeMap<String, Version>,
     pub(crate) lifeboat: String,
+}
+
+/// A point whose time is before that of its predecessor.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub(crate) struct ClockStep {
+    pub(crate) point: u64,
+    /// The end of the predecessor, which a prune can remove.
+    #[serde(with = "rfc3339")]
+    pub(crate) from: OffsetDateTime,
 }
 
 /// Why a stream was not read for a point.
@@ -125,6 +134,11 @@ impl Point {
         unconfirmed
             .and_then(|one| one.last_read_at)
             .unwrap_or(self.ended_at)
+    }
+
+    /// Whether its time is before that of its predecessor.
+    pub(crate) fn is_clock_step(&self) -> bool {
+        (self.clock_steps.last()).is_some_and(|step| step.point == self.number)
     }
 
     /// Gives a stream the state that it has in an earlier point.

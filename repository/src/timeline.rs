@@ -26,7 +26,7 @@ impl Catalog {
         let newest = self.newest_undamaged().await?;
         let steps = newest.map_or_else(Vec::new, |point| point.clock_steps);
         let (mut rest, mut places) = (self.numbers().clone(), Vec::new());
-        for step in steps.into_iter().chain([u64::MAX]) {
+        for step in steps.iter().map(|step| step.point).chain([u64::MAX]) {
             let mut numbers = rest.clone();
             numbers.remove_range(step..);
             rest -= &numbers;
@@ -100,6 +100,12 @@ impl Catalog {
                     other.number, point.number
                 )));
             }
+        }
+        if (point.clock_steps.iter()).any(|step| point.ended_at < step.from && step.from <= time) {
+            return Err(RepositoryError::Refused(format!(
+                "the clock of the backup has gone back, so point {} may be from after {moment}; choose one with --at NUMBER",
+                point.number
+            )));
         }
         let next = point.number + 1;
         if point.ended_at < time && next < self.pruned.first && !self.numbers().contains(next) {

@@ -313,7 +313,7 @@ fn warnings_of(point: &Point, changes: &Changes) -> Vec<String> {
     let unrecorded = unrecorded.map(|(stream, _)| {
         format!("stream {stream} has lost messages or consumers again; if its clients delete them, pass --allow-deletions")
     });
-    let clock = (point.clock_steps.last() == Some(&point.number)).then(|| {
+    let clock = point.is_clock_step().then(|| {
         String::from("the clock of this machine is behind the previous point; one of them is wrong, so choose these points by number")
     });
     let all = incidents.clone().map(ToString::to_string).chain(returned);

@@ -7,7 +7,7 @@ use time::{Duration, OffsetDateTime};
 use super::owner::Ownership;
 use super::state::State;
 use crate::incident::{Incident, IncidentKind};
-use crate::point::{Point, Unconfirmed};
+use crate::point::{ClockStep, Point, Unconfirmed};
 use lifeboat_archive::offline::StreamRecord;
 use lifeboat_engine::backup::{Changes, Continuity, Loss, PLACEMENT_PROBE_PREFIX};
 
@@ -100,12 +100,16 @@ fn add_totals(point: &mut Point, state: &State, changes: &Changes) {
 fn follow_clock(point: &mut Point, previous: &Point, first_listed: u64) {
     let steps = previous.clock_steps.iter();
     // The kept points before the first listed one are few.
-    let is_needed =
-        |step: &&u64| **step > first_listed || previous.clock_steps.len() < MAX_CLOCK_STEPS;
+    let is_needed = |step: &&ClockStep| {
+        step.point > first_listed || previous.clock_steps.len() < MAX_CLOCK_STEPS
+    };
     point.clock_steps = steps.filter(is_needed).copied().collect();
     if point.ended_at + CLOCK_SKEW < previous.ended_at && point.clock_steps.len() < MAX_CLOCK_STEPS
     {
-        point.clock_steps.push(point.number);
+        point.clock_steps.push(ClockStep {
+            point: point.number,
+            from: previous.ended_at,
+        });
     } else {
         point.ended_at = point.ended_at.max(previous.ended_at);
     }
@@ -187,7 +191,7 @@ pub(super) fn differs(point: &Point, previous: &Point) -> bool {
     point.streams != previous.streams
         || point.owner != previous.owner
         || point.origin.account != previous.origin.account
-        || point.clock_steps.last() == Some(&point.number)
+        || point.is_clock_step()
         || point.unexplained != previous.unexplained
         || failed(point) != failed(previous)
 }
