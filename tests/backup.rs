@@ -22,4 +22,5 @@ mod restores;
 mod resumption;
 mod roundtrip;
 mod surroundings;
+mod unreadable;
 mod versions;

@@ -15,6 +15,15 @@ use crate::support::{Lifeboat, read_archive};
 
 /// Forwards connections to a server. Each number of bytes takes `delay` on the way back. Returns the address.
 pub(super) async fn start_link(server: String, delay: fn(u64) -> Duration) -> String {
+    start_editing_link(server, delay, |_| ()).await
+}
+
+/// Like [`start_link`]. What clients send passes through `edit`.
+pub(super) async fn start_editing_link(
+    server: String,
+    delay: fn(u64) -> Duration,
+    edit: fn(&mut [u8]),
+) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
     tokio::spawn(async move {
@@ -22,7 +31,15 @@ pub(super) async fn start_link(server: String, delay: fn(u64) -> Duration) -> St
             let server = TcpStream::connect(server.trim_start_matches("nats://")).await;
             let (mut from_server, mut to_server) = server.unwrap().into_split();
             let (mut from_client, mut to_client) = client.into_split();
-            tokio::spawn(async move { tokio::io::copy(&mut from_client, &mut to_server).await });
+            tokio::spawn(async move {
+                let mut buffer = vec![0; 64 << 10];
+                while let Ok(count @ 1..) = from_client.read(&mut buffer).await {
+                    edit(&mut buffer[..count]);
+                    if to_server.write_all(&buffer[..count]).await.is_err() {
+                        break;
+                    }
+                }
+            });
             tokio::spawn(async move {
                 let mut buffer = vec![0; 64 << 10];
                 while let Ok(count @ 1..) = from_server.read(&mut buffer).await {

@@ -18,6 +18,8 @@ pub(crate) const SUBJECTS_PER_PAGE: u64 = 100_000;
 const OVERLAP: u64 = 2000;
 /// The number of pages in a row that may bring no new subject.
 const MAX_REPEATS: u32 = 50;
+/// How often a subject has to be listed and not found. One that comes and goes does so in at most a quarter of the attempts.
+const UNREADABLE_ATTEMPTS: u32 = 12;
 
 #[derive(Deserialize)]
 struct Page {
@@ -112,6 +114,22 @@ impl Connection {
             subjects.into_iter().for_each(&mut on_subject);
         }
         Ok(())
+    }
+
+    /// Whether the leader keeps listing a subject whose last message it does not find.
+    pub(crate) async fn is_unreadable(&self, stream: &str, subject: &str) -> Result<bool> {
+        let last = json!({ "last_by_subj": subject });
+        let filter = json!({ "subjects_filter": subject });
+        for _ in 0..UNREADABLE_ATTEMPTS {
+            if self.read_message(stream, &last).await?.is_some() {
+                return Ok(false);
+            }
+            let page: Page = self.ask_leader(stream, &filter, 0).await?;
+            if !page.state.subjects.contains_key(subject) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// Reads one message for each lookup, several at a time. `on_message` receives the index of the lookup.

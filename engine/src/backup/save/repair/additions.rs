@@ -1,6 +1,6 @@
 //! Reads the messages that a repair adds to an archive, and keeps them on disk.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::{Path, PathBuf};
 
 use crate::backup::error::{BackupError, Result};
@@ -17,6 +17,14 @@ pub(crate) struct Additions<'a> {
     pub(super) stream: String,
     read_ahead: ReadAhead<'a>,
     pub(super) saved: Saved,
+    pub(super) not_found: NotFound,
+}
+
+/// What the server did not find.
+#[derive(Default)]
+pub(super) struct NotFound {
+    pub(super) sequences: Sequences,
+    pub(super) subjects: HashSet<String>,
 }
 
 /// The messages on disk, and those that can't be saved.
@@ -38,7 +46,7 @@ impl Saved {
     fn add(&mut self, message: &StoredMessage) -> bool {
         // The server replaces bytes that JSON cannot represent with this character.
         if message.subject.contains(char::REPLACEMENT_CHARACTER) {
-            self.report_unreadable(&message.subject);
+            self.report_invalid(&message.subject);
             return false;
         }
         if let Err(error) = self.write(message) {
@@ -69,7 +77,7 @@ impl Saved {
         }
     }
 
-    pub(super) fn report_unreadable(&mut self, subject: &str) {
+    pub(super) fn report_invalid(&mut self, subject: &str) {
         self.report(format!(
             "subject {subject:?} changed during the backup, and can't be read because it is no valid subject; \
              pause its publishers and back up again"
@@ -93,6 +101,7 @@ impl<'a> Additions<'a> {
                 directory: directory.to_owned(),
                 ..Saved::default()
             },
+            not_found: NotFound::default(),
         }
     }
 
@@ -110,13 +119,20 @@ impl<'a> Additions<'a> {
         }
         let _link = self.reserve(candidates.len()).await;
         let (saved, read_ahead) = (&mut self.saved, &mut self.read_ahead);
+        let wanted = (candidates.clone(), filter);
         let found = (self.connection)
-            .probe(&self.stream, (candidates, filter), read_ahead, |message| {
+            .probe(&self.stream, wanted, read_ahead, |message| {
                 saved.add(message);
                 saved.failure.is_none()
             })
             .await;
-        self.check(found)
+        let found = self.check(found)?;
+        if filter == ">" {
+            self.not_found.sequences |= candidates - &found;
+        } else if found.is_empty() {
+            self.not_found.subjects.insert(filter.to_owned());
+        }
+        Ok(found)
     }
 
     /// Saves one message for each lookup. `on_message` receives the index of each lookup that found one.
@@ -127,14 +143,16 @@ impl<'a> Additions<'a> {
     ) -> Result<()> {
         let _link = self.reserve(lookups.len() as u64).await;
         let (saved, read_ahead) = (&mut self.saved, &mut self.read_ahead);
+        let not_found = &mut self.not_found.subjects;
         let found = (self.connection)
             .look_up(&self.stream, lookups, read_ahead, |index, message| {
                 let (subject, _) = lookups[index];
                 match message {
                     // The subject contains a wildcard, which matched another one.
-                    Some(message) if message.subject != subject => saved.report_unreadable(subject),
+                    Some(message) if message.subject != subject => saved.report_invalid(subject),
                     Some(message) if saved.add(&message) => on_message(index, &message),
-                    Some(_) | None => {}
+                    Some(_) => {}
+                    None => drop(not_found.insert(subject.to_owned())),
                 }
             })
             .await;

@@ -107,7 +107,7 @@ impl Repair<'_> {
             let mut lookups = Vec::new();
             for subject in subjects {
                 match subject.contains(char::REPLACEMENT_CHARACTER) {
-                    true => self.additions.saved.report_unreadable(subject),
+                    true => self.additions.saved.report_invalid(subject),
                     false => lookups.push((subject.as_str(), Lookup::Last)),
                 }
             }

@@ -175,6 +175,7 @@ impl<'a> Repair<'a> {
         directory: &Path,
     ) -> Result<(Option<ReceivedArchive>, Remarks)> {
         Box::pin(self.complete_batches()).await?;
+        Box::pin(self.additions.report_unreadable()).await?;
         let original = &self.received.scan;
         let added = (&self.kept & &self.additions.saved.sequences).len();
         if added > 0 {

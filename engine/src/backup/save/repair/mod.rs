@@ -13,6 +13,7 @@ mod merge;
 mod objects;
 mod subject_index;
 mod tail;
+mod unreadable;
 
 use std::path::Path;
 
