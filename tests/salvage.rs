@@ -467,3 +467,19 @@ async fn a_disk_from_before_a_rollback_is_not_mixed_with_a_later_backup() {
         4
     );
 }
+
+#[tokio::test]
+async fn a_message_that_a_deleted_one_may_have_evicted_is_counted() {
+    let context = TestContext::start_version(1, "2.10.26").await;
+    let fields = json!({ "max_msgs": 8 });
+    context.create_stream(STREAM, 1, &fields).await;
+    context.publish_bulk(STREAM, 12, 10).await;
+    let sixth = json!({ "seq": 6, "no_erase": true });
+    let deleted = context.api("STREAM.MSG.DELETE.ORDERS", &sixth).await;
+    deleted.unwrap();
+    let stream = copy_disk(&context, "disk").await;
+    assert_eq!(salvage(&context, "disk --dry-run", 0)["messages"], 7);
+    fs::remove_file(context.path(&stream).join("msgs/index.db")).unwrap();
+    let saved = salvage(&context, "disk --dry-run", 0);
+    assert_eq!([&saved["messages"], &saved["possibly_revived"]], [8, 1]);
+}

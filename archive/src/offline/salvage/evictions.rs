@@ -52,6 +52,19 @@ pub(super) fn replaced(
     Ok(replaced)
 }
 
+/// Returns the messages that were evicted if the deleted ones still counted for the limits. Blocks do not record which came first.
+pub(super) fn possibly_evicted(
+    surveys: &[Survey],
+    live: &Sequences,
+    meta: &StreamMeta,
+) -> Result<Sequences> {
+    let known = (surveys.iter()).fold(live.clone(), |all, one| all | (&one.present & &one.deleted));
+    if !Retention::from_config(&meta.config).evicts_messages() || known.len() == live.len() {
+        return Ok(Sequences::new());
+    }
+    Ok(live - within_limits(&merged(surveys, &known), known, meta, None)?)
+}
+
 /// Removes the messages that the limits had evicted.
 pub(super) fn within_limits(
     archive: &Archive,

@@ -1,6 +1,6 @@
 //! Decides which messages of the sources a stream has, and which sequences are lost.
 
-use super::evictions::{replaced, within_limits};
+use super::evictions::{possibly_evicted, replaced, within_limits};
 use super::merge::merged;
 use super::ranges::Ranges;
 use super::report::LostRange;
@@ -133,6 +133,9 @@ impl Plan {
             evicted = live.len();
             live = within_limits(&archive, live, meta, last_time_ns)?;
             evicted -= live.len();
+        }
+        if !is_exact(surveys) {
+            revived |= possibly_evicted(surveys, &live, meta)?;
         }
         let last = surveys
             .iter()
