@@ -68,19 +68,42 @@ fn select(candidates: &[Listed], name: &str) -> Result<StoredPart> {
     Ok(StoredPart { id, name, bytes })
 }
 
+pub(crate) async fn describe_stream(
+    store: &Store,
+    point: &Point,
+    stream: &str,
+) -> Result<Option<StreamAtPoint>> {
+    if !point.streams.contains_key(stream) {
+        return Ok(None);
+    }
+    Ok(Some(
+        point.describe(stream, &point.version(store, stream).await?),
+    ))
+}
+
+pub(crate) async fn describe_streams(
+    store: &Store,
+    point: &Point,
+) -> Result<BTreeMap<String, Result<StreamAtPoint>>> {
+    let describe = |stream| async move {
+        let version = point.version(store, stream).await?;
+        find_chain(store, stream, &version).await?;
+        Ok(point.describe(stream, &version))
+    };
+    let streams = point.streams().map(|stream| async move {
+        Ok((stream.to_owned(), unless_damaged(describe(stream).await)?))
+    });
+    let streams: Vec<_> = streams.collect();
+    stream::iter(streams).buffered(PARALLEL).try_collect().await
+}
+
 impl Repository {
     /// Describes one stream of a point, if the point has it.
     ///
     /// # Errors
     /// If the store can't be read, or an earlier point that describes the stream is damaged.
     pub async fn stream(&self, point: &Point, stream: &str) -> Result<Option<StreamAtPoint>> {
-        if !point.streams.contains_key(stream) {
-            return Ok(None);
-        }
-        Ok(Some(point.describe(
-            stream,
-            &point.version(&self.store, stream).await?,
-        )))
+        describe_stream(&self.store, point, stream).await
     }
 
     /// Describes the streams of a point, and checks that their parts exist. It reads none of them.
@@ -88,15 +111,6 @@ impl Repository {
     /// # Errors
     /// If the store can't be read. A missing object is the result of its stream.
     pub async fn streams(&self, point: &Point) -> Result<BTreeMap<String, Result<StreamAtPoint>>> {
-        let describe = |stream| async move {
-            let version = point.version(&self.store, stream).await?;
-            find_chain(&self.store, stream, &version).await?;
-            Ok(point.describe(stream, &version))
-        };
-        let streams = point.streams().map(|stream| async move {
-            Ok((stream.to_owned(), unless_damaged(describe(stream).await)?))
-        });
-        let streams: Vec<_> = streams.collect();
-        stream::iter(streams).buffered(PARALLEL).try_collect().await
+        describe_streams(&self.store, point).await
     }
 }

@@ -1,6 +1,9 @@
 //! Chooses the point for a restore.
 
+use std::collections::BTreeMap;
+
 use crate::catalog::{Catalog, Moment};
+use crate::chain::{describe_stream, describe_streams};
 use crate::error::{RepositoryError, Result};
 use crate::incident::Incident;
 use crate::point::Point;
@@ -45,10 +48,46 @@ impl Catalog {
 
     async fn last_good(&self, names: &NameFilter) -> Result<Point> {
         let mut point = self.point(self.numbers().max().unwrap_or(0)).await?;
+        let mut undone = Vec::new();
         for incident in self.incidents_to_undo(names).await? {
             point.take_stream_of(&self.point(incident.point_before).await?, &incident.stream);
+            undone.push((incident.stream, incident.point_before));
+        }
+        if !undone.is_empty() {
+            self.take_back_mirrors(&mut point, undone).await?;
         }
         Ok(point)
+    }
+
+    /// Gives each mirror that is ahead of an undone stream its state at the same point. It would skip new messages, and servers
+    /// before 2.15 damage it.
+    async fn take_back_mirrors(
+        &self,
+        point: &mut Point,
+        mut undone: Vec<(String, u64)>,
+    ) -> Result<()> {
+        let streams = describe_streams(&self.store, point).await?.into_iter();
+        let streams = streams.filter_map(|(name, one)| Some((name, one.ok()?)));
+        let mut streams: BTreeMap<_, _> = streams.collect();
+        while let Some((upstream, number)) = undone.pop() {
+            let end = streams
+                .get(&upstream)
+                .map_or(u64::MAX, |one| one.last_sequence);
+            for (name, mirror) in &mut streams {
+                if mirror.content.mirror_of() != Some(&upstream) || mirror.last_sequence <= end {
+                    continue;
+                }
+                let earlier = self.point(number).await?;
+                let before = describe_stream(&self.store, &earlier, name).await?;
+                if let Some(before) = before.filter(|one| one.last_sequence < mirror.last_sequence)
+                {
+                    point.take_stream_of(&earlier, name);
+                    *mirror = before;
+                    undone.push((name.clone(), number));
+                }
+            }
+        }
+        Ok(())
     }
 }
 

@@ -373,3 +373,69 @@ async fn elections_in_a_restored_stream_are_no_incident() {
         context.wait_messages("S", 2).await;
     }
 }
+
+#[rstest]
+#[tokio::test]
+async fn a_purged_queue_is_an_incident_and_a_finished_one_is_not(
+    #[values("workqueue", "interest")] retention: &str,
+) {
+    let context = RepoContext::start(1).await;
+    let fields = json!({ "retention": retention });
+    context.create_stream("S", 1, &fields).await;
+    let worker = json!({ "durable_name": "worker", "ack_policy": "explicit" });
+    let created = context.connection.create_consumer("S", &worker).await;
+    created.unwrap();
+    context.publish_bulk("S", 30, 10).await;
+    context.add_point();
+    context.consume("S", "worker", 30, |_| true).await;
+    context.wait_messages("S", 0).await;
+    context.publish_bulk("S", 30, 10).await;
+    assert_eq!(context.add_point()["incidents"], json!([]));
+
+    context.consume("S", "worker", 10, |_| true).await;
+    context.api("STREAM.PURGE.S", &json!({})).await.unwrap();
+    let audit = context.run("audit --fail-on warning", 10).stdout;
+    assert!(audit.contains("lost 20 messages"), "{audit}");
+    assert_eq!(context.add_point()["incidents"][0]["lost_messages"], 20);
+    context.run("repo prune --keep 0s", 0);
+    context.run("restore stream S --at last-good --if-exists replace", 0);
+    assert_eq!(context.content("S").await.messages.len(), 30);
+}
+
+#[tokio::test]
+async fn mirrors_go_back_with_their_upstream_and_sources_are_announced() {
+    let context = RepoContext::start(1).await;
+    context.create_stream("S", 1, &json!({})).await;
+    let copies = [
+        (
+            "MIRROR",
+            json!({ "subjects": [], "mirror": { "name": "S" } }),
+        ),
+        (
+            "SECOND",
+            json!({ "subjects": [], "mirror": { "name": "MIRROR" } }),
+        ),
+        (
+            "ALL",
+            json!({ "subjects": [], "sources": [{ "name": "S" }] }),
+        ),
+    ];
+    for (name, fields) in &copies {
+        context.create_stream(name, 1, fields).await;
+    }
+    for messages in [5, 10] {
+        context.api("STREAM.PURGE.S", &json!({})).await.unwrap();
+        context.publish_bulk("S", 5, 10).await;
+        for (name, _) in &copies {
+            context.wait_messages(name, messages).await;
+        }
+        context.add_point();
+    }
+    let streams = &context.json("repo export good --at last-good", 0)["point"]["streams"];
+    let ends = ["S", "MIRROR", "SECOND", "ALL"].map(|name| &streams[name]["last_sequence"]);
+    assert_eq!(ends, [5, 5, 5, 10]);
+    let line = "restore account --at last-good --if-exists replace --dry-run";
+    let plan = context.run(line, 0).stdout;
+    let note = "it has copied S up to sequence 10, but that stream ends at 5";
+    assert_eq!(plan.matches(note).count(), 1, "{plan}");
+}

@@ -1,4 +1,4 @@
-//! Finds restored mirrors, and restored streams with sources, that are ahead of an upstream that is not restored.
+//! Finds restored mirrors, and restored streams with sources, that are ahead of their upstream.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -79,13 +79,18 @@ pub(super) async fn check_upstreams(
     Ok(ends)
 }
 
-/// Requests the upstreams that are not restored. Returns those that may exist, by the index of their copy.
+/// Returns the upstreams that are restored or may exist, by the index of their copy.
 async fn find_upstreams(
     target: &TargetAccount,
     streams: &[(&StreamBackup, &mut RestorePlan)],
 ) -> BTreeMap<usize, Vec<Upstream>> {
-    let restored = streams.iter().map(|(_, plan)| plan.stream.as_str());
-    let restored: BTreeSet<&str> = restored.collect();
+    let restored = streams.iter().map(|(backup, plan)| {
+        (
+            plan.stream.as_str(),
+            plan.last_sequence.max(backup.last_sequence()),
+        )
+    });
+    let restored: BTreeMap<&str, u64> = restored.collect();
     let deadline = Instant::now() + CHECK_TIMEOUT;
     let mut requests = Vec::new();
     for (index, (_, plan)) in streams.iter().enumerate() {
@@ -94,9 +99,12 @@ async fn find_upstreams(
         let configs = configs.chain(plan.config.get("mirror"));
         let mut keys = BTreeSet::new();
         for name in configs.filter_map(UpstreamName::of) {
-            let is_restored = name.api.is_none() && restored.contains(name.name);
-            if !is_restored && keys.insert(name.header_key()) {
-                requests.push(async move { (index, request(target, name, deadline).await) });
+            let end = restored
+                .get(name.name)
+                .filter(|_| name.api.is_none())
+                .copied();
+            if keys.insert(name.header_key()) {
+                requests.push(async move { (index, request(target, name, end, deadline).await) });
             }
         }
     }
@@ -108,12 +116,20 @@ async fn find_upstreams(
     upstreams
 }
 
+/// An upstream that is restored too needs no request: it ends at `restored_end`.
 async fn request(
     target: &TargetAccount,
     name: UpstreamName<'_>,
+    restored_end: Option<u64>,
     deadline: Instant,
 ) -> Option<Upstream> {
-    let last = match timeout_at(deadline, name.last_sequence(&target.connection)).await {
+    let last = async {
+        match restored_end {
+            Some(end) => Ok(Some(end)),
+            None => name.last_sequence(&target.connection).await,
+        }
+    };
+    let last = match timeout_at(deadline, last).await {
         Ok(Ok(Some(last))) => Ok(last),
         Ok(Ok(None)) => Err(String::from("it has no leader")),
         Ok(Err(error)) if error.is_stream_not_found() => return None,

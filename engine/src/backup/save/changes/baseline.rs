@@ -77,6 +77,11 @@ impl Baseline {
         self.last_sequence.max(self.live.max().unwrap_or(0))
     }
 
+    /// Returns the stream of the same account that this one mirrors.
+    pub fn mirror_of(&self) -> Option<&str> {
+        self.holdings.mirror_of.as_deref()
+    }
+
     /// Makes the next backup a full one.
     pub fn request_full_backup(&mut self) {
         self.needs_full_backup = true;
@@ -90,7 +95,7 @@ impl Baseline {
     /// Describes a full backup with these messages and consumers.
     pub(crate) fn of_backup(files: &BackupFiles, live: Sequences, consumers: &[Consumer]) -> Self {
         let (state, config) = (files.state().unwrap_or_default(), files.config().cloned());
-        let consumers = consumers.iter().map(|one| (&one.name, &one.config));
+        let consumers = consumers.iter().map(Into::into);
         let mut holdings = Holdings::new(&config.unwrap_or_default(), &json!(state), consumers);
         holdings.read_at_ns =
             (files.manifest.as_ref()).and_then(|one| parse_time_ns(&one.taken_at));
@@ -186,7 +191,7 @@ impl Baseline {
         ]);
         let last_time = before.state["last_ts"].as_str().unwrap_or_default();
         let config = before.info.config.as_object().cloned().unwrap_or_default();
-        let consumers = (before.consumers.infos.iter()).map(|one| (&one.name, &one.config));
+        let consumers = before.consumers.infos.iter().map(Into::into);
         let mut holdings = Holdings::new(&config, &before.state, consumers);
         holdings.read_at_ns = before.read_at_ns;
         Self {

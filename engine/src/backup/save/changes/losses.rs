@@ -4,6 +4,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use time::OffsetDateTime;
 
+use super::worker::{ConsumerSummary, Worker, undelivered};
+use crate::copies::UpstreamName;
 use crate::jetstream::{Connection, StreamInfo};
 use lifeboat_archive::Sequences;
 use lifeboat_archive::model::{
@@ -49,6 +51,12 @@ pub(crate) struct Holdings {
     /// The sequences and times of a few messages, in ascending order. Only for a stream with `max_age`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     stamps: Vec<(u64, i64)>,
+    /// The stream of the same account that it mirrors.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) mirror_of: Option<String>,
+    /// Only for a queue.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    worker: Option<Worker>,
     #[serde(skip)]
     age_ns: Option<u64>,
 }
@@ -67,24 +75,29 @@ fn digest_of_limits(config: &Map<String, Value>) -> String {
 }
 
 impl Holdings {
-    pub(crate) fn new<'a>(
+    pub(super) fn new<'a>(
         config: &Map<String, Value>,
         state: &Value,
-        consumers: impl Iterator<Item = (&'a String, &'a Map<String, Value>)>,
+        consumers: impl Iterator<Item = ConsumerSummary<'a>>,
     ) -> Self {
         // Servers create and delete the consumers of mirrors and sources.
-        let lasting = consumers.filter(|(_, own)| {
+        let lasting = consumers.filter(|ConsumerSummary { config: own, .. }| {
             is_durable(own) && inactive_threshold(own).is_none() && !is_set(own, "sourcing")
         });
+        let (lasting, limits) = (Vec::from_iter(lasting), Retention::from_config(config));
+        let upstream = config.get("mirror").and_then(UpstreamName::of);
+        let worker = lasting.iter().copied().find_map(Worker::of);
         Self {
-            consumers: lasting.map(|(name, _)| name.clone()).collect(),
+            consumers: lasting.iter().map(|one| one.name.clone()).collect(),
+            mirror_of: upstream.and_then(|one| one.api.is_none().then(|| one.name.to_owned())),
+            worker: worker.filter(|_| limits.policy != RetentionPolicy::Limits),
             limits: digest_of_limits(config),
             bytes: state["bytes"].as_u64(),
             subjects: state["num_subjects"].as_u64(),
             has_ttls: Some(false),
             read_at_ns: None,
             stamps: Vec::new(),
-            age_ns: Retention::from_config(config).age_ns,
+            age_ns: limits.age_ns,
         }
     }
 
@@ -198,7 +211,11 @@ impl Removal<'_> {
             .and_then(parse_time_ns)
             .or(own_ns.ok()))
         .unwrap_or(0);
-        let lost = self.unexplained(now);
+        let mut lost = self.unexplained(now);
+        if let Some(worker) = self.earlier.worker.filter(|_| lost > 0) {
+            let deliveries = worker.deliveries_since(connection, info.name()).await;
+            lost = deliveries.map_or(0, |deliveries| undelivered(lost, deliveries));
+        }
         if lost > 0 && now.info.config["allow_rollup_hdrs"] == true {
             let first = connection
                 .message_at(info.name(), now.info.state.first_seq)
@@ -219,7 +236,7 @@ impl Removal<'_> {
         );
         let has_other_limits =
             !earlier.limits.is_empty() && earlier.limits != digest_of_limits(&config);
-        if limits.policy != RetentionPolicy::Limits
+        if (limits.policy != RetentionPolicy::Limits && earlier.worker.is_none())
             || is_set(&config, "allow_msg_schedules")
             || (is_set(&config, "allow_msg_ttl") && now.has_ttls)
             || has_other_limits
@@ -236,6 +253,16 @@ impl Removal<'_> {
         }
         // An eviction and a rollup leave the message that caused them, unless that has expired.
         let added = state.last_seq.saturating_sub(self.last_sequence);
+        if let Some(worker) = earlier.worker {
+            // In a queue, the message that caused one can have been acknowledged since.
+            let may_evict = limits.evicts_messages() || is_set(&config, "allow_rollup_hdrs");
+            rest.remove_range(..=worker.sequence);
+            return if added > 0 && may_evict {
+                0
+            } else {
+                rest.len()
+            };
+        }
         let is_object_store = now.info.name().starts_with("OBJ_");
         if state.messages == 0 && !is_object_store {
             return rest.len();

@@ -3,3 +3,4 @@
 pub(crate) mod baseline;
 pub(super) mod increments;
 pub(crate) mod losses;
+mod worker;

@@ -1,0 +1,82 @@
+//! Tells the purge of a queue from the work of its consumers: a job that was never delivered was not acknowledged.
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+
+use crate::jetstream::{Connection, ConsumerInfo};
+use lifeboat_archive::Consumer;
+use lifeboat_archive::model::{SequencePair, filter_subjects, parse_time_ns};
+
+/// What a backup records of a consumer.
+#[derive(Clone, Copy)]
+pub(super) struct ConsumerSummary<'a> {
+    pub(super) name: &'a String,
+    pub(super) config: &'a Map<String, Value>,
+    pub(super) created: Option<&'a str>,
+    pub(super) delivered: SequencePair,
+}
+
+impl<'a> From<&'a ConsumerInfo> for ConsumerSummary<'a> {
+    fn from(live: &'a ConsumerInfo) -> Self {
+        Self {
+            name: &live.name,
+            config: &live.config,
+            created: live.created.as_deref(),
+            delivered: live.delivered,
+        }
+    }
+}
+
+impl<'a> From<&'a Consumer> for ConsumerSummary<'a> {
+    fn from(saved: &'a Consumer) -> Self {
+        Self {
+            name: &saved.name,
+            config: &saved.config,
+            created: saved.created.as_deref(),
+            delivered: saved.state.delivered,
+        }
+    }
+}
+
+/// A consumer that receives every job of a queue.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Worker {
+    /// It identifies the consumer, also among those of the same name.
+    created_ns: i64,
+    /// The last sequence that it has received.
+    pub(super) sequence: u64,
+    deliveries: u64,
+}
+
+impl Worker {
+    pub(super) fn of(consumer: ConsumerSummary<'_>) -> Option<Self> {
+        let policy = consumer.config.get("deliver_policy");
+        let has_all = filter_subjects(consumer.config).all(|filter| filter == ">")
+            && policy.is_none_or(|policy| policy == "all");
+        Some(Self {
+            created_ns: parse_time_ns(consumer.created.filter(|_| has_all)?)?,
+            sequence: consumer.delivered.stream,
+            deliveries: consumer.delivered.consumer,
+        })
+    }
+
+    /// Returns the number of deliveries since then, if the consumer still exists and has not been set back.
+    pub(super) async fn deliveries_since(
+        self,
+        connection: &Connection,
+        stream: &str,
+    ) -> Option<u64> {
+        let consumers = connection.list_consumers(stream).await.ok()?.infos;
+        let led = (consumers.iter()).filter(|one| one.cluster.is_none() || one.leader().is_some());
+        let mut workers = led.filter_map(|one| Self::of(one.into()));
+        let now = workers.find(|one| one.created_ns == self.created_ns)?;
+        now.deliveries.checked_sub(self.deliveries)
+    }
+}
+
+/// Returns how many of the removed jobs were not delivered. A crash loses the count of the last deliveries, so a small difference
+/// proves nothing.
+pub(super) fn undelivered(removed: u64, deliveries: u64) -> u64 {
+    let excess = removed.saturating_sub(deliveries);
+    if excess > deliveries / 4 { excess } else { 0 }
+}
