@@ -8,12 +8,17 @@ const STYLES: [&str; 7] = ["0m", "1m", "2m", "31m", "32m", "33m", "36m"];
 
 /// Escapes control characters and those that change the direction of text. The escapes are valid in JSON.
 pub(super) fn printable(text: &str) -> Cow<'_, str> {
+    escape(text, console::colors_enabled())
+}
+
+/// Without colours, a style can only be part of a name.
+fn escape(text: &str, has_colours: bool) -> Cow<'_, str> {
     if !text.contains(is_unsafe) {
         return Cow::Borrowed(text);
     }
     let mut printable = String::with_capacity(text.len());
     for (at, character) in text.char_indices() {
-        if is_unsafe(character) && !is_style(&text[at..]) {
+        if is_unsafe(character) && !(has_colours && is_style(&text[at..])) {
             // Writing to a string does not fail.
             let _written = write!(printable, "\\u{:04x}", u32::from(character));
         } else {
@@ -48,7 +53,8 @@ mod tests {
             ),
             ("\u{9b}8m\r\u{202e}", "\\u009b8m\\u000d\\u202e"),
         ] {
-            assert_eq!(printable(text), expected);
+            assert_eq!(escape(text, true), expected);
         }
+        assert_eq!(escape("a\u{1b}[31m", false), "a\\u001b[31m");
     }
 }

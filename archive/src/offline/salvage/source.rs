@@ -94,8 +94,15 @@ pub(super) fn with_name(mut source: Source, options: &SalvageOptions) -> Result<
         .flatten()
         .find(|name| is_valid_name(name))
     else {
-        let reason =
-            "nothing in it names its stream; pass the stream's configuration with --config";
+        let has_control = |name: &str| name.contains(char::is_control);
+        let reason = match candidates.into_iter().flatten().any(has_control) {
+            true => {
+                "the name of its stream has a control character; pass a configuration with another name with --config"
+            }
+            false => {
+                "nothing in it names its stream; pass the stream's configuration with --config"
+            }
+        };
         return Err(OfflineError::invalid(source.path.display(), reason));
     };
     source.stream = name.to_owned();
