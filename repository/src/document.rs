@@ -102,3 +102,18 @@ pub(crate) async fn read<T: DeserializeOwned>(store: &Store, name: &str) -> Resu
     let text = store.read(name).await?;
     text.map(|text| decode(name, &text)).transpose()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_values_outside_of_texts_count_for_the_limit() {
+        let values = "0,".repeat(MAX_VALUES);
+        let many = format!(r#"{{"missing":[{values}0]}}"#);
+        let error = decode::<Value>("point", many.as_bytes()).unwrap_err();
+        assert!(error.to_string().contains("has over 3000000 values"));
+        let text = format!(r#"{{"missing":["\"{values}"]}}"#);
+        assert!(!has_too_many_values(text.as_bytes()));
+    }
+}

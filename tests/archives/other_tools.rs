@@ -14,9 +14,11 @@ use crate::support::Lifeboat;
 /// The first frame of an S2 stream.
 const IDENTIFIER: &[u8] = b"\xff\x06\0\0S2sTwO";
 
-/// `nats backup edit` writes the state without a message count, and as a separate S2 stream.
+/// `nats backup edit` writes the state without a message count, and as a separate S2 stream. With `--renumber`, it can
+/// leave out the last sequence too.
+#[rstest::rstest]
 #[tokio::test]
-async fn restores_an_edited_message_archive() {
+async fn restores_an_edited_message_archive(#[values(false, true)] is_renumbered: bool) {
     let context = TestContext::start_version(1, "2.15.1").await;
     context.create_sample_stream(1, &json!({})).await;
     let before = context.content(STREAM).await;
@@ -24,9 +26,11 @@ async fn restores_an_edited_message_archive() {
     let path = backup.join("stream.arc.s2");
     let archive = Archive::open(&path).unwrap();
     let scan = archive.scan(Level::Content).unwrap();
+    let state = scan.state.unwrap();
     let state = StreamState {
         messages: 0,
-        ..scan.state.unwrap()
+        last_seq: if is_renumbered { 0 } else { state.last_seq },
+        ..state
     };
     let mut writer = MessageArchiveWriter::begin(Vec::new(), &state, &scan.consumers, 1).unwrap();
     archive
@@ -40,6 +44,9 @@ async fn restores_an_edited_message_archive() {
     fs::remove_file(backup.join("lifeboat.json")).unwrap();
     edit_json(&backup.join("backup.json"), |metadata| {
         metadata["state"]["messages"] = json!(0);
+        if is_renumbered {
+            metadata["state"]["last_seq"] = json!(scan.live.max());
+        }
     });
     let called = context
         .call_offline(&["verify", backup.to_str().unwrap()])

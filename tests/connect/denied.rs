@@ -14,6 +14,7 @@ authorization { users: [
     { user: backup, password: p, permissions: { publish: { deny: "$JS.API.STREAM.SNAPSHOT.>" } } }
     { user: restore, password: p, permissions: { publish: { deny: "$JS.API.STREAM.RESTORE.>" } } }
     { user: snapshot, password: p, permissions: { publish: { deny: "$JS.API.STREAM.MSG.GET.>" } } }
+    { user: streams, password: p, permissions: { publish: { deny: "$JS.API.CONSUMER.DURABLE.CREATE.>" } } }
     { user: inbox, password: p, permissions: { subscribe: "_INBOX_me.>" } }
 ] }"#;
 
@@ -53,11 +54,20 @@ async fn reports_the_subject_of_a_missing_permission() {
     let _done = server.back_up(&with, &[]).expect_code(0);
 }
 
+#[rstest::rstest]
+#[case("restore", "$JS.API.STREAM.RESTORE.ORDERS")]
+#[case("streams", "$JS.API.CONSUMER.DURABLE.CREATE.ORDERS")]
 #[tokio::test]
-async fn does_not_replace_a_stream_without_the_permission_to_restore() {
+async fn does_not_replace_a_stream_without_the_permissions_for_the_way_back(
+    #[case] user: &str,
+    #[case] subject: &str,
+) {
     let server = Server::start(tempfile::tempdir().unwrap(), USERS).await;
     let client = create_stream(&server).await;
     let _stored = client.request("orders", "1".into()).await.unwrap();
+    let consumer = json!({ "stream_name": "ORDERS", "config": { "durable_name": "c" } });
+    let call = "$JS.API.CONSUMER.CREATE.ORDERS.c";
+    let _created = client.request(call, consumer.to_string().into()).await;
     let backup = server.path("backup");
     let backup = backup.to_str().unwrap();
     let login = |user| ["-s", &*server.url, "--user", user, "--password", "p"];
@@ -65,10 +75,10 @@ async fn does_not_replace_a_stream_without_the_permission_to_restore() {
     let _saved = server.lifeboat.call(&save).expect_code(0);
     let replace = ["restore", "stream", backup, "--if-exists", "replace"];
     for more in [&["--dry-run"][..], &[]] {
-        let restore = [&replace[..], more, &login("restore")].concat();
+        let restore = [&replace[..], more, &login(user)].concat();
         let called = server.lifeboat.call(&restore).expect_code(15);
         let output = called.stdout + &called.stderr;
-        assert!(output.contains("$JS.API.STREAM.RESTORE.ORDERS"), "{output}");
+        assert!(output.contains(subject), "{output}");
     }
     let info = client.request("$JS.API.STREAM.INFO.ORDERS", "".into());
     let info = String::from_utf8_lossy(&info.await.unwrap().payload).into_owned();

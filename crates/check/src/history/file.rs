@@ -340,6 +340,16 @@ mod tests {
         );
     }
 
+    #[test]
+    fn a_line_of_a_terabyte_ends_the_history() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = history_file(&directory, b"");
+        let file = File::options().write(true).open(&path).unwrap();
+        file.set_len(1 << 40).unwrap();
+        let (events, partial) = read_partial_history(&path).unwrap();
+        assert_eq!((events.len(), partial.is_some()), (1, true));
+    }
+
     /// Writes recorded events again, packed from the second one on.
     fn packed_file(directory: &tempfile::TempDir) -> (PathBuf, Vec<TimedEvent>) {
         let file = include_bytes!("../../../../tests/properties/histories/restore.jsonl.gz");
