@@ -9,7 +9,7 @@ import time
 from dataclasses import dataclass, field
 
 from client import Client
-from system import CONFIGS, OTHER, OWN, States, System
+from system import CONFIGS, OTHER, OWN, VERSION, States, System
 
 # The events that remove what no limit and no consumer would remove.
 DISASTERS = (
@@ -47,6 +47,8 @@ class Events:
     published: set[bytes] = field(default_factory=set)
     purged: set[bytes] = field(default_factory=set)
     counter: int = 0
+    # Whether something was destroyed since the last point.
+    has_disaster: bool = False
 
     def _unique(self, account: str) -> str:
         self.counter += 1
@@ -80,6 +82,11 @@ class Events:
             self.published.add(payload)
         if name == "RING":
             self._wait_for_copy(account)
+
+    def _spare_copy(self, name: str) -> None:
+        """Servers before 2.15 damage a mirror whose upstream is behind it."""
+        if name == "RING" and int(VERSION.split(".")[1]) < 15:
+            self.system.clients[OWN].request("STREAM.DELETE.COPY")
 
     def _wait_for_copy(self, account: str) -> None:
         """The mirror is not checked, if it lags."""
@@ -143,10 +150,12 @@ class Events:
 
     def delete(self) -> None:
         client, name = self._choose(OWN)
+        self._spare_copy(name)
         client.request(f"STREAM.DELETE.{name}")
 
     def recreate(self) -> None:
         client, name = self._choose(OWN)
+        self._spare_copy(name)
         client.request(f"STREAM.DELETE.{name}")
         self._create(OWN, name)
         if name != "COPY" and self.rng.random() < 0.7:
@@ -162,6 +171,7 @@ class Events:
     def wipe(self) -> None:
         """As in a cluster, the stream returns empty, with its creation time."""
         _, name = self._choose(OWN)
+        self._spare_copy(name)
         self.system.stop()
         stream = self.system.store / "jetstream" / OWN / "streams" / name
         shutil.rmtree(stream / "msgs")

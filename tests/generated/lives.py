@@ -20,7 +20,7 @@ from pathlib import Path
 
 from events import DISASTERS, Events
 from properties import Properties, Violation
-from system import System
+from system import VERSION, System
 
 WEIGHTS = {"publish": 8, "consume": 4, "edit": 1, "create": 1, "back_up": 2}
 WEIGHTS |= {"copy_disk": 2, "add_point": 4, "prune": 1}
@@ -66,7 +66,7 @@ def run_case(name: str, directory: Path, tools: list[str]) -> tuple[set[str], in
         system.start()
         for event in draw_events(rng):
             events.log.append(event)
-            properties.has_disaster |= event in DISASTERS
+            events.has_disaster |= event in DISASTERS
             try:
                 getattr(events if hasattr(events, event) else properties, event)()
             except Violation as violation:
@@ -89,9 +89,8 @@ def find_tools(directory: Path) -> list[str]:
     lifeboat = shutil.which(os.environ.get("LIFEBOAT", "lifeboat"))
     if not lifeboat:
         sys.exit("error: set LIFEBOAT to the path of the binary")
-    version = os.environ.get("LIFEBOAT_SERVER_VERSION", "2.15.1")
     fetched = subprocess.check_output(
-        [lifeboat, "servers", "fetch", version], text=True
+        [lifeboat, "servers", "fetch", VERSION], text=True
     )
     clock = str(directory / "clock.so") if sys.platform == "linux" else ""
     if clock:

@@ -50,7 +50,6 @@ class Properties:
     points: list[Point] = field(default_factory=list)
     # The points before a loss, which no prune may remove.
     last_good: set[int] = field(default_factory=set)
-    has_disaster: bool = False
     compared: int = 0
 
     def restore(self, source: str) -> tuple[Json, States] | None:
@@ -76,7 +75,7 @@ class Properties:
                 self.last_good.add(self.points[-1].number)
         new = [i for i in result.output["incidents"] if i["point"] == point.number]
         self.points.append(point)
-        has_disaster, self.has_disaster = self.has_disaster, False
+        has_disaster, self.events.has_disaster = self.events.has_disaster, False
         require(has_disaster or not new, f"alarm: {new}")
 
     def check_owner(self) -> None:

@@ -26,6 +26,7 @@ CONFIGS: dict[str, Json] = {
     "COPY": {"mirror": {"name": "RING"}},
 }
 TIME_LIMIT_SECONDS = 120
+VERSION = os.environ.get("LIFEBOAT_SERVER_VERSION", "2.15.1")
 
 
 @dataclass(frozen=True)
