@@ -16,9 +16,9 @@ pub(crate) fn documents() -> Vec<PathBuf> {
         "scenarios/README.md",
         "docs/**/*.md",
         "harness/README.md",
-        "archive/README.md",
-        "engine/README.md",
-        "repository/README.md",
+        "crates/archive/README.md",
+        "crates/engine/README.md",
+        "crates/repository/README.md",
         "examples/*",
         "examples/*/README.md",
     ];

@@ -1,4 +1,4 @@
-//! `salvage` and encrypted stores, as an operator uses them. `engine/tests/salvage/` has the test with random damage.
+//! `salvage` and encrypted stores, as an operator uses them. `crates/engine/tests/salvage/` has the test with random damage.
 
 use std::fs;
 use std::path::Path;

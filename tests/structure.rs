@@ -11,12 +11,12 @@ use module_graph::cycles;
 const MAX_LINES: usize = 400;
 
 const CRATES: [&str; 7] = [
-    "archive",
+    "crates/archive",
     "crates/check",
-    "engine",
+    "crates/engine",
     "harness",
-    "repository",
-    "wait",
+    "crates/repository",
+    "crates/wait",
     ".",
 ];
 
