@@ -1,47 +1,40 @@
 //! Lifeboat tests the recovery of NATS JetStream on real servers.
 //!
-#![doc = include_str!("embedded/example.md")]
-//!
-//! The modules are listed from the command line down to plain values.
+//! This crate has the command line, with its reports, labs, matrices and explorations. A test that only runs drills
+//! compiles faster with [`lifeboat_drill`], from which [`Drill`] and [`RestoreTest`] come.
+
+// From plain values up to the command line.
+
+#[macro_use]
+mod compat;
+pub mod model;
+pub mod scenario;
+
+pub mod matrix;
+
+mod explore;
+mod lab;
+
+pub mod report;
+
+pub mod html_report;
 
 pub mod cli;
 pub mod command;
 pub mod exit;
 pub mod ui;
 
-mod embedded;
+mod deprecated;
 
-pub mod html_report;
+use lifeboat_drill::{drill, environment, restore_test, spec, steps};
 
-pub mod report;
-
-mod explore;
-mod lab;
-
-mod drill;
-
-mod restore_test;
-
-pub mod matrix;
-
-pub use lifeboat_check::checker;
-pub mod scenario;
-
-mod steps;
-
-mod environment;
-
-mod probe;
-mod spec;
-mod traffic;
-
-pub use lifeboat_check::history;
-
-pub mod artifacts;
-mod compat;
-pub mod model;
-
-pub use compat::rust_api::*;
-pub use embedded::{
+pub use deprecated::*;
+pub use lifeboat_check::{checker, history};
+pub use lifeboat_drill::{
     Access, Drill, DrillResult, Error, RestoreTest, RestoreTestResult, Result, RunningDrill,
 };
+
+/// Creates the directories in which runs leave their artifacts.
+pub mod artifacts {
+    pub use lifeboat_drill::artifacts::{RunDirectory, create_run_directory, write_json};
+}

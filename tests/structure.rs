@@ -10,9 +10,10 @@ use module_graph::cycles;
 /// The longest file of product code.
 const MAX_LINES: usize = 400;
 
-const CRATES: [&str; 7] = [
+const CRATES: [&str; 8] = [
     "crates/archive",
     "crates/check",
+    "crates/drill",
     "crates/engine",
     "harness",
     "crates/repository",

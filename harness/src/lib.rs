@@ -56,10 +56,10 @@ mod bootstrap;
 mod builder;
 mod capability;
 mod cluster;
-mod compat;
 mod config;
 mod config_check;
 mod config_usage;
+mod deprecated;
 mod disk_faults;
 mod error;
 mod leaf_nodes;
@@ -99,9 +99,9 @@ pub use binary::{
 pub use builder::{ClusterBuilder, MAX_NODES};
 pub use capability::Capability;
 pub use cluster::Cluster;
-pub use compat::*;
 pub use config::Credentials;
 pub use config_usage::ConfigUsage;
+pub use deprecated::*;
 pub use error::{BinaryError, Error, Result};
 pub use login::{LoginProblem, ProxyLogin, ProxyTls};
 pub use monitor::{

@@ -1,6 +1,7 @@
 //! The command line: arguments and help texts. No logic.
 
 mod audit;
+mod catalogue;
 mod config_files;
 mod connect;
 mod drill;
@@ -23,7 +24,8 @@ use std::path::PathBuf;
 use clap::builder::{PossibleValuesParser, Resettable};
 use clap::{CommandFactory, FromArgMatches as _, Parser, Subcommand};
 
-use crate::compat::command_line::{add_catalogue, rewrite, run_catalogue};
+use self::catalogue::{add_catalogue, run_catalogue};
+use crate::compat::command_line::rewrite;
 use crate::ui;
 
 pub(crate) use audit::{Audit, SystemLogin};

@@ -1,6 +1,5 @@
 //! The commands, flags and values of release 1b3dcf3, and their current spelling.
 
-mod catalogue;
 mod rewrite;
 
 use std::ffi::OsStr;
@@ -9,10 +8,9 @@ use std::os::unix::ffi::OsStrExt as _;
 use toml::{Table, Value};
 
 use self::rewrite::Arguments;
-use super::drill_data::scenario::Upgrade;
-use crate::scenario::TypedStep;
+use lifeboat_drill::compat::scenario::Upgrade;
+use lifeboat_drill::scenario::TypedStep;
 
-pub(crate) use catalogue::{add_catalogue, run_catalogue};
 pub(crate) use rewrite::rewrite;
 
 /// A command that was renamed, or has an argument that was.

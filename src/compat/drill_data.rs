@@ -2,6 +2,3 @@
 
 pub(crate) mod documents;
 pub(crate) mod metrics;
-pub(crate) mod scenario;
-mod toml_editor;
-pub(crate) mod words;

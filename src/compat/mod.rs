@@ -1,8 +1,9 @@
-//! The names and layouts of earlier releases, as tables. No other module contains an old name.
+//! The names and layouts of earlier releases, as tables. Old Rust names are in the modules `deprecated`.
 //!
 //! `docs/compatibility.md` states the promises that these tables keep.
 
+#[macro_use]
+mod aliases;
 pub(crate) mod backup_output;
 pub(crate) mod command_line;
 pub(crate) mod drill_data;
-pub(crate) mod rust_api;

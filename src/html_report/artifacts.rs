@@ -9,7 +9,6 @@ use super::error::HtmlReportError;
 use super::logs::NodeLog;
 use crate::checker::RunRecord;
 use crate::compat::drill_data::documents::{EXPLORATION, Layout, MATRIX, RESTORE_TEST, RUN_RECORD};
-use crate::compat::drill_data::words::stored_name;
 use crate::explore::{Exploration, FILE as EXPLORATION_FILE};
 use crate::history::{TimedEvent, read_partial_history};
 use crate::matrix::{Results, Table};
@@ -17,6 +16,7 @@ use crate::restore_test::RestoreTest;
 use crate::scenario::{Scenario, load_unfinished};
 use lifeboat_archive::files;
 use lifeboat_check::format::{NEWEST, check_format_up_to};
+use lifeboat_drill::compat::words::stored_name;
 
 const HISTORY: &str = "history.jsonl";
 

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use indicatif::HumanBytes;
+use bytesize::ByteSize;
 use maud::{Markup, html};
 use plotters::prelude::{Rectangle, Text};
 use plotters::style::text_anchor::HPos;
@@ -266,7 +266,7 @@ fn streams(streams: &[StreamTest]) -> Markup {
                 td { (stream.stream) }
                 td { span class=(format!("{}-text", result_class(stream.result))) { (stream.result) } }
                 td .right { (number(stream.messages)) }
-                td .right .nowrap { (HumanBytes(stream.bytes)) }
+                td .right .nowrap { (ByteSize(stream.bytes)) }
                 td .right { (number(stream.consumers as u64)) }
                 td .right { (number(stream.replicas)) }
                 td .right .nowrap { (optional_seconds(stream.restored.then_some(stream.recovery_seconds))) }
@@ -300,7 +300,7 @@ fn sample(restore_test: &RestoreTest) -> Markup {
                 h2 { "Sample" }
                 p {
                     "Tested " (sample.streams) " of " (pluralize(sample.of_streams, "stream")) ", "
-                    (HumanBytes(sample.bytes)) " of " (HumanBytes(sample.of_bytes)) ", selected with seed " (sample.seed) "."
+                    (ByteSize(sample.bytes)) " of " (ByteSize(sample.of_bytes)) ", selected with seed " (sample.seed) "."
                 }
                 p .muted { "Not tested: " (sample.left_out.join(", ")) }
             }

@@ -3,6 +3,7 @@
 
 mod cell;
 mod comparison;
+mod deprecated;
 mod digests;
 mod evidence;
 mod known_status;
@@ -14,9 +15,9 @@ mod table;
 #[cfg(test)]
 mod tests;
 
-pub use crate::compat::rust_api::kept_modules::matrix::*;
 pub use cell::{Cell, Change, Range, RunSummary};
 pub(crate) use comparison::{ComparedDrill, Comparison, Trend};
+pub use deprecated::*;
 pub(crate) use digests::CurrentDigests;
 pub(crate) use known_status::{KnownStatus, RetestedFailure};
 pub(crate) use plan::repetitions;

@@ -271,7 +271,7 @@ fn consumers_table(info: &BackupInfo) -> Table {
 
 /// Formats a size with a suitable unit.
 fn bytes_text(bytes: u64) -> String {
-    indicatif::HumanBytes(bytes).to_string()
+    bytesize::ByteSize(bytes).to_string()
 }
 
 /// Formats a message as a line of JSON, without a line break.

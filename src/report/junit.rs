@@ -5,8 +5,8 @@ use std::time::Duration;
 use quick_junit::{NonSuccessKind, Property, Report, TestCase, TestCaseStatus, TestSuite};
 
 use crate::checker::RunRecord;
-use crate::compat::drill_data::words::OLD_ARTIFACTS_PROPERTY;
 use crate::model::TestResult;
+use lifeboat_drill::compat::words::OLD_ARTIFACTS_PROPERTY;
 
 /// Creates a report with a suite for each server version and a test case for each run. An unexpected result is a
 /// failure, or an error if it is inconclusive.

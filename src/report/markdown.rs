@@ -3,9 +3,11 @@
 use comfy_table::presets::ASCII_MARKDOWN;
 use comfy_table::{ContentArrangement, Row, Table};
 
-use super::coverage::unchecked;
-use super::restore_test::{recovery_time, remarks, restore_test_table};
-use super::text::{counts, retested, runs_table};
+use lifeboat_drill::summary::{
+    counts, recovery_time, remarks, restore_test_table, runs_table, unchecked,
+};
+
+use super::text::retested;
 use crate::checker::{Details, RunRecord};
 use crate::restore_test::RestoreTest;
 

@@ -2,13 +2,12 @@
 //! OpenMetrics.
 
 mod account;
-mod apps;
 mod audit;
 mod backup;
 mod catalogue;
 mod cluster;
 mod comparison;
-mod coverage;
+mod deprecated;
 mod explore;
 mod json;
 mod junit;
@@ -22,15 +21,14 @@ mod restore_test;
 mod salvage;
 mod text;
 
-pub use crate::compat::rust_api::kept_modules::report::*;
 pub use account::{account_text, account_verification_json, account_verification_text};
-pub(crate) use apps::app_answers;
 pub(crate) use audit::AuditReport;
 pub use audit::{AuditView, audit_json, audit_text};
 pub use backup::{info_json, info_text, message_line, verification_json, verification_text};
 pub use catalogue::{catalogue, drills_text};
 pub use cluster::{align_lines, cluster_lines, workload_lines};
 pub(crate) use comparison::comparison_counts;
+pub use deprecated::*;
 pub(crate) use explore::{
     defect_draft, exploration_junit, exploration_markdown, exploration_text, rate_text,
 };
@@ -38,6 +36,8 @@ pub(crate) use json::{MatrixOutput, RunsOutput};
 pub use json::{RunDocument, RunsDocument, SCHEMAS, runs_as_json, schema};
 pub use junit::runs_as_junit;
 pub use lab::{lab_text, lab_welcome};
+pub(crate) use lifeboat_drill::summary::app_answers;
+pub use lifeboat_drill::summary::{headline, restore_test_headline, restore_test_text};
 pub use markdown::{restore_test_markdown, runs_markdown};
 pub use matrix::{matrix_counts, matrix_markdown, matrix_text};
 pub(crate) use metrics::{WriterStatus, writer_as_metrics};
@@ -49,29 +49,8 @@ pub(crate) use repository::{
     Listing, listing_json, listing_text, moments_text, point_json, prune_json, prune_text,
     repository_verification_json, repository_verification_text, round_text,
 };
-pub use restore_test::{restore_test_as_junit, restore_test_headline, restore_test_text};
+pub use restore_test::restore_test_as_junit;
 pub(crate) use salvage::salvage_text;
-pub use text::{headline, summary};
+pub use text::summary;
 
-use comfy_table::presets::NOTHING;
-use comfy_table::{CellAlignment, ContentArrangement, Table};
-
-/// Creates a table without borders.
-fn text_table() -> Table {
-    let mut table = Table::new();
-    table
-        .load_style(NOTHING)
-        .set_content_arrangement(ContentArrangement::Dynamic);
-    table
-}
-
-/// Aligns the numbers in some columns.
-fn align_right(table: &mut Table, columns: std::ops::Range<usize>) {
-    let columns = table
-        .column_iter_mut()
-        .take(columns.end)
-        .skip(columns.start);
-    columns.for_each(|column| {
-        column.set_cell_alignment(CellAlignment::Right);
-    });
-}
+use lifeboat_drill::summary::{align_right, text_table};

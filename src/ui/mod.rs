@@ -1,5 +1,6 @@
 //! Terminal output. Data goes to standard output, everything else to standard error. No other code prints.
 
+mod deprecated;
 mod drill;
 mod exploration;
 mod live_status;
@@ -17,7 +18,7 @@ use serde_json::{Value, json};
 use self::printable::printable;
 use crate::exit::Exit;
 
-pub use crate::compat::rust_api::kept_modules::ui::*;
+pub use deprecated::*;
 pub use drill::DrillProgress;
 pub(crate) use exploration::ExplorationProgress;
 pub use terminal_frame::TerminalFrame;

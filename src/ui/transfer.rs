@@ -4,8 +4,9 @@
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use bytesize::ByteSize;
 use console::style;
-use indicatif::{HumanBytes, MultiProgress, ProgressBar, ProgressStyle};
+use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
 use serde_json::{Value, json};
 
 use super::printable::printable;
@@ -110,7 +111,7 @@ impl TransferProgress {
         let share = phase.total.map_or_else(String::new, percent);
         let milliseconds = u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX);
         let rate = bytes.saturating_mul(1000) / milliseconds.max(1);
-        let amount = format!("{}, {}/s", HumanBytes(bytes), HumanBytes(rate));
+        let amount = format!("{}, {}/s", ByteSize(bytes), ByteSize(rate));
         status(&format!(
             "{} {}{}: {amount}{share}",
             clock(),
@@ -255,7 +256,7 @@ impl AccountProgress for AccountBars {
             "missing": taken.missing,
         });
         let messages = count(manifest.messages, "message");
-        let bytes = HumanBytes(manifest.archive_bytes);
+        let bytes = ByteSize(manifest.archive_bytes);
         let text = format!("{messages}, {bytes} in {:.1?}", taken.elapsed);
         self.finish_stream("saved", fields, &manifest.stream, Ok(&text));
     }

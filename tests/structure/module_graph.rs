@@ -1,8 +1,7 @@
 //! Finds cycles between the modules of a crate, from the paths in its sources.
 //!
 //! Modules with the same parent are compared, each together with its descendants. A module may use what its ancestors
-//! define. Unit tests and comments do not count. Nor does the use of `compat`: modules export its aliases of their own
-//! items, because released paths have to stay.
+//! define. Unit tests and comments do not count.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -105,7 +104,6 @@ fn sibling_graph(used: &BTreeMap<ModulePath, Vec<ModulePath>>) -> Graph {
                 let depth = shared(path);
                 if let (Some(from), Some(to)) = (module.get(..=depth), path.get(..=depth))
                     && used.contains_key(to)
-                    && to != ["compat"]
                 {
                     let edges = graph.entry(from.join("::")).or_default();
                     edges.insert(to.join("::"));

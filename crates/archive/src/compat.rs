@@ -1,9 +1,7 @@
-//! The layouts of release 1b3dcf3, as tables. No other module of this crate contains an old name.
+//! The layouts of release 1b3dcf3, as tables. No other module of this crate contains an old key.
 //!
 //! That release also wrote version 1, but under the key `format`. Each function converts a file to the current
 //! layout, and leaves a file in the current layout unchanged.
-
-mod rust_api;
 
 use std::path::Path;
 

@@ -23,6 +23,7 @@ mod consumer;
 mod consumer_state;
 mod cursor;
 mod defect;
+mod deprecated;
 mod encryption;
 mod error;
 mod expiry;

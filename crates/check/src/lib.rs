@@ -3,6 +3,7 @@
 //! Items that this documentation does not show serve the other crates of Lifeboat, and can change in any release.
 
 pub mod checker;
+mod deprecated;
 pub mod history;
 pub mod model;
 

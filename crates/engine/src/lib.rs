@@ -7,9 +7,9 @@
 
 pub mod audit;
 pub mod backup;
-mod compat;
 pub mod config_files;
 mod copies;
+mod deprecated;
 pub mod jetstream;
 
 /// Compiles the code in the README.

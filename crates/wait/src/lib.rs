@@ -1,12 +1,12 @@
 //! Bounded waits: poll a condition until it holds or a deadline passes, and report what was seen last.
 
-mod compat;
+mod deprecated;
 
 use std::fmt;
 use std::future::Future;
 use std::time::{Duration, Instant};
 
-pub use compat::FromTimedOut;
+pub use deprecated::FromTimedOut;
 
 /// The result of one poll.
 #[derive(Debug)]

@@ -4,8 +4,10 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::words::{FINDINGS, GUARANTEE_KEY, RESULTS, current_guarantee, old_guarantee};
 use lifeboat_check::compat::keys::{Key, add_old_keys, for_each_object, parse_upgraded, upgrade};
+use lifeboat_drill::compat::words::{
+    FINDINGS, GUARANTEE_KEY, RESULTS, current_guarantee, old_guarantee,
+};
 
 /// The renamed parts of a kind of document.
 pub(crate) struct Layout {

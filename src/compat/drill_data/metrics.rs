@@ -1,6 +1,6 @@
 //! The old names and labels of the metrics of drills and restore tests.
 
-use super::words::{GUARANTEE_KEY, RESULTS, old, old_guarantee};
+use lifeboat_drill::compat::words::{GUARANTEE_KEY, RESULTS, old, old_guarantee};
 
 type Label = (&'static str, String);
 

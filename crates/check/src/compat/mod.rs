@@ -1,5 +1,4 @@
-//! The names and layouts of earlier releases. No other module of this crate contains an old name.
+//! The layouts of earlier releases. No other module of this crate contains an old key.
 
 pub(crate) mod history;
 pub mod keys;
-mod members;

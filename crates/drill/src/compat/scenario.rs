@@ -61,7 +61,7 @@ const TRIMMED: &[(&str, &[&str])] = &[
 ];
 
 /// A scenario with old words, in current words.
-pub(crate) struct Upgrade<'a> {
+pub struct Upgrade<'a> {
     /// The document. Its spans are those of the user's file, so that errors point at it.
     pub(crate) document: Spanned<DeTable<'a>>,
     /// Not set if the file only states its format.
@@ -74,7 +74,7 @@ impl<'a> Upgrade<'a> {
     ///
     /// # Errors
     /// If the file has a newer format, with the span of its number.
-    pub(crate) fn of(text: &'a str) -> Result<Option<Self>, Spanned<NewerFormat>> {
+    pub fn of(text: &'a str) -> Result<Option<Self>, Spanned<NewerFormat>> {
         let Ok(mut document) = DeTable::parse(text) else {
             return Ok(None);
         };
@@ -97,7 +97,7 @@ impl<'a> Upgrade<'a> {
     }
 
     /// The text in current words, with the comments and the layout of the file where that is possible.
-    pub(crate) fn text(&self) -> String {
+    pub fn text(&self) -> String {
         let table = Table::deserialize(Deserializer::from(self.document.clone()));
         let table = table.unwrap_or_default();
         let text = self.editor.edited_text();

@@ -3,9 +3,9 @@
 /// Pairs of an old and a current name.
 pub(super) type Pairs = &'static [(&'static str, &'static str)];
 
-pub(super) const RESULTS: Pairs = &[("held", "pass"), ("broken", "fail")];
+pub const RESULTS: Pairs = &[("held", "pass"), ("broken", "fail")];
 
-pub(super) const FINDINGS: Pairs = &[
+pub const FINDINGS: Pairs = &[
     ("lost-head", "lost-prefix"),
     ("lost-hole", "lost-middle"),
     ("lost-tail", "lost-suffix"),
@@ -18,7 +18,7 @@ pub(super) const FINDINGS: Pairs = &[
 ];
 
 /// The key of a guarantee: its old and its current name.
-pub(super) const GUARANTEE_KEY: (&str, &str) = ("promise", "guarantee");
+pub const GUARANTEE_KEY: (&str, &str) = ("promise", "guarantee");
 
 /// The guarantees of the built-in drills. Users could choose any other name, which stays as it is.
 const GUARANTEES: Pairs = &[
@@ -44,7 +44,7 @@ const FILES: Pairs = &[
 ];
 
 /// The old name of the JUnit property `artifacts`.
-pub(crate) const OLD_ARTIFACTS_PROPERTY: &str = "evidence";
+pub const OLD_ARTIFACTS_PROPERTY: &str = "evidence";
 
 /// Returns the current name for an old one. Other names stay.
 pub(super) fn current(pairs: Pairs, name: &str) -> &str {
@@ -53,7 +53,7 @@ pub(super) fn current(pairs: Pairs, name: &str) -> &str {
 }
 
 /// Returns the old name for a current one. Other names stay.
-pub(super) fn old(pairs: Pairs, name: &str) -> &str {
+pub fn old(pairs: Pairs, name: &str) -> &str {
     let pair = pairs.iter().find(|(_, new)| *new == name);
     pair.map_or(name, |(old, _)| old)
 }
@@ -63,17 +63,17 @@ fn moved(drill: &str) -> Pairs {
     moved.map_or(&[], |(_, pairs)| pairs)
 }
 
-pub(super) fn current_guarantee<'a>(drill: &str, guarantee: &'a str) -> &'a str {
+pub fn current_guarantee<'a>(drill: &str, guarantee: &'a str) -> &'a str {
     current(GUARANTEES, current(moved(drill), guarantee))
 }
 
 /// Returns the name that release 1b3dcf3 had for the guarantee of a drill.
-pub(crate) fn old_guarantee<'a>(drill: &str, guarantee: &'a str) -> &'a str {
+pub fn old_guarantee<'a>(drill: &str, guarantee: &'a str) -> &'a str {
     old(GUARANTEES, old(moved(drill), guarantee))
 }
 
 /// Returns the name under which a directory of artifacts has a file, if it has it.
-pub(crate) fn stored_name<'a>(directory: &std::path::Path, file: &'a str) -> Option<&'a str> {
+pub fn stored_name<'a>(directory: &std::path::Path, file: &'a str) -> Option<&'a str> {
     let mut names = [file, old(FILES, file)].into_iter();
     names.find(|name| directory.join(name).is_file())
 }

@@ -5,7 +5,7 @@ use std::convert::Infallible;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use indicatif::HumanBytes;
+use bytesize::ByteSize;
 use lifeboat_wait::pause_for;
 
 const INTERVAL: Duration = Duration::from_millis(250);
@@ -26,7 +26,7 @@ pub(super) async fn watch(directories: &[PathBuf]) -> Result<Infallible, String>
                 return Err(format!(
                     "the disk is full: {} left in {}; free space there, or set TMPDIR and --artifacts to \
                      directories on another disk",
-                    HumanBytes(free),
+                    ByteSize(free),
                     directory.display()
                 ));
             }

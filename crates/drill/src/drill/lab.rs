@@ -21,7 +21,7 @@ use crate::spec::Diagnostic;
 use lifeboat_archive::model::count;
 
 #[derive(Debug)]
-pub(crate) enum LabCommand {
+pub enum LabCommand {
     Step {
         /// The step as in a scenario file, such as `kill = { node = "n2" }`.
         text: String,
@@ -49,7 +49,7 @@ pub struct StepStatus {
 }
 
 #[derive(Debug, Clone, Default)]
-pub(crate) struct LabState {
+pub struct LabState {
     /// How clients connect. Unset until the lab is ready.
     pub access: Option<LabAccess>,
     pub artifacts: PathBuf,
@@ -65,7 +65,7 @@ pub(crate) struct LabState {
 }
 
 #[derive(Debug, Clone)]
-pub(crate) struct LabStream {
+pub struct LabStream {
     pub name: String,
     pub counters: Arc<LoadCounters>,
     /// Whether the server removes messages according to its configuration.
@@ -74,7 +74,7 @@ pub(crate) struct LabStream {
 }
 
 #[derive(Debug)]
-pub(crate) struct LabChannels {
+pub struct LabChannels {
     pub commands: mpsc::Receiver<LabCommand>,
     pub state: watch::Sender<LabState>,
 }
@@ -83,7 +83,7 @@ pub(crate) struct LabChannels {
 ///
 /// # Errors
 /// If the run could not be recorded.
-pub(crate) async fn run_lab(
+pub async fn run_lab(
     recorder: ScenarioRecorder,
     planned: Vec<String>,
     settings: &DrillSettings,

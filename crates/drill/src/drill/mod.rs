@@ -20,8 +20,9 @@ mod scheduler;
 mod step_sequence;
 mod task_scope;
 
-pub(crate) use lab::{LabAccess, LabChannels, LabCommand, LabState, StepStatus, run_lab};
-pub(crate) use rules::rules;
-pub(crate) use run::{DrillError, check_requirements, run_drill, run_skipping_steps};
-pub(crate) use scheduler::{Permit, ResourceCost, ResourcePool};
-pub(crate) use step_sequence::SkipRule;
+pub use lab::{LabAccess, LabChannels, LabCommand, LabState, StepStatus, run_lab};
+pub use rules::rules;
+pub use run::{DrillError, check_requirements, run_drill, run_skipping_steps};
+pub use scheduler::{Permit, ResourceCost, ResourcePool};
+
+pub use step_sequence::SkipRule;

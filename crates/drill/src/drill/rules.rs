@@ -3,7 +3,7 @@
 use crate::checker::{Rules, StreamRules};
 use crate::scenario::Scenario;
 
-pub(crate) fn rules(scenario: &Scenario) -> Rules {
+pub fn rules(scenario: &Scenario) -> Rules {
     let expect = &scenario.expect;
     let streams = scenario.setup.streams.iter();
     Rules {

@@ -33,7 +33,7 @@ use lifeboat_archive::model::count;
 
 /// A run that could not be recorded. All other problems are part of the result.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum DrillError {
+pub enum DrillError {
     #[error(transparent)]
     Artifacts(#[from] ArtifactsError),
     #[error(transparent)]
@@ -55,7 +55,7 @@ pub(super) enum OnHang {
 ///
 /// # Errors
 /// The first requirement that it does not meet.
-pub(crate) fn check_requirements(scenario: &Scenario, runtime: Runtime) -> Result<(), String> {
+pub fn check_requirements(scenario: &Scenario, runtime: Runtime) -> Result<(), String> {
     let clusters = scenario.setup.clusters();
     let mut requirements = clusters.flat_map(|cluster| &cluster.requires);
     requirements
@@ -68,7 +68,7 @@ pub(crate) fn check_requirements(scenario: &Scenario, runtime: Runtime) -> Resul
 ///
 /// # Errors
 /// If the run could not be recorded.
-pub(crate) async fn run_drill(
+pub async fn run_drill(
     source: &Source,
     settings: &DrillSettings,
     listener: Arc<dyn ProgressListener>,
@@ -82,7 +82,7 @@ pub(crate) async fn run_drill(
 ///
 /// # Errors
 /// If the run could not be recorded.
-pub(crate) async fn run_skipping_steps(
+pub async fn run_skipping_steps(
     source: &Source,
     settings: &DrillSettings,
     listener: Arc<dyn ProgressListener>,

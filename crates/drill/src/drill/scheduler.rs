@@ -47,7 +47,7 @@ struct LoadTarget {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct ResourceCost {
+pub struct ResourceCost {
     /// The most servers that run at once.
     pub servers: usize,
     /// The size in MiB of all disks of limited size, which are in memory.
@@ -55,7 +55,7 @@ pub(crate) struct ResourceCost {
 }
 
 impl ResourceCost {
-    pub(crate) fn of(scenario: &Scenario) -> Self {
+    pub fn of(scenario: &Scenario) -> Self {
         let clusters = || scenario.setup.clusters();
         let initial: usize = clusters().map(|cluster| cluster.nodes).sum();
         let servers = initial + scenario.effects.added_nodes;
@@ -71,7 +71,7 @@ impl ResourceCost {
 
 /// The resources that parallel drills share.
 #[derive(Debug)]
-pub(crate) struct ResourcePool {
+pub struct ResourcePool {
     /// An explicit number of drills. It overrides the limit by cores, not the one by memory.
     jobs: Option<usize>,
     memory_mib: usize,
@@ -131,7 +131,7 @@ impl ServerLimit {
 
 /// Reserves resources until it is dropped.
 #[derive(Debug)]
-pub(crate) struct Permit<'a> {
+pub struct Permit<'a> {
     pool: &'a ResourcePool,
     cost: ResourceCost,
 }
@@ -147,12 +147,12 @@ impl Drop for Permit<'_> {
 
 impl ResourcePool {
     /// The resources for at most `jobs` drills. Without a number, the idle CPU time and the free memory decide.
-    pub(crate) fn for_jobs(jobs: Option<usize>) -> Self {
+    pub fn for_jobs(jobs: Option<usize>) -> Self {
         Self::new(jobs, ServerLimit::new(DRILLS, cores()))
     }
 
     /// Like [`ResourcePool::for_jobs`], but keeps the machine busier.
-    pub(crate) fn for_random_drills(jobs: Option<usize>) -> Self {
+    pub fn for_random_drills(jobs: Option<usize>) -> Self {
         Self::new(jobs, ServerLimit::new(RANDOM_DRILLS, cores()))
     }
 
@@ -168,13 +168,13 @@ impl ResourcePool {
     }
 
     /// Waits for the resources of a drill, in the order of the calls.
-    pub(crate) async fn acquire(&self, cost: ResourceCost) -> Permit<'_> {
+    pub async fn acquire(&self, cost: ResourceCost) -> Permit<'_> {
         let _turn = self.queue.lock().await;
         self.reserve_when(cost, || true).await
     }
 
     /// Like [`ResourcePool::acquire`], whose callers are all served first.
-    pub(crate) async fn acquire_with_low_priority(&self, cost: ResourceCost) -> Permit<'_> {
+    pub async fn acquire_with_low_priority(&self, cost: ResourceCost) -> Permit<'_> {
         let _turn = self.low_priority_queue.lock().await;
         let is_queue_empty = || self.queue.try_lock().is_ok();
         self.reserve_when(cost, is_queue_empty).await

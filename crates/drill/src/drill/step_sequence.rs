@@ -9,16 +9,16 @@ use crate::steps::Step;
 
 /// When a step of a random drill is skipped.
 #[derive(Debug, Default)]
-pub(crate) struct SkipRule {
+pub struct SkipRule {
     /// The indexes of the steps without which it makes no sense.
-    pub(crate) needs: BTreeSet<usize>,
+    pub needs: BTreeSet<usize>,
     /// Whether it ends the drill if it runs and does not succeed, because its effect is unknown then.
-    pub(crate) must_succeed: bool,
+    pub must_succeed: bool,
 }
 
 impl SkipRule {
     /// Whether the step runs after these were skipped.
-    pub(crate) fn runs_without(&self, skipped: &BTreeSet<usize>) -> bool {
+    pub fn runs_without(&self, skipped: &BTreeSet<usize>) -> bool {
         self.needs.is_disjoint(skipped)
     }
 }

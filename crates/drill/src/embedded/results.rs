@@ -7,8 +7,8 @@ use std::time::Duration;
 use super::error::{Error, Result};
 use crate::checker::{Finding, Metrics, RunRecord};
 use crate::model::TestResult;
-use crate::report::{restore_test_text, summary};
 use crate::restore_test::RestoreTest as Record;
+use crate::summary::{restore_test_text, runs_text};
 
 /// The result of a drill. `Display` prints it as the command line does.
 #[derive(Debug, Clone)]
@@ -54,7 +54,7 @@ impl DrillResult {
 
 impl fmt::Display for DrillResult {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&summary(std::slice::from_ref(&self.0)))
+        f.write_str(&runs_text(std::slice::from_ref(&self.0), &[]))
     }
 }
 

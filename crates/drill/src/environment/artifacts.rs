@@ -13,13 +13,13 @@ use lifeboat_check::format::with_format;
 
 #[derive(Debug, thiserror::Error)]
 #[error("can't write {}: {source}", path.display())]
-pub(crate) struct ArtifactsError {
+pub struct ArtifactsError {
     pub path: PathBuf,
     pub source: io::Error,
 }
 
 impl ArtifactsError {
-    pub(crate) fn at(path: &Path) -> impl FnOnce(io::Error) -> Self {
+    pub fn at(path: &Path) -> impl FnOnce(io::Error) -> Self {
         let path = path.to_owned();
         move |source| Self { path, source }
     }

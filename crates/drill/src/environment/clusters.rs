@@ -59,7 +59,7 @@ impl Servers {
     }
 }
 
-pub(crate) async fn find_server(version: &Version, offline: bool) -> Result<ServerBinary, String> {
+pub async fn find_server(version: &Version, offline: bool) -> Result<ServerBinary, String> {
     let from_env = ServerRequest::from_env().map_err(|error| error.to_string())?;
     let request = ServerRequest {
         path: None,

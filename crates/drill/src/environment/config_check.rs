@@ -7,7 +7,7 @@ use super::server_config::ConfiguredSetup;
 use crate::spec::Setup;
 
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum ConfigCheckError {
+pub enum ConfigCheckError {
     #[error(transparent)]
     Harness(#[from] HarnessError),
     #[error("{0}")]
@@ -18,7 +18,7 @@ pub(crate) enum ConfigCheckError {
 }
 
 /// Lets a server check a file, or explain why it could not be read.
-pub(crate) async fn checked_config(
+pub async fn checked_config(
     read: Result<ServerConfig, ConfigError>,
     server: &ServerBinary,
 ) -> Result<ServerConfig, HarnessError> {
@@ -29,7 +29,7 @@ pub(crate) async fn checked_config(
 }
 
 /// Checks the file of each cluster with its server. Returns which settings are used, and which are not.
-pub(crate) async fn check_configs(
+pub async fn check_configs(
     setup: &Setup,
     server: &ServerBinary,
     offline: bool,

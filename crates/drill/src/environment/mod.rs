@@ -26,12 +26,17 @@ mod stream_update;
 mod workload;
 
 pub(crate) use apps::App;
-pub(crate) use artifacts::{Artifacts, ArtifactsError};
+pub(crate) use artifacts::Artifacts;
+pub use artifacts::ArtifactsError;
 pub(crate) use background_transfers::{Transfer, TransferResult};
 pub(crate) use backups::restore_options;
-pub(crate) use clusters::{Clusters, Servers, find_server, upstream_in_first_cluster};
-pub(crate) use commands::{CliContext, RunningCommand, write_contexts};
-pub(crate) use config_check::{ConfigCheckError, check_configs, checked_config};
+pub use clusters::find_server;
+pub(crate) use clusters::{Clusters, Servers, upstream_in_first_cluster};
+pub(crate) use commands::RunningCommand;
+pub use commands::{CliContext, write_contexts};
+pub use config_check::{ConfigCheckError, check_configs, checked_config};
+pub use workload::{LoadCounters, ProgressListener, Silent, Throughput};
+
 pub(crate) use context::{DrillContext, NamedBackup};
 pub(crate) use faults::{freeze, names_of, thaw};
 pub(crate) use intent::changed_fields;
@@ -41,13 +46,12 @@ pub(crate) use observation::{
 };
 pub(crate) use progress_checker::ProgressChecker;
 pub(crate) use server_config::{ConfiguredSetup, another_key, encryption_key, store_keys};
-pub(crate) use settings::DrillSettings;
+pub use settings::DrillSettings;
 pub(crate) use step_error::{Outcome, StepError, failed, not_run};
 pub(crate) use stream_creation::{add_consumer, create_stream, create_streams};
 pub(crate) use stream_update::{change_stream, change_unavailable_stream, set_field};
 pub(crate) use workload::ConsumerReader;
 pub(crate) use workload::{
-    ANSWER_WITHIN, BULK_IN_FLIGHT, ClientKind, ClientSet, Clients, LoadCounters, MAX_REPUBLISHED,
-    ProgressListener, Publisher, RETRY_DELAY, Recorder, RunningWorkload, Silent, Throughput,
-    connect,
+    ANSWER_WITHIN, BULK_IN_FLIGHT, ClientKind, ClientSet, Clients, MAX_REPUBLISHED, Publisher,
+    RETRY_DELAY, Recorder, RunningWorkload, connect,
 };

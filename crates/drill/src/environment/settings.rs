@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use lifeboat_harness::{Runtime, ServerBinary};
 
 #[derive(Debug, Clone)]
-pub(crate) struct DrillSettings {
+pub struct DrillSettings {
     pub server: ServerBinary,
     pub runtime: Runtime,
     pub artifacts_root: PathBuf,

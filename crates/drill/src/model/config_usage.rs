@@ -34,7 +34,8 @@ impl ConfigUsage {
     }
 
     /// One line for each list. The first one is there even if it is empty.
-    pub(crate) fn lines(&self) -> Vec<String> {
+    #[doc(hidden)]
+    pub fn lines(&self) -> Vec<String> {
         let file = self.file.display();
         let used = match self.used.is_empty() {
             true => String::from("nothing"),

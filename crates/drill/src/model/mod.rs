@@ -3,11 +3,10 @@
 mod config_usage;
 mod shell;
 
-pub use crate::compat::rust_api::kept_modules::model::*;
 pub use config_usage::ConfigUsage;
 pub use lifeboat_check::model::{
     ExpectedResult, FindingKind, GUARANTEES, Guarantee, Safety, StreamSource, TestResult,
 };
+pub use shell::{quote, quote_path};
 
 pub(crate) use lifeboat_check::model::{ConsumerRules, Routing, Transform, intersection, matches};
-pub(crate) use shell::{quote, quote_path};

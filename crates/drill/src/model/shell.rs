@@ -2,13 +2,15 @@
 
 use std::path::Path;
 
-pub(crate) fn quote(word: &str) -> String {
+#[doc(hidden)]
+pub fn quote(word: &str) -> String {
     // Quoting fails only for zero bytes, which no argument can contain.
     shlex::try_quote(word).unwrap_or_default().into_owned()
 }
 
 /// Quotes a path, and keeps it from looking like an option.
-pub(crate) fn quote_path(path: &Path) -> String {
+#[doc(hidden)]
+pub fn quote_path(path: &Path) -> String {
     let text = path.display().to_string();
     match text.starts_with('-') {
         true => quote(&format!("./{text}")),

@@ -18,7 +18,7 @@ use lifeboat_archive::{ArchiveFormat, Defects};
 use lifeboat_engine::backup::StreamBackup;
 
 #[derive(Debug)]
-pub(crate) struct BackupInput {
+pub struct BackupInput {
     pub path: PathBuf,
     pub is_account: bool,
     pub streams: Vec<StreamInput>,
@@ -28,7 +28,7 @@ pub(crate) struct BackupInput {
 }
 
 #[derive(Debug, Clone)]
-pub(crate) struct StreamInput {
+pub struct StreamInput {
     /// Name of the stream, or of its directory if the backup does not contain the stream's name.
     pub name: String,
     pub path: PathBuf,
@@ -54,7 +54,7 @@ impl BackupInput {
     /// # Errors
     /// [`RestoreTestError::Offline`] if the backup does not exist or cannot be read, and
     /// [`RestoreTestError::NoMatchingStream`] if no stream is selected.
-    pub(crate) fn open(path: &Path, names: &NameFilter) -> Result<Self, RestoreTestError> {
+    pub fn open(path: &Path, names: &NameFilter) -> Result<Self, RestoreTestError> {
         let is_account = path.is_dir() && AccountFiles::is_account(path);
         let (backups, defects, has_record) = if is_account {
             let account = AccountFiles::open(path)?;
@@ -94,13 +94,13 @@ impl BackupInput {
     }
 
     /// Returns the newest version of the servers from which the streams were backed up.
-    pub(crate) fn server(&self) -> Option<&Version> {
+    pub fn server(&self) -> Option<&Version> {
         let streams = self.streams.iter();
         streams.filter_map(|stream| stream.server.as_ref()).max()
     }
 
     /// Whether all archives are block archives, which only servers up to 2.14 write.
-    pub(crate) fn has_block_archives(&self) -> bool {
+    pub fn has_block_archives(&self) -> bool {
         self.streams
             .iter()
             .all(|stream| stream.format == Some(ArchiveFormat::Block))

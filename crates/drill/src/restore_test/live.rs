@@ -56,7 +56,7 @@ impl LiveBackup {
     }
 }
 
-pub(crate) async fn recovery_points(
+pub async fn recovery_points(
     connection: &Connection,
     backup: &BackupInput,
     names: &NameFilter,

@@ -17,14 +17,16 @@ mod stream;
 mod timing;
 mod usability;
 
-pub(crate) use backup_input::BackupInput;
-pub(crate) use check::{Check, CheckResult};
-pub(crate) use error::RestoreTestError;
-pub(crate) use live::{LiveBackup, recovery_points};
-pub(crate) use record::{RestoreTest, StreamTest};
-pub(crate) use run::{RestoreTestListener, run_restore_test};
-pub(crate) use sample::Sample;
-pub(crate) use server_version::likely_version;
-pub(crate) use settings::{Policy, RestoreTestSettings};
+pub use backup_input::BackupInput;
+pub use check::{Check, CheckResult};
+pub use live::{LiveBackup, recovery_points};
+pub use record::{RestoreTest, StreamTest};
+pub use run::{RestoreTestListener, run_restore_test};
+pub use settings::{Policy, RestoreTestSettings};
 
-pub(crate) use crate::model::TestResult;
+pub use error::RestoreTestError;
+
+pub use sample::Sample;
+pub use server_version::likely_version;
+
+pub use crate::model::TestResult;

@@ -124,7 +124,7 @@ pub struct Timing {
 
 impl RestoreTest {
     /// A restore test that an error ended before it had a result. It fails if the backup is the cause.
-    pub(crate) fn aborted(backup: PathBuf, result: TestResult, error: String) -> Self {
+    pub fn aborted(backup: PathBuf, result: TestResult, error: String) -> Self {
         let is_backup = result == TestResult::Fail;
         let check = Check {
             name: if is_backup {

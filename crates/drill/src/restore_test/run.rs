@@ -23,7 +23,7 @@ use crate::model::TestResult;
 use lifeboat_archive::model::group_upstreams_first;
 use lifeboat_engine::backup::Progress;
 
-pub(crate) trait RestoreTestListener: Send + Sync {
+pub trait RestoreTestListener: Send + Sync {
     fn stage(&self, text: &str);
     fn begin(&self, streams: usize);
     fn stream(&self, name: &str) -> Arc<dyn Progress>;
@@ -35,7 +35,7 @@ pub(crate) trait RestoreTestListener: Send + Sync {
 ///
 /// # Errors
 /// [`RestoreTestError`] if the test cannot start, or if its result cannot be written.
-pub(crate) async fn run_restore_test(
+pub async fn run_restore_test(
     backup: &BackupInput,
     settings: &RestoreTestSettings,
     listener: &dyn RestoreTestListener,

@@ -6,7 +6,7 @@ use super::backup_input::StreamInput;
 use super::record::SampleRecord;
 
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
-pub(crate) enum Sample {
+pub enum Sample {
     #[default]
     Everything,
     Streams(usize),

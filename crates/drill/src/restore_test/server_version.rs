@@ -5,7 +5,7 @@ use lifeboat_harness::{DEFAULT_VERSION, KNOWN_VERSIONS};
 use semver::Version;
 
 /// The newest version that writes the archive format. Up to 2.14, servers write block archives.
-pub(crate) fn likely_version(is_block: bool) -> Version {
+pub fn likely_version(is_block: bool) -> Version {
     let known = KNOWN_VERSIONS.iter();
     let older =
         known.filter(|version| **version < MESSAGE_ARCHIVES_SINCE && version.pre.is_empty());

@@ -9,7 +9,7 @@ use super::sample::Sample;
 use lifeboat_engine::backup::Overrides;
 
 #[derive(Debug, Clone)]
-pub(crate) struct RestoreTestSettings {
+pub struct RestoreTestSettings {
     pub server: ServerBinary,
     pub runtime: Runtime,
     /// The configuration of the servers to which the backup would be restored.
@@ -32,7 +32,7 @@ pub(crate) struct RestoreTestSettings {
 
 /// The limits that an operator sets. Without a limit, there is no check.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Policy {
+pub struct Policy {
     /// Maximum age of the backup, which is the recovery point objective.
     pub max_age: Option<Duration>,
     /// Maximum time until all streams are restored and compared, which is the recovery time objective.

@@ -11,7 +11,7 @@ use glob::Pattern;
 
 use super::file::{Scenario, load};
 use super::upgrade::{digest, earlier_digest};
-use crate::compat::drill_data::words::old_guarantee;
+use crate::compat::words::old_guarantee;
 use crate::spec::Diagnostic;
 use lifeboat_archive::model::{Digest, did_you_mean};
 
@@ -75,25 +75,29 @@ impl Source {
     }
 
     /// The digests that earlier releases computed for the same drill.
-    pub(crate) fn earlier_digests(&self) -> impl Iterator<Item = String> {
+    #[doc(hidden)]
+    pub fn earlier_digests(&self) -> impl Iterator<Item = String> {
         let of_file = self.scenario.upgraded.as_ref();
         let of_file = of_file.map(|file| file.digest.clone());
         earlier_digest(&self.text).into_iter().chain(of_file)
     }
 
     /// Whether a text is the name that an earlier release had for its guarantee.
-    pub(crate) fn had_guarantee(&self, text: &str) -> bool {
+    #[doc(hidden)]
+    pub fn had_guarantee(&self, text: &str) -> bool {
         let scenario = &self.scenario;
         text != scenario.guarantee && text == old_guarantee(&scenario.name, &scenario.guarantee)
     }
 
     /// Loads the text of a scenario file.
-    pub(crate) fn parse(path: &Path, text: String) -> Result<Self, Diagnostic> {
+    #[doc(hidden)]
+    pub fn parse(path: &Path, text: String) -> Result<Self, Diagnostic> {
         source(path, text)
     }
 
     /// Loads a scenario file.
-    pub(crate) fn read(path: &Path) -> Result<Self, Diagnostic> {
+    #[doc(hidden)]
+    pub fn read(path: &Path) -> Result<Self, Diagnostic> {
         source(path, read_text(path)?)
     }
 }
@@ -118,7 +122,8 @@ impl Catalog {
     }
 
     /// Returns the built-in scenario with this text, without loading the others.
-    pub(crate) fn built_in_with_text(text: &str) -> Option<Source> {
+    #[doc(hidden)]
+    pub fn built_in_with_text(text: &str) -> Option<Source> {
         let (path, _) = BUILT_IN.iter().find(|(_, built_in)| *built_in == text)?;
         source(Path::new(path), text.to_owned()).ok()
     }

@@ -75,13 +75,15 @@ pub struct Scenario {
     /// What it runs on.
     pub setup: Setup,
     /// What happens.
-    pub(crate) steps: Vec<Step>,
+    #[doc(hidden)]
+    pub steps: Vec<Step>,
     /// What the steps do together.
     pub(crate) effects: Effects,
     /// The expected outcome.
     pub expect: Expectations,
     /// Set if the file has the words of an earlier release.
-    pub(crate) upgraded: Option<Upgraded>,
+    #[doc(hidden)]
+    pub upgraded: Option<Upgraded>,
 }
 
 impl Scenario {
@@ -107,10 +109,8 @@ pub fn load(path: &Path, text: &str) -> std::result::Result<Scenario, Diagnostic
 }
 
 /// Loads a scenario to which steps are still added.
-pub(crate) fn load_unfinished(
-    path: &Path,
-    text: &str,
-) -> std::result::Result<Scenario, Diagnostic> {
+#[doc(hidden)]
+pub fn load_unfinished(path: &Path, text: &str) -> std::result::Result<Scenario, Diagnostic> {
     reload_unfinished(path, text, None)
 }
 

@@ -8,17 +8,16 @@ mod recorder;
 mod starter;
 mod upgrade;
 
-pub use crate::compat::rust_api::kept_modules::scenario::*;
 pub use catalog::{Catalog, Source};
 pub use documentation::{
     FieldDocumentation, StepDocumentation, TableDocumentation, ValueKind, describe_steps,
     describe_tables,
 };
-pub(crate) use file::load_unfinished;
+pub use file::load_unfinished;
 pub use file::{Scenario, load, schema};
-pub(crate) use negative_control::Control;
+pub use negative_control::Control;
 pub use recorder::{ScenarioRecorder, TypedStep};
-pub(crate) use starter::{StarterFile, StoreLimits, System, starter_files};
+pub use starter::{StarterFile, StoreLimits, System, starter_files};
 
 #[cfg(test)]
 mod tests;

@@ -7,7 +7,7 @@ use crate::model::StreamSource;
 
 /// The wrong expectation of a negative control.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Control {
+pub enum Control {
     /// No message is lost, where the drill expects a loss. Only this control needs the faults to fail.
     NoLoss,
     /// All messages from before the last fault are lost, where none may be.
@@ -20,7 +20,8 @@ pub(crate) enum Control {
 
 impl Scenario {
     /// Chooses the wrong expectation.
-    pub(crate) fn control(&self) -> Control {
+    #[doc(hidden)]
+    pub fn control(&self) -> Control {
         let streams = || self.setup.streams.iter();
         // Messages may be missing for other reasons if the server evicts them or a step deletes them.
         let shows_loss = self.effects.injects_faults

@@ -11,7 +11,7 @@ use toml::Value;
 use super::file::load_unfinished;
 use crate::model::StreamSource;
 use crate::spec::{Diagnostic, StreamSpec};
-pub(crate) use capacity::StoreLimits;
+pub use capacity::StoreLimits;
 use capacity::{Capacity, Placed};
 
 const BACKUP_SCRIPT: &str = r#"#!/bin/sh
@@ -30,27 +30,35 @@ const WORKFLOW: &str = include_str!("starter/workflow.yml");
 const TOTAL_RATE: usize = 500;
 
 /// What is known of a user's system.
-pub(crate) struct System {
+pub struct System {
     /// The paths of the definitions and of the server configuration, relative to the drills.
-    pub(crate) definitions: Vec<String>,
-    pub(crate) server_config: Option<String>,
-    pub(crate) store_limits: StoreLimits,
-    pub(crate) version: Version,
+    #[doc(hidden)]
+    pub definitions: Vec<String>,
+    #[doc(hidden)]
+    pub server_config: Option<String>,
+    #[doc(hidden)]
+    pub store_limits: StoreLimits,
+    #[doc(hidden)]
+    pub version: Version,
     /// The versions before and after the upgrade.
-    pub(crate) upgrade: (Version, Version),
+    #[doc(hidden)]
+    pub upgrade: (Version, Version),
 }
 
 /// A file for the directory of the drills.
-pub(crate) struct StarterFile {
-    pub(crate) name: String,
-    pub(crate) text: String,
+pub struct StarterFile {
+    #[doc(hidden)]
+    pub name: String,
+    #[doc(hidden)]
+    pub text: String,
 }
 
 /// Returns the drills that apply to a system, their scripts, and a workflow that runs `command`.
 ///
 /// # Errors
 /// If the definitions are invalid.
-pub(crate) fn starter_files(
+#[doc(hidden)]
+pub fn starter_files(
     system: &System,
     directory: &Path,
     command: &str,

@@ -6,19 +6,20 @@ use serde::de::DeserializeOwned;
 use toml::Table;
 use toml::de::Deserializer;
 
-use crate::compat::drill_data::scenario::{OLD_GUARANTEE_KEY, Upgrade, in_old_words};
+use crate::compat::scenario::{OLD_GUARANTEE_KEY, Upgrade, in_old_words};
 use crate::spec::{Diagnostic, SpecError};
 use lifeboat_archive::model::Digest;
 
 /// What differs for a scenario whose file has the words of an earlier release.
 #[derive(Debug, Clone)]
-pub(crate) struct Upgraded {
+pub struct Upgraded {
     /// The file in current words.
     pub(super) text: String,
     /// The digest of the file as it is, which its earlier runs have.
     pub(super) digest: String,
     /// Not set if the file only states its format.
-    pub(crate) has_old_words: bool,
+    #[doc(hidden)]
+    pub has_old_words: bool,
 }
 
 /// Parses a scenario file of this or an earlier release. Positions refer to `text`.

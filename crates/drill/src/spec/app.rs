@@ -52,9 +52,9 @@ pub(crate) struct AppTls {
 }
 
 #[derive(Debug, Clone)]
-pub(crate) struct AppSpec {
-    pub(crate) name: String,
-    pub(crate) command: String,
+pub struct AppSpec {
+    pub name: String,
+    pub command: String,
     pub(crate) roles: Roles,
     pub(crate) within: Duration,
     pub(crate) tls: Option<AppTls>,

@@ -20,7 +20,7 @@ pub(crate) struct SpecError {
 
 /// A value and the bytes of the file that it was read from.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct At<T> {
+pub struct At<T> {
     value: T,
     start: usize,
     end: usize,

@@ -74,7 +74,7 @@ pub struct ClusterSpec {
     pub encrypted: bool,
     /// Whether the stores stay unencrypted even if the configuration has a key.
     pub(crate) is_never_encrypted: bool,
-    pub(crate) config: Option<ConfigFile>,
+    pub config: Option<ConfigFile>,
     /// The server tags of each node, in order. There can be fewer than nodes.
     pub tags: Vec<Vec<String>>,
     /// The prefix of the tags that must differ between the replicas of a stream.

@@ -8,7 +8,7 @@ use lifeboat_harness::{ConfigError, ServerConfig};
 /// A file that is read when it is first needed, because reports load scenarios without it. Clones share the content,
 /// so that all runs of a matrix have the same.
 #[derive(Debug, Clone)]
-pub(crate) struct ConfigFile {
+pub struct ConfigFile {
     /// The path as the scenario has it.
     pub(crate) path: PathBuf,
     content: Arc<OnceLock<Result<ServerConfig, ConfigError>>>,
@@ -23,7 +23,7 @@ impl ConfigFile {
     }
 
     /// Reads the file. `directory` is that of the scenario.
-    pub(crate) fn read(&self, directory: &Path) -> Result<ServerConfig, ConfigError> {
+    pub fn read(&self, directory: &Path) -> Result<ServerConfig, ConfigError> {
         let read = || ServerConfig::read(directory.join(&self.path));
         self.content.get_or_init(read).clone()
     }

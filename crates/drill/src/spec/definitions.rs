@@ -26,13 +26,13 @@ pub(crate) struct Paths(Vec<String>);
 
 /// The streams and consumers of the user's files.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(crate) struct Definitions {
+pub struct Definitions {
     pub(super) streams: BTreeMap<String, DefinedStream>,
     /// What the files lack, such as consumers that a backup could not save.
     pub(crate) missing: Vec<String>,
     /// Skipped files, and fields that needed an interpretation.
     #[serde(skip)]
-    pub(crate) notes: Vec<String>,
+    pub notes: Vec<String>,
     /// The backups with which streams start. Artifacts do not contain them.
     #[serde(skip)]
     pub(crate) backups: BTreeMap<String, PathBuf>,

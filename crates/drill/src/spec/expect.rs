@@ -82,12 +82,12 @@ enum UncheckedWord {
 pub struct KnownFailure {
     /// Server versions, such as `>=2.15, <2.16`
     #[schemars(with = "String", title = "version requirement")]
-    pub(crate) server: VersionReq,
+    pub server: VersionReq,
     /// The known result
     pub(crate) result: TestResult,
     /// The reason, such as an upstream issue
     #[schemars(title = "text")]
-    pub(crate) because: At<String>,
+    pub because: At<String>,
     /// Whether it happens only in some runs
     #[serde(default)]
     pub(crate) sometimes: bool,
@@ -95,7 +95,7 @@ pub struct KnownFailure {
     #[serde(default)]
     pub(crate) findings: Vec<FindingKind>,
     /// Most lost messages, such as `500`, or `"10%"` of the acknowledged ones [default: any]
-    pub(crate) max_lost: Option<At<LossBound>>,
+    pub max_lost: Option<At<LossBound>>,
     /// The steps that may fail, such as `wait_replicas` [default: any]
     #[serde(default)]
     pub(crate) steps: Vec<At<String>>,

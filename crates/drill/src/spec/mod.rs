@@ -25,19 +25,22 @@ pub(crate) use at::{At, Result, SpecError};
 pub(crate) use cluster::{ClusterSpec, ClusterTable};
 #[cfg(test)]
 pub(crate) use cluster_plan::StateChange;
-pub(crate) use cluster_plan::{ClusterPlan, PlannedState, PlannedStep};
+pub use cluster_plan::{ClusterPlan, PlannedState, PlannedStep};
+pub use stream::StreamSpec;
+pub use workload::PublishMode;
+
 pub(crate) use contexts::{ContextTarget, resolve_contexts};
 pub(crate) use definitions::{DEFINITIONS_COPY, Definitions, Paths};
-pub(crate) use diagnostic::Diagnostic;
+pub use diagnostic::Diagnostic;
 pub(crate) use existing_stream::ExistingStream;
 pub(crate) use expect::{ExpectTable, Expectations};
 pub(crate) use node_selector::{NodeSelector, Nodes};
 pub(crate) use scope::{Effects, Scope};
-pub(crate) use stream::{StreamSpec, StreamTable, resolve_streams};
+pub(crate) use stream::{StreamTable, resolve_streams};
 pub(crate) use stream_config::{Config, Place, config_fields, fields_of};
 pub(crate) use values::{ServerVersion, Size, Time, Within};
 pub(crate) use workers::{Reaction, Workers};
-pub(crate) use workload::{PublishMode, Workload, WorkloadTable};
+pub(crate) use workload::{Workload, WorkloadTable};
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -53,9 +56,9 @@ pub struct Setup {
     pub recovery_cluster: Option<ClusterSpec>,
     pub streams: Vec<StreamSpec>,
     /// What `definitions` has read.
-    pub(crate) definitions: Option<Arc<Definitions>>,
+    pub definitions: Option<Arc<Definitions>>,
     pub workload: Workload,
-    pub(crate) apps: Vec<AppSpec>,
+    pub apps: Vec<AppSpec>,
     /// The directory of the scenario file. Its paths and commands start there.
     pub directory: PathBuf,
     /// The contexts of commands, by name.
@@ -68,7 +71,7 @@ impl Setup {
     }
 
     /// Describes what the drill does not judge, or has changed in the definitions.
-    pub(crate) fn out_of_scope(&self) -> Vec<String> {
+    pub fn out_of_scope(&self) -> Vec<String> {
         let missing = self.definitions.iter().flat_map(|all| &all.missing);
         let missing = missing.map(|text| format!("missing in the definitions: {text}"));
         let of_streams = self.streams.iter().flat_map(|stream| {
@@ -79,7 +82,7 @@ impl Setup {
     }
 
     /// Whether a cluster has a server configuration of the user.
-    pub(crate) fn has_config(&self) -> bool {
+    pub fn has_config(&self) -> bool {
         self.clusters().any(|cluster| cluster.config.is_some())
     }
 

@@ -101,7 +101,7 @@ pub struct StreamSpec {
     /// The configuration, as the server takes it.
     pub config: Map<String, Value>,
     pub(crate) expect: StreamExpectation,
-    pub(crate) details: StreamDetails,
+    pub details: StreamDetails,
 }
 
 impl StreamTable {

@@ -56,7 +56,7 @@ pub(crate) struct WorkloadTable {
 
 /// How messages are published.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum PublishMode {
+pub enum PublishMode {
     Append,
     CompareAndSet,
     /// In atomic batches of this size.
@@ -115,7 +115,7 @@ pub struct Workload {
 
 impl Workload {
     /// How it publishes to a stream.
-    pub(crate) fn mode_of(self, stream: &StreamSpec) -> PublishMode {
+    pub fn mode_of(self, stream: &StreamSpec) -> PublishMode {
         match self.mode {
             PublishMode::Batch(_) if !allows_batches(&stream.config) => PublishMode::Append,
             mode @ (PublishMode::Append | PublishMode::CompareAndSet | PublishMode::Batch(_)) => {

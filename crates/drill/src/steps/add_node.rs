@@ -7,7 +7,7 @@ use super::prelude::*;
 /// A drill can add at most 64 nodes.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct AddNode {
+pub struct AddNode {
     /// Name for the node in later steps
     #[serde(rename = "as")]
     name: Option<At<String>>,

@@ -8,7 +8,7 @@ use lifeboat_engine::config_files::{Action as PlanAction, Plan, apply, read};
 /// Create the streams and consumers of saved configurations that do not exist
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct ApplyConfig {
+pub struct ApplyConfig {
     /// Name of the saved configurations
     from: At<String>,
     /// Create only the consumers, at their saved positions

@@ -9,7 +9,7 @@ use lifeboat_engine::backup::{BackupOptions, back_up_stream};
 /// Back up a stream
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Backup {
+pub struct Backup {
     /// Stream to back up
     stream: At<String>,
     /// Name of the backup

@@ -12,7 +12,7 @@ pub(super) const JOBS: usize = 4;
 /// Back up all streams of the account
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct BackupAccount {
+pub struct BackupAccount {
     /// Name of the backup
     #[serde(rename = "as")]
     name: At<String>,

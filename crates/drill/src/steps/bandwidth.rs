@@ -9,7 +9,7 @@ use crate::spec::Size;
 /// Limit the bandwidth of the network between nodes
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Bandwidth {
+pub struct Bandwidth {
     /// Nodes on one side
     node: At<Nodes>,
     /// Bytes per second from each node to each other one, such as `1MiB`

@@ -13,7 +13,7 @@ pub(super) const SLOW_CHUNK: usize = 16 << 10;
 /// Start a backup that runs while later steps run
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct BeginBackup {
+pub struct BeginBackup {
     /// Stream to back up
     stream: At<String>,
     /// Name of the backup

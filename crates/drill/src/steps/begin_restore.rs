@@ -11,7 +11,7 @@ use lifeboat_engine::jetstream::RestoreTuning;
 /// Start a restore that runs while later steps run
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct BeginRestore {
+pub struct BeginRestore {
     /// Backup to restore
     backup: At<String>,
     /// Number of replicas [default: as in the backup]

@@ -5,7 +5,7 @@ use super::prelude::*;
 /// Disconnect the client of a backup or restore that runs in the background
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct CancelTransfer {
+pub struct CancelTransfer {
     /// Name of the backup
     backup: At<String>,
 }

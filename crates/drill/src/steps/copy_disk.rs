@@ -11,7 +11,7 @@ use crate::environment::{freeze, names_of, thaw};
 /// the page cache survives.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct CopyDisk {
+pub struct CopyDisk {
     /// Nodes whose disks are copied
     node: At<Nodes>,
     /// Name of the copy

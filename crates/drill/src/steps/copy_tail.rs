@@ -21,7 +21,7 @@ const UPDATED_WITHIN: Duration = Duration::from_secs(90);
 /// Copy the messages that a promoted mirror, or standby, had not received from its former upstream
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct CopyTail {
+pub struct CopyTail {
     /// The promoted mirror, or the stream whose standby was promoted
     mirror: At<String>,
     /// Copy all messages of the upstream, as a source without a start sequence does

@@ -15,7 +15,7 @@ use lifeboat_archive::{header_lengths, payload_ranges};
 /// Corrupt files on the disk of a stopped node
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Corrupt {
+pub struct Corrupt {
     /// Node with the disk
     node: At<NodeSelector>,
     /// Stream to corrupt; unused for the meta group

@@ -7,7 +7,7 @@ use crate::spec::Config;
 /// Create a consumer of a stream, which has to be one of its `consumers`. It does not exist before this step
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct CreateConsumer {
+pub struct CreateConsumer {
     /// Stream
     stream: At<String>,
     /// Consumer to create

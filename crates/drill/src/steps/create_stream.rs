@@ -6,7 +6,7 @@ use crate::environment::create_stream;
 /// Create a stream of the scenario with its consumers. It does not exist before this step, and the workload waits for it
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct CreateStream {
+pub struct CreateStream {
     /// Stream to create
     stream: At<String>,
     /// The stream exists from the start, and is created again without its messages after it was deleted or lost

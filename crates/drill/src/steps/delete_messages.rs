@@ -17,7 +17,7 @@ const DELETED_WITHIN: Duration = Duration::from_secs(30);
 /// Delete every n-th message of a stream
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct DeleteMessages {
+pub struct DeleteMessages {
     /// Stream with the messages
     stream: At<String>,
     /// Delete one of this many messages

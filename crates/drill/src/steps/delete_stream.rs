@@ -7,7 +7,7 @@ use lifeboat_engine::backup;
 /// Delete a stream, and wait until it is gone
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct DeleteStream {
+pub struct DeleteStream {
     /// Stream to delete
     stream: At<String>,
     /// Time limit [default: 60s]

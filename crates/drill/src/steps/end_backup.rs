@@ -5,7 +5,7 @@ use super::prelude::*;
 /// Wait until a backup that `begin_backup` started is complete
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct EndBackup {
+pub struct EndBackup {
     /// Name of the backup
     backup: At<String>,
     /// Time limit [default: 60s]

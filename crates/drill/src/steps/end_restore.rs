@@ -5,7 +5,7 @@ use super::prelude::*;
 /// Wait until a restore that `begin_restore` started is complete and compared
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct EndRestore {
+pub struct EndRestore {
     /// Name of the backup
     backup: At<String>,
     /// Time limit [default: 60s]

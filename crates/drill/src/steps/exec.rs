@@ -18,7 +18,7 @@ const SHOWN_LINES: usize = 3;
 /// the cluster of the drill, but a fixed host name still reaches that host. An exit code other than 0 fails the drill.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Exec {
+pub struct Exec {
     /// Command for `sh -c`
     #[schemars(title = "command")]
     command: At<String>,

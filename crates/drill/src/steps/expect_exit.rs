@@ -5,7 +5,7 @@ use super::prelude::*;
 /// Expect that a server exits on its own
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct ExpectExit {
+pub struct ExpectExit {
     /// Node whose server exits
     node: At<NodeSelector>,
     /// Time limit [default: 60s]

@@ -13,7 +13,7 @@ const INTERVAL: Duration = Duration::from_millis(500);
 /// Expect that no other node becomes a replica of a stream for some time
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct ExpectNoReplacement {
+pub struct ExpectNoReplacement {
     /// Stream to observe
     stream: At<String>,
     /// How long to observe it

@@ -14,7 +14,7 @@ const INTERVAL: Duration = Duration::from_millis(100);
 /// Expect that a node acknowledges no message of its clients for some time
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct ExpectRejection {
+pub struct ExpectRejection {
     /// Node to publish to
     node: At<NodeSelector>,
     /// Stream to publish to

@@ -7,7 +7,7 @@ use super::prelude::*;
 /// Expect that a stopped server exits with an error when it is started
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct ExpectStartFailure {
+pub struct ExpectStartFailure {
     /// Node to start
     node: At<NodeSelector>,
 }

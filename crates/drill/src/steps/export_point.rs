@@ -11,7 +11,7 @@ use crate::spec::Time;
 /// Export a point of `start_backups` as a backup, for `restore` or `restore_account`
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct ExportPoint {
+pub struct ExportPoint {
     /// Kind of an earlier step, such as `kill` or `purge`. The point is the last one before the last such step
     before: At<String>,
     /// Name of the backup

@@ -12,7 +12,7 @@ use lifeboat_archive::offline::{self, BackupFiles, ExtractOptions};
 /// Extract a backup into the store of a stopped server
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Extract {
+pub struct Extract {
     /// Backup to extract
     backup: At<String>,
     /// Stopped node

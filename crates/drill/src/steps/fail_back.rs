@@ -30,7 +30,7 @@ const FIXED_FIELDS: [&str; 6] = [
 /// mirror is created again as well. Both lose their consumers.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct FailBack {
+pub struct FailBack {
     /// The promoted mirror; afterwards, it is a mirror again
     mirror: At<String>,
     /// Time limit of each request and of each copy [default: 60s]

@@ -9,7 +9,7 @@ use super::prelude::*;
 /// The disk is synced first, so a later `power_off` loses nothing of what was written before.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct FailDisk {
+pub struct FailDisk {
     /// Node with the disk
     node: At<NodeSelector>,
     /// Name for the node in later steps

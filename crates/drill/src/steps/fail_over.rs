@@ -7,7 +7,7 @@ use lifeboat_archive::model::count;
 /// Fail over to the recovery cluster: clients and all later steps use it
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct FailOver {}
+pub struct FailOver {}
 
 impl fmt::Display for FailOver {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -7,7 +7,7 @@ use super::prelude::*;
 /// Fill the disk of a node; `[cluster]` needs `disk`
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct FillDisk {
+pub struct FillDisk {
     /// Node with the disk
     node: At<NodeSelector>,
     /// Name for the node in later steps

@@ -7,7 +7,7 @@ use super::prelude::*;
 /// Free the disk of a node that `fill_disk` filled
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct FreeDisk {
+pub struct FreeDisk {
     /// Node with the disk
     node: At<NodeSelector>,
 }

@@ -8,7 +8,7 @@ use super::prelude::*;
 /// Remove partitions, latency and bandwidth limits
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Heal {
+pub struct Heal {
     /// Nodes on one side [default: the whole network]
     node: Option<At<Nodes>>,
     /// Nodes on the other side [default: all others]

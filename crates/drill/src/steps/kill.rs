@@ -5,7 +5,7 @@ use super::prelude::*;
 /// Kill a server with SIGKILL, as a crash does
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Kill {
+pub struct Kill {
     /// Node to kill
     node: At<NodeSelector>,
     /// Name for the node in later steps

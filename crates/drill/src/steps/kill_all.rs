@@ -8,7 +8,7 @@ use crate::environment::{freeze, names_of, thaw};
 /// Kill all servers, or those of a region, at the same moment. What they wrote to the page cache survives
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct KillAll {
+pub struct KillAll {
     /// Region of the servers [default: all regions]
     region: Option<At<String>>,
     /// Also delete their disks

@@ -6,7 +6,7 @@ use crate::spec::Time;
 /// Put a server into lame duck mode, and wait until it has exited. `stop` does the same without a deadline
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct LameDuck {
+pub struct LameDuck {
     /// Node to stop
     node: At<NodeSelector>,
     /// Kill the server if it still runs after this time, as Kubernetes does after its grace period [default: 30s]

@@ -14,7 +14,7 @@ const MAX_DELAY: Duration = Duration::from_secs(60);
 /// Add latency to the network between nodes
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Latency {
+pub struct Latency {
     /// Nodes on one side
     node: At<Nodes>,
     /// Delay in each direction, such as `50ms`; at most 60s

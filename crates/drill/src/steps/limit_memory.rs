@@ -8,7 +8,7 @@ use crate::spec::Size;
 /// Limit the memory of a server; it is killed if it needs more
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct LimitMemory {
+pub struct LimitMemory {
     /// Node to limit
     node: At<NodeSelector>,
     /// Memory limit [default: remove the limit]

@@ -10,7 +10,7 @@ use super::prelude::*;
 /// Rescue a meta group that lost its quorum: make it smaller
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct MetaRescue {
+pub struct MetaRescue {
     /// Surviving node that receives the request
     node: At<NodeSelector>,
     /// New size of the quorum [default: 1]

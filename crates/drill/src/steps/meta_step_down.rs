@@ -5,7 +5,7 @@ use super::prelude::*;
 /// Make the meta leader step down
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct MetaStepDown {}
+pub struct MetaStepDown {}
 
 impl fmt::Display for MetaStepDown {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -56,9 +56,9 @@ pub struct StepKind {
     /// What it needs from the runtime.
     pub requires: Option<Capability>,
     /// How often explorations draw it: see [`Action::WEIGHT`].
-    pub(crate) weight: usize,
+    pub weight: usize,
     /// Draws a random step: see [`Action::draw`].
-    pub(crate) draw: fn(&mut ClusterPlan) -> Option<String>,
+    pub draw: fn(&mut ClusterPlan) -> Option<String>,
 }
 
 macro_rules! registry {
@@ -68,7 +68,7 @@ macro_rules! registry {
         /// A step of a scenario.
         #[derive(Debug, Clone, Deserialize, JsonSchema)]
         #[serde(rename_all = "snake_case")]
-        pub(crate) enum Step {
+        pub enum Step {
             $($step($module::$step),)*
         }
 
@@ -91,7 +91,7 @@ macro_rules! registry {
             }
 
             /// Its name in scenario files.
-            pub(crate) fn name(&self) -> &'static str {
+            pub fn name(&self) -> &'static str {
                 match self {
                     $(Self::$step(_) => stringify!($module),)*
                 }
@@ -105,7 +105,7 @@ macro_rules! registry {
             }
 
             /// What to call it: see [`Action::fault`].
-            pub(crate) fn fault(&self) -> String {
+            pub fn fault(&self) -> String {
                 let fault = match self {
                     $(Self::$step(step) => step.fault(),)*
                 };
@@ -123,7 +123,7 @@ macro_rules! registry {
         }
 
         /// All kinds of steps.
-        pub(crate) const STEPS: &[StepKind] = &[$(StepKind {
+        pub const STEPS: &[StepKind] = &[$(StepKind {
             name: stringify!($module),
             is_fault: <$module::$step as Action>::IS_FAULT,
             requires: <$module::$step as Action>::REQUIRES,

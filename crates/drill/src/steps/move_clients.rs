@@ -6,7 +6,7 @@ use crate::environment::ClientSet;
 /// Move all clients to a region: publishers, consumers, and the requests of later steps
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct MoveClients {
+pub struct MoveClients {
     /// Region to which the clients connect
     region: At<String>,
 }

@@ -7,7 +7,7 @@ use super::prelude::*;
 /// Of several followers or spare nodes, one without a name is chosen.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct NameNode {
+pub struct NameNode {
     /// Node to name
     node: At<NodeSelector>,
     /// Name for the node in later steps

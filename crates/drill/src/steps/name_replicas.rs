@@ -10,7 +10,7 @@ use super::prelude::*;
 /// the same nodes as in the lab.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct NameReplicas {
+pub struct NameReplicas {
     /// Stream with the replicas
     stream: At<String>,
     /// Names of the nodes with a replica

@@ -7,7 +7,7 @@ use super::prelude::*;
 /// Partition the network between nodes: packets are dropped silently
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Partition {
+pub struct Partition {
     /// Nodes on one side
     node: At<Nodes>,
     /// Nodes on the other side [default: all others]

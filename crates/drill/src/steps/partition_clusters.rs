@@ -8,7 +8,7 @@ use crate::environment::names_of;
 /// Partition the network between the first cluster and the recovery cluster, which leaf nodes connect: packets are dropped silently
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct PartitionClusters {}
+pub struct PartitionClusters {}
 
 impl fmt::Display for PartitionClusters {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -5,7 +5,7 @@ use super::prelude::*;
 /// Freeze a server with SIGSTOP: its connections stay open, but it does not respond
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Pause {
+pub struct Pause {
     /// Node to freeze
     node: At<NodeSelector>,
     /// Name for the node in later steps

@@ -5,7 +5,7 @@ use super::prelude::*;
 /// Remove a node from the meta group, so that other nodes replace its replicas
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct PeerRemove {
+pub struct PeerRemove {
     /// Node to remove
     node: At<NodeSelector>,
     /// The servers have to reject the request

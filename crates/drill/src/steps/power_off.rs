@@ -10,7 +10,7 @@ use crate::history::DiskEvent;
 /// Cut the power of nodes at the same moment: they stop, and lose what they have not synced
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct PowerOff {
+pub struct PowerOff {
     /// Nodes or regions [default: all nodes]
     node: Option<At<Nodes>>,
     /// Name for the node in later steps

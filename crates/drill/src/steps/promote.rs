@@ -15,7 +15,7 @@ use lifeboat_engine::jetstream::{Connection, StreamState};
 /// Promote a mirror, or the standby of a stream: it takes over the subjects of its upstream, which may be unavailable
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Promote {
+pub struct Promote {
     /// Mirror to promote, or stream with a standby
     mirror: At<String>,
     /// Time limit [default: 60s]

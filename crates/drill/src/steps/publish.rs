@@ -20,7 +20,7 @@ const DUPLICATE_WINDOW: Duration = Duration::from_secs(120);
 /// Publish messages until all are acknowledged
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Publish {
+pub struct Publish {
     /// Stream to publish to
     stream: At<String>,
     /// Number of messages

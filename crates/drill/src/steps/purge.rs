@@ -12,7 +12,7 @@ const MAX_KEPT: u64 = 10_000_000;
 /// Purge a stream
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Purge {
+pub struct Purge {
     /// Stream to purge: one with publishers or with sources
     stream: At<String>,
     /// Number of newest messages to keep [default: 0]

@@ -14,7 +14,7 @@ const MAX_BYTES: u64 = 64 << 20;
 /// Store objects with random content in an object bucket
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct PutObjects {
+pub struct PutObjects {
     /// Bucket
     bucket: At<String>,
     /// Number of objects

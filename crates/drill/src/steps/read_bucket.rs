@@ -12,7 +12,7 @@ use lifeboat_archive::model::Digest;
 /// Read all keys of a key-value bucket, as a client does
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct ReadBucket {
+pub struct ReadBucket {
     /// Bucket
     bucket: At<String>,
     /// Time limit [default: 60s]

@@ -11,7 +11,7 @@ use lifeboat_archive::model::Digest;
 /// Read all objects of a bucket, as a client does
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct ReadObjects {
+pub struct ReadObjects {
     /// Bucket
     bucket: At<String>,
     /// Time limit of each request [default: 60s]

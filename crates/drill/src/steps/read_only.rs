@@ -7,7 +7,7 @@ use super::prelude::*;
 /// Make the store of a stopped node read-only
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct ReadOnly {
+pub struct ReadOnly {
     /// Node with the store
     node: At<NodeSelector>,
 }

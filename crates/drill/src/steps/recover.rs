@@ -8,7 +8,7 @@ use super::repair_disk::repair;
 /// Heal the network, repair slow and failed disks, and resume and start all nodes that belong to the cluster
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Recover {}
+pub struct Recover {}
 
 impl fmt::Display for Recover {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -6,7 +6,7 @@ use crate::environment::{another_key, encryption_key};
 /// Change the encryption key with which stopped nodes start
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Rekey {
+pub struct Rekey {
     /// Nodes to change
     node: At<Nodes>,
     /// Key: the original one, another one, or none

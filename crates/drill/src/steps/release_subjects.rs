@@ -8,7 +8,7 @@ use crate::environment::{connect, set_field};
 /// Take the subjects away from a stream of the first cluster, after its standby was promoted: it stores no new messages then
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct ReleaseSubjects {
+pub struct ReleaseSubjects {
     /// Stream with a standby
     stream: At<String>,
     /// Time limit [default: 60s]

@@ -10,7 +10,7 @@ use super::prelude::*;
 /// that remains in the meta group until `peer_remove`.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct RenameNode {
+pub struct RenameNode {
     /// Node to rename
     node: At<NodeSelector>,
     /// New server name, or an earlier one to change it back

@@ -7,7 +7,7 @@ use super::prelude::*;
 /// End `slow_disk` or `fail_disk`. A failed disk has to be mounted again, so its server is killed and started
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct RepairDisk {
+pub struct RepairDisk {
     /// Node with the disk
     node: At<NodeSelector>,
 }

@@ -10,7 +10,7 @@ use lifeboat_engine::backup::restore_stream;
 /// Restore a stream from a backup
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Restore {
+pub struct Restore {
     /// Backup to restore
     backup: At<String>,
     /// Number of replicas [default: as in the backup]

@@ -14,7 +14,7 @@ use lifeboat_engine::backup::{
 /// Restore all streams of an account backup
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct RestoreAccount {
+pub struct RestoreAccount {
     /// Backup to restore
     backup: At<String>,
     /// What to do with streams that exist

@@ -5,7 +5,7 @@ use super::prelude::*;
 /// Resume a frozen server
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Resume {
+pub struct Resume {
     /// Node to resume
     node: At<NodeSelector>,
 }

@@ -12,7 +12,7 @@ use crate::environment::names_of;
 /// Roll the disks of stopped nodes back to a copy, as after lost writes or a restored virtual machine
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct RollBack {
+pub struct RollBack {
     /// Nodes whose disks are rolled back
     node: At<Nodes>,
     /// Name of the copy

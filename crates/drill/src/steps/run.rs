@@ -8,7 +8,7 @@ use crate::spec::Time;
 /// Let the workload run for some time, such as `run = "10s"`
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(transparent)]
-pub(crate) struct Run(Time);
+pub struct Run(Time);
 
 impl fmt::Display for Run {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -8,7 +8,7 @@ use lifeboat_harness::{NodeState, StoreArea};
 /// Save the intact messages of a stream from the disks of stopped nodes as a backup
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Salvage {
+pub struct Salvage {
     /// Stream to salvage
     stream: At<String>,
     /// Stopped nodes

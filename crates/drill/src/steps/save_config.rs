@@ -11,7 +11,7 @@ use lifeboat_engine::config_files::{SaveOptions, save};
 /// Save the configurations of all streams and consumers as files
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct SaveConfig {
+pub struct SaveConfig {
     /// Name of the saved configurations
     #[serde(rename = "as")]
     name: At<String>,

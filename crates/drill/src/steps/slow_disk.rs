@@ -11,7 +11,7 @@ use crate::spec::Size;
 /// and `power_off` loses nothing.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct SlowDisk {
+pub struct SlowDisk {
     /// Node with the disk
     node: At<NodeSelector>,
     /// Bytes that it writes per second, such as `1MiB` [default: none, so that it stalls]

@@ -5,7 +5,7 @@ use super::prelude::*;
 /// Start a stopped server
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Start {
+pub struct Start {
     /// Node to start
     node: At<NodeSelector>,
 }

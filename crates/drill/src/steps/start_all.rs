@@ -8,7 +8,7 @@ use crate::environment::names_of;
 /// Start all stopped servers, or those of a region
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct StartAll {
+pub struct StartAll {
     /// Region of the servers [default: all regions]
     region: Option<At<String>>,
     /// Start the servers of the first cluster, after a failover

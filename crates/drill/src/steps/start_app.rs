@@ -5,7 +5,7 @@ use super::prelude::*;
 /// Start a stopped application, and wait until it has connected
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct StartApp {
+pub struct StartApp {
     /// Application to start
     app: At<String>,
 }

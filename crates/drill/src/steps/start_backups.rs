@@ -6,7 +6,7 @@ use crate::spec::Time;
 /// Back up the account continuously to a repository, while later steps run
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct StartBackups {
+pub struct StartBackups {
     /// Time between two points
     every: Time,
 }

@@ -6,7 +6,7 @@ use crate::environment::ClientKind;
 /// Start the stopped publishers and consumers of the workload
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct StartWorkload {
+pub struct StartWorkload {
     /// Clients to start [default: both]
     only: Option<ClientKind>,
 }

@@ -5,7 +5,7 @@ use super::prelude::*;
 /// Make the leader of a stream step down
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct StepDown {
+pub struct StepDown {
     /// Stream to change
     stream: At<String>,
     /// Node that has to lead; leaders step down until it does [default: any other node]

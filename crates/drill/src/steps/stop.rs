@@ -5,7 +5,7 @@ use super::prelude::*;
 /// Stop a server gracefully
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Stop {
+pub struct Stop {
     /// Node to stop
     node: At<NodeSelector>,
     /// Name for the node in later steps

@@ -5,7 +5,7 @@ use super::prelude::*;
 /// Stop an application: its processes get SIGTERM, and SIGKILL if they do not exit
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct StopApp {
+pub struct StopApp {
     /// Application to stop
     app: At<String>,
 }

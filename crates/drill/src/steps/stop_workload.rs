@@ -6,7 +6,7 @@ use crate::environment::ClientKind;
 /// Stop the publishers and consumers of the workload; steps can still publish
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct StopWorkload {
+pub struct StopWorkload {
     /// Clients to stop [default: both]
     only: Option<ClientKind>,
 }

@@ -5,7 +5,7 @@ use super::prelude::*;
 /// Remove a node from the raft group of a stream
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct StreamPeerRemove {
+pub struct StreamPeerRemove {
     /// Stream to change
     stream: At<String>,
     /// Node to remove

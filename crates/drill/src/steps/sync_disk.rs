@@ -7,7 +7,7 @@ use super::prelude::*;
 /// Sync what the servers have written, as if their `sync_interval` had passed. A later `power_off` must not lose it
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct SyncDisk {
+pub struct SyncDisk {
     /// Nodes or regions [default: all nodes]
     node: Option<At<Nodes>>,
 }

@@ -16,7 +16,7 @@ const UPDATED_WITHIN: Duration = Duration::from_secs(30);
 /// Update the configuration of a stream
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Update {
+pub struct Update {
     /// Stream to update
     stream: At<String>,
     /// Fields to change, as the server names them

@@ -8,7 +8,7 @@ use crate::spec::ServerVersion;
 /// Restart a node with another server version
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Upgrade {
+pub struct Upgrade {
     /// Node to upgrade or downgrade
     node: At<NodeSelector>,
     /// Server version, such as `2.15.1`

@@ -8,7 +8,7 @@ const MAX_MESSAGES: u64 = 1_000_000;
 /// Wait until an application has published and received more messages
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct WaitApp {
+pub struct WaitApp {
     /// Application to wait for
     app: At<String>,
     /// Number of its messages that streams have to acknowledge from now on

@@ -9,7 +9,7 @@ use super::prelude::*;
 /// Wait until another node leads a stream
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct WaitLeaderChange {
+pub struct WaitLeaderChange {
     /// Stream to wait for
     stream: At<String>,
     /// The previous leader

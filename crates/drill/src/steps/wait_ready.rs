@@ -17,7 +17,7 @@ const PLACES_WITHIN: Duration = Duration::from_secs(10);
 /// Use it after a start, before a script that does not wait itself.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct WaitReady {
+pub struct WaitReady {
     /// Time limit [default: 60s]
     #[serde(default)]
     within: Within,

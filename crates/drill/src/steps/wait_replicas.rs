@@ -10,7 +10,7 @@ use lifeboat_archive::model::count;
 /// Wait until a stream has complete replicas, and its standby the same messages
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct WaitReplicas {
+pub struct WaitReplicas {
     /// Stream to wait for
     stream: At<String>,
     /// Number of complete replicas [default: those of the configuration, or `expect.replicas`]

@@ -12,7 +12,7 @@ const UNAVAILABLE_FOR: Duration = Duration::from_secs(1);
 /// Wait until a stream acknowledges no more messages of the workload
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct WaitUnavailable {
+pub struct WaitUnavailable {
     /// Stream to wait for
     stream: At<String>,
     /// Time limit [default: 60s]

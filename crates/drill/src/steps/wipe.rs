@@ -7,7 +7,7 @@ use super::prelude::*;
 /// Delete the disk of a node; a running server is killed first
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Wipe {
+pub struct Wipe {
     /// Node to wipe
     node: At<NodeSelector>,
     /// Name for the node in later steps

@@ -7,7 +7,7 @@ use super::prelude::*;
 /// Make the store of a stopped node writable again
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Writable {
+pub struct Writable {
     /// Node with the store
     node: At<NodeSelector>,
 }

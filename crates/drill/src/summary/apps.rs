@@ -22,7 +22,7 @@ pub(super) fn paragraphs(run: &RunRecord) -> Vec<String> {
 }
 
 /// Returns the topics of a report with their answers.
-pub(crate) fn app_answers(app: &AppMetrics) -> [(&'static str, String); 4] {
+pub fn app_answers(app: &AppMetrics) -> [(&'static str, String); 4] {
     let published = format!(
         "{} acknowledged, {} rejected, {} unknown{}",
         app.acknowledged,

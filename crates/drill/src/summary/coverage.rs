@@ -33,7 +33,7 @@ pub(super) fn paragraph(run: &RunRecord, with_checked: bool) -> Option<String> {
 }
 
 /// Returns what was not checked, unless a finding says so.
-pub(super) fn unchecked(run: &RunRecord, parts: &[Coverage]) -> Vec<String> {
+pub fn unchecked(run: &RunRecord, parts: &[Coverage]) -> Vec<String> {
     let gaps =
         (parts.iter()).flat_map(|part| part.unchecked.iter().map(move |text| (&part.name, text)));
     let is_finding = |name: &str, text: &str| {

@@ -1,10 +1,7 @@
-//! Formats restore tests as text and as JUnit reports.
+//! Formats restore tests as text.
 
-use std::time::Duration;
-
+use bytesize::ByteSize;
 use comfy_table::Table;
-use indicatif::HumanBytes;
-use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
 use super::{align_right, text_table};
 use crate::model::TestResult;
@@ -31,7 +28,7 @@ pub fn restore_test_text(restore_test: &RestoreTest) -> String {
 }
 
 /// Creates a table with a row for each stream.
-pub(super) fn restore_test_table(restore_test: &RestoreTest) -> Table {
+pub fn restore_test_table(restore_test: &RestoreTest) -> Table {
     let mut table = text_table();
     table.set_header([
         "stream",
@@ -48,7 +45,7 @@ pub(super) fn restore_test_table(restore_test: &RestoreTest) -> Table {
             stream.stream.clone(),
             stream.result.to_string(),
             stream.messages.to_string(),
-            HumanBytes(stream.bytes).to_string(),
+            ByteSize(stream.bytes).to_string(),
             stream.consumers.to_string(),
             stream.replicas.to_string(),
             duration(stream, stream.recovery_seconds),
@@ -84,7 +81,7 @@ fn failure(stream: Option<&str>, check: &Check) -> String {
 
 /// Returns information beside the failures: the sample, the recovery point, passed checks of the whole backup, and
 /// the remarks of each stream.
-pub(super) fn remarks(restore_test: &RestoreTest) -> Vec<String> {
+pub fn remarks(restore_test: &RestoreTest) -> Vec<String> {
     let mut remarks = Vec::new();
     if let Some(config) = &restore_test.server_config {
         remarks.extend(config.lines());
@@ -94,8 +91,8 @@ pub(super) fn remarks(restore_test: &RestoreTest) -> Vec<String> {
             "note: this is a sample of {} of {} streams, {} of {} (seed {}); not tested: {}",
             sample.streams,
             sample.of_streams,
-            HumanBytes(sample.bytes),
-            HumanBytes(sample.of_bytes),
+            ByteSize(sample.bytes),
+            ByteSize(sample.of_bytes),
             sample.seed,
             sample.left_out.join(", ")
         ));
@@ -128,7 +125,7 @@ pub(super) fn remarks(restore_test: &RestoreTest) -> Vec<String> {
 }
 
 /// Formats the recovery time.
-pub(super) fn recovery_time(restore_test: &RestoreTest) -> String {
+pub fn recovery_time(restore_test: &RestoreTest) -> String {
     restore_test.recovery_seconds.map_or_else(
         || String::from("not all streams recovered"),
         |seconds| format!("recovery time {seconds:.1} s"),
@@ -149,48 +146,4 @@ pub fn restore_test_headline(restore_test: &RestoreTest) -> String {
         recovery_time(restore_test),
         restore_test.artifacts.display()
     )
-}
-
-/// Creates a JUnit report with a suite for the whole backup and one for each stream. Each check is a test case.
-///
-/// # Errors
-/// Does not fail in practice, because the report is written to memory.
-pub fn restore_test_as_junit(
-    restore_test: &RestoreTest,
-) -> Result<String, quick_junit::SerializeError> {
-    let mut report = Report::new("lifeboat restore test");
-    if !restore_test.checks.is_empty() {
-        let mut suite = TestSuite::new(restore_test.backup.display().to_string());
-        suite.add_test_cases(restore_test.checks.iter().map(test_case));
-        report.add_test_suite(suite);
-    }
-    for stream in &restore_test.streams {
-        let mut suite = TestSuite::new(format!("stream {}", stream.stream));
-        suite.set_time(Duration::from_secs_f64(stream.recovery_seconds));
-        suite.add_test_cases(stream.checks.iter().map(test_case));
-        report.add_test_suite(suite);
-    }
-    report.to_string()
-}
-
-fn test_case(check: &Check) -> TestCase {
-    let failure = |kind| {
-        let mut status = TestCaseStatus::non_success(kind);
-        status.set_message(check.detail.clone());
-        if let Some(means) = &check.explanation {
-            status.set_description(means.clone());
-        }
-        status
-    };
-    let status = match check.result {
-        CheckResult::Ran(TestResult::Pass) => TestCaseStatus::success(),
-        CheckResult::Ran(TestResult::Fail) => failure(NonSuccessKind::Failure),
-        CheckResult::Ran(TestResult::Inconclusive) => failure(NonSuccessKind::Error),
-        CheckResult::NotRun | CheckResult::NotApplicable => {
-            let mut status = TestCaseStatus::skipped();
-            status.set_message(check.detail.clone());
-            status
-        }
-    };
-    TestCase::new(check.name.name(), status)
 }

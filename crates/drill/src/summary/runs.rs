@@ -4,7 +4,6 @@ use comfy_table::{CellAlignment, ColumnConstraint, Table};
 
 use super::text_table;
 use crate::checker::{Details, RunRecord};
-use crate::matrix::RetestedFailure;
 use crate::model::{TestResult, quote_path};
 use lifeboat_archive::model::count;
 
@@ -36,8 +35,8 @@ pub fn headline(run: &RunRecord) -> String {
     parts.join(", ")
 }
 
-/// Formats runs with their findings and artifacts.
-pub fn summary(runs: &[RunRecord]) -> String {
+/// Formats runs with their findings, some more lines, and the artifacts.
+pub fn runs_text(runs: &[RunRecord], remarks: &[String]) -> String {
     let mut parts = vec![runs_table(runs).to_string()];
     parts.extend(runs.iter().filter_map(findings));
     let is_alone = runs.len() == 1;
@@ -45,23 +44,17 @@ pub fn summary(runs: &[RunRecord]) -> String {
     parts.extend(runs.iter().filter_map(regional_outages));
     parts.extend(runs.iter().filter_map(recovery_point));
     parts.extend(runs.iter().flat_map(super::apps::paragraphs));
-    parts.extend(Some(retested(runs).join("\n")).filter(|text| !text.is_empty()));
+    parts.extend(Some(remarks.join("\n")).filter(|text| !text.is_empty()));
     parts.push(counts(runs));
     parts.push(artifacts(runs));
     parts.join("\n\n")
-}
-
-/// States whether known failures still occur on versions that are newer than the last measured one.
-pub(super) fn retested(runs: &[RunRecord]) -> Vec<String> {
-    let retested = RetestedFailure::in_runs(runs);
-    retested.iter().map(ToString::to_string).collect()
 }
 
 /// The name of a column, its values, and whether they are numbers.
 type Column<'a> = (&'static str, &'a dyn Fn(&RunRecord) -> String, bool);
 
 /// Creates a table with a row for each run. It fits into 80 columns, so rarely used columns are hidden.
-pub(super) fn runs_table(runs: &[RunRecord]) -> Table {
+pub fn runs_table(runs: &[RunRecord]) -> Table {
     let time = |seconds: Option<f64>| seconds.map_or_else(|| String::from("-"), seconds_text);
     let metrics = |run: &RunRecord| run.report.metrics.clone();
     let columns: [Column<'_>; 9] = [
@@ -191,7 +184,7 @@ fn recovery_point(run: &RunRecord) -> Option<String> {
 }
 
 /// Counts the expected results and each kind of result.
-pub(super) fn counts(runs: &[RunRecord]) -> String {
+pub fn counts(runs: &[RunRecord]) -> String {
     let count = |result: TestResult| runs.iter().filter(|run| run.result() == result).count();
     let expected = runs.iter().filter(|run| run.is_as_expected()).count();
     format!(

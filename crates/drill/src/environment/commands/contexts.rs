@@ -6,16 +6,16 @@ use std::{fs, io};
 use serde_json::json;
 
 /// A context of the `nats` CLI.
-pub(crate) struct CliContext<'a> {
-    pub(crate) name: String,
-    pub(crate) description: String,
-    pub(crate) urls: &'a [String],
-    pub(crate) user: &'a str,
-    pub(crate) password: &'a str,
+pub struct CliContext<'a> {
+    pub name: String,
+    pub description: String,
+    pub urls: &'a [String],
+    pub user: &'a str,
+    pub password: &'a str,
 }
 
 /// Writes contexts, and selects the first one. `config_home` is a private directory, the value of `XDG_CONFIG_HOME`.
-pub(crate) fn write_contexts(config_home: &Path, contexts: &[CliContext<'_>]) -> io::Result<()> {
+pub fn write_contexts(config_home: &Path, contexts: &[CliContext<'_>]) -> io::Result<()> {
     let home = config_home.join("nats");
     let directory = home.join("context");
     fs::create_dir_all(&directory)?;

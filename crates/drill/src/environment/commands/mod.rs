@@ -8,7 +8,7 @@ mod variables;
 
 use std::path::PathBuf;
 
-pub(crate) use contexts::{CliContext, write_contexts};
+pub use contexts::{CliContext, write_contexts};
 pub(crate) use process::RunningCommand;
 
 use super::context::DrillContext;

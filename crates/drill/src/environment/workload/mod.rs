@@ -12,7 +12,8 @@ mod running;
 mod switches;
 
 pub(crate) use clients::{ClientSet, Clients, connect};
-pub(crate) use progress::{LoadCounters, ProgressListener, Silent, Throughput};
+pub use progress::{LoadCounters, ProgressListener, Silent, Throughput};
+
 pub(crate) use publisher::{BULK_IN_FLIGHT, MAX_REPUBLISHED, Publisher};
 pub(crate) use reader::ConsumerReader;
 pub(crate) use recorder::{ANSWER_WITHIN, RETRY_DELAY, Recorder};

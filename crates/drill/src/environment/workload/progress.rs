@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use crate::history::{Event, StepResult, WorkloadStatus};
 
 /// Receives the progress of a drill, from several tasks at once.
-pub(crate) trait ProgressListener: Send + Sync {
+pub trait ProgressListener: Send + Sync {
     /// A stage of the drill starts, such as starting the cluster.
     fn stage(&self, text: &str);
     /// A step starts: its number from 1, the number of steps, and its description.
@@ -22,7 +22,7 @@ pub(crate) trait ProgressListener: Send + Sync {
 }
 
 /// Ignores the progress.
-pub(crate) struct Silent;
+pub struct Silent;
 
 impl ProgressListener for Silent {
     fn stage(&self, _text: &str) {}
@@ -34,7 +34,7 @@ impl ProgressListener for Silent {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct LoadCounters {
+pub struct LoadCounters {
     pub acknowledged: Counter,
     pub rejected: Counter,
     /// Publishes without a response.
@@ -45,10 +45,10 @@ pub(crate) struct LoadCounters {
 
 /// A number that only grows.
 #[derive(Debug, Default)]
-pub(crate) struct Counter(AtomicU64);
+pub struct Counter(AtomicU64);
 
 impl Counter {
-    pub(crate) fn get(&self) -> u64 {
+    pub fn get(&self) -> u64 {
         self.0.load(Ordering::Relaxed)
     }
 
@@ -65,14 +65,14 @@ const MIN_INTERVAL: Duration = Duration::from_millis(100);
 /// The throughput of a workload. It has to be sampled regularly, because nothing else reports that no message is
 /// acknowledged any more.
 #[derive(Debug, Default)]
-pub(crate) struct Throughput {
+pub struct Throughput {
     /// Time, acknowledged and delivered messages; oldest first.
     samples: VecDeque<(Instant, u64, u64)>,
 }
 
 impl Throughput {
     /// Takes a sample and returns the current throughput.
-    pub(crate) fn sample(&mut self, now: Instant, counters: &LoadCounters) -> WorkloadStatus {
+    pub fn sample(&mut self, now: Instant, counters: &LoadCounters) -> WorkloadStatus {
         let (acknowledged, delivered) = (counters.acknowledged.get(), counters.delivered.get());
         let is_due = |(last, ..): &(Instant, u64, u64)| now.duration_since(*last) >= MIN_INTERVAL;
         if self.samples.back().is_none_or(is_due) {

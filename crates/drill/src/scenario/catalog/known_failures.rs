@@ -11,7 +11,8 @@ use lifeboat_archive::model::did_you_mean;
 
 impl Scenario {
     /// The expected result of a run. If the run breaks a bound of the known failure, it is `pass`, and names the bound.
-    pub(crate) fn expected_result(&self, server: &Version, report: &CheckReport) -> ExpectedResult {
+    #[doc(hidden)]
+    pub fn expected_result(&self, server: &Version, report: &CheckReport) -> ExpectedResult {
         let expected = self.expect.result_for(server);
         let Some(known) = self.expect.known_failure(server) else {
             return expected;

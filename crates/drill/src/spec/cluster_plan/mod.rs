@@ -14,29 +14,29 @@ use self::transfers::PlannedTransfer;
 
 /// A random step.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct PlannedStep {
-    pub(crate) name: String,
+pub struct PlannedStep {
+    pub name: String,
     /// As in a scenario file.
-    pub(crate) value: String,
+    pub value: String,
     /// The indexes of the steps without which this one makes no sense: earlier ones, and the one that ends it.
-    pub(crate) needs: BTreeSet<usize>,
+    pub needs: BTreeSet<usize>,
     /// The states of nodes before and after it.
     #[serde(default)]
-    pub(crate) nodes: BTreeMap<String, StateChange>,
+    pub nodes: BTreeMap<String, StateChange>,
 }
 
 /// What a step needs from a node, and does to it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct StateChange {
+pub struct StateChange {
     /// The states in which the step makes sense. Without any, all do.
-    pub(crate) from: Vec<PlannedState>,
+    pub from: Vec<PlannedState>,
     /// The new state, if the step changes it.
-    pub(crate) to: Option<PlannedState>,
+    pub to: Option<PlannedState>,
 }
 
 /// The state of a node in a [`ClusterPlan`].
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum PlannedState {
+pub enum PlannedState {
     #[default]
     Running,
     Paused,
@@ -65,7 +65,7 @@ struct PlannedNode {
 
 /// The plan for a random drill with one stream, whose replicas are on the first nodes.
 #[derive(Debug)]
-pub(crate) struct ClusterPlan {
+pub struct ClusterPlan {
     random: Rng,
     /// How many disks can be damaged at the same time.
     max_damaged: usize,
@@ -93,13 +93,13 @@ pub(crate) struct ClusterPlan {
 }
 
 impl ClusterPlan {
-    pub(crate) const STREAM: &str = "ORDERS";
+    pub const STREAM: &str = "ORDERS";
     /// The usual number of replicas.
-    pub(crate) const REPLICAS: usize = 3;
+    pub const REPLICAS: usize = 3;
     /// More nodes would only slow the drills down.
-    pub(crate) const MAX_NODES: usize = 6;
+    pub const MAX_NODES: usize = 6;
 
-    pub(crate) fn new(
+    pub fn new(
         random: Rng,
         nodes: usize,
         max_damaged: usize,
@@ -128,18 +128,18 @@ impl ClusterPlan {
     }
 
     /// Gives the stream another number of replicas than usual.
-    pub(crate) fn set_replicas(&mut self, replicas: usize) {
+    pub fn set_replicas(&mut self, replicas: usize) {
         self.full_replicas = replicas;
         self.replicas = replicas;
     }
 
     /// Makes the stream one that is stored in memory.
-    pub(crate) fn store_in_memory(&mut self) {
+    pub fn store_in_memory(&mut self) {
         self.is_in_memory = true;
     }
 
     /// Gives the stream a consumer with a single replica.
-    pub(crate) fn add_r1_consumer(&mut self) {
+    pub fn add_r1_consumer(&mut self) {
         self.has_r1_consumer = true;
     }
 
@@ -157,7 +157,7 @@ impl ClusterPlan {
     }
 
     /// Adds the next step. Returns its index.
-    pub(crate) fn add(&mut self, name: &str, value: String) -> usize {
+    pub fn add(&mut self, name: &str, value: String) -> usize {
         self.steps.push(PlannedStep {
             name: name.to_owned(),
             value,
@@ -168,12 +168,12 @@ impl ClusterPlan {
     }
 
     /// Forgets what a step needed that can't be added.
-    pub(crate) fn discard(&mut self) {
+    pub fn discard(&mut self) {
         self.needs.clear();
         self.changes.clear();
     }
 
-    pub(crate) fn steps(&self) -> &[PlannedStep] {
+    pub fn steps(&self) -> &[PlannedStep] {
         &self.steps
     }
 
@@ -192,26 +192,26 @@ impl ClusterPlan {
     // Nodes
 
     /// Returns a random node in this state, if there is one.
-    pub(crate) fn pick(&mut self, state: PlannedState) -> Option<String> {
+    pub fn pick(&mut self, state: PlannedState) -> Option<String> {
         let name = self.pick_node(|node| node.state == state)?;
         self.expect(&name, &[state]);
         Some(name)
     }
 
     /// Returns a random node that belongs to the cluster.
-    pub(crate) fn pick_any(&mut self) -> Option<String> {
+    pub fn pick_any(&mut self) -> Option<String> {
         self.pick_node(|node| node.state != PlannedState::Removed)
     }
 
     /// Returns a random running node that is connected to the others.
-    pub(crate) fn pick_reachable(&mut self) -> Option<String> {
+    pub fn pick_reachable(&mut self) -> Option<String> {
         let name = self.pick_node(is_connected)?;
         self.expect(&name, &[PlannedState::Running]);
         Some(name)
     }
 
     /// Returns a random running node that can stop without damage.
-    pub(crate) fn pick_to_stop(&mut self) -> Option<String> {
+    pub fn pick_to_stop(&mut self) -> Option<String> {
         self.require_durable()?;
         self.pick(PlannedState::Running)
     }
@@ -241,7 +241,7 @@ impl ClusterPlan {
         self.changes.entry(name.to_owned()).or_default()
     }
 
-    pub(crate) fn set_state(&mut self, name: &str, state: PlannedState) {
+    pub fn set_state(&mut self, name: &str, state: PlannedState) {
         let step = self.steps.len();
         if let Some(node) = self.node(name) {
             node.state = state;
@@ -251,11 +251,11 @@ impl ClusterPlan {
         self.change(name).to = Some(state);
     }
 
-    pub(crate) fn stop_all(&mut self) {
+    pub fn stop_all(&mut self) {
         self.change_all(PlannedState::Paused, PlannedState::Stopped);
     }
 
-    pub(crate) fn start_stopped(&mut self) {
+    pub fn start_stopped(&mut self) {
         self.change_all(PlannedState::Stopped, PlannedState::Running);
     }
 
@@ -299,7 +299,7 @@ impl ClusterPlan {
     }
 
     /// Returns a random node and the server version that it changes to. It runs afterwards.
-    pub(crate) fn upgrade(&mut self) -> Option<(String, Version)> {
+    pub fn upgrade(&mut self) -> Option<(String, Version)> {
         self.require_durable()?;
         let version = self.next_server.clone()?;
         let can_restart = [PlannedState::Running, PlannedState::Stopped];
@@ -348,7 +348,7 @@ impl ClusterPlan {
     // Requirements
 
     /// Returns `None` unless the servers can elect leaders.
-    pub(crate) fn require_quorum(&self) -> Option<()> {
+    pub fn require_quorum(&self) -> Option<()> {
         let members = self.nodes.iter();
         let members = members.filter(|node| node.state != PlannedState::Removed);
         let connected = members.clone().filter(|node| is_connected(node)).count();

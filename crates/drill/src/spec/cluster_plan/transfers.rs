@@ -52,7 +52,7 @@ impl ClusterPlan {
     }
 
     /// Returns the name of the step that has to end a transfer, if one is in progress.
-    pub(crate) fn missing_end(&self) -> Option<&'static str> {
+    pub fn missing_end(&self) -> Option<&'static str> {
         self.transfer.as_ref().map(|transfer| transfer.end)
     }
 }

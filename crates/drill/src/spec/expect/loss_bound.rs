@@ -9,7 +9,7 @@ use serde::Deserialize;
 /// An upper bound of lost messages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(try_from = "toml::Value")]
-pub(crate) enum LossBound {
+pub enum LossBound {
     Messages(u64),
     Percent(u8),
 }

@@ -23,8 +23,8 @@ const HEADER_BYTES: u64 = 256;
 
 /// What a stream has beyond a name, subjects and plain consumers.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct StreamDetails {
-    pub(crate) is_defined: bool,
+pub struct StreamDetails {
+    pub is_defined: bool,
     /// Whether it starts with the messages and consumer positions of its backup.
     pub(crate) has_data: bool,
     /// Whether a step creates it.
@@ -75,7 +75,7 @@ impl StreamSpec {
     }
 
     /// Describes where its messages come from, and who reads its consumers.
-    pub(crate) fn summary(&self) -> String {
+    pub fn summary(&self) -> String {
         let keys = self
             .keys
             .map(|keys| format!("{}0 to {}", self.subject, keys - 1));

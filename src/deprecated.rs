@@ -1,31 +1,8 @@
 //! The public modules of release 1b3dcf3 that have another path now, with their items under the old names.
-//!
-//! `#[deprecated]` has no effect on `pub use`, so that renamed items are type aliases and wrappers.
 
 #![expect(deprecated, reason = "old functions take and return old types")]
 
-/// Defines aliases of types in the module `current`.
-macro_rules! types {
-    ($($old:ident $(<$life:lifetime>)? => $new:ident;)*) => {$(
-        #[doc(hidden)]
-        #[deprecated = concat!("use `", stringify!($new), "`")]
-        pub type $old $(<$life>)? = current::$new $(<$life>)?;
-    )*};
-}
-
-/// Defines functions that call their replacement in the module `current`.
-macro_rules! functions {
-    ($($old:ident $(<$life:lifetime>)? => $new:ident($($name:ident: $argument:ty),*) -> $result:ty;)*) => {$(
-        #[doc(hidden)]
-        #[deprecated = concat!("use `", stringify!($new), "`")]
-        pub fn $old $(<$life>)? ($($name: $argument),*) -> $result {
-            current::$new($($name),*)
-        }
-    )*};
-}
-
-pub(crate) mod kept_modules;
-mod members;
+lifeboat_archive::renamed! { crate::exit::Exit: Broken => Failed }
 
 #[doc(hidden)]
 #[deprecated = "use `lifeboat_archive`"]

@@ -12,6 +12,8 @@ use crate::{
 };
 
 /// Defines methods that call their replacement, and constants for variants without fields.
+#[doc(hidden)]
+#[macro_export]
 macro_rules! renamed {
     ($type:ty: $($old:ident => $new:ident($($name:ident: $argument:ty),*) -> $result:ty;)*) => {
         #[doc(hidden)]

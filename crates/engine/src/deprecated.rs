@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use serde_json::Value;
 
+use lifeboat_archive::renamed;
+
 use crate::audit::Facts;
 use crate::backup::{Action, IfExists, MissingMessages};
 use crate::config_files::{Action as ConfigAction, Step};
@@ -12,27 +14,6 @@ use crate::jetstream::{
     ConnectSettings, Connection, Liveness, NameLock, RequestError, Result, ServerReport, Snapshot,
     SnapshotOptions, StoredSequences, StreamState,
 };
-
-/// Defines methods that call their replacement, and constants for variants without fields.
-macro_rules! renamed {
-    ($type:ty: $($old:ident => $new:ident($($name:ident: $argument:ty),*) -> $result:ty;)*) => {
-        #[doc(hidden)]
-        impl $type {$(
-            #[deprecated = concat!("use `", stringify!($new), "`")]
-            pub fn $old($($name: $argument),*) -> $result {
-                Self::$new($($name),*)
-            }
-        )*}
-    };
-    ($type:ty: $($old:ident => $new:ident),*) => {
-        #[doc(hidden)]
-        #[expect(non_upper_case_globals, reason = "they were variants")]
-        impl $type {$(
-            #[deprecated = concat!("use `", stringify!($new), "`")]
-            pub const $old: Self = Self::$new;
-        )*}
-    };
-}
 
 renamed! { Action: Clear => DeleteLeftover, Finish => VerifyExisting, Taken => NameInUse }
 

@@ -1,0 +1,45 @@
+//! Recovery drills for NATS JetStream, on real servers, in any Rust test.
+//!
+#![doc = include_str!("../README.md")]
+//!
+//! Items that this documentation does not show serve the command line of Lifeboat, and can change in any release.
+
+// From the top down to plain values.
+
+mod deprecated;
+mod embedded;
+
+#[doc(hidden)]
+pub mod summary;
+
+#[doc(hidden)]
+pub mod drill;
+#[doc(hidden)]
+pub mod restore_test;
+
+#[doc(hidden)]
+pub mod scenario;
+
+#[doc(hidden)]
+pub mod steps;
+
+#[doc(hidden)]
+pub mod environment;
+
+mod probe;
+#[doc(hidden)]
+pub mod spec;
+mod traffic;
+
+#[doc(hidden)]
+pub mod artifacts;
+#[doc(hidden)]
+pub mod compat;
+#[doc(hidden)]
+pub mod model;
+
+use lifeboat_check::{checker, history};
+
+pub use embedded::{
+    Access, Drill, DrillResult, Error, RestoreTest, RestoreTestResult, Result, RunningDrill,
+};

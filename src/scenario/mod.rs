@@ -1,0 +1,13 @@
+//! Scenario files: loading, the built-in catalog, negative controls, and recording.
+
+mod deprecated;
+
+pub use deprecated::*;
+pub use lifeboat_drill::scenario::{
+    Catalog, FieldDocumentation, Scenario, ScenarioRecorder, Source, StepDocumentation,
+    TableDocumentation, TypedStep, ValueKind, describe_steps, describe_tables, load, schema,
+};
+
+pub(crate) use lifeboat_drill::scenario::{
+    Control, StarterFile, StoreLimits, System, load_unfinished, starter_files,
+};
