@@ -69,7 +69,7 @@ impl FromStr for Runtime {
             "container" => Ok(Self::Container),
             #[cfg(not(feature = "containers"))]
             "container" => Err(Error::BadCluster(String::from(
-                "containers need the feature `containers` of the crate lifeboat-harness",
+                "containers need the feature `containers` of the crate lifeboat-harness or lifeboat-drill",
             ))),
             _ => Err(Error::BadRuntime(text.to_owned())),
         }

@@ -29,6 +29,7 @@ use crate::environment::{
 use crate::history::{Event, HistoryError, HistoryWriter};
 use crate::scenario::{Scenario, Source};
 use crate::spec::Diagnostic;
+use crate::steps::NEEDS_REPOSITORY;
 use lifeboat_archive::model::count;
 
 /// A run that could not be recorded. All other problems are part of the result.
@@ -51,11 +52,14 @@ pub(super) enum OnHang {
     Continue,
 }
 
-/// Checks whether a runtime can run a drill.
+/// Checks whether this build and a runtime can run a drill.
 ///
 /// # Errors
 /// The first requirement that it does not meet.
 pub fn check_requirements(scenario: &Scenario, runtime: Runtime) -> Result<(), String> {
+    if scenario.effects.needs_repository && !cfg!(feature = "repository") {
+        return Err(String::from(NEEDS_REPOSITORY));
+    }
     let clusters = scenario.setup.clusters();
     let mut requirements = clusters.flat_map(|cluster| &cluster.requires);
     requirements

@@ -9,6 +9,7 @@ mod clusters;
 mod commands;
 mod config_check;
 mod context;
+#[cfg_attr(not(feature = "repository"), path = "no_continuous_backup.rs")]
 mod continuous_backup;
 mod faults;
 mod initial_data;

@@ -29,6 +29,7 @@ pub(crate) struct Effects {
     pub injects_faults: bool,
     pub restores: bool,
     pub runs_commands: bool,
+    pub needs_repository: bool,
     pub rolls_back: bool,
     pub cuts_power: bool,
     pub deletes_messages: bool,

@@ -1,11 +1,6 @@
 //! Turns a point of a continuous backup into a backup.
 
-use std::collections::BTreeSet;
-
-use time::OffsetDateTime;
-
 use super::prelude::*;
-use crate::history::ClientEvent;
 use crate::spec::Time;
 
 /// Export a point of `start_backups` as a backup, for `restore` or `restore_account`
@@ -20,6 +15,7 @@ pub struct ExportPoint {
     /// Stream to export [default: the account]
     stream: Option<At<String>>,
     /// Longest time from the beginning of the point until that step. Without changes, no points are added [default: any]
+    #[cfg_attr(not(feature = "repository"), expect(dead_code, reason = "only parsed"))]
     max_age: Option<Time>,
 }
 
@@ -40,7 +36,17 @@ impl Action for ExportPoint {
         scope.add_backup(&self.name, self.stream.as_ref())
     }
 
+    #[cfg(not(feature = "repository"))]
+    async fn run(&self, _context: &DrillContext<'_>) -> Outcome {
+        Err(not_run(super::NEEDS_REPOSITORY))
+    }
+
+    #[cfg(feature = "repository")]
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
+        use crate::history::ClientEvent;
+        use std::collections::BTreeSet;
+        use time::OffsetDateTime;
+
         let (target, stream) = (context.artifacts.backup(&self.name), self.stream.as_ref());
         let exporting = (context.continuous).export(
             &self.before,

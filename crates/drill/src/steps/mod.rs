@@ -12,6 +12,9 @@ use serde::Deserialize;
 use crate::environment::{DrillContext, Outcome};
 use crate::spec::{ClusterPlan, Result, Scope};
 
+pub(crate) const NEEDS_REPOSITORY: &str =
+    "`start_backups` and `export_point` need the feature `repository` of the crate lifeboat-drill";
+
 /// What a step does. Its fields are the keys in a scenario file; their documentation is the help text. `Display`
 /// describes the step in progress and reports.
 pub(crate) trait Action: fmt::Display {

@@ -18,10 +18,17 @@ impl fmt::Display for StartBackups {
 }
 
 impl Action for StartBackups {
-    fn check(&self, _scope: &mut Scope) -> Result<()> {
+    fn check(&self, scope: &mut Scope) -> Result<()> {
+        scope.effects.needs_repository = true;
         Ok(())
     }
 
+    #[cfg(not(feature = "repository"))]
+    async fn run(&self, _context: &DrillContext<'_>) -> Outcome {
+        Err(not_run(super::NEEDS_REPOSITORY))
+    }
+
+    #[cfg(feature = "repository")]
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
         let (connection, directory) = (context.connection().await?, context.artifacts.repository());
         (context.continuous)

@@ -311,9 +311,12 @@ pub(super) fn check_capability(capability: Capability) -> std::result::Result<()
         Capability::DiskFailure | Capability::SlowDisk => {
             block_disk::check_permission(capability).and_then(|()| check_mount_permission())
         }
-        Capability::MemoryLimit => Err(String::from(
-            "nodes are local processes; use the runtime `container`",
-        )),
+        Capability::MemoryLimit => Err(String::from(match cfg!(feature = "containers") {
+            true => "nodes are local processes; use the runtime `container`",
+            false => {
+                "nodes are local processes; use the runtime `container`, which needs the feature `containers`"
+            }
+        })),
     }
 }
 
