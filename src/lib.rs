@@ -31,7 +31,8 @@ use lifeboat_drill::{drill, environment, restore_test, spec, steps};
 pub use deprecated::*;
 pub use lifeboat_check::{checker, history};
 pub use lifeboat_drill::{
-    Access, Drill, DrillResult, Error, RestoreTest, RestoreTestResult, Result, RunningDrill,
+    Access, Backup, Client, DiskCopy, Drill, DrillBuilder, DrillResult, Error, ErrorKind, Node,
+    RestoreTest, RestoreTestResult, Result, RunningDrill, Setting, Stream,
 };
 
 /// Creates the directories in which runs leave their artifacts.

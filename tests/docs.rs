@@ -17,6 +17,7 @@ pub(crate) fn documents() -> Vec<PathBuf> {
         "docs/**/*.md",
         "harness/README.md",
         "crates/archive/README.md",
+        "crates/drill/README.md",
         "crates/engine/README.md",
         "crates/repository/README.md",
         "examples/*",

@@ -1,5 +1,7 @@
 //! Drills and restore tests as the tests of other projects run them.
 
+mod typed;
+
 use std::time::Duration;
 
 use async_nats::ConnectOptions;

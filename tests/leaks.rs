@@ -21,7 +21,7 @@ pub(crate) fn start_drill(lifeboat: &Lifeboat, runtime: &str) -> Child {
 }
 
 /// Returns the processes with a directory in their arguments.
-fn processes_of(scratch: &Path) -> Vec<String> {
+pub(crate) fn processes_of(scratch: &Path) -> Vec<String> {
     let scratch = scratch.to_str().unwrap();
     let mut found = Vec::new();
     for entry in std::fs::read_dir("/proc").unwrap().flatten() {

@@ -41,5 +41,12 @@ pub mod model;
 use lifeboat_check::{checker, history};
 
 pub use embedded::{
-    Access, Drill, DrillResult, Error, RestoreTest, RestoreTestResult, Result, RunningDrill,
+    Access, Backup, Client, DiskCopy, Drill, DrillBuilder, DrillResult, Error, ErrorKind, Node,
+    RestoreTest, RestoreTestResult, Result, RunningDrill, Setting, Stream,
 };
+pub use lifeboat_check::checker::{AppMetrics, Coverage, Finding, FindingKind, LostRange, Metrics};
+pub use lifeboat_check::history::{
+    LossScope, NodeObservation, NodeStatus, Observation, ReplicaObservation, StreamObservation,
+};
+pub use lifeboat_check::model::TestResult;
+pub use lifeboat_harness::Runtime;

@@ -16,6 +16,8 @@ mod state;
 mod thinning;
 mod verdict;
 
+pub use apps::{AppMetrics, LostRange};
+pub use coverage::Coverage;
 pub use finding::{CheckReport, Finding, FindingKind, Metrics};
 pub use metrics::{LostMessage, StreamLosses, WriteOutage};
 pub use record::RunRecord;
@@ -24,9 +26,8 @@ pub use verdict::check;
 
 #[doc(hidden)]
 pub use {
-    apps::{Activity, AppMetrics, SilentConsumer},
+    apps::{Activity, SilentConsumer},
     checks::{consumer_violations, stream_changes},
-    coverage::Coverage,
     history_file::check_file,
     index::{HistoryIndex, Replica, StreamIndex},
     metrics::{RecoveryMetrics, losses, recovery_span, waited_span, write_outage},

@@ -83,11 +83,16 @@ impl AppEvent {
 
 /// What an application has to do after the last step. Unset means: if it did so before.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct Roles {
     #[doc(hidden)]
     pub publishes: Option<bool>,
     #[doc(hidden)]
     pub consumes: Option<bool>,
+    /// Whether it needs no connection then, like a client that a test has dropped.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub may_disconnect: bool,
 }
 
 /// A publish of an application. Only its response shows that a stream received it, so it is recorded when it has finished.

@@ -252,7 +252,7 @@ impl Reader<'_, '_> {
         let intended = spec.and_then(|spec| context.intent().intended(spec));
         let intended = intended.into_iter().flat_map(|one| one.consumers);
         let of_apps =
-            (context.apps().iter()).flat_map(|app| app.activity(Activity::durable_consumers));
+            (context.apps().into_iter()).flat_map(|app| app.activity(Activity::durable_consumers));
         let of_apps = of_apps
             .filter(|one| one.stream == stream)
             .map(|one| one.name);

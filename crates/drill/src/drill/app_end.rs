@@ -56,7 +56,7 @@ async fn await_app(context: &DrillContext<'_>, app: &App) {
         }
         is_served &= started.elapsed() >= RESUMES_WITHIN
             || app.activity(Activity::silent_streams).is_empty();
-        match is_served && app.activity(|all| all.is_connected() && !all.owes_publish()) {
+        match is_served && app.activity(|all| !all.owes_connection() && !all.owes_publish()) {
             true => Probe::Ready(()),
             false => Probe::Pending(String::new()),
         }
@@ -146,7 +146,7 @@ pub(super) async fn read_app_streams(context: &DrillContext<'_>, declared: &[Set
     let mut streams = BTreeMap::new();
     for app in context.apps() {
         let names = app.activity(|activity| activity.streams.clone());
-        streams.extend(names.into_iter().map(|name| (name, app)));
+        streams.extend(names.into_iter().map(|name| (name, app.clone())));
     }
     streams.retain(|name, _| declared.iter().all(|stream| stream.spec.name != *name));
     let reads = streams.iter().map(async |(stream, app)| {

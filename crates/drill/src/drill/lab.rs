@@ -17,7 +17,7 @@ use crate::checker::RunRecord;
 use crate::environment::{DrillContext, DrillSettings, LoadCounters, ProgressListener, Publisher};
 use crate::history::{Event, Observation, StepResult};
 use crate::scenario::{ScenarioRecorder, Source, TypedStep};
-use crate::spec::Diagnostic;
+use crate::spec::{AppSpec, Diagnostic, NodeSelector};
 use lifeboat_archive::model::count;
 
 #[derive(Debug)]
@@ -26,6 +26,17 @@ pub enum LabCommand {
         /// The step as in a scenario file, such as `kill = { node = "n2" }`.
         text: String,
         response: oneshot::Sender<Result<StepResult, Diagnostic>>,
+    },
+    /// Asks for the name of the node that a selector means now.
+    Find {
+        selector: NodeSelector,
+        response: oneshot::Sender<Result<String, String>>,
+    },
+    Observe(oneshot::Sender<Observation>),
+    /// Asks for addresses whose traffic is recorded.
+    AddClient {
+        spec: AppSpec,
+        response: oneshot::Sender<Result<Vec<String>, String>>,
     },
     End,
 }
@@ -152,6 +163,13 @@ impl<'c, 'a> Lab<'c, 'a> {
                     has_failed |= matches!(result, Ok(StepResult::Failed { .. }));
                     let _received = response.send(result);
                 }
+                LabCommand::Find { selector, response } => {
+                    drop(response.send(self.find(&selector).await));
+                }
+                LabCommand::Observe(response) => drop(response.send(self.context.poll().await)),
+                LabCommand::AddClient { spec, response } => {
+                    drop(response.send(self.add_client(&spec).await));
+                }
             }
         }
         // The workload ran until now, so it has to in the recorded scenario.
@@ -203,14 +221,32 @@ impl<'c, 'a> Lab<'c, 'a> {
         Ok(result)
     }
 
+    /// Returns the name that steps have for a node.
+    async fn find(&self, selector: &NodeSelector) -> Result<String, String> {
+        if !selector.is_role() {
+            return Ok(selector.to_string());
+        }
+        let node = self.context.select(selector).await;
+        let node = node.map_err(|error| error.reason().to_owned())?;
+        self.context.note(format!("{selector} is {node}"));
+        Ok(self.context.name_of(&node))
+    }
+
+    async fn add_client(&mut self, spec: &AppSpec) -> Result<Vec<String>, String> {
+        let urls = self.context.add_client(spec).await?;
+        let comment = format!(
+            "The test added its client `{}` here. A replay has none of its traffic.",
+            spec.name
+        );
+        self.recorder.push_comment(&comment);
+        Ok(urls)
+    }
+
     /// Replaces roles by the names of the nodes that have them now.
     async fn resolve_roles(&self, typed: &mut TypedStep) -> Result<(), String> {
         let mut nodes = BTreeMap::new();
         for role in typed.roles() {
-            let node = self.context.select(&role).await;
-            let node = node.map_err(|error| error.reason().to_owned())?;
-            self.context.note(format!("{role} is {node}"));
-            nodes.insert(role, self.context.name_of(&node));
+            nodes.insert(role.clone(), self.find(&role).await?);
         }
         typed.replace_roles(|role| nodes.get(role).cloned());
         Ok(())

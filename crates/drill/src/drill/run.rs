@@ -226,19 +226,17 @@ impl Stage<'_> {
         let servers = Servers::find(setup, upgrades, settings.offline).await?;
         let nodes: usize = setup.clusters().map(|cluster| cluster.nodes).sum();
         listener.stage(&format!("starting {}", count(nodes as u64, "node")));
-        let clusters = Box::pin(Clusters::start(setup, settings, servers, artifacts)).await?;
+        // A test can add clients to a lab at any time.
+        let may_have_apps = !setup.apps.is_empty() || self.on_hang == OnHang::Continue;
+        let clusters = Clusters::start(setup, settings, servers, artifacts, may_have_apps);
+        let clusters = Box::pin(clusters).await?;
         let recorder = Recorder {
             clients: Clients::new(ClientSet::open(clusters.first(), None).await?),
             history: Arc::clone(history),
             counters: Arc::new(LoadCounters::default()),
             listener: Arc::clone(&listener),
             seed: self.seed,
-            regions: setup
-                .cluster
-                .regions
-                .iter()
-                .map(|(name, _)| name.clone())
-                .collect(),
+            regions: Arc::from_iter(setup.cluster.regions.iter().map(|one| one.0.clone())),
         };
         let published = setup.streams.iter().filter(|one| one.source.is_published());
         let publishers = published

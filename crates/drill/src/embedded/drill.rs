@@ -3,26 +3,26 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::error::{Error, Result};
+use futures_util::future::BoxFuture;
+
+use super::error::{ErrorKind, Result};
+use super::options::{Options, option_setters};
+use super::progress::Traced;
 use super::results::DrillResult;
 use super::running::RunningDrill;
-use super::servers::{self, ARTIFACTS};
+use super::worker::Worker;
 use crate::drill::{check_requirements, run_drill};
-use crate::environment::{DrillSettings, Silent, check_configs};
+use crate::environment::{DrillSettings, check_configs};
 use crate::scenario::{Catalog, Scenario, ScenarioRecorder, Source, load_unfinished};
 
-/// A scenario, and the options to run it.
-///
-/// As for the command line, `LIFEBOAT_SERVER`, `LIFEBOAT_SERVER_VERSION`, `LIFEBOAT_OFFLINE` and `LIFEBOAT_RUNTIME`
-/// choose the server and where it runs. A missing server is downloaded.
+/// A scenario, and the options to run it. A missing server is downloaded.
 #[derive(Debug, Clone)]
 #[must_use]
 pub struct Drill {
     path: PathBuf,
     text: String,
-    server_version: Option<String>,
-    artifacts: PathBuf,
-    seed: Option<u64>,
+    pub(super) options: Options,
+    pub(super) seed: Option<u64>,
 }
 
 impl Drill {
@@ -31,9 +31,8 @@ impl Drill {
     /// # Errors
     /// If there is neither, or the scenario is invalid.
     pub fn load(file_or_name: impl AsRef<Path>) -> Result<Self> {
-        let name = file_or_name.as_ref().to_string_lossy();
-        let found = Catalog::built_in().and_then(|catalog| catalog.find_text(&name));
-        let (path, text) = found.map_err(Error::new)?;
+        let found = Catalog::text_of(&file_or_name.as_ref().to_string_lossy());
+        let (path, text) = found.map_err(ErrorKind::Invalid.wrap())?;
         Self::new(path, text)
     }
 
@@ -47,27 +46,16 @@ impl Drill {
     }
 
     fn new(path: PathBuf, text: String) -> Result<Self> {
-        load_unfinished(&path, &text).map_err(Error::new)?;
+        load_unfinished(&path, &text).map_err(ErrorKind::Invalid.wrap())?;
         Ok(Self {
             path,
             text,
-            server_version: None,
-            artifacts: PathBuf::from(ARTIFACTS),
+            options: Options::default(),
             seed: None,
         })
     }
 
-    /// Runs this version of nats-server, such as `2.14.6` or `2.14`.
-    pub fn server_version(mut self, version: &str) -> Self {
-        self.server_version = Some(version.to_owned());
-        self
-    }
-
-    /// Creates the directory of the run in this directory, instead of `lifeboat-runs`.
-    pub fn artifacts(mut self, directory: impl Into<PathBuf>) -> Self {
-        self.artifacts = directory.into();
-        self
-    }
+    option_setters!();
 
     /// Sets the seed of all random choices.
     pub fn seed(mut self, seed: u64) -> Self {
@@ -80,10 +68,7 @@ impl Drill {
     /// # Errors
     /// If the drill could not run. A drill that fails is no error: see [`DrillResult::ensure_passed`].
     pub async fn run(self) -> Result<DrillResult> {
-        let source = Source::parse(&self.path, self.text.clone()).map_err(Error::new)?;
-        let settings = self.settings(&source.scenario).await?;
-        let record = Box::pin(run_drill(&source, &settings, Arc::new(Silent))).await;
-        record.map(DrillResult::new).map_err(Error::new)
+        self.boxed_run().await
     }
 
     /// Starts the cluster, the streams and the workload, like `lifeboat lab up`. No step runs yet.
@@ -91,33 +76,75 @@ impl Drill {
     /// # Errors
     /// If the cluster did not start.
     pub async fn start(self) -> Result<RunningDrill> {
-        let scenario = load_unfinished(&self.path, &self.text).map_err(Error::new)?;
-        let settings = self.settings(&scenario).await?;
-        let started = ScenarioRecorder::start(&self.path, &self.text);
-        let (recorder, planned) = started.map_err(Error::new)?;
-        RunningDrill::start(recorder, planned, settings).await
+        self.boxed_start().await
+    }
+
+    // An `async fn` is compiled again in each crate that polls it, and a boxed future only here.
+
+    fn boxed_run(self) -> BoxFuture<'static, Result<DrillResult>> {
+        Box::pin(async move {
+            let source = Source::parse(&self.path, self.text.clone());
+            let source = source.map_err(ErrorKind::Invalid.wrap())?;
+            let settings = self.settings(&source.scenario).await?;
+            let listener = Arc::new(Traced::new(&source.scenario.name));
+            let worker = Worker::spawn(async move || {
+                let record = run_drill(&source, &settings, listener).await;
+                record.map_err(ErrorKind::Other.wrap())
+            });
+            worker?.join().await.map(DrillResult::new)
+        })
+    }
+
+    fn boxed_start(self) -> BoxFuture<'static, Result<RunningDrill>> {
+        Box::pin(async move {
+            let invalid = ErrorKind::Invalid.wrap();
+            let scenario = load_unfinished(&self.path, &self.text).map_err(&invalid)?;
+            let settings = self.settings(&scenario).await?;
+            let started = ScenarioRecorder::start(&self.path, &self.text);
+            let (recorder, planned) = started.map_err(invalid)?;
+            RunningDrill::spawn(recorder, planned, settings, Traced::new(&scenario.name)).await
+        })
     }
 
     async fn settings(&self, scenario: &Scenario) -> Result<DrillSettings> {
-        let servers = servers::find(self.server_version.as_deref(), None).await?;
-        let (name, version) = (&scenario.name, &servers.binary.version);
+        let runtime = self.options.runtime()?;
+        check_requirements(scenario, runtime).map_err(|text| ErrorKind::Unsupported.error(text))?;
+        let server = self.options.server(None).await?;
+        let (name, version) = (&scenario.name, &server.binary.version);
         if let Some(required) = scenario
             .servers
             .as_ref()
             .filter(|_| !scenario.applies_to(version))
         {
             let text = format!("{name} applies to nats-server {required}, not {version}");
-            return Err(Error::new(text));
+            return Err(ErrorKind::Unsupported.error(text));
         }
-        check_requirements(scenario, servers.runtime).map_err(Error::new)?;
-        let checked = check_configs(&scenario.setup, &servers.binary, servers.offline).await;
-        checked.map_err(Error::new)?;
+        let checked = check_configs(&scenario.setup, &server.binary, server.offline).await;
+        checked.map_err(ErrorKind::Invalid.wrap())?;
         Ok(DrillSettings {
-            server: servers.binary,
-            runtime: servers.runtime,
-            artifacts_root: self.artifacts.clone(),
+            server: server.binary,
+            runtime,
+            artifacts_root: self.options.artifacts(),
             seed: self.seed,
-            offline: servers.offline,
+            offline: server.offline,
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use lifeboat_harness::Runtime;
+
+    use super::*;
+
+    #[test]
+    fn a_step_that_needs_a_missing_feature_names_it() {
+        let catalog = Catalog::built_in().unwrap();
+        let mut all = catalog.all().iter();
+        let source = all.find(|one| one.text.contains("start_backups")).unwrap();
+        let checked = check_requirements(&source.scenario, Runtime::Process);
+        let is_named = checked.map_err(|text| text.contains("the feature `repository`"));
+        let expected = cfg!(feature = "repository").then_some(()).ok_or(true);
+        assert_eq!(is_named, expected);
     }
 }

@@ -1,14 +1,27 @@
 //! Drills and restore tests for the Rust tests of other projects. They run the same code as the commands.
 
+mod builder;
+mod client;
 mod drill;
 mod error;
+mod node;
+mod options;
+mod progress;
 mod restore_test;
 mod results;
 mod running;
-mod servers;
+mod steps;
+mod stream;
+mod values;
+mod worker;
 
+pub use builder::DrillBuilder;
+pub use client::Client;
 pub use drill::Drill;
-pub use error::{Error, Result};
+pub use error::{Error, ErrorKind, Result};
+pub use node::Node;
 pub use restore_test::RestoreTest;
 pub use results::{DrillResult, RestoreTestResult};
 pub use running::{Access, RunningDrill};
+pub use steps::{Backup, DiskCopy};
+pub use stream::{Setting, Stream};

@@ -1,23 +1,24 @@
 //! The results of embedded drills and restore tests. They print as on the command line.
 
 use std::fmt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use super::error::{Error, Result};
-use crate::checker::{Finding, Metrics, RunRecord};
-use crate::model::TestResult;
+use super::error::{ErrorKind, Result};
+use crate::checker::{AppMetrics, Coverage, Details, Finding, Metrics, RunRecord};
+use crate::model::{TestResult, quote_path};
 use crate::restore_test::RestoreTest as Record;
 use crate::summary::{restore_test_text, runs_text};
 
 /// The result of a drill. `Display` prints it as the command line does.
 #[derive(Debug, Clone)]
 #[must_use = "a drill that failed is no error before `ensure_passed`"]
-pub struct DrillResult(RunRecord);
+pub struct DrillResult(RunRecord, Details);
 
 impl DrillResult {
     pub(super) fn new(record: RunRecord) -> Self {
-        Self(record)
+        let details = Details::read(&record.artifacts);
+        Self(record, details)
     }
 
     /// Whether the drill passed, failed or was inconclusive.
@@ -35,6 +36,53 @@ impl DrillResult {
         &self.0.report.metrics
     }
 
+    /// The time from the acknowledgement of the oldest lost message until the fault, which is zero without a loss.
+    /// `None` without a fault, if a stream could not be read, or if one has nothing left from before the fault.
+    pub fn recovery_point(&self) -> Option<Duration> {
+        Duration::try_from_secs_f64(self.1.recovery?.recovery_point_seconds?).ok()
+    }
+
+    /// The lost messages that the recovery destroyed, and not the fault.
+    pub fn destroyed_in_recovery(&self) -> Option<u64> {
+        Some(self.1.recovery?.destroyed_in_recovery)
+    }
+
+    /// The stored messages of other clients than the workload.
+    pub fn foreign_messages(&self) -> Option<u64> {
+        Some(self.1.recovery?.foreign_messages)
+    }
+
+    /// What each application and each [client](crate::RunningDrill::client) has published, received and lost.
+    pub fn apps(&self) -> &[AppMetrics] {
+        &self.1.apps
+    }
+
+    /// What was checked of each stream, consumer and application, and what was not.
+    pub fn coverage(&self) -> &[Coverage] {
+        &self.1.coverage
+    }
+
+    /// The version of nats-server.
+    pub fn server_version(&self) -> &str {
+        &self.0.server
+    }
+
+    /// The seed of all random choices.
+    pub fn seed(&self) -> u64 {
+        self.0.seed
+    }
+
+    /// The scenario file with the steps that ran, for [`Drill::load`](crate::Drill::load) or `lifeboat drill run`.
+    pub fn scenario(&self) -> PathBuf {
+        self.artifacts().join("scenario.toml")
+    }
+
+    /// Lets no known failure of the scenario excuse the result, like `--fail-on-known`.
+    pub fn fail_on_known(mut self) -> Self {
+        self.0.reject_known_failure();
+        self
+    }
+
     /// The directory with the history and the logs, for `lifeboat report`.
     pub fn artifacts(&self) -> &Path {
         &self.0.artifacts
@@ -45,10 +93,14 @@ impl DrillResult {
     /// # Errors
     /// Otherwise, with the findings.
     pub fn ensure_passed(&self) -> Result {
-        match self.0.is_as_expected() {
-            true => Ok(()),
-            false => Err(Error::new(format!("the drill did not pass\n{self}"))),
+        if self.0.is_as_expected() {
+            return Ok(());
         }
+        let (file, seed) = (quote_path(&self.scenario()), self.seed());
+        let version = self.server_version();
+        Err(ErrorKind::of_unexpected(self.result()).error(format!(
+            "the drill did not pass\n{self}\nreplay: lifeboat drill run {file} --seed {seed} --server-version {version}"
+        )))
     }
 }
 
@@ -95,7 +147,8 @@ impl RestoreTestResult {
     pub fn ensure_passed(&self) -> Result {
         match self.result() == TestResult::Pass {
             true => Ok(()),
-            false => Err(Error::new(format!("the restore test did not pass\n{self}"))),
+            false => Err(ErrorKind::of_unexpected(self.result())
+                .error(format!("the restore test did not pass\n{self}"))),
         }
     }
 }

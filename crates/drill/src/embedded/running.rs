@@ -1,31 +1,34 @@
-//! A drill whose steps a test runs one by one. It is a lab in a thread, so that it continues while the test blocks.
+//! A drill whose steps a test runs one by one. It is a lab in a thread.
 
 use std::collections::VecDeque;
 use std::fmt;
 use std::sync::Arc;
-use std::thread::{self, JoinHandle};
 
 use tokio::sync::{mpsc, oneshot, watch};
 
-use super::error::{Error, Result};
+use super::client::Client;
+use super::error::{Error, ErrorKind, Result};
+use super::node::Node;
+use super::progress::Traced;
 use super::results::DrillResult;
+use super::worker::Worker;
 use crate::checker::RunRecord;
 use crate::drill::{LabChannels, LabCommand, LabState, run_lab};
-use crate::environment::{DrillSettings, Silent};
-use crate::history::StepResult;
+use crate::environment::DrillSettings;
+use crate::history::{Observation, StepResult};
 use crate::scenario::ScenarioRecorder;
 
 /// A drill with a running cluster and workload. Dropping it stops the servers, without a result.
 ///
-/// Other clients may use the cluster between steps. Their messages are compared between the replicas, and their backups
-/// and restores are judged like those of a script.
+/// Your own code can use the cluster between steps: see [`Self::client`].
 #[must_use = "only `finish` checks the drill"]
 pub struct RunningDrill {
     commands: mpsc::Sender<LabCommand>,
     state: watch::Receiver<LabState>,
     planned: VecDeque<String>,
-    record: oneshot::Receiver<Result<RunRecord>>,
-    _thread: LabThread,
+    /// The number of backups and copies that have got a name.
+    names: u64,
+    worker: Worker<RunRecord>,
 }
 
 /// How a client connects to the cluster of a drill.
@@ -60,24 +63,12 @@ impl fmt::Debug for RunningDrill {
     }
 }
 
-/// Cancels the lab when it is dropped, and waits until its servers are gone.
-struct LabThread(Option<(oneshot::Sender<()>, JoinHandle<()>)>);
-
-impl Drop for LabThread {
-    fn drop(&mut self) {
-        if let Some((cancel, thread)) = self.0.take() {
-            drop(cancel);
-            // A panic of the thread has been printed.
-            let _joined = thread.join();
-        }
-    }
-}
-
 impl RunningDrill {
-    pub(super) async fn start(
+    pub(super) async fn spawn(
         recorder: ScenarioRecorder,
         planned: Vec<String>,
         settings: DrillSettings,
+        listener: Traced,
     ) -> Result<Self> {
         let (commands, receiver) = mpsc::channel(1);
         let (sender, state) = watch::channel(LabState::default());
@@ -85,37 +76,34 @@ impl RunningDrill {
             commands: receiver,
             state: sender,
         };
-        let (cancel, cancelled) = oneshot::channel();
-        let (finished, record) = oneshot::channel();
-        let run = move || {
-            let mut builder = tokio::runtime::Builder::new_current_thread();
-            let runtime = builder.enable_all().build().map_err(Error::new)?;
-            let lab = run_lab(recorder, Vec::new(), &settings, Arc::new(Silent), channels);
-            runtime.block_on(async {
-                tokio::select! {
-                    record = Box::pin(lab) => record.map_err(Error::new),
-                    _ = cancelled => Err(Error::new("the drill was cancelled")),
-                }
-            })
-        };
-        // As large as that of a main thread, on which the command line runs drills.
-        let thread = thread::Builder::new().stack_size(8 << 20);
-        let thread = thread.spawn(move || drop(finished.send(run())));
+        let worker = Worker::spawn(async move || {
+            let lab = run_lab(
+                recorder,
+                Vec::new(),
+                &settings,
+                Arc::new(listener),
+                channels,
+            );
+            lab.await.map_err(ErrorKind::Other.wrap())
+        })?;
         let mut drill = Self {
             commands,
             state,
             planned: planned.into(),
-            record,
-            _thread: LabThread(Some((cancel, thread.map_err(Error::new)?))),
+            names: 0,
+            worker,
         };
         if (drill.state.wait_for(|state| state.access.is_some()).await).is_ok() {
             return Ok(drill);
         }
         let result = drill.end().await?;
-        Err(Error::new(format!("the drill did not start\n{result}")))
+        Err(ErrorKind::NotStarted.error(format!("the drill did not start\n{result}")))
     }
 
     /// Returns the addresses and logins of the cluster. After a failover, they are those of the recovery cluster.
+    ///
+    /// The traffic at these addresses is not recorded, so a lost message is not noticed. Backups and restores are judged
+    /// like those of a script.
     pub fn access(&self) -> Access {
         let access = self.state.borrow().access.clone().unwrap_or_default();
         Access {
@@ -127,6 +115,46 @@ impl RunningDrill {
         }
     }
 
+    /// Opens addresses for a client of the test. The drill records its traffic there, and checks it like that of an
+    /// application: each acknowledged message, and what its consumers skip or repeat. The addresses follow a failover.
+    ///
+    /// # Errors
+    /// If the name is invalid or in use, or the drill has 16 clients and applications already.
+    pub async fn client(&mut self, client: impl Into<Client>) -> Result<Access> {
+        let spec = client.into().0;
+        let urls = self.request(|response| LabCommand::AddClient { spec, response });
+        let urls = urls.await?.map_err(|text| ErrorKind::Invalid.error(text))?;
+        Ok(Access {
+            urls,
+            ..self.access()
+        })
+    }
+
+    /// Returns the node that has a role now, by its name. It waits for an election, for at most 30 seconds.
+    ///
+    /// # Errors
+    /// If no node has the role.
+    pub async fn find(&self, node: impl Into<Node>) -> Result<Node> {
+        let node = node.into();
+        let selector = node.0.clone();
+        let name = self.request(|response| LabCommand::Find { selector, response });
+        let name = name.await?.map(Node::named);
+        name.map_err(|reason| {
+            self.error(
+                ErrorKind::StepNotRun,
+                &format!("`{node}` was not found: {reason}"),
+            )
+        })
+    }
+
+    /// Returns the state of each node, and what it reports of its replicas.
+    ///
+    /// # Errors
+    /// If the drill has ended.
+    pub async fn status(&self) -> Result<Observation> {
+        self.request(LabCommand::Observe).await
+    }
+
     /// Runs a step that is written as in a scenario file, such as `kill = { node = "leader of ORDERS" }`.
     ///
     /// # Errors
@@ -134,9 +162,11 @@ impl RunningDrill {
     pub async fn step(&mut self, step: &str) -> Result {
         match self.send(step).await? {
             StepResult::Done => Ok(()),
-            StepResult::Failed { reason } => Err(self.error(step, "failed", &reason)),
+            StepResult::Failed { reason } => {
+                Err(self.error(ErrorKind::StepFailed, &format!("`{step}` failed: {reason}")))
+            }
             StepResult::NotRun { reason } | StepResult::Withdrawn { reason } => {
-                Err(self.error(step, "did not run", &reason))
+                Err(self.not_run(step, &reason))
             }
         }
     }
@@ -147,7 +177,8 @@ impl RunningDrill {
     /// If no step is left, or as [`Self::step`].
     pub async fn next_step(&mut self) -> Result {
         let step = self.planned.pop_front();
-        let step = step.ok_or_else(|| Error::new("no step of the scenario is left"))?;
+        let step =
+            step.ok_or_else(|| ErrorKind::Invalid.error("no step of the scenario is left"))?;
         self.step(&step).await
     }
 
@@ -162,38 +193,55 @@ impl RunningDrill {
                 StepResult::Failed { .. } | StepResult::NotRun { .. } => break,
                 // The history of a lab would not show it.
                 StepResult::Withdrawn { reason } => {
-                    return Err(self.error(&step, "did not run", &reason));
+                    return Err(self.not_run(&step, &reason));
                 }
             }
         }
         self.end().await
     }
 
+    /// Returns a name for a backup or a copy.
+    pub(super) fn new_name(&mut self, kind: &str) -> String {
+        self.names += 1;
+        format!("test-{kind}-{}", self.names)
+    }
+
     async fn send(&self, step: &str) -> Result<StepResult> {
-        let (response, result) = oneshot::channel();
         let text = step.to_owned();
+        let result = self.request(|response| LabCommand::Step { text, response });
+        result.await?.map_err(ErrorKind::Invalid.wrap())
+    }
+
+    async fn request<T>(
+        &self,
+        command: impl FnOnce(oneshot::Sender<T>) -> LabCommand,
+    ) -> Result<T> {
+        let (response, result) = oneshot::channel();
         // If the lab has ended, the response is dropped.
-        let _sent = self
-            .commands
-            .send(LabCommand::Step { text, response })
-            .await;
-        let result = result.await;
-        let result = result.map_err(|_| self.error(step, "did not run", "the drill has ended"))?;
-        result.map_err(Error::new)
+        let _sent = self.commands.send(command(response)).await;
+        let ended = |_| {
+            self.error(
+                ErrorKind::StepNotRun,
+                "the drill has ended; `finish` has the reason",
+            )
+        };
+        result.await.map_err(ended)
     }
 
     async fn end(self) -> Result<DrillResult> {
         let _sent = self.commands.send(LabCommand::End).await;
-        let record = self.record.await;
-        let record = record.map_err(|_| Error::new("the thread of the drill panicked"))?;
-        record.map(DrillResult::new)
+        self.worker.join().await.map(DrillResult::new)
     }
 
-    fn error(&self, step: &str, outcome: &str, reason: &str) -> Error {
+    fn not_run(&self, step: &str, reason: &str) -> Error {
+        self.error(
+            ErrorKind::StepNotRun,
+            &format!("`{step}` did not run: {reason}"),
+        )
+    }
+
+    fn error(&self, kind: ErrorKind, text: &str) -> Error {
         let state = self.state.borrow();
-        let artifacts = state.artifacts.display();
-        Error::new(format!(
-            "`{step}` {outcome}: {reason}\nartifacts: {artifacts}"
-        ))
+        kind.error(format!("{text}\nartifacts: {}", state.artifacts.display()))
     }
 }

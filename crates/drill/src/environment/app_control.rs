@@ -1,5 +1,6 @@
 //! Starts, moves and stops the applications of a drill.
 
+use std::sync::{Arc, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -19,16 +20,20 @@ const GRACE: Duration = Duration::from_secs(10);
 const LAST_LINES: usize = 3;
 
 impl DrillContext<'_> {
-    pub(crate) fn apps(&self) -> &[App] {
-        self.apps.get().map_or(&[], Vec::as_slice)
+    pub(crate) fn apps(&self) -> Vec<Arc<App>> {
+        self.lock_apps().clone()
     }
 
-    fn app(&self, name: &str) -> Outcome<&App> {
-        let app = self.apps().iter().find(|app| app.spec.name == name);
+    fn lock_apps(&self) -> MutexGuard<'_, Vec<Arc<App>>> {
+        self.apps.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn app(&self, name: &str) -> Outcome<Arc<App>> {
+        let app = self.apps().into_iter().find(|app| app.spec.name == name);
         app.ok_or_else(|| not_run(format!("unknown app {name}")))
     }
 
-    fn running_app(&self, name: &str) -> Outcome<&App> {
+    fn running_app(&self, name: &str) -> Outcome<Arc<App>> {
         let app = self.app(name)?;
         match app.activity(|activity| (activity.is_running, activity.has_exited)) {
             (true, _) => Ok(app),
@@ -39,18 +44,29 @@ impl DrillContext<'_> {
 
     /// Starts all applications, and waits until they have connected.
     pub(crate) async fn start_apps(&self) -> Result<(), String> {
-        let mut apps = Vec::new();
         for spec in &self.setup.apps {
             let app = self.bind_app(spec).await;
-            apps.push(app.map_err(|error| format!("app {}: {error}", spec.name))?);
+            app.map_err(|error| format!("app {}: {error}", spec.name))?;
         }
-        let apps = self.apps.get_or_init(|| apps).iter();
-        let started = join_all(apps.map(|app| self.start_app(&app.spec.name))).await;
+        let apps = self.setup.apps.iter();
+        let started = join_all(apps.map(|spec| self.start_app(&spec.name))).await;
         let started: Outcome = started.into_iter().collect();
         started.map_err(|error| error.reason().to_owned())
     }
 
-    async fn bind_app(&self, spec: &AppSpec) -> Result<App, String> {
+    /// Adds an application without a process, and returns its addresses.
+    pub(crate) async fn add_client(&self, spec: &AppSpec) -> Result<Vec<String>, String> {
+        spec.check_among(self.apps().iter().map(|app| &app.spec))?;
+        let app = self.bind_app(spec).await?;
+        app.record(AppEvent::Started(spec.roles));
+        app.supervise(async |stopped, record| {
+            let _dropped = stopped.await;
+            record(AppEvent::Stopped);
+        });
+        Ok(app.urls())
+    }
+
+    async fn bind_app(&self, spec: &AppSpec) -> Result<Arc<App>, String> {
         let (login, authority) = proxy_login(spec, self.cluster(), &self.setup.directory)?;
         let authority = authority.map(|pem| self.artifacts.write_authority(&spec.name, &pem));
         let login = (
@@ -60,7 +76,9 @@ impl DrillContext<'_> {
         let addresses = self.clusters.all().map(|one| one.nodes().len()).max();
         let app = App::bind(spec, addresses.unwrap_or(1), login, &self.recorder.history).await;
         let app = app.and_then(|app| app.lead_to(&self.cluster().nodes()).map(|()| app));
-        app.map_err(|error| error.to_string())
+        let app = Arc::new(app.map_err(|error| error.to_string())?);
+        self.lock_apps().push(Arc::clone(&app));
+        Ok(app)
     }
 
     pub(crate) async fn start_app(&self, name: &str) -> Outcome {
@@ -136,7 +154,7 @@ impl DrillContext<'_> {
     }
 
     pub(crate) async fn end_apps(&self) {
-        join_all(self.apps().iter().map(App::end)).await;
+        join_all(self.apps().iter().map(|app| app.end())).await;
     }
 }
 

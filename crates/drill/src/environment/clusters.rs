@@ -78,6 +78,7 @@ impl Clusters {
         settings: &DrillSettings,
         servers: Servers,
         artifacts: &Artifacts,
+        may_have_apps: bool,
     ) -> Result<Self, String> {
         let first = builder(setup, &setup.cluster, &setup.streams, settings, &servers)?;
         let first = start(first, artifacts).await?;
@@ -87,7 +88,7 @@ impl Clusters {
                 if setup.has_leaf_nodes() {
                     builder = builder.leaf_of(&first);
                 }
-                if !setup.apps.is_empty() {
+                if may_have_apps {
                     builder = builder.logins_of(&first);
                 }
                 Some(start(builder, artifacts).await?)

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use lifeboat_harness::{Cluster, Error as HarnessError, Node};
 
@@ -29,7 +29,7 @@ pub(crate) struct DrillContext<'a> {
     pub(crate) recorder: Recorder,
     pub(crate) publishers: Vec<Publisher>,
     pub(crate) continuous: ContinuousBackup,
-    pub(super) apps: OnceLock<Vec<App>>,
+    pub(super) apps: Mutex<Vec<Arc<App>>>,
     pub(super) observation: tokio::sync::Mutex<Observed>,
     changes: AtomicU64,
     names: Mutex<Names>,
@@ -98,7 +98,7 @@ impl<'a> DrillContext<'a> {
             recorder,
             publishers,
             continuous: ContinuousBackup::default(),
-            apps: OnceLock::new(),
+            apps: Mutex::default(),
             observation: tokio::sync::Mutex::default(),
             changes: AtomicU64::new(0),
             names: Mutex::default(),

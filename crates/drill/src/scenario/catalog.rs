@@ -128,6 +128,17 @@ impl Catalog {
         source(Path::new(path), text.to_owned()).ok()
     }
 
+    /// Like [`Self::find_text`]. It loads the built-in scenarios only to suggest a name.
+    pub(crate) fn text_of(name_or_file: &str) -> Result<(PathBuf, String), Diagnostic> {
+        let file = Path::new(name_or_file);
+        let is_named = |path: &str| Path::new(path).file_stem() == Some(file.as_os_str());
+        match BUILT_IN.iter().find(|(path, _)| is_named(path)) {
+            Some((path, text)) => Ok((PathBuf::from(path), (*text).to_owned())),
+            None if file.exists() => Ok((file.to_owned(), read_text(file)?)),
+            None => Self::built_in()?.find_text(name_or_file),
+        }
+    }
+
     /// All scenarios.
     pub fn all(&self) -> &[Source] {
         &self.sources

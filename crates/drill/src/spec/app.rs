@@ -5,7 +5,7 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::at::{At, Result};
+use super::at::{At, Result, check_name};
 use super::values::Within;
 use crate::history::Roles;
 
@@ -54,6 +54,7 @@ pub(crate) struct AppTls {
 #[derive(Debug, Clone)]
 pub struct AppSpec {
     pub name: String,
+    /// Empty for a client of a Rust test.
     pub command: String,
     pub(crate) roles: Roles,
     pub(crate) within: Duration,
@@ -61,32 +62,45 @@ pub struct AppSpec {
     pub(crate) allows_other_users: bool,
 }
 
+impl AppSpec {
+    /// Checks whether it can run beside other applications.
+    pub(crate) fn check_among<'a>(
+        &self,
+        others: impl Iterator<Item = &'a Self>,
+    ) -> std::result::Result<(), String> {
+        let (name, others) = (&self.name, Vec::from_iter(others));
+        check_name(name, "app name")?;
+        if others.iter().any(|other| other.name == *name) {
+            return Err(format!("duplicate app `{name}`"));
+        }
+        if others.len() == MAX_APPS {
+            return Err(format!("a scenario has at most {MAX_APPS} apps"));
+        }
+        Ok(())
+    }
+}
+
 impl AppTable {
     pub(crate) fn resolve_all(tables: &[Self]) -> Result<Vec<AppSpec>> {
         let mut apps: Vec<AppSpec> = Vec::new();
         for table in tables {
             let (name, command) = (&table.name, &table.command);
-            name.check_name("app name")?;
-            if apps.iter().any(|app| app.name == **name) {
-                return Err(name.error(format!("duplicate app `{name}`")));
-            }
-            if apps.len() == MAX_APPS {
-                return Err(name.error(format!("a scenario has at most {MAX_APPS} apps")));
-            }
             if command.trim().is_empty() || command.contains('\0') {
                 return Err(command.error("expected a shell command, such as `python worker.py`"));
             }
-            apps.push(AppSpec {
+            let mut roles = Roles::default();
+            (roles.publishes, roles.consumes) = (table.publishes, table.consumes);
+            let app = AppSpec {
                 name: (**name).clone(),
                 command: (**command).clone(),
-                roles: Roles {
-                    publishes: table.publishes,
-                    consumes: table.consumes,
-                },
+                roles,
                 within: *table.within,
                 tls: table.resolve_tls()?,
                 allows_other_users: table.allow_other_users,
-            });
+            };
+            app.check_among(apps.iter())
+                .map_err(|text| name.error(text))?;
+            apps.push(app);
         }
         Ok(apps)
     }

@@ -102,11 +102,17 @@ impl At<u64> {
 impl At<String> {
     /// Checks that a name can be part of subjects, file names and command lines.
     pub(crate) fn check_name(&self, what: &str) -> Result<()> {
-        let is_plain = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
-        if !self.is_empty() && self.chars().all(is_plain) {
-            return Ok(());
-        }
-        let message = format!("`{self}` is not a valid {what}; use letters, digits, `-` and `_`");
-        Err(self.error(message))
+        check_name(self, what).map_err(|message| self.error(message))
     }
+}
+
+/// Checks a name that becomes part of paths and subjects.
+pub(super) fn check_name(name: &str, what: &str) -> std::result::Result<(), String> {
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
+    if !name.is_empty() && name.chars().all(is_plain) {
+        return Ok(());
+    }
+    Err(format!(
+        "`{name}` is not a valid {what}; use letters, digits, `-` and `_`"
+    ))
 }

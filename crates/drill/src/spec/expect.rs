@@ -101,7 +101,7 @@ pub struct KnownFailure {
     pub(crate) steps: Vec<At<String>>,
     /// Newest version on which it was measured; newer ones may also pass
     #[schemars(with = "Option<String>", title = "version")]
-    pub(crate) last_measured: Option<Version>,
+    pub last_measured: Option<Version>,
 }
 
 impl KnownFailure {
@@ -226,7 +226,7 @@ impl Expectations {
     }
 
     /// The first known failure that applies to a server version.
-    pub(crate) fn known_failure(&self, server: &Version) -> Option<&KnownFailure> {
+    pub fn known_failure(&self, server: &Version) -> Option<&KnownFailure> {
         let mut known = self.known.iter();
         known.find(|known| known.server.matches(&release(server)))
     }

@@ -23,9 +23,7 @@ mod workload;
 pub(crate) use app::{AppSpec, AppTable};
 pub(crate) use at::{At, Result, SpecError};
 pub(crate) use cluster::{ClusterSpec, ClusterTable};
-#[cfg(test)]
-pub(crate) use cluster_plan::StateChange;
-pub use cluster_plan::{ClusterPlan, PlannedState, PlannedStep};
+pub use cluster_plan::{ClusterPlan, PlannedState, PlannedStep, StateChange};
 pub use stream::StreamSpec;
 pub use workload::PublishMode;
 

@@ -13,7 +13,7 @@ const META_LEADER: &str = "meta leader";
 
 /// Selects a node by name or by role. Roles are resolved when the step runs.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum NodeSelector {
+pub enum NodeSelector {
     /// The node with that name, or the one that an earlier step gave that name.
     Name(String),
     /// The leader of a stream. Of a stream with one replica it is the node that holds it.

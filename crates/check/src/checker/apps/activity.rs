@@ -183,9 +183,15 @@ impl Activity {
         }
     }
 
-    /// Whether it has a connection. Some applications connect for each message, so a new one counts too.
-    pub fn is_connected(&self) -> bool {
-        self.open_connections > 0 || self.last_connection_us > self.awaited_us
+    /// Whether it needs a connection and has none. Some applications connect for each message, so a new one counts too.
+    pub fn owes_connection(&self) -> bool {
+        self.stays_connected()
+            && self.open_connections == 0
+            && self.last_connection_us <= self.awaited_us
+    }
+
+    pub(crate) fn stays_connected(&self) -> bool {
+        !self.roles.may_disconnect
     }
 
     pub(crate) fn publishes(&self) -> bool {

@@ -15,7 +15,7 @@ const MAX_RANGES: usize = 1000;
 /// What an application did in a drill.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
-#[doc(hidden)]
+#[non_exhaustive]
 pub struct AppMetrics {
     /// Name of the application.
     pub name: String,
@@ -55,7 +55,7 @@ pub struct AppMetrics {
 
 /// Lost messages of an application between which none of its messages to that stream survived.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[doc(hidden)]
+#[non_exhaustive]
 pub struct LostRange {
     /// Name of the stream.
     pub stream: String,

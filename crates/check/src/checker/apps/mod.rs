@@ -6,7 +6,7 @@ mod metrics;
 mod resumption;
 
 pub use activity::{Activity, SilentConsumer};
-pub use metrics::AppMetrics;
+pub use metrics::{AppMetrics, LostRange};
 pub(crate) use resumption::{AppCheck, last_disruption};
 
 use super::finding::CheckReport;

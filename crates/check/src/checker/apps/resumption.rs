@@ -97,7 +97,7 @@ impl<'a> AppCheck<'a> {
             );
             report.fail(FindingKind::AppStalled, text);
         };
-        if !self.activity.is_connected() {
+        if self.activity.owes_connection() {
             return stalled(report, String::from("it had not reconnected"));
         }
         if self.activity.owes_publish() && !self.may_wait_for_input() {

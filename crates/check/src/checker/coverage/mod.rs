@@ -102,6 +102,9 @@ fn of_app(app: &AppCheck<'_>) -> Coverage {
         .map(|(_, text)| *text)
         .collect();
     match activity.is_running {
+        true if !activity.stays_connected() => {
+            part.checked = String::from("its traffic was recorded")
+        }
         true => part.checked = format!("after the last step: connected{roles}"),
         false => part.unchecked.push(String::from(match activity.awaited_us {
             Some(_) => "whether it works after the last step, because it did not run",

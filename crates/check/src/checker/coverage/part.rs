@@ -14,7 +14,7 @@ pub(super) const UNKNOWN_CONFIGURATION: &str =
 
 /// What a drill has checked of a stream, a consumer or an application.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[doc(hidden)]
+#[non_exhaustive]
 pub struct Coverage {
     /// Such as `stream ORDERS`, `consumer billing of ORDERS` or `app shop`.
     pub name: String,
@@ -27,6 +27,7 @@ pub struct Coverage {
     pub checked: String,
     /// The number of acknowledged messages that no replica stores, by reason.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[doc(hidden)]
     pub absent: BTreeMap<Reason, u64>,
     /// What was not checked, each with the reason.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
