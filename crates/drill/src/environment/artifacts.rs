@@ -75,6 +75,7 @@ impl Artifacts {
         self.root.join(format!("stacks-{node}.txt"))
     }
 
+    #[cfg(feature = "repository")]
     pub(crate) fn repository(&self) -> PathBuf {
         self.root.join("repository")
     }

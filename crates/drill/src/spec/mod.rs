@@ -1,5 +1,5 @@
 //! The parts of a scenario file except its steps: clusters, streams, workload and expectations. Steps check the
-//! names they use against the [`Scope`].
+//! names they use against the `Scope`.
 
 mod app;
 mod at;

@@ -58,9 +58,9 @@ pub struct StepKind {
     pub is_fault: bool,
     /// What it needs from the runtime.
     pub requires: Option<Capability>,
-    /// How often explorations draw it: see [`Action::WEIGHT`].
+    /// How often explorations draw it: see `Action::WEIGHT`.
     pub weight: usize,
-    /// Draws a random step: see [`Action::draw`].
+    /// Draws a random step: see `Action::draw`.
     pub draw: fn(&mut ClusterPlan) -> Option<String>,
 }
 
