@@ -33,7 +33,11 @@ pub fn recovery_span(model: &Model<'_>) -> Option<(u64, u64)> {
         if is_observed && !stream.is_missing && !timeline.stays_degraded() {
             let recovered_us = timeline.recovered_at_us()?;
             let led_us = consumers_back_at(index, fault, stream.name, recovered_us);
-            last = last.max(Some(workload_back_at(stream, led_us)));
+            let back_us = workload_back_at(stream, led_us);
+            if timeline.is_after_failure(back_us) {
+                return None;
+            }
+            last = last.max(Some(back_us));
         }
     }
     let mut last = last.or(index.recovered_at_us)?;

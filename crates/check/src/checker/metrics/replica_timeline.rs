@@ -118,6 +118,14 @@ impl<'a> StreamTimeline<'a> {
         recovered.map(|at_us| at_us.max(restored.map_or(0, |end| events[end].at_us)))
     }
 
+    /// Whether a time is later than the failed step that ended the runbook before any step found the stream complete.
+    pub(super) fn is_after_failure(&self, at_us: u64) -> bool {
+        let failed = self
+            .failed_last_step()
+            .filter(|_| self.confirmation().is_none());
+        failed.is_some_and(|event| at_us > self.index.events[event].at_us)
+    }
+
     /// Whether the scenario expects fewer replicas than the stream is configured for, and no step takes that as its recovery.
     pub(super) fn stays_degraded(&self) -> bool {
         let intended = self.stream.account.intended;
@@ -224,6 +232,11 @@ mod tests {
                 let result = StepResult::Done;
                 return Event::StepFinished { number: 1, result };
             }
+            "failed" => {
+                let reason = String::new();
+                let result = StepResult::Failed { reason };
+                return Event::StepFinished { number: 2, result };
+            }
             "waited" => return Event::Recovered { stream },
             "restore" => {
                 let backup = String::from("b");
@@ -275,6 +288,8 @@ mod tests {
     #[case::crashed_at_its_start("? *5 5, ? *7 7", None)]
     #[case::isolated_leader("*5 5 5, *5 5 5, 5 *5 5", Some(4))]
     #[case::new_replica_is_seen_empty("0 *5 5, 3 *7 7, 9 *9 9", Some(4))]
+    #[case::caught_up_after_the_drill_healed("- *5 5, 5 *7 7, failed, 9 *9 9", None)]
+    #[case::before_another_step_failed("- *5 5, 7 *7 7, failed, 9 *9 9", Some(3))]
     #[case::never("- *5 5, - *7 7", None)]
     fn recovery_ends_when_the_replicas_are_complete(
         #[case] after_fault: &str,
