@@ -3,5 +3,6 @@
 mod context;
 mod faults;
 mod incidents;
+mod lookalikes;
 mod points;
 mod s3;

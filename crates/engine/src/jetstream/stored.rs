@@ -140,10 +140,12 @@ impl Connection {
     ) -> Result<SequenceListing> {
         let reached = known.map_or(0, |(_, last)| last);
         let mut state = self.state(stream, false, reached).await?;
-        let inferred = known.and_then(|known| state.infer(known));
-        if inferred.is_none() && (1..=MAX_LISTED).contains(&state.num_deleted) {
+        if (1..=MAX_LISTED).contains(&state.num_deleted) {
             state = self.state(stream, true, state.last_seq).await?;
         }
+        // Counts can't show that one message has returned in place of another, so they only replace a list that is too long.
+        let known = known.filter(|_| state.num_deleted != state.deleted.len() as u64);
+        let inferred = known.and_then(|known| state.infer(known));
         let listed = || state.range() - state.deleted.iter().collect::<Sequences>();
         Ok(SequenceListing {
             last_sequence: state.last_seq,

@@ -23,6 +23,9 @@ pub struct Baseline {
     last_sequence: u64,
     /// The highest sequence that was saved, and the time of its message.
     newest: Option<(u64, i64)>,
+    /// The sequence and time of a mirror's first message.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) oldest: Option<(u64, i64)>,
     /// No message up to the cursor is younger.
     latest_time_ns: i64,
     created: Option<String>,
@@ -204,15 +207,17 @@ impl Baseline {
         }
     }
 
+    /// A new creation time has to be recorded while messages still show that the stream is the same.
     pub(super) fn has_same_state(&self, other: &Self) -> bool {
-        self.fingerprint == other.fingerprint
+        self.fingerprint == other.fingerprint && self.created == other.created
     }
 
     /// Whether a stored message shows that its stream has another history.
     pub(super) fn is_contradicted_by(&self, sequence: u64, time_ns: i64) -> bool {
         let is_known = sequence <= self.last_sequence || self.live.contains(sequence);
-        let differs = |(newest, time)| newest == sequence && time != time_ns;
-        (is_known && time_ns > self.latest_time_ns) || self.newest.is_some_and(differs)
+        let mut ends = self.oldest.into_iter().chain(self.newest);
+        (is_known && time_ns > self.latest_time_ns)
+            || ends.any(|(end, time)| end == sequence && time != time_ns)
     }
 
     /// Adds the messages of a backup. `retained` are those that an incremental one has left out.
@@ -257,6 +262,7 @@ impl Baseline {
             }
             None => self.compare(previous, &contradicting),
         };
+        self.needs_full_backup = false;
         // Without a common message, only the creation time shows another stream.
         let is_unrelated = self.live.is_disjoint(&previous.live) && !previous.live.is_empty();
         if is_unrelated && previous.precedes(self.created.as_deref()) {
@@ -276,7 +282,10 @@ impl Baseline {
             Continuity::Replaced
         } else if first_new <= previous.last_sequence {
             Continuity::Returned
-        } else if first_new <= previous.cursor() || previous.needs_full_backup {
+        } else if first_new <= previous.cursor()
+            || previous.needs_full_backup
+            || self.needs_full_backup
+        {
             Continuity::Full
         } else {
             Continuity::Continued

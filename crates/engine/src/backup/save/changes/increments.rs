@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use lifeboat_wait::pause_for;
 
 use super::baseline::Baseline;
+use super::witnesses::{check_mirror, has_history, has_sequences};
 use crate::backup::Progress;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::options::BackupOptions;
@@ -30,8 +31,6 @@ const SMALL_BACKLOG: (u64, u64) = (10_000, 16 << 20);
 const MAX_BACKLOG: u64 = 500_000;
 /// A single message costs the server as much as this many in a snapshot (measured).
 const MESSAGE_COST: u64 = 10;
-/// The number of earlier messages that are requested until one still exists.
-const MAX_WITNESSES: usize = 16;
 /// The time in which a new leader applies its log.
 const APPLY_TIME: Duration = Duration::from_secs(2);
 
@@ -173,17 +172,8 @@ impl<'a> Increments<'a> {
         (target, options): (&Path, BackupOptions),
     ) -> Result<Attempt> {
         let previous = self.baselines.get(stream);
-        let mut before = SourceState::fetch(connection, stream).await?;
         let cursor = previous.map_or(0, Baseline::cursor);
-        if before.info.state.last_seq < cursor && !before.info.followers().is_empty() {
-            pause_for(APPLY_TIME).await;
-            before = SourceState::fetch(connection, stream).await?;
-        }
-        if has_marker(&before.info.config) {
-            return Err(BackupError::InvalidInput(format!(
-                "the restore of stream {stream} was interrupted; repeat it, or remove `{KEY}` from the stream's metadata"
-            )));
-        }
+        let mut before = fetch_state(connection, stream, cursor).await?;
         before.use_positions(earlier);
         let has_consumers = !options.snapshot.no_consumers;
         if !has_consumers {
@@ -195,6 +185,7 @@ impl<'a> Increments<'a> {
         if let Some(previous) = previous.filter(|_| !has_consumers) {
             baseline.keep_consumers_of(previous);
         }
+        check_mirror(connection, &info, &mut baseline, previous).await;
         let record = |retained, unchanged| {
             let capture = Capture {
                 baseline: baseline.clone(),
@@ -207,10 +198,12 @@ impl<'a> Increments<'a> {
             self.with_captures(|captures| drop(captures.insert(stream.to_owned(), capture)));
         };
         record(None, None);
-        let Some(previous) = previous.filter(|previous| previous.may_continue()) else {
+        let Some(previous) = previous.filter(|one| one.may_continue() && baseline.may_continue())
+        else {
             return Ok(Attempt::NeedsSnapshot);
         };
-        let is_unchanged = baseline.has_same_state(previous);
+        let is_unchanged =
+            baseline.has_same_state(previous) && has_sequences(connection, &info, previous).await?;
         if !is_unchanged && self.needs_snapshot(&before.info, cursor) {
             return Ok(Attempt::NeedsSnapshot);
         }
@@ -261,24 +254,19 @@ impl<'a> Increments<'a> {
     }
 }
 
-/// Whether the `retained` messages of a stream are those that its earlier backups have.
-async fn has_history(
-    connection: &Connection,
-    stream: &str,
-    previous: &Baseline,
-    retained: &Sequences,
-) -> Result<bool> {
-    if !retained.is_subset(previous.live()) {
-        return Ok(false);
+/// Reads the state of a stream that had reached the sequence `cursor`.
+async fn fetch_state(connection: &Connection, stream: &str, cursor: u64) -> Result<SourceState> {
+    let mut before = SourceState::fetch(connection, stream).await?;
+    if before.info.state.last_seq < cursor && !before.info.followers().is_empty() {
+        pause_for(APPLY_TIME).await;
+        before = SourceState::fetch(connection, stream).await?;
     }
-    let witnesses: Vec<u64> = retained.iter().rev().take(MAX_WITNESSES).collect();
-    for &sequence in &witnesses {
-        let message = connection.message_at(stream, sequence).await;
-        if let Some(message) = message.map_err(BackupError::request(format!("reading {stream}")))? {
-            return Ok(!previous.is_contradicted_by(sequence, message.time_ns));
-        }
+    if has_marker(&before.info.config) {
+        return Err(BackupError::InvalidInput(format!(
+            "the restore of stream {stream} was interrupted; repeat it, or remove `{KEY}` from the stream's metadata"
+        )));
     }
-    Ok(witnesses.len() as u64 == retained.len())
+    Ok(before)
 }
 
 async fn seal_increment(

@@ -3,4 +3,5 @@
 pub(crate) mod baseline;
 pub(super) mod increments;
 pub(crate) mod losses;
+mod witnesses;
 mod worker;

@@ -75,7 +75,7 @@ impl Tail {
         }
     }
 
-    /// Spares the server the list of deleted sequences while it removes only the oldest messages.
+    /// Makes lists exact despite many deleted sequences, while the stream removes only its oldest messages.
     pub(super) fn knowing(self, known: Sequences) -> Self {
         let known = Some(known);
         Self { known, ..self }

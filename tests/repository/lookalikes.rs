@@ -1,0 +1,92 @@
+//! A stream can have the counts and the last message of its earlier point, and still other messages.
+
+use rstest::rstest;
+use serde_json::json;
+
+use super::context::RepoContext;
+use crate::backup::context::TestContext;
+
+/// The mirror has five messages of its old upstream and one of the new one. Its next copy has the same last message.
+#[rstest]
+#[case::same_sequences(1, "replaced")]
+#[case::later_start(2, "emptied")]
+#[tokio::test]
+async fn a_mirror_that_copies_a_replaced_upstream_again_is_saved_again(
+    #[case] first: u64,
+    #[case] kind: &str,
+) {
+    let context = RepoContext::start(1).await;
+    let mirror = json!({ "subjects": [], "mirror": { "name": "S" } });
+    context.create_stream("S", 1, &json!({})).await;
+    context.create_stream("M", 1, &mirror).await;
+    context.publish_bulk("S", 5, 10).await;
+    context.wait_messages("M", 5).await;
+    let old = context.back_up("M", "old").await.directory;
+    context.delete_stream("M").await;
+    context.delete_stream("S").await;
+    context.create_stream("S", 1, &json!({})).await;
+    context.publish_bulk("S", 6, 10).await;
+    context.restore(&old, None).await;
+    context.wait_messages("M", 6).await;
+    context.json("backup stream M", 0);
+
+    context.delete_stream("M").await;
+    if first > 1 {
+        context.remove("S", 1).await;
+    }
+    context.create_stream("M", 1, &mirror).await;
+    context.wait_messages("M", 7 - first).await;
+    let content = context.content("M").await.messages;
+    assert_eq!(
+        context.json("backup stream M", 0)["incidents"][0]["kind"],
+        kind
+    );
+    context.delete_stream("M").await;
+    context.run("restore stream M --at latest", 0);
+    assert_eq!(context.content("M").await.messages, content);
+}
+
+/// Counts, sizes and both ends of the earlier messages stay the same.
+#[rstest]
+#[case::idle(0)]
+#[case::with_new_messages(2)]
+#[tokio::test]
+async fn a_message_that_returns_in_place_of_another_is_saved(#[case] added: u64) {
+    let context = RepoContext::start(1).await;
+    context.create_stream("S", 1, &json!({})).await;
+    context.publish_bulk("S", 5, 10).await;
+    let whole = context.back_up("S", "whole").await.directory;
+    for removed in [2, 3] {
+        context.delete_stream("S").await;
+        context.restore(&whole, None).await;
+        context.remove("S", removed).await;
+        context.publish_bulk("S", added * (removed - 2), 10).await;
+        context.add_point();
+    }
+    let content = context.content("S").await.messages;
+    context.delete_stream("S").await;
+    context.run("restore stream S --at latest", 0);
+    assert_eq!(context.content("S").await.messages, content);
+}
+
+/// The restore changes only the creation time. Later, no job is left that would show the same history.
+#[tokio::test]
+async fn a_queue_that_was_restored_to_the_same_state_is_no_incident_later() {
+    let context = RepoContext::new(TestContext::start_version(1, "2.10.26").await);
+    let queue = json!({ "retention": "workqueue" });
+    context.create_stream("S", 1, &queue).await;
+    context.publish_bulk("S", 3, 10).await;
+    let whole = context.back_up("S", "whole").await.directory;
+    context.add_point();
+    context.delete_stream("S").await;
+    context.restore(&whole, None).await;
+    let node = context.cluster.node("n1");
+    node.restart().await.unwrap();
+    context.wait_messages("S", 3).await;
+    assert_eq!(context.add_point()["incidents"], json!([]));
+    context.publish_bulk("S", 1, 10).await;
+    for job in 1..=3 {
+        context.remove("S", job).await;
+    }
+    assert_eq!(context.add_point()["incidents"], json!([]));
+}
