@@ -3,6 +3,7 @@
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use futures_util::future::BoxFuture;
 use serde_json::{Value, json};
 
 use crate::api_client::ApiClient;
@@ -57,16 +58,22 @@ impl ClusterBuilder {
     /// [required](ClusterBuilder::require) capability is missing; [`Error::StartFailed`] with the reason, and the
     /// directory of the logs, if the servers do not start.
     pub async fn start(self) -> Result<Cluster> {
-        self.validate()?;
-        let (timeout, count) = (self.start_timeout, self.nodes);
-        let mut cluster = prepare(self).await?;
-        if let Err(source) = cluster.start_all(timeout, count).await {
-            return Err(Error::StartFailed {
-                artifacts: cluster.keep()?.to_owned(),
-                source: Box::new(source),
-            });
-        }
-        Ok(cluster)
+        self.start_boxed().await
+    }
+
+    fn start_boxed(self) -> BoxFuture<'static, Result<Cluster>> {
+        Box::pin(async move {
+            self.validate()?;
+            let (timeout, count) = (self.start_timeout, self.nodes);
+            let mut cluster = prepare(self).await?;
+            if let Err(source) = cluster.start_all(timeout, count).await {
+                return Err(Error::StartFailed {
+                    artifacts: cluster.keep()?.to_owned(),
+                    source: Box::new(source),
+                });
+            }
+            Ok(cluster)
+        })
     }
 }
 

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use futures_util::future::BoxFuture;
+
 use crate::chain::{StoredPart, find_chain};
 use crate::download::download_chain;
 use crate::error::{RepositoryError, Result, run_blocking, unless_damaged};
@@ -107,51 +109,63 @@ impl Repository {
         target: &Path,
         options: &ExportOptions,
     ) -> Result<Export> {
-        let all: Vec<&str> = point.streams().collect();
-        if names.has_patterns() && !all.iter().any(|stream| names.matches(stream)) {
-            let wanted: Vec<String> = names.include.iter().map(ToString::to_string).collect();
-            let (wanted, hint) = (wanted.join(", "), names.did_you_mean(&all));
-            let reason = match wanted.is_empty() {
-                true => format!("all streams of point {} are excluded", point.number),
-                false => format!(
-                    "point {} has no selected stream {wanted}{hint}; `lifeboat repo list` shows its streams",
-                    point.number
-                ),
-            };
-            return Err(RepositoryError::InvalidInput(reason));
-        }
-        let (staging, mut record) = (Staging::create(target)?, begin_record(point, names));
-        let (mut streams, mut damaged) = (BTreeMap::new(), BTreeMap::new());
-        for stream in all.into_iter().filter(|stream| names.matches(stream)) {
-            let directory = staging.path().join(stream);
-            let outcome = match unless_damaged(
-                self.write_stream(point, stream, &directory, options).await,
-            )? {
-                Ok((described, manifest)) => {
-                    streams.insert(stream.to_owned(), described);
-                    record.server = record.server.max(manifest.server.clone());
-                    StreamRecord::saved(&manifest, BackupFiles::open(&directory)?.missing())
-                }
-                Err(error) => {
-                    let reason = error.to_string();
-                    damaged.insert(stream.to_owned(), error);
-                    StreamRecord::Failed { reason }
-                }
-            };
-            record.streams.insert(stream.to_owned(), outcome);
-        }
-        if streams.is_empty()
-            && let Some((_, error)) = damaged.pop_first()
-        {
-            return Err(error);
-        }
-        record.write(staging.path())?;
-        staging.commit(None)?;
-        let missing = record.missing();
-        Ok(Export {
-            streams,
-            damaged,
-            missing,
+        self.export_boxed(point, names, target, options).await
+    }
+
+    fn export_boxed<'a>(
+        &'a self,
+        point: &'a Point,
+        names: &'a NameFilter,
+        target: &'a Path,
+        options: &'a ExportOptions,
+    ) -> BoxFuture<'a, Result<Export>> {
+        Box::pin(async move {
+            let all: Vec<&str> = point.streams().collect();
+            if names.has_patterns() && !all.iter().any(|stream| names.matches(stream)) {
+                let wanted: Vec<String> = names.include.iter().map(ToString::to_string).collect();
+                let (wanted, hint) = (wanted.join(", "), names.did_you_mean(&all));
+                let reason = match wanted.is_empty() {
+                    true => format!("all streams of point {} are excluded", point.number),
+                    false => format!(
+                        "point {} has no selected stream {wanted}{hint}; `lifeboat repo list` shows its streams",
+                        point.number
+                    ),
+                };
+                return Err(RepositoryError::InvalidInput(reason));
+            }
+            let (staging, mut record) = (Staging::create(target)?, begin_record(point, names));
+            let (mut streams, mut damaged) = (BTreeMap::new(), BTreeMap::new());
+            for stream in all.into_iter().filter(|stream| names.matches(stream)) {
+                let directory = staging.path().join(stream);
+                let outcome = match unless_damaged(
+                    self.write_stream(point, stream, &directory, options).await,
+                )? {
+                    Ok((described, manifest)) => {
+                        streams.insert(stream.to_owned(), described);
+                        record.server = record.server.max(manifest.server.clone());
+                        StreamRecord::saved(&manifest, BackupFiles::open(&directory)?.missing())
+                    }
+                    Err(error) => {
+                        let reason = error.to_string();
+                        damaged.insert(stream.to_owned(), error);
+                        StreamRecord::Failed { reason }
+                    }
+                };
+                record.streams.insert(stream.to_owned(), outcome);
+            }
+            if streams.is_empty()
+                && let Some((_, error)) = damaged.pop_first()
+            {
+                return Err(error);
+            }
+            record.write(staging.path())?;
+            staging.commit(None)?;
+            let missing = record.missing();
+            Ok(Export {
+                streams,
+                damaged,
+                missing,
+            })
         })
     }
 }

@@ -6,12 +6,14 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Instant;
 
+use futures_util::future::LocalBoxFuture;
 use lifeboat_harness::Node;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::placement::{Nodes, PlacementRecorder};
 use super::run::{DrillError, OnHang, run};
+use super::script::Script;
 use super::step_sequence::{heal_network, run_step};
 use crate::checker::RunRecord;
 use crate::environment::{DrillContext, DrillSettings, LoadCounters, ProgressListener, Publisher};
@@ -102,11 +104,21 @@ pub async fn run_lab(
     channels: LabChannels,
 ) -> Result<RunRecord, DrillError> {
     let source = recorder.source()?;
-    let run_commands = async |context: &DrillContext<'_>| {
-        let lab = Lab::new(context, recorder, planned, channels);
-        lab.run_commands().await
-    };
-    run(&source, settings, listener, OnHang::Continue, run_commands).await
+    let mut script = Commands(Some((recorder, planned, channels)));
+    run(&source, settings, listener, OnHang::Continue, &mut script).await
+}
+
+/// The parts of a lab until it starts.
+struct Commands(Option<(ScenarioRecorder, Vec<String>, LabChannels)>);
+
+impl Script for Commands {
+    fn run<'a>(&'a mut self, context: &'a DrillContext<'_>) -> LocalBoxFuture<'a, Option<Source>> {
+        Box::pin(async move {
+            let (recorder, planned, channels) = self.0.take()?;
+            let lab = Lab::new(context, recorder, planned, channels);
+            lab.run_commands().await
+        })
+    }
 }
 
 struct Lab<'c, 'a> {

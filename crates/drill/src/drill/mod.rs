@@ -17,6 +17,7 @@ mod replica_read_disk;
 mod rules;
 mod run;
 mod scheduler;
+mod script;
 mod step_sequence;
 mod task_scope;
 

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Instant;
 
+use futures_util::future::LocalBoxFuture;
 use lifeboat_harness::Runtime;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
@@ -17,7 +18,8 @@ use super::app_end::{finish_apps, read_app_streams};
 use super::drain::drain_consumers;
 use super::final_read::SettledStream;
 use super::rules::rules;
-use super::step_sequence::{SkipRule, run_steps};
+use super::script::{Script, Steps};
+use super::step_sequence::SkipRule;
 use super::task_scope::TaskScope;
 use super::{final_read, free_space, replica_read_api, replica_read_disk};
 use crate::checker::{Checked, Rules, RunRecord, check_file};
@@ -92,27 +94,33 @@ pub async fn run_skipping_steps(
     listener: Arc<dyn ProgressListener>,
     skip_rules: &[SkipRule],
 ) -> Result<(RunRecord, BTreeSet<usize>), DrillError> {
-    let steps = &source.scenario.steps;
-    let mut skipped = BTreeSet::new();
-    let script = async |context: &DrillContext<'_>| {
-        run_steps(context, steps, skip_rules, &mut skipped).await;
-        None
+    let mut script = Steps {
+        steps: &source.scenario.steps,
+        skip_rules,
+        skipped: BTreeSet::new(),
     };
-    let record = run(source, settings, listener, OnHang::End, script).await?;
-    Ok((record, skipped))
+    let record = run(source, settings, listener, OnHang::End, &mut script).await?;
+    Ok((record, script.skipped))
 }
 
-/// Runs a scenario with `script` in place of its steps. `script` returns the scenario that was run, if it differs.
-pub(super) async fn run<S>(
+/// Runs a scenario with `script` in place of its steps.
+pub(super) fn run<'a>(
+    source: &'a Source,
+    settings: &'a DrillSettings,
+    listener: Arc<dyn ProgressListener>,
+    on_hang: OnHang,
+    script: &'a mut dyn Script,
+) -> LocalBoxFuture<'a, Result<RunRecord, DrillError>> {
+    Box::pin(run_and_check(source, settings, listener, on_hang, script))
+}
+
+async fn run_and_check(
     source: &Source,
     settings: &DrillSettings,
     listener: Arc<dyn ProgressListener>,
     on_hang: OnHang,
-    script: S,
-) -> Result<RunRecord, DrillError>
-where
-    S: AsyncFnOnce(&DrillContext<'_>) -> Option<Source>,
-{
+    script: &mut dyn Script,
+) -> Result<RunRecord, DrillError> {
     let started = Instant::now();
     let server = &settings.server;
     let seed = settings.seed.unwrap_or_else(|| fastrand::u64(..));
@@ -206,10 +214,11 @@ struct Stage<'a> {
 }
 
 impl Stage<'_> {
-    async fn execute<S>(self, script: S, recorded: &mut Option<Source>) -> Result<(), String>
-    where
-        S: AsyncFnOnce(&DrillContext<'_>) -> Option<Source>,
-    {
+    async fn execute(
+        self,
+        script: &mut dyn Script,
+        recorded: &mut Option<Source>,
+    ) -> Result<(), String> {
         let Self {
             settings,
             artifacts,
@@ -301,22 +310,19 @@ async fn prepare_streams(context: &DrillContext<'_>) -> Result<(), String> {
 }
 
 /// Runs the script under the workload, and waits until the streams have settled.
-async fn run_script<S>(
+async fn run_script(
     context: &DrillContext<'_>,
     on_hang: OnHang,
-    script: S,
+    script: &mut dyn Script,
     recorded: &mut Option<Source>,
-) -> Vec<SettledStream>
-where
-    S: AsyncFnOnce(&DrillContext<'_>) -> Option<Source>,
-{
+) -> Vec<SettledStream> {
     let recorder = &context.recorder;
     context.record(Event::Ready);
     let mut workload = RunningWorkload::start(recorder, context.setup, &context.publishers);
     let polling = context.poll_continuously();
     let under_workload = async {
         let started = Instant::now();
-        *recorded = script(context).await;
+        *recorded = script.run(context).await;
         context.cancel_transfers();
         recorder
             .clients

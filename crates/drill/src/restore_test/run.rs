@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use futures_util::StreamExt as _;
+use futures_util::future::LocalBoxFuture;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
@@ -40,20 +41,30 @@ pub async fn run_restore_test(
     settings: &RestoreTestSettings,
     listener: &dyn RestoreTestListener,
 ) -> Result<RestoreTest, RestoreTestError> {
-    let label = format!(
-        "backup-{}-{}",
-        file_name(&backup.path),
-        settings.server.version
-    );
-    // The directory is created first, so that the test does not run if its result cannot be written.
-    let run = match &settings.run_directory {
-        Some(directory) => RunDirectory::unowned(directory.clone()),
-        None => RunDirectory::create(&settings.artifacts_root, &label)?,
-    };
-    let restore_test = execute(backup, settings, listener, run.path()).await?;
-    restore_test.write()?;
-    run.keep();
-    Ok(restore_test)
+    run_restore_test_boxed(backup, settings, listener).await
+}
+
+fn run_restore_test_boxed<'a>(
+    backup: &'a BackupInput,
+    settings: &'a RestoreTestSettings,
+    listener: &'a dyn RestoreTestListener,
+) -> LocalBoxFuture<'a, Result<RestoreTest, RestoreTestError>> {
+    Box::pin(async move {
+        let label = format!(
+            "backup-{}-{}",
+            file_name(&backup.path),
+            settings.server.version
+        );
+        // The directory is created first, so that the test does not run if its result cannot be written.
+        let run = match &settings.run_directory {
+            Some(directory) => RunDirectory::unowned(directory.clone()),
+            None => RunDirectory::create(&settings.artifacts_root, &label)?,
+        };
+        let restore_test = execute(backup, settings, listener, run.path()).await?;
+        restore_test.write()?;
+        run.keep();
+        Ok(restore_test)
+    })
 }
 
 async fn execute(

@@ -5,6 +5,7 @@ use std::pin::pin;
 use std::time::{Duration, Instant};
 
 use futures_util::StreamExt as _;
+use futures_util::future::BoxFuture;
 use lifeboat_wait::pause_for;
 
 use super::collect_upstreams;
@@ -31,31 +32,40 @@ pub async fn observe(
     system: Option<&Connection>,
     filter: &NameFilter,
 ) -> Result<Facts, RequestError> {
-    let totals_before = connection.account_totals().await?;
-    let listing = connection.list_streams(|name| filter.matches(name)).await?;
-    let totals_after = connection.account_totals().await?;
-    let mut facts = convert_listing(listing);
-    // Without a cluster, a stream's state does not contain the server's name.
-    if let Some(server) = connection.connected_server() {
-        let streams = facts.streams.iter_mut();
-        for stream in streams.filter(|stream| stream.is_standalone()) {
-            stream.nodes = vec![server.clone()];
+    observe_boxed(connection, system, filter).await
+}
+
+fn observe_boxed<'a>(
+    connection: &'a Connection,
+    system: Option<&'a Connection>,
+    filter: &'a NameFilter,
+) -> BoxFuture<'a, Result<Facts, RequestError>> {
+    Box::pin(async move {
+        let totals_before = connection.account_totals().await?;
+        let listing = connection.list_streams(|name| filter.matches(name)).await?;
+        let totals_after = connection.account_totals().await?;
+        let mut facts = convert_listing(listing);
+        // Without a cluster, a stream's state does not contain the server's name.
+        if let Some(server) = connection.connected_server() {
+            let streams = facts.streams.iter_mut();
+            for stream in streams.filter(|stream| stream.is_standalone()) {
+                stream.nodes = vec![server.clone()];
+            }
         }
-    }
-    let listed = facts.streams.len() as u64;
-    let (before, after) = (totals_before.usage.streams, totals_after.usage.streams);
-    if !filter.has_patterns() && before.min(after) > listed {
-        facts.check_unanswered(format!(
-            "the account has {after} streams, but only {listed} are listed"
-        ));
-    }
-    let is_placeholder = |stream: &StreamFacts| stream.name.starts_with(PLACEHOLDER_PREFIX);
-    facts.streams.retain(|stream| !is_placeholder(stream));
-    collect_consumers(connection, &mut facts).await;
-    refresh_overtaken(connection, &mut facts).await;
-    collect_upstreams::collect(connection, &mut facts).await;
-    let mut poller = None;
-    match system {
+        let listed = facts.streams.len() as u64;
+        let (before, after) = (totals_before.usage.streams, totals_after.usage.streams);
+        if !filter.has_patterns() && before.min(after) > listed {
+            facts.check_unanswered(format!(
+                "the account has {after} streams, but only {listed} are listed"
+            ));
+        }
+        let is_placeholder = |stream: &StreamFacts| stream.name.starts_with(PLACEHOLDER_PREFIX);
+        facts.streams.retain(|stream| !is_placeholder(stream));
+        collect_consumers(connection, &mut facts).await;
+        refresh_overtaken(connection, &mut facts).await;
+        collect_upstreams::collect(connection, &mut facts).await;
+        let mut poller = None;
+        match system {
         None => facts.skip_check(
             "replicas were compared by their leaders' flags only, and the sync interval of servers is \
              unknown; both need the system account (--sys-context, --sys-user)",
@@ -67,17 +77,18 @@ pub async fn observe(
             )),
         },
     }
-    settle(connection, poller.as_ref(), &mut facts.streams).await;
-    // The replicas of these streams changed between all requests.
-    let busy = facts.streams.iter();
-    let busy = busy.filter(|stream| stream.comparison.nodes(Agreement::Busy).next().is_some());
-    let busy = names(busy.map(|stream| stream.name.as_str()), "");
-    if !busy.is_empty() {
-        facts.skip_check(format!(
-            "replicas of streams that are too busy to compare: {busy}"
-        ));
-    }
-    Ok(facts)
+        settle(connection, poller.as_ref(), &mut facts.streams).await;
+        // The replicas of these streams changed between all requests.
+        let busy = facts.streams.iter();
+        let busy = busy.filter(|stream| stream.comparison.nodes(Agreement::Busy).next().is_some());
+        let busy = names(busy.map(|stream| stream.name.as_str()), "");
+        if !busy.is_empty() {
+            facts.skip_check(format!(
+                "replicas of streams that are too busy to compare: {busy}"
+            ));
+        }
+        Ok(facts)
+    })
 }
 
 fn convert_listing(listing: StreamListing) -> Facts {

@@ -9,6 +9,7 @@ mod state;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
+use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use lifeboat_wait::pause_for;
 use time::OffsetDateTime;
@@ -153,24 +154,26 @@ impl Writer {
         round
     }
 
-    async fn round(
-        &mut self,
-        connection: &Connection,
+    fn round<'a>(
+        &'a mut self,
+        connection: &'a Connection,
         is_forced: bool,
-        progress: &dyn AccountProgress,
-    ) -> Result<Round> {
-        let round = tokio::select! {
-            round = Box::pin(self.write(connection, is_forced, progress)) => round,
-            source = connection.wait_unreachable() => {
-                Err(BackupError::Request { doing: String::from("connection lost"), source }.into())
-            }
-        };
-        self.failures = if round.is_ok() {
-            0
-        } else {
-            self.failures.saturating_add(1)
-        };
-        round
+        progress: &'a dyn AccountProgress,
+    ) -> BoxFuture<'a, Result<Round>> {
+        Box::pin(async move {
+            let round = tokio::select! {
+                round = self.write(connection, is_forced, progress) => round,
+                source = connection.wait_unreachable() => {
+                    Err(BackupError::Request { doing: String::from("connection lost"), source }.into())
+                }
+            };
+            self.failures = if round.is_ok() {
+                0
+            } else {
+                self.failures.saturating_add(1)
+            };
+            round
+        })
     }
 
     async fn write(

@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use semver::Version;
 use tracing::debug;
 
@@ -33,23 +34,33 @@ pub async fn plan_restore(
     directory: &Path,
     options: &RestoreOptions,
 ) -> Result<(StreamBackup, RestorePlan)> {
-    // Both take some time: listening for publishers, and reading a large archive.
-    let (backup, published) = tokio::join!(
-        StreamBackup::open(directory),
-        detect_publisher_of_backup(connection, directory)
-    );
-    let backup = backup?;
-    let target = TargetAccount::fetch(connection).await?;
-    let mut plan = plan_restore_into(&target, &backup, options).await?;
-    let surroundings = check_surroundings(&target, vec![(&backup, &mut plan)]).await?;
-    plan.obstacles.extend(surroundings.exceeded_limits);
-    plan.notes.extend(describe_accounts(&backup, &target));
-    plan.notes.extend(surroundings.notes);
-    if plan.sends_messages() {
-        plan.warn_about_publisher(published.as_deref());
-        check_permissions(connection, vec![&mut plan]).await?;
-    }
-    Ok((backup, plan))
+    plan_restore_boxed(connection, directory, options).await
+}
+
+fn plan_restore_boxed<'a>(
+    connection: &'a Connection,
+    directory: &'a Path,
+    options: &'a RestoreOptions,
+) -> BoxFuture<'a, Result<(StreamBackup, RestorePlan)>> {
+    Box::pin(async move {
+        // Both take some time: listening for publishers, and reading a large archive.
+        let (backup, published) = tokio::join!(
+            StreamBackup::open(directory),
+            detect_publisher_of_backup(connection, directory)
+        );
+        let backup = backup?;
+        let target = TargetAccount::fetch(connection).await?;
+        let mut plan = plan_restore_into(&target, &backup, options).await?;
+        let surroundings = check_surroundings(&target, vec![(&backup, &mut plan)]).await?;
+        plan.obstacles.extend(surroundings.exceeded_limits);
+        plan.notes.extend(describe_accounts(&backup, &target));
+        plan.notes.extend(surroundings.notes);
+        if plan.sends_messages() {
+            plan.warn_about_publisher(published.as_deref());
+            check_permissions(connection, vec![&mut plan]).await?;
+        }
+        Ok((backup, plan))
+    })
 }
 
 /// Names the accounts of a backup and of its target, unless they are known to be the same.

@@ -7,6 +7,7 @@ use std::future::Future;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, StreamExt as _};
 use serde_json::Value;
 
@@ -117,48 +118,58 @@ pub async fn plan_account(
     directory: &Path,
     options: &AccountRestoreOptions,
 ) -> Result<AccountPlan> {
-    let (mut account, paths) = begin_plan(directory, &options.names)?;
-    let target = TargetAccount::fetch(connection).await?;
-    let planning = paths.into_iter().map(|(name, path)| {
-        let planned = plan_stream(&target, path, &options.stream);
-        planned.map(|planned| (name, planned))
-    });
-    let mut planning = futures_util::stream::iter(planning).buffered(PARALLEL_READS);
-    let mut streams = Vec::new();
-    while let Some((name, planned)) = planning.next().await {
-        match planned {
-            Ok(planned) => streams.push(planned),
-            Err(error @ BackupError::Request { .. }) => return Err(error),
-            Err(error) => {
-                account.not_restorable.insert(name, error);
+    plan_account_boxed(connection, directory, options).await
+}
+
+fn plan_account_boxed<'a>(
+    connection: &'a Connection,
+    directory: &'a Path,
+    options: &'a AccountRestoreOptions,
+) -> BoxFuture<'a, Result<AccountPlan>> {
+    Box::pin(async move {
+        let (mut account, paths) = begin_plan(directory, &options.names)?;
+        let target = TargetAccount::fetch(connection).await?;
+        let planning = paths.into_iter().map(|(name, path)| {
+            let planned = plan_stream(&target, path, &options.stream);
+            planned.map(|planned| (name, planned))
+        });
+        let mut planning = futures_util::stream::iter(planning).buffered(PARALLEL_READS);
+        let mut streams = Vec::new();
+        while let Some((name, planned)) = planning.next().await {
+            match planned {
+                Ok(planned) => streams.push(planned),
+                Err(error @ BackupError::Request { .. }) => return Err(error),
+                Err(error) => {
+                    account.not_restorable.insert(name, error);
+                }
             }
         }
-    }
-    let accounts = streams
-        .iter()
-        .filter_map(|one| describe_accounts(&one.backup, &target));
-    account.notes.extend(accounts.collect::<BTreeSet<_>>());
-    let plans = streams.iter_mut().map(|stream| &mut stream.plan);
-    check_permissions(connection, plans.collect()).await?;
-    let mut streams = account.exclude_impossible(streams);
-    let planned = streams.iter_mut();
-    let planned = planned.map(|stream| (&stream.backup, &mut stream.plan));
-    let surroundings = check_surroundings(&target, planned.collect()).await?;
-    account.exceeded_limits = surroundings.exceeded_limits;
-    account.notes.extend(surroundings.notes);
-    let mut streams = account.exclude_impossible(streams);
-    let plans = streams.iter().map(|stream| &stream.plan);
-    let plans: Vec<&RestorePlan> = plans.filter(|plan| plan.sends_messages()).collect();
-    let subjects = plans.iter().flat_map(|plan| plan.subjects());
-    let published = detect_publisher(connection, subjects).await;
-    let plans = streams.iter_mut().map(|stream| &mut stream.plan);
-    for plan in plans.filter(|plan| plan.sends_messages()) {
-        plan.warn_about_publisher(published.as_deref());
-    }
-    account.groups = group_upstreams_first(streams, |stream: &PlannedStream| {
-        (stream.plan.stream.as_str(), &stream.plan.config)
-    });
-    Ok(account)
+        let accounts = streams
+            .iter()
+            .filter_map(|one| describe_accounts(&one.backup, &target));
+        account.notes.extend(accounts.collect::<BTreeSet<_>>());
+        let plans = streams.iter_mut().map(|stream| &mut stream.plan);
+        check_permissions(connection, plans.collect()).await?;
+        let mut streams = account.exclude_impossible(streams);
+        let planned = streams.iter_mut();
+        let planned = planned.map(|stream| (&stream.backup, &mut stream.plan));
+        let surroundings = check_surroundings(&target, planned.collect()).await?;
+        account.exceeded_limits = surroundings.exceeded_limits;
+        account.notes.extend(surroundings.notes);
+        let mut streams = account.exclude_impossible(streams);
+        let plans = streams.iter().map(|stream| &stream.plan);
+        let plans: Vec<&RestorePlan> = plans.filter(|plan| plan.sends_messages()).collect();
+        let subjects = plans.iter().flat_map(|plan| plan.subjects());
+        let published = detect_publisher(connection, subjects).await;
+        let plans = streams.iter_mut().map(|stream| &mut stream.plan);
+        for plan in plans.filter(|plan| plan.sends_messages()) {
+            plan.warn_about_publisher(published.as_deref());
+        }
+        account.groups = group_upstreams_first(streams, |stream: &PlannedStream| {
+            (stream.plan.stream.as_str(), &stream.plan.config)
+        });
+        Ok(account)
+    })
 }
 
 /// Creates a plan without streams. Also returns the directories of the streams to plan, by name.
@@ -227,19 +238,31 @@ pub async fn restore_account(
     progress: &dyn AccountProgress,
     stop: impl Future<Output = ()> + Send,
 ) -> Result<AccountRestoreSummary> {
-    let mut options = options.clone();
-    let keep_old = options.stream.keep_old.get_or_insert_with(|| {
-        let name = plan.directory.file_name().unwrap_or_default();
-        path_next_to(&plan.directory, &name.to_string_lossy())
-    });
-    let keep_old = keep_old.clone();
-    let existed = keep_old.exists();
-    let restored = execute(connection, plan, &options, progress, stop.boxed().shared()).await;
-    if !existed {
-        // This only removes an empty directory. If streams were replaced, it contains their backups.
-        let _removed = fs::remove_dir(&keep_old);
-    }
-    restored
+    restore_account_boxed(connection, plan, options, progress, stop.boxed().shared()).await
+}
+
+fn restore_account_boxed<'a>(
+    connection: &'a Connection,
+    plan: AccountPlan,
+    options: &'a AccountRestoreOptions,
+    progress: &'a dyn AccountProgress,
+    stop: Stop<'a>,
+) -> BoxFuture<'a, Result<AccountRestoreSummary>> {
+    Box::pin(async move {
+        let mut options = options.clone();
+        let keep_old = options.stream.keep_old.get_or_insert_with(|| {
+            let name = plan.directory.file_name().unwrap_or_default();
+            path_next_to(&plan.directory, &name.to_string_lossy())
+        });
+        let keep_old = keep_old.clone();
+        let existed = keep_old.exists();
+        let restored = execute(connection, plan, &options, progress, stop).await;
+        if !existed {
+            // This only removes an empty directory. If streams were replaced, it contains their backups.
+            let _removed = fs::remove_dir(&keep_old);
+        }
+        restored
+    })
 }
 
 async fn execute(

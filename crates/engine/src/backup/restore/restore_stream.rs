@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 
 use super::upload_source::UploadSource;
 use crate::backup::Progress;
@@ -66,57 +67,70 @@ pub async fn restore_as_planned(
     progress: &dyn Progress,
     stop: impl Future<Output = ()> + Send,
 ) -> Result<RestoreSummary> {
-    let mut summary = RestoreSummary {
-        stream: plan.stream.clone(),
-        skipped: plan.action == Action::Skip,
-        messages: plan.messages,
-        last_sequence: plan.last_sequence,
-        consumers: plan.durable_consumers().count(),
-        sealed: backup.sealed,
-        missing: plan.missing.clone(),
-        notes: plan.notes.clone(),
-        ..RestoreSummary::default()
-    };
-    if summary.skipped {
-        return Ok(summary);
-    }
-    if let Some(warning) = &plan.warning {
-        progress.note(&format!("warning: {}: {warning}", plan.stream));
-    }
-    let began = Instant::now();
-    let locking = format!("locking the name {}", plan.stream);
-    let lock = connection.lock_name(&plan.stream).await;
-    let Some(lock) = lock.map_err(BackupError::request(locking))? else {
-        let stream = plan.stream.clone();
-        return Err(BackupError::ConcurrentRestore(stream));
-    };
-    let turn = JobTurn::new(
-        lock.is_effective(),
-        plan.action == Action::Replace || plan.has_placeholder,
-    );
-    let job = RestoreJob {
-        turn: &turn,
-        connection,
-        backup,
-        plan: &plan,
-        options,
-        progress,
-        stop: stop.boxed().shared(),
-        unchecked: &std::sync::OnceLock::new(),
-    };
-    let result = execute(&job).await;
-    turn.end().await;
-    lock.release().await;
-    let (comparison, replaced_backup) = result?;
-    summary.replaced_backup = replaced_backup;
-    summary.notes.extend(comparison.missing_messages.notes());
-    summary.notes.extend(job.unchecked.get().cloned());
-    summary.replicas = comparison.replicas;
-    summary.missing_messages = comparison.missing_messages;
-    (summary.missing).extend_from_slice(&comparison.misplaced_consumers);
-    summary.misplaced_consumers = comparison.misplaced_consumers;
-    summary.elapsed = began.elapsed();
-    Ok(summary)
+    restore_as_planned_boxed(connection, backup, plan, options, progress, stop.boxed()).await
+}
+
+fn restore_as_planned_boxed<'a>(
+    connection: &'a Connection,
+    backup: &'a StreamBackup,
+    plan: RestorePlan,
+    options: &'a RestoreOptions,
+    progress: &'a dyn Progress,
+    stop: BoxFuture<'a, ()>,
+) -> BoxFuture<'a, Result<RestoreSummary>> {
+    Box::pin(async move {
+        let mut summary = RestoreSummary {
+            stream: plan.stream.clone(),
+            skipped: plan.action == Action::Skip,
+            messages: plan.messages,
+            last_sequence: plan.last_sequence,
+            consumers: plan.durable_consumers().count(),
+            sealed: backup.sealed,
+            missing: plan.missing.clone(),
+            notes: plan.notes.clone(),
+            ..RestoreSummary::default()
+        };
+        if summary.skipped {
+            return Ok(summary);
+        }
+        if let Some(warning) = &plan.warning {
+            progress.note(&format!("warning: {}: {warning}", plan.stream));
+        }
+        let began = Instant::now();
+        let locking = format!("locking the name {}", plan.stream);
+        let lock = connection.lock_name(&plan.stream).await;
+        let Some(lock) = lock.map_err(BackupError::request(locking))? else {
+            let stream = plan.stream.clone();
+            return Err(BackupError::ConcurrentRestore(stream));
+        };
+        let turn = JobTurn::new(
+            lock.is_effective(),
+            plan.action == Action::Replace || plan.has_placeholder,
+        );
+        let job = RestoreJob {
+            turn: &turn,
+            connection,
+            backup,
+            plan: &plan,
+            options,
+            progress,
+            stop: stop.shared(),
+            unchecked: &std::sync::OnceLock::new(),
+        };
+        let result = execute(&job).await;
+        turn.end().await;
+        lock.release().await;
+        let (comparison, replaced_backup) = result?;
+        summary.replaced_backup = replaced_backup;
+        summary.notes.extend(comparison.missing_messages.notes());
+        summary.notes.extend(job.unchecked.get().cloned());
+        summary.replicas = comparison.replicas;
+        summary.missing_messages = comparison.missing_messages;
+        (summary.missing).extend_from_slice(&comparison.misplaced_consumers);
+        summary.misplaced_consumers = comparison.misplaced_consumers;
+        summary.elapsed = began.elapsed();
+        Ok(summary)
+    })
 }
 
 /// Executes a plan while the name is locked. Also returns where a replaced stream is saved.

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use futures_util::future::BoxFuture;
 use glob::Pattern;
 
 use super::account_order::{StreamSelection, fetch_overview};
@@ -36,46 +37,57 @@ pub async fn back_up_account(
     options: &AccountOptions,
     progress: &dyn AccountProgress,
 ) -> Result<AccountSummary> {
-    let began = Instant::now();
-    let mut staging = AccountStaging::open(target, options.resume)?;
-    let options = &staging.resume_options(options)?;
-    let mut selection = StreamSelection::fetch(connection, options, false).await?;
-    check_same_account(connection, &staging.path, &selection).await?;
-    progress.begin(selection.groups.iter().map(Vec::len).sum());
-    let record = begin_record(&staging, &selection, options)?;
-    let records = (&record, staging.earlier.as_ref());
-    let first_run = FirstRun::begin(&staging.path, records, &mut selection)?;
-    let summary = AccountSummary {
-        directory: target.to_owned(),
-        record,
-        streams: BTreeMap::new(),
-        kept: Vec::new(),
-        elapsed: Duration::ZERO,
-    };
-    let mut run = AccountRun {
-        connection,
-        options,
-        progress,
-        selection: &selection,
-        directory: staging.path.clone(),
-        is_new: staging.earlier.is_none(),
-        increments: None,
-        summary,
-        first_failure: None,
-    };
-    run.save_all().await?;
-    run.report_moved_jobs(&first_run);
-    let mut summary = run.finish()?;
-    complete_record(connection, options, &selection, &mut summary.record).await?;
-    if summary.record.server.is_none() && connection.is_standalone() {
-        summary.record.server = connection.server_version();
-    }
-    summary.record.ended_at = now();
-    summary.record.write(&staging.path)?;
-    FirstRun::end(&staging.path)?;
-    staging.finish(target)?;
-    summary.elapsed = began.elapsed();
-    Ok(summary)
+    back_up_account_boxed(connection, target, options, progress).await
+}
+
+fn back_up_account_boxed<'a>(
+    connection: &'a Connection,
+    target: &'a Path,
+    options: &'a AccountOptions,
+    progress: &'a dyn AccountProgress,
+) -> BoxFuture<'a, Result<AccountSummary>> {
+    Box::pin(async move {
+        let began = Instant::now();
+        let mut staging = AccountStaging::open(target, options.resume)?;
+        let options = &staging.resume_options(options)?;
+        let mut selection = StreamSelection::fetch(connection, options, false).await?;
+        check_same_account(connection, &staging.path, &selection).await?;
+        progress.begin(selection.groups.iter().map(Vec::len).sum());
+        let record = begin_record(&staging, &selection, options)?;
+        let records = (&record, staging.earlier.as_ref());
+        let first_run = FirstRun::begin(&staging.path, records, &mut selection)?;
+        let summary = AccountSummary {
+            directory: target.to_owned(),
+            record,
+            streams: BTreeMap::new(),
+            kept: Vec::new(),
+            elapsed: Duration::ZERO,
+        };
+        let mut run = AccountRun {
+            connection,
+            options,
+            progress,
+            selection: &selection,
+            directory: staging.path.clone(),
+            is_new: staging.earlier.is_none(),
+            increments: None,
+            summary,
+            first_failure: None,
+        };
+        run.save_all().await?;
+        run.report_moved_jobs(&first_run);
+        let mut summary = run.finish()?;
+        complete_record(connection, options, &selection, &mut summary.record).await?;
+        if summary.record.server.is_none() && connection.is_standalone() {
+            summary.record.server = connection.server_version();
+        }
+        summary.record.ended_at = now();
+        summary.record.write(&staging.path)?;
+        FirstRun::end(&staging.path)?;
+        staging.finish(target)?;
+        summary.elapsed = began.elapsed();
+        Ok(summary)
+    })
 }
 
 impl AccountRun<'_> {

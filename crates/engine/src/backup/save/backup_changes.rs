@@ -5,6 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use time::OffsetDateTime;
 
 use super::account_order::StreamSelection;
@@ -63,54 +64,65 @@ pub async fn back_up_changes(
     options: &AccountOptions,
     progress: &dyn AccountProgress,
 ) -> Result<Changes> {
-    let had_streams = baselines.keys().any(|name| options.names.matches(name));
-    let selection = StreamSelection::fetch(connection, options, had_streams).await?;
-    progress.begin(selection.groups.iter().map(Vec::len).sum());
-    let amends_queues =
-        selection.groups_of(true).flatten().count() > 1 || selection.groups.len() > 1;
-    let increments = Increments::new(baselines, amends_queues);
-    let mut run = AccountRun {
-        connection,
-        options,
-        progress,
-        selection: &selection,
-        directory: directory.to_owned(),
-        is_new: true,
-        increments: Some(&increments),
-        summary: AccountSummary {
+    back_up_changes_boxed(connection, (directory, baselines), options, progress).await
+}
+
+fn back_up_changes_boxed<'a>(
+    connection: &'a Connection,
+    (directory, baselines): (&'a Path, &'a BTreeMap<String, Baseline>),
+    options: &'a AccountOptions,
+    progress: &'a dyn AccountProgress,
+) -> BoxFuture<'a, Result<Changes>> {
+    Box::pin(async move {
+        let had_streams = baselines.keys().any(|name| options.names.matches(name));
+        let selection = StreamSelection::fetch(connection, options, had_streams).await?;
+        progress.begin(selection.groups.iter().map(Vec::len).sum());
+        let amends_queues =
+            selection.groups_of(true).flatten().count() > 1 || selection.groups.len() > 1;
+        let increments = Increments::new(baselines, amends_queues);
+        let mut run = AccountRun {
+            connection,
+            options,
+            progress,
+            selection: &selection,
             directory: directory.to_owned(),
-            record: AccountRecord::new(selection.counts, now()),
-            streams: BTreeMap::new(),
-            kept: Vec::new(),
-            elapsed: Duration::ZERO,
-        },
-        first_failure: None,
-    };
-    Box::pin(run.save_all()).await?;
-    let mut summary = run.finish()?;
-    complete_record(connection, options, &selection, &mut summary.record).await?;
-    summary.record.ended_at = now();
-    let mut streams = BTreeMap::new();
-    for (name, saved) in summary.streams {
-        let Some(capture) = increments.take(&name) else {
-            continue;
+            is_new: true,
+            increments: Some(&increments),
+            summary: AccountSummary {
+                directory: directory.to_owned(),
+                record: AccountRecord::new(selection.counts, now()),
+                streams: BTreeMap::new(),
+                kept: Vec::new(),
+                elapsed: Duration::ZERO,
+            },
+            first_failure: None,
         };
-        let (previous, info) = (baselines.get(&name).cloned(), capture.info.clone());
-        let compare = move || compare(saved.directory, capture, previous.as_ref());
-        let mut change = run_blocking(compare).await??;
-        if let Some(previous) = baselines.get(&name)
-            && change.continuity != Continuity::Replaced
-            && !previous.live().is_subset(change.baseline.live())
-        {
-            let removal = previous.removal(previous.live() - change.baseline.live());
-            change.loss.messages = removal
-                .count_unexplained(connection, &info, Some(change.baseline.holdings()))
-                .await;
+        Box::pin(run.save_all()).await?;
+        let mut summary = run.finish()?;
+        complete_record(connection, options, &selection, &mut summary.record).await?;
+        summary.record.ended_at = now();
+        let mut streams = BTreeMap::new();
+        for (name, saved) in summary.streams {
+            let Some(capture) = increments.take(&name) else {
+                continue;
+            };
+            let (previous, info) = (baselines.get(&name).cloned(), capture.info.clone());
+            let compare = move || compare(saved.directory, capture, previous.as_ref());
+            let mut change = run_blocking(compare).await??;
+            if let Some(previous) = baselines.get(&name)
+                && change.continuity != Continuity::Replaced
+                && !previous.live().is_subset(change.baseline.live())
+            {
+                let removal = previous.removal(previous.live() - change.baseline.live());
+                change.loss.messages = removal
+                    .count_unexplained(connection, &info, Some(change.baseline.holdings()))
+                    .await;
+            }
+            streams.insert(name, change);
         }
-        streams.insert(name, change);
-    }
-    let record = summary.record;
-    Ok(Changes { record, streams })
+        let record = summary.record;
+        Ok(Changes { record, streams })
+    })
 }
 
 /// Compares a backup with the earlier ones, and removes the messages that they have.

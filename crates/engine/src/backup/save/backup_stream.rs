@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Instant;
 
+use futures_util::future::BoxFuture;
 use lifeboat_wait::pause_for;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
@@ -40,7 +41,19 @@ pub async fn back_up_stream(
     options: BackupOptions,
     progress: Arc<dyn Progress>,
 ) -> Result<BackupSummary> {
-    back_up_from(connection, (stream, &[]), target, options, progress).await
+    back_up_stream_boxed(connection, stream, target, options, progress).await
+}
+
+fn back_up_stream_boxed<'a>(
+    connection: &'a Connection,
+    stream: &'a str,
+    target: &'a Path,
+    options: BackupOptions,
+    progress: Arc<dyn Progress>,
+) -> BoxFuture<'a, Result<BackupSummary>> {
+    Box::pin(
+        async move { back_up_from(connection, (stream, &[]), target, options, progress).await },
+    )
 }
 
 /// Like [`back_up_stream`]. The `earlier` consumers are restored at these positions, if they have advanced since.
