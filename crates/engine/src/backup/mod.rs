@@ -40,7 +40,7 @@ pub use restore::restore_account::{
     AccountPlan, AccountRestoreSummary, plan_account, restore_account,
 };
 pub use restore::restore_stream::{restore_as_planned, restore_stream};
-pub use save::account_run::AccountSummary;
+pub use save::account::run::AccountSummary;
 pub use save::backup_account::back_up_account;
 pub use save::backup_changes::{Changes, StreamChange, back_up_changes};
 pub use save::backup_stream::back_up_stream;

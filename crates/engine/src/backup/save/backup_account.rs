@@ -8,10 +8,10 @@ use std::time::{Duration, Instant};
 use futures_util::future::BoxFuture;
 use glob::Pattern;
 
-use super::account_order::{StreamSelection, fetch_overview};
-use super::account_resume::FirstRun;
-use super::account_run::{AccountRun, AccountSummary, NOT_CURRENT};
-use super::account_staging::AccountStaging;
+use super::account::order::{StreamSelection, fetch_overview};
+use super::account::resume::FirstRun;
+use super::account::run::{AccountRun, AccountSummary, NOT_CURRENT};
+use super::account::staging::AccountStaging;
 use super::backup_stream::now;
 use crate::backup::account_progress::AccountProgress;
 use crate::backup::error::{BackupError, Result};

@@ -8,8 +8,8 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use time::OffsetDateTime;
 
-use super::account_order::StreamSelection;
-use super::account_run::{AccountRun, AccountSummary};
+use super::account::order::StreamSelection;
+use super::account::run::{AccountRun, AccountSummary};
 use super::backup_account::complete_record;
 use super::backup_stream::now;
 use super::changes::baseline::{Baseline, Continuity};

@@ -1,11 +1,6 @@
 //! Backs up streams and accounts.
 
-mod account_copies;
-mod account_order;
-mod account_queues;
-mod account_resume;
-pub(super) mod account_run;
-mod account_staging;
+pub(super) mod account;
 pub(super) mod backup_account;
 pub(super) mod backup_changes;
 pub(super) mod backup_stream;

@@ -15,10 +15,10 @@ use lifeboat_archive::offline::{
 };
 
 /// A locked directory: a hidden one for a new backup, or that of a finished backup to which streams are added.
-pub(super) struct AccountStaging {
+pub(crate) struct AccountStaging {
     pub(crate) path: PathBuf,
     /// The record of the finished backup.
-    pub(super) earlier: Option<AccountRecord>,
+    pub(crate) earlier: Option<AccountRecord>,
     /// Whether the directory is hidden and gets its name at the end.
     is_hidden: bool,
     _lock: File,
@@ -69,7 +69,7 @@ impl AccountStaging {
     }
 
     /// Returns the options with the name patterns of the interrupted run, unless new ones are given.
-    pub(super) fn resume_options(&self, options: &AccountOptions) -> Result<AccountOptions> {
+    pub(crate) fn resume_options(&self, options: &AccountOptions) -> Result<AccountOptions> {
         let mut options = options.clone();
         let earlier = AccountFiles::open(&self.path)
             .ok()
@@ -90,7 +90,7 @@ impl AccountStaging {
     }
 
     /// Writes the record of a new backup before its first stream, so that an interrupted run can be continued.
-    pub(super) fn write_initial_record(&self, record: &AccountRecord) -> Result<()> {
+    pub(crate) fn write_initial_record(&self, record: &AccountRecord) -> Result<()> {
         if self.is_hidden {
             record.write(&self.path)?;
         }

@@ -10,9 +10,9 @@ use std::collections::BTreeMap;
 use futures_util::StreamExt as _;
 use serde_json::Map;
 
-use super::repair::is_queue;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::options::AccountOptions;
+use crate::backup::save::repair::is_queue;
 use crate::jetstream::{Connection, ConsumerInfo, StreamInfo};
 use lifeboat_archive::model::group_upstreams_first;
 use lifeboat_archive::offline::AccountCounts;
@@ -21,20 +21,20 @@ use lifeboat_archive::offline::AccountCounts;
 const PARALLEL_LISTS: usize = 16;
 
 /// The streams of the account, and which of them to back up.
-pub(super) struct StreamSelection {
-    pub(super) counts: AccountCounts,
-    pub(super) all: Vec<String>,
+pub(crate) struct StreamSelection {
+    pub(crate) counts: AccountCounts,
+    pub(crate) all: Vec<String>,
     /// The streams that responded at the start of the backup.
-    pub(super) infos: BTreeMap<String, StreamInfo>,
+    pub(crate) infos: BTreeMap<String, StreamInfo>,
     /// The consumers of the selected streams at the start of the backup, except those of queues.
-    pub(super) consumers: BTreeMap<String, Vec<ConsumerInfo>>,
+    pub(crate) consumers: BTreeMap<String, Vec<ConsumerInfo>>,
     /// The selected streams in groups. Copies are in earlier groups than their upstreams.
-    pub(super) groups: Vec<Vec<String>>,
+    pub(crate) groups: Vec<Vec<String>>,
 }
 
 impl StreamSelection {
     /// Fails if the patterns select none of the streams, unless the selection `may_be_empty`.
-    pub(super) async fn fetch(
+    pub(crate) async fn fetch(
         connection: &Connection,
         options: &AccountOptions,
         may_be_empty: bool,
@@ -92,7 +92,7 @@ impl StreamSelection {
         consumers
     }
 
-    pub(super) fn is_queue(&self, name: &str) -> bool {
+    pub(crate) fn is_queue(&self, name: &str) -> bool {
         let config = self
             .infos
             .get(name)
@@ -101,7 +101,7 @@ impl StreamSelection {
     }
 
     /// Returns the groups with only the queues, or only the other streams.
-    pub(super) fn groups_of(&self, queues: bool) -> impl Iterator<Item = Vec<String>> {
+    pub(crate) fn groups_of(&self, queues: bool) -> impl Iterator<Item = Vec<String>> {
         self.groups.iter().map(move |group| {
             let names = group.iter().filter(|name| self.is_queue(name) == queues);
             names.cloned().collect()
@@ -110,13 +110,13 @@ impl StreamSelection {
 }
 
 /// Fetches the streams whose leader responds, by name.
-pub(super) async fn fetch_infos(connection: &Connection) -> Result<BTreeMap<String, StreamInfo>> {
+pub(crate) async fn fetch_infos(connection: &Connection) -> Result<BTreeMap<String, StreamInfo>> {
     let failed = BackupError::request("listing the streams");
     connection.stream_infos().await.map_err(failed)
 }
 
 /// Fetches the size of the account and the names of its streams.
-pub(super) async fn fetch_overview(
+pub(crate) async fn fetch_overview(
     connection: &Connection,
 ) -> Result<(AccountCounts, Vec<String>)> {
     let failed = BackupError::request("listing the streams of the account");

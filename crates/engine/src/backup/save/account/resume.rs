@@ -11,8 +11,8 @@ use std::path::Path;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::account_order::StreamSelection;
-use super::account_run::AccountRun;
+use super::order::StreamSelection;
+use super::run::AccountRun;
 use crate::backup::error::{BackupError, Result};
 use crate::jetstream::ConsumerInfo;
 use lifeboat_archive::offline::{AccountRecord, StreamRecord};
@@ -23,7 +23,7 @@ const VERSION: u32 = 1;
 
 /// The account when the first run of its backup began.
 #[derive(Default, Deserialize)]
-pub(super) struct FirstRun {
+pub(crate) struct FirstRun {
     version: u32,
     /// The names of the streams, if they are known.
     streams: Option<Vec<String>>,
@@ -37,7 +37,7 @@ pub(super) struct FirstRun {
 impl FirstRun {
     /// Records this run as the first one, unless streams are saved already. Otherwise gives the selected consumers the
     /// positions of the first run, as far as they are known.
-    pub(super) fn begin(
+    pub(crate) fn begin(
         directory: &Path,
         (record, earlier): (&AccountRecord, Option<&AccountRecord>),
         selection: &mut StreamSelection,
@@ -109,7 +109,7 @@ impl FirstRun {
     }
 
     /// Removes the file, because the `nats` CLI rejects files beside the directories of streams.
-    pub(super) fn end(directory: &Path) -> Result<()> {
+    pub(crate) fn end(directory: &Path) -> Result<()> {
         let path = directory.join(FILE);
         match fs::remove_file(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
@@ -124,7 +124,7 @@ impl FirstRun {
 
 impl AccountRun<'_> {
     /// Reports the streams of later runs whose consumers may have passed jobs on to a stream of an earlier run.
-    pub(super) fn report_moved_jobs(&mut self, first: &FirstRun) {
+    pub(crate) fn report_moved_jobs(&mut self, first: &FirstRun) {
         let saved = || self.summary.record.saved();
         let receivers: Vec<_> =
             (saved().filter(|name| self.has_received_since_earlier_run(name))).collect();

@@ -1,14 +1,14 @@
 //! Completes the queues of an account with the jobs that moved from one to another while they were saved.
 
-use super::account_order::fetch_infos;
-use super::account_run::{AccountRun, Amendment};
-use super::repair::{Additions, Tail, follow_together, may_have_finished_jobs};
+use super::order::fetch_infos;
+use super::run::{AccountRun, Amendment};
 use crate::backup::error::Result;
+use crate::backup::save::repair::{Additions, Tail, follow_together, may_have_finished_jobs};
 use lifeboat_archive::offline::Manifest;
 
 impl AccountRun<'_> {
     /// Follows the saved queues together. The other streams are saved afterwards, so they have what left the queues before.
-    pub(super) async fn complete_queues(&mut self) -> Result<()> {
+    pub(crate) async fn complete_queues(&mut self) -> Result<()> {
         let names = self.selection.groups_of(true).flatten();
         let mut queues: Vec<Manifest> = names.filter_map(|name| self.manifest(&name)).collect();
         queues.retain(|queue| self.may_change(&queue.stream));

@@ -7,20 +7,20 @@ use std::time::Duration;
 
 use futures_util::StreamExt as _;
 
-use super::account_order::StreamSelection;
-use super::backup_stream::back_up_from;
-use super::changes::increments::{Attempt, Increments};
-use super::repair::{Additions, Repair, Tail};
-use super::seal::SealedBackup;
+use super::order::StreamSelection;
 use crate::backup::account_progress::AccountProgress;
 use crate::backup::error::{BackupError, Result, check_name};
 use crate::backup::options::AccountOptions;
+use crate::backup::save::backup_stream::back_up_from;
+use crate::backup::save::changes::increments::{Attempt, Increments};
+use crate::backup::save::repair::{Additions, Repair, Tail};
+use crate::backup::save::seal::SealedBackup;
 use crate::backup::summary::BackupSummary;
 use crate::jetstream::{Connection, ConsumerInfo};
 use lifeboat_archive::offline::{AccountRecord, BackupFiles, Manifest, StreamRecord};
 
 /// Marks the backup of a stream that was created again since.
-pub(super) const NOT_CURRENT: &str = "the current stream was not saved";
+pub(crate) const NOT_CURRENT: &str = "the current stream was not saved";
 
 /// The result of an account backup.
 #[derive(Debug, Clone)]
@@ -38,7 +38,7 @@ pub struct AccountSummary {
 }
 
 /// What is added to the backup of a stream after it was saved.
-pub(super) enum Amendment<'a> {
+pub(crate) enum Amendment<'a> {
     /// What a queue had while it was followed together with others.
     FollowedTail(Box<Additions<'a>>, Tail),
     /// The messages that the stream has received since.
@@ -47,24 +47,24 @@ pub(super) enum Amendment<'a> {
     LastSequence(u64),
 }
 
-pub(super) struct AccountRun<'a> {
-    pub(super) connection: &'a Connection,
-    pub(super) options: &'a AccountOptions,
-    pub(super) progress: &'a dyn AccountProgress,
-    pub(super) selection: &'a StreamSelection,
+pub(crate) struct AccountRun<'a> {
+    pub(crate) connection: &'a Connection,
+    pub(crate) options: &'a AccountOptions,
+    pub(crate) progress: &'a dyn AccountProgress,
+    pub(crate) selection: &'a StreamSelection,
     /// The directory that has the streams during the run.
-    pub(super) directory: PathBuf,
+    pub(crate) directory: PathBuf,
     /// Whether the backup is unfinished, so that the streams of an earlier run may be changed.
-    pub(super) is_new: bool,
+    pub(crate) is_new: bool,
     /// Set if the run saves only what earlier backups lack.
-    pub(super) increments: Option<&'a Increments<'a>>,
-    pub(super) summary: AccountSummary,
-    pub(super) first_failure: Option<BackupError>,
+    pub(crate) increments: Option<&'a Increments<'a>>,
+    pub(crate) summary: AccountSummary,
+    pub(crate) first_failure: Option<BackupError>,
 }
 
 impl AccountRun<'_> {
     /// Backs up streams in parallel.
-    pub(super) async fn save(&mut self, names: Vec<String>) {
+    pub(crate) async fn save(&mut self, names: Vec<String>) {
         let (connection, options, progress) = (self.connection, self.options, self.progress);
         let (directory, is_new) = (&self.directory, self.is_new);
         let (consumers, increments) = (&self.selection.consumers, self.increments);
@@ -93,7 +93,7 @@ impl AccountRun<'_> {
     }
 
     /// Returns the manifest of a saved stream.
-    pub(super) fn manifest(&self, name: &str) -> Option<Manifest> {
+    pub(crate) fn manifest(&self, name: &str) -> Option<Manifest> {
         let record = self.summary.record.streams.get(name);
         record.filter(|record| matches!(record, StreamRecord::Saved { .. }))?;
         let files = BackupFiles::open(&self.directory.join(name));
@@ -105,12 +105,12 @@ impl AccountRun<'_> {
     }
 
     /// Whether the backup of a stream may still be changed.
-    pub(super) fn may_change(&self, name: &str) -> bool {
+    pub(crate) fn may_change(&self, name: &str) -> bool {
         self.is_new || self.summary.streams.contains_key(name)
     }
 
     /// Gives a saved stream another archive, and records that.
-    pub(super) async fn amend(&mut self, name: &str, amendment: Amendment<'_>) -> Result<()> {
+    pub(crate) async fn amend(&mut self, name: &str, amendment: Amendment<'_>) -> Result<()> {
         let path = self.directory.join(name);
         if let Some(increments) = self.increments {
             let writing = Box::pin(increments.write_unchanged(self.connection, name, &path));
@@ -157,7 +157,7 @@ impl AccountRun<'_> {
     }
 
     /// Records that the backup lacks something that is not part of a single stream.
-    pub(super) fn report(&mut self, missing: String) {
+    pub(crate) fn report(&mut self, missing: String) {
         self.summary.record.unexplained.push(missing);
     }
 }

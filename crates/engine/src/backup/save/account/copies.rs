@@ -10,9 +10,9 @@ use futures_util::StreamExt as _;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-use super::account_run::{AccountRun, Amendment};
-use super::preflight::fetch_info;
+use super::run::{AccountRun, Amendment};
 use crate::backup::error::{BackupError, Result};
+use crate::backup::save::preflight::fetch_info;
 use crate::copies::{SOURCE_HEADER, SourcePosition};
 use crate::jetstream::read_messages;
 use lifeboat_archive::model::upstreams;
@@ -30,7 +30,7 @@ struct Link {
 
 impl AccountRun<'_> {
     /// Saves copies again that lack messages, and extends the upstreams of copies that are ahead.
-    pub(super) async fn align_copies(&mut self) {
+    pub(crate) async fn align_copies(&mut self) {
         let links = self.links();
         let mut extended = BTreeSet::new();
         let mut completed = BTreeSet::new();

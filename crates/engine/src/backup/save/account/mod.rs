@@ -1,0 +1,8 @@
+//! The parts of an account's backup: the order of its streams, and what keeps them consistent with each other.
+
+mod copies;
+pub(super) mod order;
+mod queues;
+pub(super) mod resume;
+pub(crate) mod run;
+pub(super) mod staging;
