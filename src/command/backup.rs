@@ -3,18 +3,15 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use bytesize::ByteSize;
-use serde_json::{Value, json};
-
 use super::interrupt::supervise;
 use super::output::{print_result, report_missing, report_notes, start_output};
 use super::repo_source::only_stream;
 use super::{Outcome, connect, repo_backup};
 use crate::cli::{BackupArgs, BackupStream};
 use crate::compat::backup_output::BACKUP_STREAM;
+use crate::report::{backup_json, backup_text};
 use crate::ui::TransferProgress;
-use lifeboat_archive::model::count;
-use lifeboat_engine::backup::{AccountOptions, BackupOptions, BackupSummary, back_up_stream};
+use lifeboat_engine::backup::{AccountOptions, BackupOptions, back_up_stream};
 use lifeboat_engine::jetstream::SnapshotOptions;
 
 pub(super) async fn run(options: BackupStream) -> Outcome {
@@ -33,8 +30,8 @@ pub(super) async fn run(options: BackupStream) -> Outcome {
     let summary = summary?;
     print_result(
         options.output.json,
-        || BACKUP_STREAM.add_to(summary_json(&summary)),
-        || summary_text(&summary),
+        || BACKUP_STREAM.add_to(backup_json(&summary)),
+        || backup_text(&summary),
     )?;
     report_notes(&summary.notes);
     Ok(report_missing(&summary.missing))
@@ -64,31 +61,4 @@ pub(super) fn backup_options(args: &BackupArgs) -> BackupOptions {
         },
         retries: u32::from(args.retries),
     }
-}
-
-pub(super) fn summary_json(summary: &BackupSummary) -> Value {
-    json!({
-        "directory": summary.directory,
-        "elapsed_seconds": summary.elapsed.as_secs_f64(),
-        "attempts": summary.attempts,
-        "decoded_bytes": summary.decoded_bytes,
-        "missing": summary.missing,
-        "notes": summary.notes,
-        "manifest": summary.manifest,
-    })
-}
-
-fn summary_text(summary: &BackupSummary) -> String {
-    let manifest = &summary.manifest;
-    format!(
-        "{}: {} up to sequence {}, {}, {} in {:.1?}: {} ({})",
-        manifest.stream,
-        count(manifest.messages, "message"),
-        manifest.last_sequence,
-        count(summary.consumers.len() as u64, "consumer"),
-        ByteSize::b(manifest.archive_bytes),
-        summary.elapsed,
-        summary.directory.display(),
-        manifest.format
-    )
 }

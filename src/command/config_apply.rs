@@ -9,6 +9,7 @@ use super::{Failure, Outcome, connect, exit_of_request};
 use crate::cli::ConfigApply;
 use crate::compat::backup_output::CONFIG_APPLY;
 use crate::exit::Exit;
+use crate::report::{applied_configs_text, count_steps};
 use crate::ui;
 use lifeboat_engine::config_files::{
     Action, ApplySummary, ConfigFilesError, Plan, SavedConfigs, Step, apply, read,
@@ -38,7 +39,7 @@ pub(super) async fn run(options: ConfigApply) -> Outcome {
     print_result(
         options.output.json,
         || CONFIG_APPLY.add_to(summary_json(directory, &saved, &plan, summary.as_ref())),
-        || summary_text(directory, &plan, summary.as_ref()),
+        || applied_configs_text(directory, &plan, summary.as_ref()),
     )?;
     for path in &saved.data_files {
         ui::status(&format!(
@@ -73,37 +74,11 @@ fn summary_json(
         "steps": plan.steps,
         "created": summary.map_or(0, |summary| summary.created),
         "updated": summary.map_or(0, |summary| summary.updated),
-        "unchanged": count(plan, |action| *action == Action::Unchanged),
+        "unchanged": count_steps(plan, |action| *action == Action::Unchanged),
         "rejected": summary.map_or(&[][..], |summary| &summary.rejected),
         "missing": missing,
         "data_files": saved.data_files,
     })
-}
-
-fn count(plan: &Plan, matches: fn(&Action) -> bool) -> usize {
-    let steps = plan.steps.iter();
-    steps.filter(|step| matches(&step.action)).count()
-}
-
-fn summary_text(directory: &Path, plan: &Plan, summary: Option<&ApplySummary>) -> String {
-    let unchanged = count(plan, |action| *action == Action::Unchanged);
-    let directory = directory.display();
-    if unchanged == plan.steps.len() {
-        return format!("nothing to do: all {unchanged} streams and consumers match {directory}");
-    }
-    if let Some(summary) = summary {
-        return format!(
-            "{} created, {} updated, {unchanged} unchanged: {directory}",
-            summary.created, summary.updated
-        );
-    }
-    let mut lines: Vec<String> = plan.steps.iter().map(Step::to_string).collect();
-    lines.push(format!(
-        "dry run, nothing was changed: {} to create, {} to update, {unchanged} unchanged",
-        count(plan, |action| *action == Action::Create),
-        count(plan, |action| matches!(action, Action::Update { .. }))
-    ));
-    lines.join("\n")
 }
 
 impl From<ConfigFilesError> for Failure {

@@ -6,9 +6,9 @@ use super::output::{print_result, report_missing, report_notes, start_output};
 use super::{Outcome, connect};
 use crate::cli::ConfigSave;
 use crate::compat::backup_output::CONFIG_SAVE;
+use crate::report::saved_configs_text;
 use crate::ui::TransferProgress;
-use lifeboat_archive::model::count;
-use lifeboat_engine::config_files::{SaveOptions, SaveSummary, save};
+use lifeboat_engine::config_files::{SaveOptions, save};
 
 pub(super) async fn run(options: ConfigSave) -> Outcome {
     let can_draw = start_output(&options.output);
@@ -28,18 +28,8 @@ pub(super) async fn run(options: ConfigSave) -> Outcome {
     print_result(
         options.output.json,
         || CONFIG_SAVE.add_to(json),
-        || summary_text(&summary),
+        || saved_configs_text(&summary),
     )?;
     report_notes(&summary.notes);
     Ok(report_missing(&summary.missing))
-}
-
-fn summary_text(summary: &SaveSummary) -> String {
-    format!(
-        "{} and {}, and the messages of {}: {}",
-        count(summary.streams.len() as u64, "stream"),
-        count(summary.consumers.len() as u64, "consumer"),
-        count(summary.data.len() as u64, "stream"),
-        summary.directory.display()
-    )
 }

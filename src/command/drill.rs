@@ -9,7 +9,7 @@ use lifeboat_harness::{
     identify_image, parse_version,
 };
 use semver::Version;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::output::print_result;
 use super::{Failure, Outcome, server_config};
@@ -20,30 +20,15 @@ use crate::drill::{ResourceCost, ResourcePool, check_requirements, run_drill};
 use crate::environment::{DrillSettings, check_configs};
 use crate::exit::Exit;
 use crate::model::TestResult;
-use crate::report::{RunsOutput, drills_text, summary};
+use crate::report::{RunsOutput, describe_definitions, drill_json, drills_text, summary};
 use crate::scenario::{Catalog, Scenario, Source};
 use crate::ui::{self, DrillProgress};
 
 pub(super) fn list(names: &[String], as_json: bool) -> Outcome {
     let sources = select(names, |_| true)?;
-    let entries = DRILLS.with_old_keys(&sources.iter().map(list_entry).collect::<Value>())?;
+    let entries = DRILLS.with_old_keys(&sources.iter().map(drill_json).collect::<Value>())?;
     print_result(as_json, || entries, || drills_text(&sources))?;
     Ok(Exit::Done)
-}
-
-fn list_entry(source: &Source) -> Value {
-    let scenario = &source.scenario;
-    json!({
-        "name": scenario.name,
-        "guarantee": scenario.guarantee,
-        "group": source.group(),
-        "about": scenario.about,
-        "core": source.is_core(),
-        "servers": scenario.servers.as_ref().map(ToString::to_string),
-        "nodes": scenario.setup.cluster.nodes,
-        "steps": scenario.steps.len(),
-        "digest": source.drill_digest(),
-    })
 }
 
 pub(super) fn show(name: &str) -> Outcome {
@@ -87,18 +72,6 @@ async fn check_one(catalog: &Catalog, name: &str, server: &ServerArgs) -> Result
         ui::print(&lines.join("\n"))?;
     }
     Ok(())
-}
-
-/// Lists the defined streams, and what the drill does not judge.
-fn describe_definitions(scenario: &Scenario) -> Vec<String> {
-    let setup = &scenario.setup;
-    let defined = setup.streams.iter().filter(|one| one.details.is_defined);
-    let defined = defined.map(|stream| format!("  defined: {}", stream.summary()));
-    let notes = setup.definitions.iter().flat_map(|all| &all.notes);
-    let notes = notes.map(|note| format!("  note: {note}"));
-    let excluded = setup.out_of_scope().into_iter();
-    let excluded = excluded.map(|text| format!("  out of scope: {text}"));
-    defined.chain(notes).chain(excluded).collect()
 }
 
 /// Runs drills as soon as there are resources for them.

@@ -29,13 +29,6 @@ pub(super) fn print_result<T: Serialize>(
     Ok(ui::print(&result)?)
 }
 
-/// Adds the numbers above zero to a summary, such as `, 2 failed`.
-pub(super) fn add_counts(summary: &mut String, counts: &[(usize, &str)]) {
-    for (number, outcome) in counts.iter().filter(|(number, _)| *number > 0) {
-        summary.extend([", ", &number.to_string(), " ", outcome]);
-    }
-}
-
 /// Reports what is missing from a backup. Returns the exit code.
 pub(super) fn report_missing(missing: &[String]) -> Exit {
     for part in missing {

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use lifeboat_repository::{Recipients, Repository, RepositoryError, Round, Scratch, Writer};
 use lifeboat_wait::pause_for;
-use serde_json::json;
 use tokio::sync::watch;
 
 use super::output::{print_result, report_missing, start_output};
@@ -14,7 +13,7 @@ use super::report_files::MetricsFile;
 use super::{Failure, Outcome, connect, interruption};
 use crate::cli::{Connect, Output, ToRepo};
 use crate::exit::Exit;
-use crate::report::{WriterStatus, point_json, round_text, writer_as_metrics};
+use crate::report::{WriterStatus, round_json, round_text, writer_as_metrics};
 use crate::ui::{self, AccountBars};
 use lifeboat_archive::model::NameFilter;
 use lifeboat_engine::backup::{AccountOptions, BackupError};
@@ -173,16 +172,6 @@ fn report_warnings(round: &Round) {
     for warning in &round.warnings {
         ui::status(&format!("warning: {warning}"));
     }
-}
-
-fn round_json(round: &Round) -> serde_json::Value {
-    json!({
-        "point": point_json(&round.point),
-        "snapshots": round.snapshots,
-        "missing": round.missing,
-        "warnings": round.warnings,
-        "incidents": round.incidents,
-    })
 }
 
 fn write_metrics(path: Option<&Path>, status: &WriterStatus) -> Result<(), Failure> {

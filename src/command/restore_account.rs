@@ -2,23 +2,23 @@
 
 use std::collections::BTreeMap;
 
-use bytesize::ByteSize;
 use futures_util::FutureExt as _;
-use serde_json::{Map, Value, json};
+use serde_json::json;
 
 use super::interrupt::supervise;
-use super::output::{add_counts, print_result, report_missing, start_output};
+use super::output::{print_result, report_missing, start_output};
 use super::repo_source::Source;
-use super::restore::{self, plan_json, plan_text};
+use super::restore;
 use super::{Failure, Outcome, connect, exit_of_backup, interruption};
 use crate::cli::{Output, RestoreAccount};
 use crate::compat::backup_output::{ACCOUNT_PLAN, RESTORE_ACCOUNT};
 use crate::exit::Exit;
+use crate::report::{
+    account_plan_text, account_restore_json, account_restore_text, errors_json, plan_json,
+};
 use crate::ui::{self, AccountBars};
-use lifeboat_archive::model::count;
 use lifeboat_engine::backup::{
-    AccountPlan, AccountRestoreOptions, AccountRestoreSummary, BackupError, plan_account,
-    restore_account,
+    AccountPlan, AccountRestoreOptions, BackupError, plan_account, restore_account,
 };
 
 pub(super) async fn run(options: RestoreAccount) -> Outcome {
@@ -57,8 +57,8 @@ pub(super) async fn run(options: RestoreAccount) -> Outcome {
     let summary = summary?;
     print_result(
         options.output.json,
-        || source.add_to(RESTORE_ACCOUNT.add_to(summary_json(&summary))),
-        || summary_text(&summary),
+        || source.add_to(RESTORE_ACCOUNT.add_to(account_restore_json(&summary))),
+        || account_restore_text(&summary),
     )?;
     let mut missing = summary.missing.clone();
     for (name, stream) in &summary.restored {
@@ -137,70 +137,4 @@ fn dry_run(
         exit,
         exit_of_not_restorable(&plan.not_restorable),
     ]))
-}
-
-fn account_plan_text(plan: &AccountPlan) -> String {
-    let mut lines: Vec<String> = plan.streams().map(plan_text).collect();
-    let not_restorable = plan.not_restorable.iter();
-    lines.extend(not_restorable.map(|(name, error)| format!("{name}: can't be restored: {error}")));
-    lines.extend(
-        plan.missing
-            .iter()
-            .map(|part| format!("incomplete: {part}")),
-    );
-    lines.extend(plan.notes.iter().map(|text| format!("note: {text}")));
-    let (mut streams, mut messages, mut bytes, mut consumers) = (0, 0, 0, 0);
-    for stream in plan.streams() {
-        streams += 1;
-        messages += stream.messages;
-        bytes += stream.bytes.saturating_mul(stream.replicas());
-        consumers += stream.consumers.len() as u64;
-    }
-    lines.push(format!(
-        "total: {}, {}, {} on all replicas, {}",
-        count(streams, "stream"),
-        count(messages, "message"),
-        ByteSize::b(bytes),
-        count(consumers, "consumer"),
-    ));
-    lines.join("\n")
-}
-
-fn errors_json(errors: &BTreeMap<String, BackupError>) -> Map<String, Value> {
-    let errors = errors.iter();
-    let errors = errors.map(|(name, error)| (name.clone(), Value::from(error.to_string())));
-    errors.collect()
-}
-
-fn summary_json(summary: &AccountRestoreSummary) -> Value {
-    let restored = summary.restored.iter();
-    let restored: Map<_, _> = restored
-        .map(|(name, stream)| (name.clone(), restore::summary_json(stream)))
-        .collect();
-    json!({
-        "elapsed_seconds": summary.elapsed.as_secs_f64(),
-        "restored": restored,
-        "not_restorable": errors_json(&summary.not_restorable),
-        "failed": errors_json(&summary.failed),
-        "missing": summary.missing,
-    })
-}
-
-fn summary_text(summary: &AccountRestoreSummary) -> String {
-    let streams = summary.restored.values();
-    let (skipped, restored): (Vec<_>, Vec<_>) = streams.partition(|stream| stream.skipped);
-    let messages = restored.iter().map(|stream| stream.messages).sum();
-    let mut text = format!(
-        "{} restored and compared, {} in {:.1?}",
-        count(restored.len() as u64, "stream"),
-        count(messages, "message"),
-        summary.elapsed
-    );
-    let failed = summary.failed.len() + summary.not_restorable.len();
-    let counts = [
-        (skipped.len(), "skipped because they exist"),
-        (failed, "not restored"),
-    ];
-    add_counts(&mut text, &counts);
-    text
 }

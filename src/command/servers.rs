@@ -4,15 +4,16 @@ use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
 use lifeboat_harness::{
-    BinaryError, Cache, CachedServer, DEFAULT_VERSION, KNOWN_VERSIONS, ServerBinary, ServerRequest,
-    ServerSource, choose_version,
+    BinaryError, Cache, DEFAULT_VERSION, KNOWN_VERSIONS, ServerBinary, ServerRequest, ServerSource,
+    choose_version,
 };
 use semver::Version;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::output::print_result;
 use super::{Failure, Outcome};
 use crate::exit::Exit;
+use crate::report::{server_json, server_text};
 use crate::ui::{self, TransferProgress};
 use lifeboat_engine::backup::Progress as _;
 
@@ -36,29 +37,6 @@ pub(super) fn list(as_json: bool) -> Outcome {
     let text = || servers().map(server_text).collect::<Vec<_>>().join("\n");
     print_result(as_json, json, text)?;
     Ok(Exit::Done)
-}
-
-fn server_json((version, cached): (&Version, Option<&CachedServer>)) -> Value {
-    json!({
-        "version": version,
-        "default": *version == DEFAULT_VERSION,
-        "cached": cached.is_some(),
-        "path": cached.map(|server| &server.path),
-        "sha256": cached.and_then(|server| server.sha256.as_ref()),
-    })
-}
-
-fn server_text((version, cached): (&Version, Option<&CachedServer>)) -> String {
-    let mark = if *version == DEFAULT_VERSION {
-        " (default)"
-    } else {
-        ""
-    };
-    let location = cached.map_or_else(
-        || String::from("not cached"),
-        |server| server.path.display().to_string(),
-    );
-    format!("{:<18} {location}", format!("{version}{mark}"))
 }
 
 pub(super) async fn fetch(versions: &[String]) -> Outcome {

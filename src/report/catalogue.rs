@@ -4,11 +4,12 @@
 use std::collections::BTreeMap;
 
 use comfy_table::ContentArrangement;
+use serde_json::{Value, json};
 
 use super::text_table;
 use crate::matrix::{Cell, Table};
 use crate::model::TestResult;
-use crate::scenario::Source;
+use crate::scenario::{Scenario, Source};
 
 /// Titles of the groups of drills, by directory.
 const GROUPS: [(&str, &str); 13] = [
@@ -142,4 +143,31 @@ fn result_text(cell: &Cell) -> String {
         Some(TestResult::Inconclusive) => format!("inconclusive {runs}/{runs}"),
         None => format!("pass {}/{runs}", cell.passed),
     }
+}
+
+pub(crate) fn drill_json(source: &Source) -> Value {
+    let scenario = &source.scenario;
+    json!({
+        "name": scenario.name,
+        "guarantee": scenario.guarantee,
+        "group": source.group(),
+        "about": scenario.about,
+        "core": source.is_core(),
+        "servers": scenario.servers.as_ref().map(ToString::to_string),
+        "nodes": scenario.setup.cluster.nodes,
+        "steps": scenario.steps.len(),
+        "digest": source.drill_digest(),
+    })
+}
+
+/// Lists the defined streams, and what the drill does not judge.
+pub(crate) fn describe_definitions(scenario: &Scenario) -> Vec<String> {
+    let setup = &scenario.setup;
+    let defined = setup.streams.iter().filter(|one| one.details.is_defined);
+    let defined = defined.map(|stream| format!("  defined: {}", stream.summary()));
+    let notes = setup.definitions.iter().flat_map(|all| &all.notes);
+    let notes = notes.map(|note| format!("  note: {note}"));
+    let excluded = setup.out_of_scope().into_iter();
+    let excluded = excluded.map(|text| format!("  out of scope: {text}"));
+    defined.chain(notes).chain(excluded).collect()
 }

@@ -2,6 +2,7 @@
 //! OpenMetrics.
 
 mod account;
+mod applied;
 mod audit;
 mod backup;
 mod catalogue;
@@ -18,14 +19,19 @@ mod metrics;
 mod reference;
 mod repository;
 mod restore_test;
+mod restored;
 mod salvage;
+mod saved;
+mod servers;
 mod text;
 
 pub use account::{account_text, account_verification_json, account_verification_text};
+pub(crate) use applied::{applied_configs_text, count_steps};
 pub(crate) use audit::AuditReport;
 pub use audit::{AuditView, audit_json, audit_text};
 pub use backup::{info_json, info_text, message_line, verification_json, verification_text};
 pub use catalogue::{catalogue, drills_text};
+pub(crate) use catalogue::{describe_definitions, drill_json};
 pub use cluster::{align_lines, cluster_lines, workload_lines};
 pub(crate) use comparison::comparison_counts;
 pub use deprecated::*;
@@ -47,10 +53,18 @@ pub use reference::{
 };
 pub(crate) use repository::{
     Listing, listing_json, listing_text, moments_text, point_json, prune_json, prune_text,
-    repository_verification_json, repository_verification_text, round_text,
+    repository_verification_json, repository_verification_text, round_json, round_text,
 };
 pub use restore_test::restore_test_as_junit;
+pub(crate) use restored::{
+    account_plan_text, account_restore_json, account_restore_text, errors_json, plan_json,
+    plan_text, restore_json, restore_text,
+};
 pub(crate) use salvage::salvage_text;
+pub(crate) use saved::{
+    account_backup_json, account_backup_text, backup_json, backup_text, saved_configs_text,
+};
+pub(crate) use servers::{server_json, server_text};
 pub use text::summary;
 
 use lifeboat_drill::summary::{align_right, text_table};

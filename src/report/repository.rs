@@ -329,3 +329,13 @@ pub(crate) fn prune_text(summary: &PruneSummary, options: &PruneOptions) -> Stri
     );
     lines.join("\n")
 }
+
+pub(crate) fn round_json(round: &Round) -> Value {
+    json!({
+        "point": point_json(&round.point),
+        "snapshots": round.snapshots,
+        "missing": round.missing,
+        "warnings": round.warnings,
+        "incidents": round.incidents,
+    })
+}

@@ -1,0 +1,190 @@
+//! Formats the plans and the results of restores.
+
+use std::collections::BTreeMap;
+
+use bytesize::ByteSize;
+use serde_json::{Map, Value, json};
+
+use super::saved::add_counts;
+use lifeboat_archive::model::count;
+use lifeboat_engine::backup::{
+    AccountPlan, AccountRestoreSummary, Action, BackupError, ExistingStream, RestorePlan,
+    RestoreSummary,
+};
+
+pub(crate) fn restore_json(summary: &RestoreSummary) -> Value {
+    json!({
+        "stream": summary.stream,
+        "skipped": summary.skipped,
+        "messages": summary.messages,
+        "last_sequence": summary.last_sequence,
+        "consumers": summary.consumers,
+        "replicas": summary.replicas,
+        "sealed": summary.sealed,
+        "missing": summary.missing,
+        "notes": summary.notes,
+        "replaced_backup": summary.replaced_backup,
+        "elapsed_seconds": summary.elapsed.as_secs_f64(),
+    })
+}
+
+pub(crate) fn restore_text(summary: &RestoreSummary) -> String {
+    if summary.skipped {
+        return format!("{}: skipped, because the stream exists", summary.stream);
+    }
+    let replicas = match summary.replicas.len() {
+        0 | 1 => String::new(),
+        replicas => format!(" on {replicas} replicas"),
+    };
+    let mut text = format!(
+        "{}: {} up to sequence {} and {} restored and compared{replicas} in {:.1?}",
+        summary.stream,
+        count(summary.messages, "message"),
+        summary.last_sequence,
+        count(summary.consumers as u64, "consumer"),
+        summary.elapsed
+    );
+    if let Some(directory) = &summary.replaced_backup {
+        text.push_str("; the replaced stream is saved in ");
+        text.push_str(&directory.display().to_string());
+    }
+    text
+}
+
+pub(crate) fn plan_text(plan: &RestorePlan) -> String {
+    let action = match plan.action {
+        Action::Create => "will be restored:",
+        Action::NameInUse => {
+            "exists already (use --if-exists skip to keep it, or --if-exists replace to replace it); the backup has"
+        }
+        Action::Skip => "exists and is kept; the backup has",
+        Action::Replace => "exists and will be saved, deleted and replaced; the backup has",
+        Action::DeleteLeftover => "exists, empty, and will be deleted and restored; the backup has",
+        Action::VerifyExisting => "was restored before and will be compared; the backup has",
+    };
+    let mut lines = vec![format!(
+        "{}: {action} {}, {}, {}, {}, as a {}",
+        plan.stream,
+        count(plan.messages, "message"),
+        ByteSize::b(plan.bytes),
+        count(plan.consumers.len() as u64, "consumer"),
+        count(plan.replicas(), "replica"),
+        plan.format
+    )];
+    if let Some(existing) = &plan.existing {
+        lines.push(format!("  {}", existing_text(existing, plan)));
+    }
+    if let (Some(reason), false) = (plan.rewrite_reason, plan.action == Action::Skip) {
+        lines.push(format!("  the archive is rewritten: {reason}"));
+    }
+    for (label, texts) in [
+        ("obstacle", &plan.obstacles),
+        ("incomplete", &plan.missing),
+        ("note", &plan.notes),
+    ] {
+        lines.extend(texts.iter().map(|text| format!("  {label}: {text}")));
+    }
+    lines.extend(plan.warning.iter().map(|text| format!("  warning: {text}")));
+    lines.join("\n")
+}
+
+/// Describes the stream on the server and how it differs from the backup.
+fn existing_text(existing: &ExistingStream, plan: &RestorePlan) -> String {
+    let mut text = format!(
+        "the stream on the server has {} up to sequence {}; the backup has {} up to {}",
+        count(existing.messages, "message"),
+        existing.last_sequence,
+        plan.messages,
+        plan.last_sequence
+    );
+    if !existing.changed_fields.is_empty() {
+        text.push_str("; other settings: ");
+        text.push_str(&existing.changed_fields.join(", "));
+    }
+    text
+}
+
+pub(crate) fn plan_json(plan: &RestorePlan) -> Value {
+    let consumers = plan.consumers.iter();
+    json!({
+        "stream": plan.stream,
+        "action": plan.action,
+        "config": plan.named_config(),
+        "format": plan.format,
+        "rewrite_reason": plan.rewrite_reason,
+        "messages": plan.messages,
+        "bytes": plan.bytes,
+        "consumers": consumers.map(|consumer| &consumer.name).collect::<Vec<_>>(),
+        "warning": plan.warning,
+        "existing": plan.existing,
+        "obstacles": plan.obstacles,
+        "missing": plan.missing,
+        "notes": plan.notes,
+    })
+}
+
+pub(crate) fn account_plan_text(plan: &AccountPlan) -> String {
+    let mut lines: Vec<String> = plan.streams().map(plan_text).collect();
+    let not_restorable = plan.not_restorable.iter();
+    lines.extend(not_restorable.map(|(name, error)| format!("{name}: can't be restored: {error}")));
+    lines.extend(
+        plan.missing
+            .iter()
+            .map(|part| format!("incomplete: {part}")),
+    );
+    lines.extend(plan.notes.iter().map(|text| format!("note: {text}")));
+    let (mut streams, mut messages, mut bytes, mut consumers) = (0, 0, 0, 0);
+    for stream in plan.streams() {
+        streams += 1;
+        messages += stream.messages;
+        bytes += stream.bytes.saturating_mul(stream.replicas());
+        consumers += stream.consumers.len() as u64;
+    }
+    lines.push(format!(
+        "total: {}, {}, {} on all replicas, {}",
+        count(streams, "stream"),
+        count(messages, "message"),
+        ByteSize::b(bytes),
+        count(consumers, "consumer"),
+    ));
+    lines.join("\n")
+}
+
+pub(crate) fn errors_json(errors: &BTreeMap<String, BackupError>) -> Map<String, Value> {
+    let errors = errors.iter();
+    let errors = errors.map(|(name, error)| (name.clone(), Value::from(error.to_string())));
+    errors.collect()
+}
+
+pub(crate) fn account_restore_json(summary: &AccountRestoreSummary) -> Value {
+    let restored = summary.restored.iter();
+    let restored: Map<_, _> = restored
+        .map(|(name, stream)| (name.clone(), restore_json(stream)))
+        .collect();
+    json!({
+        "elapsed_seconds": summary.elapsed.as_secs_f64(),
+        "restored": restored,
+        "not_restorable": errors_json(&summary.not_restorable),
+        "failed": errors_json(&summary.failed),
+        "missing": summary.missing,
+    })
+}
+
+pub(crate) fn account_restore_text(summary: &AccountRestoreSummary) -> String {
+    let streams = summary.restored.values();
+    let (skipped, restored): (Vec<_>, Vec<_>) = streams.partition(|stream| stream.skipped);
+    let messages = restored.iter().map(|stream| stream.messages).sum();
+    let mut text = format!(
+        "{} restored and compared, {} in {:.1?}",
+        count(restored.len() as u64, "stream"),
+        count(messages, "message"),
+        summary.elapsed
+    );
+    let failed = summary.failed.len() + summary.not_restorable.len();
+    let counts = [
+        (skipped.len(), "skipped because they exist"),
+        (failed, "not restored"),
+    ];
+    add_counts(&mut text, &counts);
+    text
+}

@@ -1,0 +1,105 @@
+//! Formats what a backup has saved.
+
+use bytesize::ByteSize;
+use serde_json::{Map, Value, json};
+
+use lifeboat_archive::model::count;
+use lifeboat_archive::offline::StreamRecord;
+use lifeboat_engine::backup::{AccountSummary, BackupSummary};
+use lifeboat_engine::config_files::SaveSummary;
+
+pub(crate) fn backup_json(summary: &BackupSummary) -> Value {
+    json!({
+        "directory": summary.directory,
+        "elapsed_seconds": summary.elapsed.as_secs_f64(),
+        "attempts": summary.attempts,
+        "decoded_bytes": summary.decoded_bytes,
+        "missing": summary.missing,
+        "notes": summary.notes,
+        "manifest": summary.manifest,
+    })
+}
+
+pub(crate) fn backup_text(summary: &BackupSummary) -> String {
+    let manifest = &summary.manifest;
+    format!(
+        "{}: {} up to sequence {}, {}, {} in {:.1?}: {} ({})",
+        manifest.stream,
+        count(manifest.messages, "message"),
+        manifest.last_sequence,
+        count(summary.consumers.len() as u64, "consumer"),
+        ByteSize::b(manifest.archive_bytes),
+        summary.elapsed,
+        summary.directory.display(),
+        manifest.format
+    )
+}
+
+pub(crate) fn account_backup_json(summary: &AccountSummary) -> Value {
+    let streams = summary.streams.iter();
+    let streams: Map<_, _> = streams
+        .map(|(name, stream)| (name.clone(), backup_json(stream)))
+        .collect();
+    json!({
+        "directory": summary.directory,
+        "elapsed_seconds": summary.elapsed.as_secs_f64(),
+        "missing": summary.record.missing(),
+        "kept": summary.kept,
+        "streams": streams,
+        "record": summary.record,
+    })
+}
+
+pub(crate) fn account_backup_text(summary: &AccountSummary) -> String {
+    let manifests = || summary.streams.values().map(|stream| &stream.manifest);
+    let messages = manifests().map(|manifest| manifest.messages).sum();
+    let bytes = manifests().map(|manifest| manifest.archive_bytes).sum();
+    let mut text = format!(
+        "{} saved, {}, {} in {:.1?}: {}",
+        count(summary.streams.len() as u64, "stream"),
+        count(messages, "message"),
+        ByteSize::b(bytes),
+        summary.elapsed,
+        summary.directory.display()
+    );
+    let number = |has_outcome: fn(&StreamRecord) -> bool| {
+        let records = summary.record.streams.values();
+        records.filter(|record| has_outcome(record)).count()
+    };
+    let failed = number(|record| matches!(record, StreamRecord::Failed { .. }));
+    let counts = [
+        (summary.kept.len(), "saved by an earlier run"),
+        (
+            number(|record| *record == StreamRecord::Excluded),
+            "excluded",
+        ),
+        (failed, "failed"),
+        (
+            number(|record| *record == StreamRecord::Deleted),
+            "deleted during the backup",
+        ),
+        (
+            number(|record| *record == StreamRecord::CreatedLater),
+            "created during the backup",
+        ),
+    ];
+    add_counts(&mut text, &counts);
+    text
+}
+
+pub(crate) fn saved_configs_text(summary: &SaveSummary) -> String {
+    format!(
+        "{} and {}, and the messages of {}: {}",
+        count(summary.streams.len() as u64, "stream"),
+        count(summary.consumers.len() as u64, "consumer"),
+        count(summary.data.len() as u64, "stream"),
+        summary.directory.display()
+    )
+}
+
+/// Adds the numbers above zero to a summary, such as `, 2 failed`.
+pub(super) fn add_counts(summary: &mut String, counts: &[(usize, &str)]) {
+    for (number, outcome) in counts.iter().filter(|(number, _)| *number > 0) {
+        summary.extend([", ", &number.to_string(), " ", outcome]);
+    }
+}
