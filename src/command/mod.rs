@@ -1,48 +1,24 @@
 //! Runs the commands.
 
 mod audit;
-mod audit_backups;
 mod backup;
-mod backup_account;
-mod cat;
 mod completions;
-mod config_apply;
-mod config_save;
+mod config;
 mod connect;
-mod convert;
-mod docs;
 mod drill;
-mod drill_explore;
-mod drill_init;
-mod drill_matrix;
-mod drill_run;
-mod extract;
 mod failure;
 mod file_mode;
-mod info;
+mod files;
 mod interrupt;
 mod lab;
-mod lab_serve;
-mod lab_status;
-mod lab_up;
-mod matrix_files;
-mod merge;
-mod negative_control;
 mod offline;
 mod output;
-mod partition_file;
 mod repo;
-mod repo_backup;
 mod repo_source;
 mod report;
 mod report_files;
 mod restore;
-mod restore_account;
-mod restore_test;
-mod salvage;
-mod server_config;
 mod servers;
-mod verify;
 
 use std::io;
 use std::time::Duration;
@@ -94,8 +70,8 @@ async fn run_command(cli: Cli) -> Exit {
     file_mode::make_private(&command);
     let names_salvage = can_salvage(&command);
     let outcome = match command {
-        Command::Drill(Drill::Run(options)) => Box::pin(drill_run::run(options)).await,
-        Command::Drill(Drill::Explore(options)) => Box::pin(drill_explore::run(options)).await,
+        Command::Drill(Drill::Run(options)) => Box::pin(drill::run::run(options)).await,
+        Command::Drill(Drill::Explore(options)) => Box::pin(drill::explore::run(options)).await,
         Command::Drill(drill) => Box::pin(unless_interrupted(run_drills(drill))).await,
         Command::Lab(lab) => Box::pin(run_lab(*lab)).await,
         Command::Servers(Servers::List { json }) => servers::list(json),
@@ -103,27 +79,29 @@ async fn run_command(cli: Cli) -> Exit {
             unless_interrupted(servers::fetch(&versions)).await
         }
         Command::Backup(Backup::Stream(options)) if options.to.repo.is_some() => {
-            backup::to_repo(*options).await
+            backup::stream::to_repo(*options).await
         }
-        Command::Backup(Backup::Stream(options)) => unless_interrupted(backup::run(*options)).await,
+        Command::Backup(Backup::Stream(options)) => {
+            unless_interrupted(backup::stream::run(*options)).await
+        }
         Command::Repo(command) => Box::pin(unless_interrupted(repo::run(*command))).await,
         Command::Restore(Restore::Test(options)) => {
-            unless_interrupted(restore_test::run(*options)).await
+            unless_interrupted(restore::test::run(*options)).await
         }
-        Command::Audit(options) => unless_interrupted(audit::run(*options)).await,
+        Command::Audit(options) => unless_interrupted(audit::account::run(*options)).await,
         Command::Config(config) => unless_interrupted(configure(*config)).await,
         // The following commands clean up after an interruption.
-        Command::Backup(Backup::Account(options)) => backup_account::run(*options).await,
-        Command::Restore(Restore::Stream(options)) => restore::run(*options).await,
-        Command::Restore(Restore::Account(options)) => restore_account::run(*options).await,
-        Command::Info(options) => info::run(options).await,
-        Command::Verify(options) => verify::run(options).await,
-        Command::Cat(options) => cat::run(options).await,
-        Command::Convert(options) => convert::run(options).await,
-        Command::Extract(options) => extract::run(options).await,
-        Command::Salvage(options) => salvage::run(*options).await,
+        Command::Backup(Backup::Account(options)) => backup::account::run(*options).await,
+        Command::Restore(Restore::Stream(options)) => restore::stream::run(*options).await,
+        Command::Restore(Restore::Account(options)) => restore::account::run(*options).await,
+        Command::Info(options) => files::info::run(options).await,
+        Command::Verify(options) => files::verify::run(options).await,
+        Command::Cat(options) => files::cat::run(options).await,
+        Command::Convert(options) => files::convert::run(options).await,
+        Command::Extract(options) => files::extract::run(options).await,
+        Command::Salvage(options) => files::salvage::run(*options).await,
         Command::Report(options) => report::run(&options),
-        Command::Merge(options) => merge::partitions(&options),
+        Command::Merge(options) => drill::merge::partitions(&options),
         Command::Schema { name } => completions::schema(&name),
         Command::Completions { shell } => completions::completions(shell),
         Command::Man { directory } => completions::man(&directory),
@@ -170,46 +148,46 @@ async fn unless_interrupted(work: impl Future<Output = Outcome>) -> Outcome {
 
 async fn run_drills(drill: Drill) -> Outcome {
     match drill {
-        Drill::Run(options) => drill_run::run(options).await,
-        Drill::Init(options) => drill_init::run(*options).await,
-        Drill::List { scenarios, json } => drill::list(&scenarios, json),
-        Drill::Show { name } => drill::show(&name),
-        Drill::Check { scenarios, server } => drill::check(&scenarios, &server).await,
-        Drill::Matrix(options) => drill_matrix::run(options).await,
-        Drill::Explore(options) => drill_explore::run(options).await,
+        Drill::Run(options) => drill::run::run(options).await,
+        Drill::Init(options) => drill::init::run(*options).await,
+        Drill::List { scenarios, json } => drill::scenarios::list(&scenarios, json),
+        Drill::Show { name } => drill::scenarios::show(&name),
+        Drill::Check { scenarios, server } => drill::scenarios::check(&scenarios, &server).await,
+        Drill::Matrix(options) => drill::matrix::run(options).await,
+        Drill::Explore(options) => drill::explore::run(options).await,
     }
 }
 
 async fn run_maintenance(command: Maintain) -> Outcome {
     match command {
-        Maintain::Docs(options) => docs::run(&options),
-        Maintain::Merge(options) => merge::any_runs(&options),
-        Maintain::NegativeControl(options) => negative_control::run(options).await,
+        Maintain::Docs(options) => drill::docs::run(&options),
+        Maintain::Merge(options) => drill::merge::any_runs(&options),
+        Maintain::NegativeControl(options) => drill::negative_control::run(options).await,
     }
 }
 
 /// `lab up` and `lab serve` clean up after an interruption. The others only send requests.
 async fn run_lab(lab: Lab) -> Outcome {
     match lab {
-        Lab::Up(options) => lab_up::run(*options).await,
-        Lab::Serve(options) => lab_serve::run(*options).await,
+        Lab::Up(options) => lab::up::run(*options).await,
+        Lab::Serve(options) => lab::serve::run(*options).await,
         Lab::Status { lab, watch, json } => {
-            unless_interrupted(lab_status::run(&lab, watch, json)).await
+            unless_interrupted(lab::status::run(&lab, watch, json)).await
         }
-        Lab::List => unless_interrupted(lab_status::list()).await,
-        Lab::Step(step) => unless_interrupted(lab::step(step)).await,
-        Lab::Next(lab) => unless_interrupted(lab::next(&lab)).await,
-        Lab::History { write, lab } => unless_interrupted(lab::history(&lab, write)).await,
+        Lab::List => unless_interrupted(lab::status::list()).await,
+        Lab::Step(step) => unless_interrupted(lab::control::step(step)).await,
+        Lab::Next(lab) => unless_interrupted(lab::control::next(&lab)).await,
+        Lab::History { write, lab } => unless_interrupted(lab::control::history(&lab, write)).await,
         Lab::Down { discard, json, lab } => {
-            unless_interrupted(lab::down(&lab, discard, json)).await
+            unless_interrupted(lab::control::down(&lab, discard, json)).await
         }
     }
 }
 
 async fn configure(config: Config) -> Outcome {
     match config {
-        Config::Save(options) => config_save::run(options).await,
-        Config::Apply(options) => config_apply::run(options).await,
+        Config::Save(options) => config::save::run(options).await,
+        Config::Apply(options) => config::apply::run(options).await,
     }
 }
 

@@ -1,0 +1,4 @@
+//! `audit`.
+
+pub(super) mod account;
+mod backups;

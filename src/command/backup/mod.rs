@@ -1,0 +1,5 @@
+//! `backup`.
+
+pub(super) mod account;
+mod points;
+pub(super) mod stream;

@@ -1,0 +1,4 @@
+//! `config`.
+
+pub(super) mod apply;
+pub(super) mod save;

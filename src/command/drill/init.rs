@@ -1,0 +1,169 @@
+//! `drill init`: writes the first drills for the streams of a live system, or of files.
+
+use std::fs::{self, OpenOptions};
+use std::io::{self, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use lifeboat_archive::model::NameFilter;
+use lifeboat_engine::config_files::{SaveOptions, save};
+use lifeboat_harness::{DEFAULT_VERSION, KNOWN_VERSIONS, ServerConfig, choose_version};
+use semver::Version;
+
+use crate::cli::DrillInit;
+use crate::command::output::{report_missing, report_notes};
+use crate::command::{Failure, Outcome, connect};
+use crate::exit::Exit;
+use crate::model::quote_path;
+use crate::scenario::{Source, StarterFile, StoreLimits, System, starter_files};
+use crate::ui;
+
+/// The directory for the definitions of a live system.
+const STREAMS: &str = "streams";
+
+pub(crate) async fn run(options: DrillInit) -> Outcome {
+    let directory = NewDirectory::create(&options.directory)?;
+    let path = &options.directory;
+    let requested = options.server_version.as_deref().map(choose_version);
+    let mut version = requested.transpose()?;
+    let server_config = options.server_config.as_ref();
+    let server_config = server_config.map(|file| relative(file, path)).transpose()?;
+    let definitions = options.definitions.iter().map(|file| relative(file, path));
+    let mut definitions = definitions.collect::<Result<Vec<_>, _>>()?;
+    let mut missing = Vec::new();
+    if definitions.is_empty() {
+        let connection = connect::open(&options.connect).await?;
+        let what = SaveOptions {
+            names: NameFilter::from(&options.names),
+            data: false,
+            positions: false,
+        };
+        let saved = save(&connection, &path.join(STREAMS), &what, Arc::new(())).await?;
+        if saved.streams.is_empty() {
+            let text = "the account has no stream; choose another context, or pass --definitions";
+            return Err(Failure::new(Exit::Usage, text));
+        }
+        report_notes(&saved.notes);
+        missing = saved.missing;
+        version = version.or(connection.server_version());
+        definitions.push(STREAMS.to_owned());
+    }
+    let version = version.unwrap_or(DEFAULT_VERSION);
+    let command = format!(
+        "drill run {}/*.toml --server-version {version}",
+        quote_path(path)
+    );
+    let system = System {
+        definitions,
+        server_config,
+        store_limits: store_limits(options.server_config.as_deref()),
+        upgrade: upgrade(&version),
+        version,
+    };
+    let mut lines = Vec::new();
+    for file in starter_files(&system, path, &command)? {
+        let target = path.join(&file.name);
+        let about = match target.extension().is_some_and(|one| one == "toml") {
+            true => Source::parse(&target, file.text.clone())?.scenario.about,
+            false => String::new(),
+        };
+        write(&target, &file).map_err(|error| cannot("write", &target, &error))?;
+        lines.push(
+            format!("{}  {about}", target.display())
+                .trim_end()
+                .to_owned(),
+        );
+    }
+    directory.keep();
+    ui::print(&lines.join("\n"))?;
+    ui::status(&format!(
+        "\nRun them, then replace the scripts with your own:\n  lifeboat {command}"
+    ));
+    Ok(report_missing(&missing))
+}
+
+/// An unreadable file is no error yet, because it can need variables that only the runs of the drills have.
+fn store_limits(config: Option<&Path>) -> StoreLimits {
+    let limits = config.map(|path| ServerConfig::read(path).and_then(StoreLimits::of));
+    limits.transpose().map_or_else(
+        |error| {
+            report_notes(&[format!(
+                "streams are placed without regard to the store limits: {error}"
+            )]);
+            StoreLimits::default()
+        },
+        Option::unwrap_or_default,
+    )
+}
+
+/// Returns the versions before and after an upgrade: to the newest known release, or else to the current one.
+fn upgrade(current: &Version) -> (Version, Version) {
+    let released = KNOWN_VERSIONS.iter().filter(|one| one.pre.is_empty());
+    let newest = released.clone().fold(current, Ord::max);
+    let from = match newest == current {
+        true => released.filter(|one| *one < current).max(),
+        false => None,
+    };
+    (from.unwrap_or(current).clone(), newest.clone())
+}
+
+fn write(path: &Path, file: &StarterFile) -> io::Result<()> {
+    let mode = if file.text.starts_with("#!") {
+        0o777
+    } else {
+        0o666
+    };
+    let mut options = OpenOptions::new();
+    let mut opened = options.write(true).create_new(true).mode(mode).open(path)?;
+    opened.write_all(file.text.as_bytes())
+}
+
+fn cannot(verb: &str, path: &Path, error: &io::Error) -> Failure {
+    let text = format!("cannot {verb} {}: {error}", path.display());
+    Failure::new(Exit::Usage, text)
+}
+
+/// Returns the path of a file as seen from a directory, so that both can move to another machine together.
+fn relative(file: &Path, directory: &Path) -> Result<String, Failure> {
+    let resolve = |path: &Path| {
+        path.canonicalize()
+            .map_err(|error| cannot("read", path, &error))
+    };
+    let (file, directory) = (resolve(file)?, resolve(directory)?);
+    let common = file
+        .iter()
+        .zip(&directory)
+        .take_while(|(one, other)| one == other)
+        .count();
+    let up = directory.iter().skip(common).map(|_| "..".as_ref());
+    let path: PathBuf = up.chain(file.iter().skip(common)).collect();
+    Ok(path.display().to_string())
+}
+
+/// A directory that this command created. It is removed unless the command succeeds.
+struct NewDirectory<'a>(Option<&'a Path>);
+
+impl<'a> NewDirectory<'a> {
+    fn create(path: &'a Path) -> Result<Self, Failure> {
+        let parent = path.parent().map_or(Ok(()), fs::create_dir_all);
+        match parent.and_then(|()| fs::create_dir(path)) {
+            Ok(()) => Ok(Self(Some(path))),
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
+                let text = format!("{} already exists; name a new directory", path.display());
+                Err(Failure::new(Exit::Refused, text))
+            }
+            Err(error) => Err(cannot("create", path, &error)),
+        }
+    }
+
+    fn keep(mut self) {
+        self.0 = None;
+    }
+}
+
+impl Drop for NewDirectory<'_> {
+    fn drop(&mut self) {
+        let _removed = self.0.map(fs::remove_dir_all);
+    }
+}

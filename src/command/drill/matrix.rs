@@ -1,0 +1,300 @@
+//! `drill matrix`
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::io::{self, ErrorKind};
+use std::path::Path;
+
+use futures_util::StreamExt as _;
+use lifeboat_harness::{Runtime, ServerBinary, choose_version};
+use semver::Version;
+
+use super::matrix_files::{TABLE, TrackRecord, read_table};
+use super::partition_file::write_partition;
+use super::scenarios::{Runner, exit_of, find_binary, find_engine, is_runnable, run_name, select};
+use super::server_config;
+use crate::checker::RunRecord;
+use crate::cli::{DrillMatrix, RuntimeArgs, ServerArgs, TableArgs};
+use crate::command::output::print_result;
+use crate::command::report_files::MetricsFile;
+use crate::command::{Failure, Outcome};
+use crate::compat::drill_data::documents::MATRIX;
+use crate::drill::ResourcePool;
+use crate::exit::Exit;
+use crate::matrix::{
+    Partition, PlannedRun, RUNS, Results, ResultsError, RunKey, Table, plan, repetitions,
+};
+use crate::report::{MatrixOutput, matrix_markdown, matrix_text, runs_as_junit, runs_as_metrics};
+use crate::scenario::Source;
+use crate::ui::{self, DrillProgress};
+use lifeboat_archive::model::count;
+
+const MARKDOWN: &str = "matrix.md";
+const JUNIT: &str = "junit.xml";
+
+/// The most runs of a drill that differs between two versions. They confirm a failure in 6 of 10 runs.
+const MAX_REPEAT: u16 = 10;
+
+pub(crate) async fn run(options: DrillMatrix) -> Outcome {
+    let sources = select(&options.scenarios, |_| true)?;
+    let versions = versions(&options.server_version)?;
+    let (rounds, max_rounds) = rounds(&options, versions.len())?;
+    let partition = options.partition.parse::<Partition>();
+    let partition = partition.map_err(|text| Failure::new(Exit::Usage, text))?;
+    let destination = Destination::open(&options.table, Some(&options.out))?;
+    let record = TrackRecord::open(options.record.as_deref(), &sources)?;
+    let runtime = find_runtime(&options.runtime).await?;
+    let matrix = MatrixRunner {
+        servers: find_servers(&versions, options.offline).await?,
+        runner: Runner {
+            runtime,
+            artifacts: options.out.join(RUNS),
+            seed: None,
+            offline: options.offline,
+            pool: ResourcePool::for_jobs(options.jobs.map(usize::from)),
+            progress: DrillProgress::new(ui::can_draw(options.no_progress)),
+        },
+        options: &options,
+    };
+    server_config::check_newest(&sources, &matrix.servers, options.offline).await?;
+    let runnable = runnable(&sources, runtime);
+    // Partitions have to be the same on every machine, whatever it can run.
+    let mut planned = plan(&sources, &versions, rounds, partition);
+    planned.retain(|one| runnable.contains(one.source.scenario.name.as_str()));
+    let mut results = Results::open(&options.out, options.resume)?;
+    results.update_digests(&sources);
+    let done = results.done();
+    planned.retain(|one| {
+        let key = matrix.key(one);
+        let on_record = record.as_ref().map_or(0, |record| record.run_count(&key));
+        // The runs of a resumed matrix may be on record already.
+        done.contains(&key) || usize::from(one.round) > on_record
+    });
+    let keys: BTreeSet<_> = planned.iter().map(|one| matrix.key(one)).collect();
+    // Repetitions beyond the plan belong to its last round.
+    results.retain(|done| {
+        let (mut key, round) = (done.clone(), done.round);
+        key.round = round.min(rounds);
+        round <= max_rounds && keys.contains(&key)
+    });
+    results.update_expected_results(&sources);
+    planned.retain(|one| !done.contains(&matrix.key(one)));
+    ui::status(&format!(
+        "{} of {} on {}, part {partition}, {} of them done already",
+        count(keys.len() as u64, "run"),
+        count(sources.len() as u64, "drill"),
+        count(versions.len() as u64, "version"),
+        keys.len().saturating_sub(planned.len())
+    ));
+    matrix.run(&planned, &mut results).await?;
+    if max_rounds > rounds {
+        matrix.repeat(&sources, max_rounds, &mut results).await?;
+    }
+    write_partition(&options, &sources, &matrix.servers, rounds, &results)?;
+    if let Some(record) = &record {
+        record.add(&results)?;
+    }
+    if keys.is_empty() && (partition != Partition::default() || record.is_some()) {
+        // Empty results, so that CI jobs always find the files.
+        ui::status("nothing to run");
+        destination.write_files(&Table::default(), &[])?;
+        destination.metrics.write(|| runs_as_metrics(&[]))?;
+        return Ok(Exit::Done);
+    }
+    destination.write(&results)
+}
+
+/// The number of runs of every drill, and the most runs of one that differs between versions.
+fn rounds(options: &DrillMatrix, versions: usize) -> Result<(u16, u16), Failure> {
+    let rounds = options.repeat.unwrap_or(1);
+    let is_fixed = options.repeat.is_some() || options.record.is_some() || versions != 2;
+    let usage = |text| Err(Failure::new(Exit::Usage, text));
+    match options.max_repeat {
+        None if is_fixed => Ok((rounds, rounds)),
+        None => Ok((rounds, MAX_REPEAT)),
+        Some(_) if versions < 2 => {
+            usage("--max-repeat compares versions: add one to --server-version")
+        }
+        Some(most) if most < rounds => {
+            usage("--max-repeat is less than --repeat: raise it, or remove it")
+        }
+        Some(most) => Ok((rounds, most)),
+    }
+}
+
+/// Runs drills on the servers of a matrix.
+struct MatrixRunner<'a> {
+    runner: Runner,
+    servers: BTreeMap<Version, ServerBinary>,
+    options: &'a DrillMatrix,
+}
+
+impl MatrixRunner<'_> {
+    fn key(&self, one: &PlannedRun) -> RunKey {
+        let server = self.servers.get(&one.server);
+        let sha256 = server.map_or("", |server| server.sha256.as_str());
+        one.key(sha256, &self.options.runtime.runtime)
+    }
+
+    /// Adds each run to the results when it ends.
+    async fn run(&self, planned: &[PlannedRun], results: &mut Results) -> Result<(), Failure> {
+        if !planned.is_empty() {
+            remove_table(&self.options.out)?;
+        }
+        let mut running = futures_util::stream::iter(planned)
+            .map(|one| async move { (one, self.run_one(one).await) })
+            // The resource pool limits how many run at once.
+            .buffer_unordered(planned.len().max(1))
+            .enumerate();
+        while let Some((index, (one, record))) = running.next().await {
+            results.add(self.key(one), &one.source.scenario.about, record?)?;
+            ui::status(&format!("{} of {} runs", index + 1, planned.len()));
+        }
+        Ok(())
+    }
+
+    async fn run_one(&self, one: &PlannedRun) -> Result<RunRecord, Failure> {
+        let server = self.servers.get(&one.server).ok_or_else(|| {
+            let text = format!("nats-server {} was not found", one.server);
+            Failure::new(Exit::Unexpected, text)
+        })?;
+        let name = format!("{} {}", one.source.scenario.name, one.server);
+        let rounds = self.options.repeat.unwrap_or(1).max(one.round);
+        let name = run_name(&name, one.round.into(), rounds.into());
+        self.runner.run(&one.source, server, &name).await
+    }
+
+    /// Repeats the drills that differ between versions, until each is decided or has reached the limit.
+    async fn repeat(
+        &self,
+        sources: &[Source],
+        max_rounds: u16,
+        results: &mut Results,
+    ) -> Result<(), Failure> {
+        loop {
+            let planned = repetitions(sources, results, max_rounds);
+            if planned.is_empty() {
+                return Ok(());
+            }
+            let drills = planned.iter().map(|one| &one.source.scenario.name);
+            ui::status(&format!(
+                "repeating {} with too few runs to tell, up to {max_rounds} runs on each version",
+                count(drills.collect::<BTreeSet<_>>().len() as u64, "drill")
+            ));
+            self.run(&planned, results).await?;
+        }
+    }
+}
+
+async fn find_runtime(args: &RuntimeArgs) -> Result<Runtime, Failure> {
+    if args.image.is_some() {
+        let text = "a matrix runs released versions; use `drill run` for an image (--image, LIFEBOAT_IMAGE)";
+        return Err(Failure::new(Exit::Usage, text));
+    }
+    let runtime: Runtime = args.runtime.parse()?;
+    find_engine(runtime).await?;
+    Ok(runtime)
+}
+
+/// Removes the table of an earlier matrix. A report after an interruption has to show all results.
+fn remove_table(out: &Path) -> io::Result<()> {
+    match fs::remove_file(out.join(TABLE)) {
+        Err(error) if error.kind() != ErrorKind::NotFound => Err(error),
+        Ok(()) | Err(_) => Ok(()),
+    }
+}
+
+/// The names of the drills that this machine can run.
+fn runnable(sources: &[Source], runtime: Runtime) -> BTreeSet<&str> {
+    let runnable = sources.iter();
+    let runnable = runnable.filter(|source| is_runnable(&source.scenario, runtime));
+    let names = runnable.map(|source| source.scenario.name.as_str());
+    names.collect()
+}
+
+/// Where the table of a matrix is written.
+pub(crate) struct Destination<'a> {
+    /// An earlier table, to mark changes.
+    earlier: Option<Table>,
+    out: Option<&'a Path>,
+    metrics: MetricsFile,
+    as_json: bool,
+    fail_on_known: bool,
+}
+
+impl<'a> Destination<'a> {
+    /// Reads the earlier table, and checks that the metrics can be written.
+    pub(crate) fn open(args: &TableArgs, out: Option<&'a Path>) -> Result<Self, Failure> {
+        Ok(Self {
+            earlier: args.against.as_deref().map(read_table).transpose()?,
+            out,
+            metrics: MetricsFile::create(args.metrics.as_deref())?,
+            as_json: args.json,
+            fail_on_known: args.fail_on_known,
+        })
+    }
+
+    pub(crate) fn write(self, results: &Results) -> Outcome {
+        let mut runs: Vec<RunRecord> = results.runs().map(|(_, run)| run.clone()).collect();
+        if self.fail_on_known {
+            runs.iter_mut().for_each(RunRecord::reject_known_failure);
+        }
+        let table = Table::from_runs(results.runs().map(|(about, _)| about).zip(&runs));
+        self.write_files(&table, &runs)?;
+        let text = || matrix_text(&table, self.earlier.as_ref());
+        let document = MATRIX.with_old_keys(&MatrixOutput::new(&table))?;
+        print_result(self.as_json, || document, text)?;
+        self.metrics.write(|| runs_as_metrics(&runs))?;
+        Ok(exit_of(&runs))
+    }
+
+    fn write_files(&self, table: &Table, runs: &[RunRecord]) -> Result<(), Failure> {
+        if let Some(out) = self.out {
+            fs::create_dir_all(out)?;
+            let json = MATRIX.with_old_keys(&MatrixOutput::new(table))?;
+            let json = serde_json::to_string_pretty(&json)?;
+            let markdown = matrix_markdown(table, self.earlier.as_ref());
+            let junit = runs_as_junit(runs)?;
+            for (name, text) in [(TABLE, json), (MARKDOWN, markdown), (JUNIT, junit)] {
+                fs::write(out.join(name), text)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+pub(crate) fn versions(texts: &[String]) -> Result<Vec<Version>, Failure> {
+    let parsed = texts.iter().map(|text| choose_version(text.trim()));
+    let mut versions = parsed.collect::<Result<Vec<_>, _>>()?;
+    versions.sort();
+    versions.dedup();
+    Ok(versions)
+}
+
+pub(crate) async fn find_servers(
+    versions: &[Version],
+    offline: bool,
+) -> Result<BTreeMap<Version, ServerBinary>, Failure> {
+    let mut servers = BTreeMap::new();
+    for version in versions {
+        let choice = ServerArgs {
+            server_binary: None,
+            server_version: Some(version.to_string()),
+            offline,
+        };
+        servers.insert(version.clone(), find_binary(&choice).await?);
+    }
+    Ok(servers)
+}
+
+impl From<ResultsError> for Failure {
+    fn from(error: ResultsError) -> Self {
+        let exit = match &error {
+            ResultsError::Io { source, .. } if source.kind() == ErrorKind::NotFound => Exit::Usage,
+            ResultsError::Io { .. } => Exit::Unexpected,
+            ResultsError::InvalidRun { .. } => Exit::Usage,
+            ResultsError::NotEmpty { .. } => Exit::Refused,
+        };
+        Self::new(exit, error)
+    }
+}

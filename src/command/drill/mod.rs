@@ -1,0 +1,13 @@
+//! `drill`, and the commands for the results of matrices.
+
+pub(super) mod docs;
+pub(super) mod explore;
+pub(super) mod init;
+pub(super) mod matrix;
+mod matrix_files;
+pub(super) mod merge;
+pub(super) mod negative_control;
+mod partition_file;
+pub(super) mod run;
+pub(super) mod scenarios;
+mod server_config;

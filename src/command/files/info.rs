@@ -1,0 +1,82 @@
+//! `info`: summarizes the content of a backup.
+
+use serde_json::json;
+
+use crate::cli::Info;
+use crate::command::Outcome;
+use crate::command::offline::{read_store_keys, run_with_progress};
+use crate::command::output::{
+    print_result, report_missing, report_notes, start_output, with_notes,
+};
+use crate::compat::backup_output;
+use crate::exit::Exit;
+use crate::model::quote_path;
+use crate::{report, ui};
+use lifeboat_archive::Severity;
+use lifeboat_archive::offline::{AccountFiles, BackupFiles, inspect, inspect_account, read_notes};
+
+pub(crate) async fn run(options: Info) -> Outcome {
+    start_output(&options.output);
+    if AccountFiles::is_account(&options.backup) {
+        return show_account(&options).await;
+    }
+    let keys = read_store_keys(&options.keys, None)?;
+    let backup = options.backup.clone();
+    let mut info = run_with_progress("reading", options.output.no_progress, move |on_read| {
+        inspect(
+            &BackupFiles::open_with_keys(&backup, &keys)?,
+            Some(&on_read),
+        )
+    })
+    .await?;
+    let subjects = match options.subjects {
+        0 => usize::MAX,
+        subjects => subjects,
+    };
+    let notes = read_notes(&options.backup);
+    let text = if options.output.json {
+        let info = serde_json::from_str(&report::info_json(&mut info, subjects)?)?;
+        serde_json::to_string_pretty(&with_notes(info, &notes))?
+    } else {
+        report::info_text(&info, subjects)
+    };
+    ui::print(&text)?;
+    report_notes(&notes);
+    if info.defects > 0 {
+        ui::status(&format!(
+            "warning: the backup has {} defects; `lifeboat verify {}` lists them",
+            info.defects,
+            quote_path(&options.backup)
+        ));
+    }
+    Ok(match info.worst {
+        Some(Severity::Damage) => Exit::Damaged,
+        Some(Severity::Missing) => Exit::Incomplete,
+        Some(Severity::Note) | None => Exit::Done,
+    })
+}
+
+async fn show_account(options: &Info) -> Outcome {
+    let backup = options.backup.clone();
+    let info = run_with_progress("reading", options.output.no_progress, move |on_read| {
+        inspect_account(&AccountFiles::open(&backup)?, Some(&on_read))
+    })
+    .await?;
+    let notes = read_notes(&options.backup);
+    print_result(
+        options.output.json,
+        || backup_output::account_info(with_notes(json!(info), &notes), &options.backup),
+        || report::account_text(&info),
+    )?;
+    report_notes(&notes);
+    for damage in &info.damage {
+        ui::status(&format!("damaged: {damage}"));
+    }
+    if info.record.is_none() {
+        ui::status(
+            "warning: without lifeboat-account.json, it is unknown whether the backup has all streams",
+        );
+    }
+    let _exit_of_result = report_missing(&info.missing);
+    Ok(info.result.into())
+}

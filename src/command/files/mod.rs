@@ -1,0 +1,8 @@
+//! The commands that work on backups and disks without a server.
+
+pub(super) mod cat;
+pub(super) mod convert;
+pub(super) mod extract;
+pub(super) mod info;
+pub(super) mod salvage;
+pub(super) mod verify;

@@ -1,0 +1,69 @@
+//! `lab serve`: the background process of a lab. `lab up` starts it, sends the scenario to its standard input, and reads its
+//! progress from its standard output.
+
+use std::io::Read as _;
+
+use futures_util::FutureExt as _;
+use tokio::sync::mpsc;
+
+use crate::cli::LabServe;
+use crate::command::drill::scenarios::find_server;
+use crate::command::{Failure, Outcome, interruption};
+use crate::environment::DrillSettings;
+use crate::exit::Exit;
+use crate::lab::{Response, RuntimeDir, serve};
+use crate::scenario::ScenarioRecorder;
+use crate::ui;
+use lifeboat_engine::backup::BackupError;
+
+pub(crate) async fn run(options: LabServe) -> Outcome {
+    // The lab has to survive the terminal that started it.
+    let _session = rustix::process::setsid();
+    let stop = interruption();
+    let (sender, mut receiver) = mpsc::unbounded_channel();
+    let printing = tokio::spawn(async move {
+        while let Some(response) = receiver.recv().await {
+            if let Ok(line) = serde_json::to_string::<Response>(&response) {
+                let _printed = ui::print(&line);
+            }
+        }
+    });
+    let outcome = run_lab(options, sender.clone(), stop).await;
+    if let Err(failure) = &outcome {
+        let _sent = sender.send(Response::Rejected {
+            reason: failure.to_string(),
+            is_invalid: failure.exit == Exit::Usage,
+        });
+    }
+    drop(sender);
+    let _printed = printing.await;
+    outcome
+}
+
+async fn run_lab(
+    options: LabServe,
+    starting: mpsc::UnboundedSender<Response>,
+    stop: impl Future<Output = ()>,
+) -> Outcome {
+    let directory = RuntimeDir::of(&options.lab.name)?;
+    let mut text = String::new();
+    std::io::stdin().read_to_string(&mut text)?;
+    let (recorder, planned) = ScenarioRecorder::start(&options.scenario_path, &text)?;
+    let stop = stop.shared();
+    let (server, runtime) = tokio::select! {
+        found = find_server(&options.server, &options.runtime) => found?,
+        () = stop.clone() => return Err(Failure::from(BackupError::Interrupted)),
+    };
+    let settings = DrillSettings {
+        server,
+        runtime,
+        artifacts_root: options.artifacts,
+        seed: options.seed,
+        offline: options.server.offline,
+    };
+    let sender = starting.clone();
+    let last = serve(&directory, recorder, planned, &settings, starting, stop).await?;
+    // `lab up` receives it only if the lab never became ready.
+    let _sent = sender.send(last);
+    Ok(Exit::Done)
+}

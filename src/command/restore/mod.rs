@@ -1,0 +1,5 @@
+//! `restore`.
+
+pub(super) mod account;
+pub(super) mod stream;
+pub(super) mod test;

@@ -1,0 +1,114 @@
+//! `restore stream`: restores a backup to a server.
+
+use futures_util::FutureExt as _;
+
+use crate::cli::{OverrideArgs, RestoreArgs, RestoreStream};
+use crate::command::interrupt::supervise;
+use crate::command::offline::read_stream_config;
+use crate::command::output::{print_result, report_missing, start_output};
+use crate::command::repo_source::Source;
+use crate::command::{Failure, Outcome, connect, interruption};
+use crate::compat::backup_output::{RESTORE_STREAM, STREAM_PLAN};
+use crate::exit::Exit;
+use crate::report::{plan_json, plan_text, restore_json, restore_text};
+use crate::ui::{self, TransferProgress};
+use lifeboat_engine::backup::{
+    BackupError, IfExists, Overrides, RestoreOptions, RestorePlan, parse_setting, plan_restore,
+    restore_stream,
+};
+use lifeboat_engine::jetstream::{Connection, RestoreTuning};
+
+pub(crate) async fn run(options: RestoreStream) -> Outcome {
+    let can_draw = start_output(&options.output);
+    let config = read_stream_config(options.config.as_deref())?;
+    // Signals count from here on, before the restore changes anything.
+    let stop = interruption().shared();
+    let connection = connect::open(&options.connect).await?;
+    let mut restore_options = restore_options(&connection, &options.restore)?;
+    restore_options.overrides.config = config;
+    restore_options.overrides.rename = options.rename;
+    let source = tokio::select! {
+        source = Source::of_stream(&options.directory, &options.source) => source?,
+        () = stop.clone() => return Err(BackupError::Interrupted.into()),
+    };
+    restore_options.keep_old = source.keep_old(&options.restore);
+    source.announce(options.restore.dry_run && !options.output.json)?;
+    let directory = &source.path;
+    if options.restore.dry_run {
+        let (_, plan) = tokio::select! {
+            planned = plan_restore(&connection, directory, &restore_options) => planned?,
+            () = stop => return Err(BackupError::Interrupted.into()),
+        };
+        print_result(
+            options.output.json,
+            || source.add_to(STREAM_PLAN.add_to(plan_json(&plan))),
+            || plan_text(&plan),
+        )?;
+        return Ok(plan_exit(&plan));
+    }
+    let progress = TransferProgress::new(can_draw);
+    let restore = restore_stream(&connection, directory, &restore_options, &progress, stop);
+    let summary = supervise(&connection, restore).await;
+    progress.clear();
+    let summary = summary?;
+    print_result(
+        options.output.json,
+        || source.add_to(RESTORE_STREAM.add_to(restore_json(&summary))),
+        || restore_text(&summary),
+    )?;
+    if !summary.sealed {
+        ui::status("warning: the backup has no manifest, so it may be incomplete");
+    }
+    for note in &summary.notes {
+        ui::status(&format!("note: {}: {note}", summary.stream));
+    }
+    Ok(report_missing(&summary.missing))
+}
+
+pub(crate) fn restore_options(
+    connection: &Connection,
+    args: &RestoreArgs,
+) -> Result<RestoreOptions, Failure> {
+    Ok(RestoreOptions {
+        overrides: Overrides {
+            cluster: args.cluster.clone(),
+            tags: args.tag.clone(),
+            ..overrides(&args.overrides)?
+        },
+        if_exists: match &*args.if_exists {
+            "skip" => IfExists::Skip,
+            "replace" => IfExists::Replace,
+            _ => IfExists::Fail,
+        },
+        every_replica: !args.overrides.compare_leader,
+        keep_old: args.keep_old.clone(),
+        tuning: args.chunk_size.map(|chunk_bytes| RestoreTuning {
+            chunk_bytes,
+            ..RestoreTuning::for_connection(connection)
+        }),
+    })
+}
+
+/// Converts the changes of the stream configuration to options of the engine.
+pub(crate) fn overrides(args: &OverrideArgs) -> Result<Overrides, Failure> {
+    let settings = args.set.iter().map(|text| {
+        parse_setting(text)
+            .map_err(|reason| Failure::new(Exit::Usage, format!("--set {text}: {reason}")))
+    });
+    Ok(Overrides {
+        replicas: args.replicas.map(usize::from),
+        set: settings.collect::<Result<_, _>>()?,
+        ..Overrides::default()
+    })
+}
+
+/// Returns the exit code that the restore would have.
+fn plan_exit(plan: &RestorePlan) -> Exit {
+    if plan.check().is_err() {
+        Exit::Refused
+    } else if plan.missing.is_empty() {
+        Exit::Done
+    } else {
+        Exit::Incomplete
+    }
+}
