@@ -15,6 +15,11 @@ pub enum ConfigKind {
     Consumer,
 }
 
+/// Whether a stream accepts atomic batches.
+pub fn allows_batches(config: &Map<String, Value>) -> bool {
+    config.get("allow_atomic") == Some(&Value::Bool(true))
+}
+
 /// A field that differs.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct Change {

@@ -7,6 +7,7 @@ use super::at::{At, Result};
 use super::stream::StreamSpec;
 use super::values::Size;
 use super::workers::Workers;
+use lifeboat_archive::model::config::allows_batches;
 
 /// High enough to measure a write outage of a tenth of a second.
 const RATE: u64 = 200;
@@ -95,11 +96,6 @@ impl PublishMode {
             Self::Batch(size) => size,
         }
     }
-}
-
-/// Whether a stream accepts atomic batches.
-pub(super) fn allows_batches(config: &serde_json::Map<String, serde_json::Value>) -> bool {
-    config.get("allow_atomic") == Some(&true.into())
 }
 
 #[derive(Debug, Clone, Copy)]

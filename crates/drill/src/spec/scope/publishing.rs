@@ -2,7 +2,8 @@
 
 use super::Scope;
 use crate::spec::at::{At, Result};
-use crate::spec::workload::{PublishMode, allows_batches};
+use crate::spec::workload::PublishMode;
+use lifeboat_archive::model::config::allows_batches;
 
 impl Scope {
     /// Checks the fields of a step that select compare-and-set or batches.

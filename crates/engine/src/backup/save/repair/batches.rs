@@ -2,23 +2,18 @@
 //!
 //! A snapshot can begin while the server stores a batch, and a repair can read single messages of later ones.
 
-use serde_json::{Map, Value};
-
 use super::merge::Repair;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::save::preflight::fetch_info;
 use crate::jetstream::RequestError;
 use lifeboat_archive::model::Retention;
+use lifeboat_archive::model::config::allows_batches;
 use lifeboat_archive::{Message, Sequences};
 
 /// How often the messages that were published meanwhile are read, if keys are replaced before they are.
 const MAX_ROUNDS: usize = 40;
 /// The position of a message in its batch, from 1.
 const POSITION: &str = "Nats-Batch-Sequence";
-
-pub(super) fn has_batches(config: &Map<String, Value>) -> bool {
-    config.get("allow_atomic") == Some(&Value::Bool(true))
-}
 
 /// Returns the position of a message in its batch, unless it is the last one or in none.
 pub(super) fn position_in_open_batch(message: &Message<'_>) -> Option<u64> {
@@ -28,7 +23,7 @@ pub(super) fn position_in_open_batch(message: &Message<'_>) -> Option<u64> {
 
 impl Repair<'_> {
     pub(super) async fn complete_batches(&mut self) -> Result<()> {
-        let Some(last) = self.kept.max().filter(|_| has_batches(&self.config)) else {
+        let Some(last) = self.kept.max().filter(|_| allows_batches(&self.config)) else {
             return Ok(());
         };
         match self.add_batches(last).await {

@@ -5,13 +5,14 @@ use std::path::Path;
 use serde_json::{Map, Value};
 
 use super::additions::Additions;
-use super::batches::{has_batches, position_in_open_batch};
+use super::batches::position_in_open_batch;
 use super::merge::rewrite;
 use super::tail::Tail;
 use crate::backup::error::Result;
 use crate::backup::save::preflight::{SourceState, saved_consumer};
 use crate::backup::save::receive::ReceivedArchive;
 use crate::jetstream::StreamInfo;
+use lifeboat_archive::model::config::allows_batches;
 use lifeboat_archive::offline::{BackupMethod, SaveReason};
 use lifeboat_archive::{
     Archive, ArchiveFormat, MessageArchiveWriter, Scan, Sequences, StreamState,
@@ -55,7 +56,7 @@ async fn is_in_open_batch(
     config: &Map<String, Value>,
     sequence: u64,
 ) -> Result<bool> {
-    if !has_batches(config) {
+    if !allows_batches(config) {
         return Ok(false);
     }
     let message = additions.connection.message_at(&additions.stream, sequence);
