@@ -1,10 +1,9 @@
 //! Downloads the parts of a chain. Several chunks are requested at once, and one thread checks, decrypts and unpacks them.
 
 use std::fs::{self, File};
-use std::io::{self, BufRead, BufWriter, Read, Sink, Write as _};
+use std::io::{self, BufReader, BufWriter, Read, Write};
 use std::path::{Path, PathBuf};
 
-use bytes::{Buf as _, Bytes};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tokio::sync::mpsc;
 
@@ -15,6 +14,7 @@ use crate::part::{BUFFER_BYTES, check_digest};
 use crate::store::{PARALLEL, Store, chunks_of};
 use lifeboat_archive::ArchiveFormat;
 use lifeboat_archive::offline::DigestWriter;
+use lifeboat_engine::backup::ChunkReader;
 
 /// Unpacks the last part into a new directory `newest`, and the archives of the others beside it. Returns the path of each
 /// part's archive.
@@ -24,7 +24,7 @@ pub(crate) async fn download_chain(
     newest: &Path,
     identities: Option<Identities>,
 ) -> Result<Vec<PathBuf>> {
-    let (sender, mut chunks) = mpsc::channel(1);
+    let (sender, chunks) = mpsc::channel(1);
     let sending = async move {
         let ranges = (0..parts.len())
             .flat_map(|index| chunks_of(parts[index].bytes).map(move |range| (index, range)));
@@ -43,6 +43,7 @@ pub(crate) async fn download_chain(
     let (parts, newest) = (parts.to_vec(), newest.to_owned());
     let unpacking = run_blocking(move || {
         fs::create_dir(&newest).map_err(RepositoryError::io("creating", &newest))?;
+        let mut chunks = ChunkReader::new(chunks);
         let unpacked = parts.iter().enumerate().map(|(index, part)| {
             let target = match index + 1 == parts.len() {
                 true => Target::Backup(&newest),
@@ -65,16 +66,13 @@ enum Target<'a> {
 
 fn unpack_part(
     part: &StoredPart,
-    chunks: &mut mpsc::Receiver<Bytes>,
+    chunks: &mut ChunkReader,
     target: &Target<'_>,
     identities: Option<&Identities>,
 ) -> Result<PathBuf> {
-    let mut input = PartReader {
-        chunks,
-        chunk: Bytes::new(),
-        remaining: part.bytes,
-        digest: DigestWriter::new(io::sink()),
-    };
+    let mut digest = DigestWriter::new(io::sink());
+    let input = Tee(chunks.take(part.bytes), &mut digest);
+    let mut input = BufReader::with_capacity(BUFFER_BYTES, input);
     let unpacked = match identities {
         None => Ok(unpack(&mut input, target)),
         Some(identities) => {
@@ -84,7 +82,7 @@ fn unpack_part(
     // A wrong digest explains the other errors.
     let failed = || RepositoryError::io("unpacking", part.name.as_ref());
     io::copy(&mut input, &mut io::sink()).map_err(failed())?;
-    check_digest(&part.name, input.digest)?;
+    check_digest(&part.name, digest)?;
     let unpacked = unpacked.map_err(|error| {
         RepositoryError::damaged(&part.name, format!("can't be decrypted: {error}"))
     })?;
@@ -114,36 +112,13 @@ fn unpack(input: &mut dyn Read, target: &Target<'_>) -> io::Result<Option<PathBu
     Ok(archive)
 }
 
-/// Reads the chunks of one part.
-struct PartReader<'a> {
-    chunks: &'a mut mpsc::Receiver<Bytes>,
-    chunk: Bytes,
-    remaining: u64,
-    digest: DigestWriter<Sink>,
-}
+/// Passes everything that is read to a writer.
+struct Tee<R, W>(R, W);
 
-impl BufRead for PartReader<'_> {
-    fn fill_buf(&mut self) -> io::Result<&[u8]> {
-        if self.chunk.is_empty() && self.remaining > 0 {
-            self.chunk = self
-                .chunks
-                .blocking_recv()
-                .ok_or(io::ErrorKind::UnexpectedEof)?;
-            self.remaining = self.remaining.saturating_sub(self.chunk.len() as u64);
-            self.digest.write_all(&self.chunk)?;
-        }
-        Ok(&self.chunk)
-    }
-
-    fn consume(&mut self, count: usize) {
-        self.chunk.advance(count);
-    }
-}
-
-impl Read for PartReader<'_> {
+impl<R: Read, W: Write> Read for Tee<R, W> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let count = self.fill_buf()?.read(buffer)?;
-        self.consume(count);
+        let count = self.0.read(buffer)?;
+        self.1.write_all(&buffer[..count])?;
         Ok(count)
     }
 }

@@ -3,10 +3,7 @@
 use std::path::Path;
 
 #[doc(hidden)]
-pub fn quote(word: &str) -> String {
-    // Quoting fails only for zero bytes, which no argument can contain.
-    shlex::try_quote(word).unwrap_or_default().into_owned()
-}
+pub use lifeboat_engine::jetstream::quote;
 
 /// Quotes a path, and keeps it from looking like an option.
 #[doc(hidden)]

@@ -24,13 +24,14 @@ pub(crate) async fn run_blocking<T: Send + 'static>(
 }
 
 /// Reads chunks as one continuous input.
-pub(super) struct ChunkReader {
+#[doc(hidden)]
+pub struct ChunkReader {
     chunks: Receiver<Bytes>,
     chunk: Bytes,
 }
 
 impl ChunkReader {
-    pub(super) fn new(chunks: Receiver<Bytes>) -> Self {
+    pub fn new(chunks: Receiver<Bytes>) -> Self {
         let chunk = Bytes::new();
         Self { chunks, chunk }
     }

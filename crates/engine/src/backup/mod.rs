@@ -23,6 +23,8 @@ mod subject_guard;
 mod summary;
 
 pub use account_progress::AccountProgress;
+#[doc(hidden)]
+pub use blocking::ChunkReader;
 pub(crate) use blocking::run_blocking;
 pub use compare::missing_messages::MissingMessages;
 pub use delete_stream::delete_stream;

@@ -118,7 +118,9 @@ fn absolute(path: impl AsRef<Path>) -> String {
     absolute.as_deref().unwrap_or(path).display().to_string()
 }
 
-fn quote(word: &str) -> String {
+/// Quotes a word of a command that users paste into a shell.
+#[doc(hidden)]
+pub fn quote(word: &str) -> String {
     // Quoting fails only for zero bytes, which no argument can contain.
     shlex::try_quote(word).unwrap_or_default().into_owned()
 }

@@ -41,6 +41,8 @@ mod violations;
 pub use account::{AccountLimits, AccountTotals, Usage};
 pub use advisories::{StreamAdvisory, StreamOperation};
 pub use buckets::BucketEntry;
+#[doc(hidden)]
+pub use command_line::quote;
 pub use connection::Connection;
 pub use consumer::{ConsumerInfo, ConsumerList};
 pub use context::{ContextError, read_context, read_key_file, read_secret, selected_context};

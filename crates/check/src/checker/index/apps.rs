@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::events::{AckedMessage, Client, EventNumber, Key};
+use super::events::{AckedMessage, Client, EventNumber, Key, events_before};
 use super::{HistoryIndex, parse_time_ns};
 use crate::history::{AppEvent, AppPublish, Backlog, PublishOutcome};
 use lifeboat_archive::model::{Digest, Fingerprint};
@@ -85,7 +85,7 @@ impl<'a> HistoryIndex<'a> {
         } else {
             publish.sent_at_us
         };
-        let earlier = self.events[..at.0].partition_point(|event| event.at_us < sent_at_us);
+        let earlier = events_before(&self.events[..at.0], sent_at_us);
         if let Some(bytes) = publish.bytes {
             self.stream(stream).sizes.add(1, 1, bytes);
         }

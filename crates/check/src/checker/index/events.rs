@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde_json::{Map, Value};
 
-use crate::history::AppPublish;
+use crate::history::{AppPublish, TimedEvent};
 use lifeboat_archive::model::{ConsumerPosition, Digest, Fingerprint};
 
 /// The number of an event in its history. Checkers compare these numbers to order events.
@@ -263,4 +263,9 @@ pub(crate) struct FinalPosition<'a> {
     pub(crate) undelivered: u64,
     /// Last sequence of the stream at that moment.
     pub(crate) last_sequence: u64,
+}
+
+/// Returns the number of events before a time, which is that of the first one at or after it.
+pub(super) fn events_before(events: &[TimedEvent], at_us: u64) -> EventNumber {
+    events.partition_point(|timed| timed.at_us < at_us)
 }

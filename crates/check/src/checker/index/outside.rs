@@ -3,7 +3,7 @@
 //! Nothing has read such a backup. It must have what was acknowledged before it began, and every message before the newest
 //! one that it brought back. It may have more.
 
-use super::events::{Backup, EventNumber, OutsideRestore, Restore};
+use super::events::{Backup, EventNumber, OutsideRestore, Restore, events_before};
 use super::stream::StreamIndex;
 use super::{Fault, HistoryIndex};
 use crate::history::{AppEvent, Event, OBSERVED, OutsideOperation};
@@ -14,7 +14,7 @@ pub(crate) const LAG_US: u64 = 2_000_000;
 impl<'a> HistoryIndex<'a> {
     /// Returns the first event at or after a time.
     fn event_at(&self, at_us: u64) -> EventNumber {
-        let later = self.events.partition_point(|timed| timed.at_us < at_us);
+        let later = events_before(self.events, at_us);
         later.min(self.events.len().saturating_sub(1))
     }
 

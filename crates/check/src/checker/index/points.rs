@@ -1,6 +1,6 @@
 //! Dates a backup that was exported from a repository. It shows the stream at the time of its point, not of the export.
 
-use super::events::EventNumber;
+use super::events::{EventNumber, events_before};
 use super::stream::StreamIndex;
 use crate::history::{ClientEvent, TimedEvent};
 
@@ -21,7 +21,7 @@ impl<'a> StreamIndex<'a> {
         {
             let first_after = |ago: u64| {
                 let at_us = events[number].at_us.saturating_sub(ago);
-                events[..number].partition_point(|timed| timed.at_us < at_us)
+                events_before(&events[..number], at_us)
             };
             backup.is_point = true;
             backup.event = first_after(*ended_us_ago).saturating_sub(1);

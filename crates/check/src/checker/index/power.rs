@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::events::EventNumber;
+use super::events::{EventNumber, events_before};
 use crate::history::{DiskEvent, Event, TimedEvent};
 
 /// The default `sync_interval` of servers.
@@ -52,9 +52,7 @@ impl<'a> PowerIndex<'a> {
                     )
                 });
                 self.failures.push(PowerFailure {
-                    unsynced_from: since
-                        .min()
-                        .map(|at_us| events.partition_point(|timed| timed.at_us < at_us)),
+                    unsynced_from: since.min().map(|at_us| events_before(events, at_us)),
                     start: number,
                     end: end.map_or(EventNumber::MAX, |end| number + end),
                 });
