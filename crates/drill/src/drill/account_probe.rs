@@ -60,7 +60,7 @@ pub(super) async fn probe_account(
 
 /// The streams that a stream copies now. A promoted mirror has none.
 fn upstreams_of<'a>(context: &DrillContext<'_>, stream: &'a SettledStream) -> &'a [String] {
-    match context.promotion(&stream.spec.name) {
+    match context.promotions.get(&stream.spec.name) {
         Some(_) => &[],
         None => stream.spec.source.upstreams(),
     }

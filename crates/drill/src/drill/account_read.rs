@@ -41,12 +41,14 @@ pub(super) async fn read_account<'a>(
     streams: &'a [SettledStream],
 ) -> Vec<CorrectStream<'a>> {
     let intended = streams.iter();
-    let intended = intended.filter_map(|one| Some((one, context.intent().intended(&one.spec)?)));
+    let intended =
+        intended.filter_map(|one| Some((one, context.intent.lock().intended(&one.spec)?)));
     let intended: Vec<_> = intended.collect();
     for (_, stream) in &intended {
         record(context, AccountFact::Intended(stream.clone()));
     }
-    if (intended.is_empty() && !context.setup.streams.is_empty()) || !context.intent().is_finished()
+    if (intended.is_empty() && !context.setup.streams.is_empty())
+        || !context.intent.lock().is_finished()
     {
         return Vec::new();
     }
@@ -107,7 +109,7 @@ impl Reader<'_, '_> {
             return None;
         }
         let consumers = intended.consumers.iter().map(|consumer| {
-            let is_stuck = self.context.is_stuck(name, &consumer.name);
+            let is_stuck = self.context.stuck.contains(name, &consumer.name);
             let within = if is_stuck { WHEN_STUCK } else { within };
             self.read_consumer(name, &config, consumer, within)
         });
@@ -127,7 +129,7 @@ impl Reader<'_, '_> {
     ) -> Lookup<Map<String, Value>> {
         let name = &intended.name;
         let is_clustered = self.context.cluster().nodes().len() > 1;
-        let may_lag = is_clustered && self.context.intent().was_changed(name);
+        let may_lag = is_clustered && self.context.intent.lock().was_changed(name);
         let last = RefCell::new(None);
         let found = until(within, || async {
             let config = match self.connection.stream_info(name).await {
@@ -195,7 +197,7 @@ impl Reader<'_, '_> {
             && consumer_violations(intended, &state, stream_config).is_empty()
             && state.delivered
                 <= (state.last_sequence).max(ConsumerRules(&state.config).skipped_sequences())
-            && (state.backlog == 0 || !context.is_stuck(stream, name));
+            && (state.backlog == 0 || !context.stuck.contains(stream, name));
         is_correct.then(|| (intended.clone(), state))
     }
 
@@ -249,10 +251,10 @@ impl Reader<'_, '_> {
     async fn list_consumers(&self, stream: String) -> Result<(), RequestError> {
         let context = self.context;
         let spec = context.setup.streams.iter().find(|one| one.name == stream);
-        let intended = spec.and_then(|spec| context.intent().intended(spec));
+        let intended = spec.and_then(|spec| context.intent.lock().intended(spec));
         let intended = intended.into_iter().flat_map(|one| one.consumers);
-        let of_apps =
-            (context.apps().into_iter()).flat_map(|app| app.activity(Activity::durable_consumers));
+        let of_apps = (context.apps.all().into_iter())
+            .flat_map(|app| app.activity(Activity::durable_consumers));
         let of_apps = of_apps
             .filter(|one| one.stream == stream)
             .map(|one| one.name);

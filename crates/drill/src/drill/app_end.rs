@@ -27,12 +27,12 @@ const PARALLEL_REQUESTS: usize = 16;
 /// Gives the applications time to show that they work, and then stops them.
 pub(super) async fn finish_apps(context: &DrillContext<'_>) {
     // After a failed step, the cluster may be in no state to serve them.
-    if !context.apps().is_empty() && context.intent().is_finished() {
+    if !context.apps.all().is_empty() && context.intent.lock().is_finished() {
         let listener = &context.recorder.listener;
         listener.stage("waiting until the applications work");
-        join_all(context.apps().iter().map(|app| await_app(context, app))).await;
+        join_all(context.apps.all().iter().map(|app| await_app(context, app))).await;
     }
-    context.end_apps().await;
+    context.apps.end().await;
 }
 
 async fn await_app(context: &DrillContext<'_>, app: &App) {
@@ -139,12 +139,12 @@ async fn backlog(context: &DrillContext<'_>, silent: &SilentConsumer) -> Backlog
 /// Reads the streams that applications use and that are not `declared`, like those in memory.
 pub(super) async fn read_app_streams(context: &DrillContext<'_>, declared: &[SettledStream]) {
     // They still run if the drill was aborted. It then reads no stream.
-    context.end_apps().await;
+    context.apps.end().await;
     if declared.is_empty() && !context.setup.streams.is_empty() {
         return;
     }
     let mut streams = BTreeMap::new();
-    for app in context.apps() {
+    for app in context.apps.all() {
         let names = app.activity(|activity| activity.streams.clone());
         streams.extend(names.into_iter().map(|name| (name, app.clone())));
     }

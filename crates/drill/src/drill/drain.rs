@@ -49,7 +49,7 @@ pub(super) async fn drain_consumers(context: &DrillContext<'_>, steps_took: Dura
         match drained {
             Ok(event) => context.record(event),
             Err(reason) => {
-                context.set_stuck(stream, name);
+                context.stuck.add(stream, name);
                 context.note(format!("{name} of {stream}: {reason}"));
             }
         }
@@ -124,7 +124,7 @@ async fn drain_consumer(
         if last_floor.replace(floor) == Some(floor) {
             let (position, _, undelivered) =
                 response.map_err(|error| format!("its position is unknown: {error}"))?;
-            context.set_stuck(stream, name);
+            context.stuck.add(stream, name);
             context.note(format!("{name} of {stream} did not finish: {timed_out}"));
             return Ok(event(position, undelivered, None));
         }

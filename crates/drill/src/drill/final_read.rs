@@ -56,7 +56,7 @@ pub(super) async fn settle(
 ) -> Vec<SettledStream> {
     let mut settled = Vec::new();
     // A drill can end before the step that creates a stream.
-    for stream in (streams.iter()).filter(|stream| context.intent().has_stream(&stream.name)) {
+    for stream in (streams.iter()).filter(|stream| context.intent.lock().has_stream(&stream.name)) {
         let name = &stream.name;
         let is_absent = is_stream_absent(context, name).await;
         // Stopped servers change nothing, however long the drill waits.

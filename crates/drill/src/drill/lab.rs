@@ -241,7 +241,7 @@ impl<'c, 'a> Lab<'c, 'a> {
         let node = self.context.select(selector).await;
         let node = node.map_err(|error| error.reason().to_owned())?;
         self.context.note(format!("{selector} is {node}"));
-        Ok(self.context.name_of(&node))
+        Ok(self.context.names.of(&node))
     }
 
     async fn add_client(&mut self, spec: &AppSpec) -> Result<Vec<String>, String> {

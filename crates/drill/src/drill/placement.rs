@@ -53,7 +53,7 @@ impl PlacementRecorder {
                 && let Some(leader) = members.leader
             {
                 let members = std::iter::once(leader).chain(members.followers);
-                let names = members.map(|node| context.name_of(&node)).collect();
+                let names = members.map(|node| context.names.of(&node)).collect();
                 nodes.insert(stream.clone(), names);
             }
         }
@@ -78,7 +78,7 @@ impl PlacementRecorder {
         let names: Vec<_> = seen
             .nodes
             .iter()
-            .map(|node| context.name_of(&node.node))
+            .map(|node| context.names.of(&node.node))
             .collect();
         let is_fault = STEPS
             .iter()
@@ -105,7 +105,7 @@ impl PlacementRecorder {
                 && self.placed.contains(name)
                 && !self.leaders.contains_key(name)
             {
-                let to = Value::from(context.name_of(&leader));
+                let to = Value::from(context.names.of(&leader));
                 recorder.push(&typed("step_down", name, "to", to));
                 self.leaders.insert(name.clone(), leader);
             }
@@ -115,7 +115,7 @@ impl PlacementRecorder {
             && let (Some(stream), Some(to)) = (step.field("stream"), step.field("to"))
         {
             self.leaders
-                .insert(stream.to_owned(), context.named_node(to));
+                .insert(stream.to_owned(), context.names.node(to));
         }
         if PLACING_STEPS.contains(&step.name()) {
             self.placed.clear();

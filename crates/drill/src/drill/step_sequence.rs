@@ -76,9 +76,9 @@ pub(super) async fn run_step(
     listener.step_began(number, steps, &text);
     context.record(Event::StepStarted { number, text });
     let started = Instant::now();
-    context.outside().is_step_failing = step.must_fail();
+    context.outside.lock().is_step_failing = step.must_fail();
     let mut outcome = step.run(context).await;
-    context.outside().is_step_failing = false;
+    context.outside.lock().is_step_failing = false;
     if step.must_fail() {
         outcome = match outcome {
             Ok(()) => Err(failed("it succeeded, but the servers have to reject it")),

@@ -1,6 +1,6 @@
 //! Starts, moves and stops the applications of a drill.
 
-use std::sync::{Arc, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -20,28 +20,6 @@ const GRACE: Duration = Duration::from_secs(10);
 const LAST_LINES: usize = 3;
 
 impl DrillContext<'_> {
-    pub(crate) fn apps(&self) -> Vec<Arc<App>> {
-        self.lock_apps().clone()
-    }
-
-    fn lock_apps(&self) -> MutexGuard<'_, Vec<Arc<App>>> {
-        self.apps.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn app(&self, name: &str) -> Outcome<Arc<App>> {
-        let app = self.apps().into_iter().find(|app| app.spec.name == name);
-        app.ok_or_else(|| not_run(format!("unknown app {name}")))
-    }
-
-    fn running_app(&self, name: &str) -> Outcome<Arc<App>> {
-        let app = self.app(name)?;
-        match app.activity(|activity| (activity.is_running, activity.has_exited)) {
-            (true, _) => Ok(app),
-            (false, true) => Err(failed("it exited")),
-            (false, false) => Err(not_run(format!("app {name} is stopped; add `start_app`"))),
-        }
-    }
-
     /// Starts all applications, and waits until they have connected.
     pub(crate) async fn start_apps(&self) -> Result<(), String> {
         for spec in &self.setup.apps {
@@ -56,7 +34,7 @@ impl DrillContext<'_> {
 
     /// Adds an application without a process, and returns its addresses.
     pub(crate) async fn add_client(&self, spec: &AppSpec) -> Result<Vec<String>, String> {
-        spec.check_among(self.apps().iter().map(|app| &app.spec))?;
+        spec.check_among(self.apps.all().iter().map(|app| &app.spec))?;
         let app = self.bind_app(spec).await?;
         app.record(AppEvent::Started(spec.roles));
         app.supervise(async |stopped, record| {
@@ -77,12 +55,12 @@ impl DrillContext<'_> {
         let app = App::bind(spec, addresses.unwrap_or(1), login, &self.recorder.history).await;
         let app = app.and_then(|app| app.lead_to(&self.cluster().nodes()).map(|()| app));
         let app = Arc::new(app.map_err(|error| error.to_string())?);
-        self.lock_apps().push(Arc::clone(&app));
+        self.apps.add(Arc::clone(&app));
         Ok(app)
     }
 
     pub(crate) async fn start_app(&self, name: &str) -> Outcome {
-        let app = self.app(name)?;
+        let app = self.apps.get(name)?;
         if app.is_running() {
             return Err(not_run(format!("app {name} is already running")));
         }
@@ -113,48 +91,13 @@ impl DrillContext<'_> {
         )))
     }
 
-    pub(crate) async fn stop_app(&self, name: &str) -> Outcome {
-        let app = self.running_app(name)?;
-        app.stop().await;
-        Ok(())
-    }
-
-    /// Waits until streams have acknowledged `published` more messages of an application, and it has received `received` more.
-    pub(crate) async fn wait_for_app(
-        &self,
-        name: &str,
-        published: u64,
-        received: u64,
-        within: Duration,
-    ) -> Outcome {
-        let app = self.running_app(name)?;
-        let counts = || app.activity(|activity| (activity.acknowledged, activity.delivered));
-        let before = counts();
-        let done = until(within, || async {
-            let now = counts();
-            let more = (now.0 - before.0, now.1 - before.1);
-            if more.0 >= published && more.1 >= received {
-                Probe::Ready(Ok(()))
-            } else if app.is_running() {
-                Probe::Pending(format!("{} published, {} received", more.0, more.1))
-            } else {
-                Probe::Ready(Err(failed("it exited")))
-            }
-        });
-        done.await.map_err(failed)?
-    }
-
     /// Makes the addresses of all applications lead to a region of the current cluster, or to all its nodes.
     pub(crate) fn move_apps(&self, region: Option<&String>) -> Outcome {
-        for app in self.apps() {
+        for app in self.apps.all() {
             app.lead_to(&self.nodes_of(region)?).map_err(not_run)?;
             app.record(AppEvent::Moved);
         }
         Ok(())
-    }
-
-    pub(crate) async fn end_apps(&self) {
-        join_all(self.apps().iter().map(|app| app.end())).await;
     }
 }
 

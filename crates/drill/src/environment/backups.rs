@@ -20,7 +20,7 @@ use lifeboat_engine::backup::{BackupSummary, Overrides, RestoreOptions, RestoreS
 impl DrillContext<'_> {
     /// Waits for a transfer in the background, and records its result.
     pub(crate) async fn finish_transfer(&self, backup: &str, within: Duration) -> Outcome {
-        let transfer = self.take_transfer(backup)?;
+        let transfer = self.backups.take_transfer(backup)?;
         match transfer.finish(within).await? {
             TransferResult::BackedUp(summary) => {
                 if summary.attempts > 1 {
@@ -62,7 +62,8 @@ impl DrillContext<'_> {
                 consumer_names(missing)
             )));
         }
-        self.name_backup(name, &manifest.stream, summary.directory.clone());
+        self.backups
+            .add(name, &manifest.stream, summary.directory.clone());
         self.record(Event::BackupFinished {
             stream: manifest.stream.clone(),
             backup: name.to_owned(),
@@ -105,7 +106,7 @@ impl DrillContext<'_> {
         backup: &str,
         fields: Map<String, Value>,
     ) {
-        self.intent().begin_restore(stream, backup, fields);
+        self.intent.lock().begin_restore(stream, backup, fields);
         self.record(Event::RestoreStarted {
             stream: stream.to_owned(),
             backup: backup.to_owned(),
@@ -118,7 +119,7 @@ impl DrillContext<'_> {
             summary.messages, summary.consumers, summary.elapsed
         ));
         let stream = summary.stream.clone();
-        self.intent().end_restore(&stream, summary.skipped);
+        self.intent.lock().end_restore(&stream, summary.skipped);
         self.record(Event::RestoreFinished {
             stream: stream.clone(),
             backup: backup.to_owned(),

@@ -1,19 +1,18 @@
 //! The state of a drill that its steps share.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use lifeboat_harness::{Cluster, Error as HarnessError, Node};
 
-use super::apps::App;
+use super::apps::Apps;
 use super::artifacts::Artifacts;
-use super::background_transfers::Transfer;
 use super::clusters::Clusters;
 use super::continuous_backup::ContinuousBackup;
 use super::intent::Intent;
+use super::locked::Locked;
 use super::outside_state::Outside;
+use super::state::{Backups, NodeNames, Numbers, Promotions, StuckConsumers};
 use super::step_error::{Outcome, StepError, failed, not_run};
 use super::workload::Publisher;
 use super::workload::Recorder;
@@ -29,38 +28,20 @@ pub(crate) struct DrillContext<'a> {
     pub(crate) recorder: Recorder,
     pub(crate) publishers: Vec<Publisher>,
     pub(crate) continuous: ContinuousBackup,
-    pub(super) apps: Mutex<Vec<Arc<App>>>,
+    pub(crate) apps: Apps,
+    pub(crate) names: NodeNames,
+    pub(crate) backups: Backups,
+    pub(crate) promotions: Promotions,
+    pub(crate) stuck: StuckConsumers,
+    pub(crate) numbers: Numbers,
+    /// The account as the scenario and the steps so far intend it.
+    pub(crate) intent: Locked<Intent>,
+    /// What other programs have done.
+    pub(crate) outside: Locked<Outside>,
     pub(super) observation: tokio::sync::Mutex<Observed>,
-    changes: AtomicU64,
-    names: Mutex<Names>,
-    intent: Mutex<Intent>,
-    outside: Mutex<Outside>,
-    /// Transfers in the background, by the name of their backup.
-    transfers: Mutex<BTreeMap<String, Transfer>>,
-}
-
-/// What the steps have named and numbered.
-#[derive(Default)]
-struct Names {
-    nodes: BTreeMap<String, String>,
-    /// Nodes that have the name of another node, by that name.
-    swapped: BTreeMap<String, String>,
-    backups: BTreeMap<String, NamedBackup>,
-    /// The last sequences that promoted mirrors had received, by the name of the mirror.
-    promotions: BTreeMap<String, u64>,
     /// The panics of servers that were recorded, each with its node.
-    panics: BTreeSet<(String, String)>,
-    /// The consumers that did not catch up at the end, each after its stream.
-    stuck: BTreeSet<(String, String)>,
-    corruptions: u64,
-    objects: u64,
-    commands: u64,
-}
-
-#[derive(Clone)]
-pub(crate) struct NamedBackup {
-    pub(crate) stream: String,
-    pub(crate) path: PathBuf,
+    panics: Locked<BTreeSet<(String, String)>>,
+    changes: AtomicU64,
 }
 
 /// What the nodes reported last.
@@ -98,13 +79,17 @@ impl<'a> DrillContext<'a> {
             recorder,
             publishers,
             continuous: ContinuousBackup::default(),
-            apps: Mutex::default(),
+            apps: Apps::default(),
+            names: NodeNames::default(),
+            backups: Backups::default(),
+            promotions: Promotions::default(),
+            stuck: StuckConsumers::default(),
+            numbers: Numbers::default(),
+            intent: Locked::default(),
+            outside: Locked::default(),
             observation: tokio::sync::Mutex::default(),
+            panics: Locked::default(),
             changes: AtomicU64::new(0),
-            names: Mutex::default(),
-            intent: Mutex::default(),
-            outside: Mutex::default(),
-            transfers: Mutex::default(),
         }
     }
 
@@ -142,50 +127,13 @@ impl<'a> DrillContext<'a> {
         publisher.ok_or_else(|| not_run(format!("{stream} has no publisher")))
     }
 
-    /// Remembers which messages of its upstream a mirror had when it became an ordinary stream, to be promoted.
-    pub(crate) fn set_promotion(&self, mirror: &str, last_sequence: u64) {
-        let mut names = self.names();
-        names.promotions.insert(mirror.to_owned(), last_sequence);
-    }
-
-    /// Remembers that a promoted mirror is a mirror again.
-    pub(crate) fn clear_promotion(&self, mirror: &str) {
-        self.names().promotions.remove(mirror);
-    }
-
-    /// The last sequence that a mirror had received when it was promoted.
-    pub(crate) fn promotion(&self, mirror: &str) -> Option<u64> {
-        self.names().promotions.get(mirror).copied()
-    }
-
-    /// The account as the scenario and the steps so far intend it.
-    pub(crate) fn intent(&self) -> MutexGuard<'_, Intent> {
-        self.intent.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// What other programs have done.
-    pub(crate) fn outside(&self) -> MutexGuard<'_, Outside> {
-        self.outside.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Remembers that a consumer did not catch up, so that the drill does not wait for it again.
-    pub(crate) fn set_stuck(&self, stream: &str, consumer: &str) {
-        let key = (stream.to_owned(), consumer.to_owned());
-        self.names().stuck.insert(key);
-    }
-
-    pub(crate) fn is_stuck(&self, stream: &str, consumer: &str) -> bool {
-        let key = (stream.to_owned(), consumer.to_owned());
-        self.names().stuck.contains(&key)
-    }
-
     // History
 
     pub(crate) fn record(&self, event: Event) {
         if is_change(&event) {
             self.changes.fetch_add(1, Ordering::Relaxed);
         }
-        self.intent().observe(&event);
+        self.intent.lock().observe(&event);
         self.recorder.record(event);
     }
 
@@ -207,7 +155,7 @@ impl<'a> DrillContext<'a> {
         let (HarnessError::Exited { node, .. }, Some(panic)) = (error, error.panic()) else {
             return false;
         };
-        let is_new = self.names().panics.insert((node.clone(), panic.to_owned()));
+        let is_new = self.panics.lock().insert((node.clone(), panic.to_owned()));
         if is_new {
             self.record(Event::ServerPanicked {
                 node: node.clone(),
@@ -260,7 +208,7 @@ impl<'a> DrillContext<'a> {
     ) -> Outcome<Node<'a>> {
         let node = self.select(selector).await?;
         if let Some(name) = name {
-            self.name_node(name, &node);
+            self.names.give(name, &node);
         }
         if selector.to_string() != node {
             self.note(format!("{selector} is {node}"));
@@ -268,115 +216,8 @@ impl<'a> DrillContext<'a> {
         Ok(self.cluster().node(&node))
     }
 
-    pub(crate) fn name_node(&self, name: &str, node: &str) {
-        let (name, node) = (name.to_owned(), node.to_owned());
-        self.names().nodes.insert(name, node);
-    }
-
-    pub(crate) fn is_named(&self, node: &str) -> bool {
-        self.names().nodes.values().any(|named| named == node)
-    }
-
-    /// The node that a name means: one that a step gave, or that of the node itself.
-    pub(crate) fn named_node(&self, name: &str) -> String {
-        let names = self.names();
-        let node = names.nodes.get(name).or_else(|| names.swapped.get(name));
-        node.map_or_else(|| name.to_owned(), Clone::clone)
-    }
-
-    /// All names of nodes in steps, each with the name of its server.
-    pub(super) fn node_names(&self) -> Vec<(String, String)> {
-        let nodes = self.cluster().nodes();
-        let own = (nodes.iter()).map(|node| (self.name_of(node.name()), node.name().to_owned()));
-        let mut all: Vec<_> = own.collect();
-        all.extend(self.names().nodes.clone());
-        all
-    }
-
-    /// The name of a node in steps. It differs from that of the server after [`Self::swap_names`].
-    pub(crate) fn name_of(&self, node: &str) -> String {
-        let names = self.names();
-        let mut swapped = names.swapped.iter();
-        let name = swapped.find(|(_, other)| *other == node);
-        name.map_or(node, |(name, _)| name).to_owned()
-    }
-
-    /// Swaps the names of two nodes, also those that steps gave them.
-    pub(crate) fn swap_names(&self, one: &str, other: &str) {
-        let mut names = self.names();
-        for node in [one, other] {
-            if !names.swapped.values().any(|swapped| swapped == node) {
-                names.swapped.insert(node.to_owned(), node.to_owned());
-            }
-        }
-        let Names { nodes, swapped, .. } = &mut *names;
-        for node in nodes.values_mut().chain(swapped.values_mut()) {
-            if node == one {
-                other.clone_into(node);
-            } else if node == other {
-                one.clone_into(node);
-            }
-        }
-    }
-
-    // Backups
-
-    pub(crate) fn name_backup(&self, backup: &str, stream: &str, path: PathBuf) {
-        let stream = stream.to_owned();
-        let named = NamedBackup { stream, path };
-        self.names().backups.insert(backup.to_owned(), named);
-    }
-
-    pub(crate) fn named_backup(&self, backup: &str) -> Outcome<NamedBackup> {
-        let named = self.names().backups.get(backup).cloned();
-        named.ok_or_else(|| not_run(format!("there is no backup `{backup}`")))
-    }
-
-    pub(super) fn backup_names(&self) -> Vec<String> {
-        self.names().backups.keys().cloned().collect()
-    }
-
-    pub(crate) fn add_transfer(&self, backup: &str, transfer: Transfer) {
-        self.transfers().insert(backup.to_owned(), transfer);
-    }
-
-    pub(crate) fn take_transfer(&self, backup: &str) -> Outcome<Transfer> {
-        let transfer = self.transfers().remove(backup);
-        transfer.ok_or_else(|| not_run(format!("no transfer of backup `{backup}` is in progress")))
-    }
-
     pub(crate) fn cancel_transfers(&self) {
-        self.transfers().clear();
+        self.backups.cancel_transfers();
         self.continuous.stop();
-    }
-
-    // Numbers, so that random content and corruptions differ
-
-    pub(crate) fn next_corruption(&self) -> u64 {
-        let mut names = self.names();
-        names.corruptions += 1;
-        names.corruptions
-    }
-
-    pub(crate) fn next_object(&self) -> u64 {
-        let mut names = self.names();
-        names.objects += 1;
-        names.objects
-    }
-
-    pub(crate) fn next_command(&self) -> u64 {
-        let mut names = self.names();
-        names.commands += 1;
-        names.commands
-    }
-
-    fn transfers(&self) -> MutexGuard<'_, BTreeMap<String, Transfer>> {
-        self.transfers
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn names(&self) -> MutexGuard<'_, Names> {
-        self.names.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

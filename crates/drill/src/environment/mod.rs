@@ -15,12 +15,14 @@ mod faults;
 mod initial_data;
 mod intent;
 mod leadership;
+mod locked;
 mod node_selection;
 mod observation;
 mod outside_state;
 mod progress_checker;
 mod server_config;
 mod settings;
+mod state;
 mod step_error;
 mod stream_creation;
 mod stream_update;
@@ -38,7 +40,7 @@ pub use commands::{CliContext, write_contexts};
 pub use config_check::{ConfigCheckError, check_configs, checked_config};
 pub use workload::{LoadCounters, ProgressListener, Silent, Throughput};
 
-pub(crate) use context::{DrillContext, NamedBackup};
+pub(crate) use context::DrillContext;
 pub(crate) use faults::{freeze, names_of, thaw};
 pub(crate) use intent::changed_fields;
 pub(crate) use observation::{
@@ -48,6 +50,7 @@ pub(crate) use observation::{
 pub(crate) use progress_checker::ProgressChecker;
 pub(crate) use server_config::{ConfiguredSetup, another_key, encryption_key, store_keys};
 pub use settings::DrillSettings;
+pub(crate) use state::NamedBackup;
 pub(crate) use step_error::{Outcome, StepError, failed, not_run};
 pub(crate) use stream_creation::{add_consumer, create_stream, create_streams};
 pub(crate) use stream_update::{change_stream, change_unavailable_stream, set_field};

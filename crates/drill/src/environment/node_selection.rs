@@ -15,7 +15,7 @@ impl DrillContext<'_> {
     /// Finds the name of the node that a selector means now.
     pub(crate) async fn select(&self, selector: &NodeSelector) -> Outcome<String> {
         match selector {
-            NodeSelector::Name(name) => Ok(self.named_node(name)),
+            NodeSelector::Name(name) => Ok(self.names.node(name)),
             NodeSelector::LeaderOf(stream) => {
                 let members = self.members(stream).await?;
                 let leader = members.leader;
@@ -89,7 +89,7 @@ impl DrillContext<'_> {
         let unnamed = running.iter().map(Node::name).find(|name| {
             let is_leader = members.leader.as_deref() == Some(name);
             let follows = members.followers.iter().any(|follower| follower == name);
-            !is_leader && follows == is_follower && !self.is_named(name)
+            !is_leader && follows == is_follower && !self.names.has_given(name)
         });
         match unnamed {
             Some(name) => Ok(name.to_owned()),

@@ -80,7 +80,7 @@ pub(crate) async fn create_stream(
         };
         record(context, fact);
     }
-    context.intent().create_stream(&stream.name, config);
+    context.intent.lock().create_stream(&stream.name, config);
     for name in stream.initial_consumers() {
         add_consumer(context, connection, (stream, name), within).await?;
     }
@@ -128,7 +128,7 @@ pub(crate) async fn add_consumer(
             stream.name
         )
     })?;
-    (context.intent()).create_consumer(&stream.name, name, config);
+    (context.intent.lock()).create_consumer(&stream.name, name, config);
     if !stream.is_plain() {
         let fact = AccountFact::ConsumerCreated {
             stream: stream.name.clone(),

@@ -37,7 +37,7 @@ impl Action for AddNode {
             }
         })?;
         if let Some(name) = &self.name {
-            context.name_node(name, node.name());
+            context.names.give(name, node.name());
         }
         context.note(format!("{} joined", node.name()));
         Ok(())

@@ -55,14 +55,14 @@ impl Action for ApplyConfig {
         let streams = plan.steps.iter().filter(|step| step.consumer.is_none());
         let created = streams.filter(|step| step.action == PlanAction::Create);
         for step in created.clone() {
-            (context.intent()).begin_restore(&step.stream, &self.from, Map::new());
+            (context.intent.lock()).begin_restore(&step.stream, &self.from, Map::new());
         }
         let applied = apply(&connection, &plan, &|_| {}).await.map_err(failed)?;
         if let Some(problem) = applied.rejected.first().or(applied.missing.first()) {
             return Err(failed(problem));
         }
         for step in created {
-            context.intent().end_restore(&step.stream, false);
+            context.intent.lock().end_restore(&step.stream, false);
         }
         context.note(format!(
             "{} streams and consumers created, {} updated, {} unchanged",

@@ -46,7 +46,7 @@ impl Action for BackupAccount {
         }
         // Every stream of the scenario has to be in the backup, whatever the account's record says.
         let streams = context.setup.streams.iter();
-        let streams = streams.filter(|stream| context.intent().has_stream(&stream.name));
+        let streams = streams.filter(|stream| context.intent.lock().has_stream(&stream.name));
         let mut missing = streams.filter(|stream| !summary.streams.contains_key(&stream.name));
         match missing.next() {
             Some(stream) => Err(failed(format!("the backup lacks stream {}", stream.name))),

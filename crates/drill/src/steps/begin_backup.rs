@@ -47,13 +47,13 @@ impl Action for BeginBackup {
             };
         }
         let (target, stream) = (context.artifacts.backup(&self.name), (*self.stream).clone());
-        context.intent().save(&self.name);
+        context.intent.lock().save(&self.name);
         let transfer = Transfer::start("receiving", |progress| async move {
             let progress = Arc::new(progress);
             let summary = back_up_stream(&connection, &stream, &target, options, progress);
             Ok(TransferResult::BackedUp(Box::new(summary.await?)))
         });
-        context.add_transfer(&self.name, transfer.await?);
+        context.backups.add_transfer(&self.name, transfer.await?);
         Ok(())
     }
 

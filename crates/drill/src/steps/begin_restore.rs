@@ -39,7 +39,7 @@ impl Action for BeginRestore {
     }
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
-        let NamedBackup { stream, path } = context.named_backup(&self.backup)?;
+        let NamedBackup { stream, path } = context.backups.get(&self.backup)?;
         let connection = context.connection().await?;
         let replicas = self.replicas.as_deref().copied();
         let mut options = restore_options(replicas, fields_of(&self.config), ExistingStream::Fail);
@@ -56,7 +56,7 @@ impl Action for BeginRestore {
             let summary = restore_stream(&connection, &path, &options, &progress, never);
             Ok(TransferResult::Restored(Box::new(summary.await?)))
         });
-        context.add_transfer(&self.backup, transfer.await?);
+        context.backups.add_transfer(&self.backup, transfer.await?);
         Ok(())
     }
 

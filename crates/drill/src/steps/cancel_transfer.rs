@@ -22,6 +22,6 @@ impl Action for CancelTransfer {
     }
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
-        context.take_transfer(&self.backup)?.cancel().await
+        context.backups.take_transfer(&self.backup)?.cancel().await
     }
 }

@@ -45,7 +45,7 @@ impl Action for CopyTail {
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
         let mirror = &*self.mirror;
-        let last_sequence = context.promotion(mirror);
+        let last_sequence = context.promotions.get(mirror);
         let last_sequence = last_sequence.ok_or_else(|| not_run("it was not promoted"))?;
         let connection = context.connection().await?;
         let mut upstream = Upstream::find(context, mirror).await?;

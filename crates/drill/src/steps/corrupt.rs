@@ -203,7 +203,7 @@ impl Corrupt {
 
     async fn inject(&self, context: &DrillContext<'_>, node: &Node<'_>) -> Outcome {
         let name = node.name();
-        let number = context.next_corruption();
+        let number = context.numbers.corruptions.next();
         let mut random = fastrand::Rng::with_seed(context.recorder.seed ^ number);
         let copy = |what: &str| context.artifacts.store(&format!("{what}-{number}"), name);
         let area = self.area(context);

@@ -49,7 +49,7 @@ impl Action for CreateStream {
         if self.again {
             // The first nodes may be gone.
             stream.nodes.clear();
-            let intent = context.intent();
+            let intent = context.intent.lock();
             (stream.later_consumers).retain(|name| !intent.has_consumer(&self.stream, name));
         }
         let created = create_stream(context, &connection, (&stream, false), *self.within).await;

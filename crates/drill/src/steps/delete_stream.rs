@@ -38,7 +38,7 @@ impl Action for DeleteStream {
         let connection = context.connection().await?;
         let deleted = backup::delete_stream(&connection, &self.stream, *self.within).await;
         deleted.map_err(failed)?;
-        (context.intent()).set_presence(&self.stream, Presence::Deleted);
+        (context.intent.lock()).set_presence(&self.stream, Presence::Deleted);
         Ok(())
     }
 

@@ -73,7 +73,7 @@ impl Action for Exec {
             None => Vec::new(),
         };
         let paths = context.store_variables(&stores);
-        let label = format!("exec-{}", context.next_command());
+        let label = format!("exec-{}", context.numbers.commands.next());
         let restores = self.restores.as_ref().map(|name| name.as_str());
         let began_us = context.begin_command(restores.is_some()).await;
         let run = async {

@@ -64,7 +64,7 @@ impl Action for ExportPoint {
         context.note(text);
         for summary in &summaries {
             let stream = summary.manifest.stream.clone();
-            context.intent().allow_former(&stream);
+            context.intent.lock().allow_former(&stream);
             context
                 .record_backup(&self.name, &BTreeSet::new(), summary)
                 .await?;

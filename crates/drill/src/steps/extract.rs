@@ -41,7 +41,7 @@ impl Action for Extract {
             let reason = "`config` has a key, and an encrypted server can't read extracted files: add `encrypted = false`";
             return Err(not_run(reason));
         }
-        let NamedBackup { stream, path } = context.named_backup(&self.backup)?;
+        let NamedBackup { stream, path } = context.backups.get(&self.backup)?;
         let node = context.node(&self.node).await?;
         let store = context.artifacts.store("extracted", node.name());
         // `lifeboat extract` rejects the store of a cluster node. There the files of the stream are copied, as an

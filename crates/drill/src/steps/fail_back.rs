@@ -52,7 +52,7 @@ impl Action for FailBack {
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
         let mirror = &*self.mirror;
         let source = &context.stream(mirror)?.source;
-        let ([upstream], Some(_)) = (source.upstreams(), context.promotion(mirror)) else {
+        let ([upstream], Some(_)) = (source.upstreams(), context.promotions.get(mirror)) else {
             return Err(not_run(format!("{mirror} was not promoted")));
         };
         let change = Change {
@@ -95,7 +95,7 @@ impl Action for FailBack {
             let text = format!("{mirror} still stored messages, up to sequence {last}");
             return Err(not_run(text));
         }
-        context.clear_promotion(mirror);
+        context.promotions.clear(mirror);
         set_role(context, upstream, subjects, Value::Null);
         set_role(context, mirror, Value::Null, json!({ "name": upstream }));
         context.record(Event::FailedBack {

@@ -29,7 +29,7 @@ impl Action for NameNode {
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
         let node = context.select_unnamed(&self.node).await?;
-        context.name_node(&self.name, &node);
+        context.names.give(&self.name, &node);
         context.note(format!("{} is {node}", self.name));
         Ok(())
     }

@@ -51,8 +51,11 @@ impl Action for NameReplicas {
             Probe::Ready(swaps.collect::<Vec<_>>())
         });
         for (named, node) in swaps.await.map_err(not_run)? {
-            context.note(format!("{} is {node} from now on", context.name_of(&named)));
-            context.swap_names(&named, &node);
+            context.note(format!(
+                "{} is {node} from now on",
+                context.names.of(&named)
+            ));
+            context.names.swap(&named, &node);
         }
         Ok(())
     }

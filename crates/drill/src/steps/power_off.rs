@@ -50,14 +50,14 @@ impl Action for PowerOff {
         context.check_alive().await?;
         let nodes = context.nodes_or_all(self.node.as_deref()).await?;
         if let (Some(name), [node]) = (&self.name, &*nodes) {
-            context.name_node(name, node.name());
+            context.names.give(name, node.name());
         }
         let names: Vec<_> = nodes.iter().map(Node::name).collect();
         let all = cluster.nodes();
         let others = all.iter().filter(|node| !names.contains(&node.name()));
         let remaining = others.filter(|node| !matches!(node.state(), Ok(NodeState::Stopped)));
         if remaining.count() * 2 <= all.len() {
-            context.intent().allow_lost_changes();
+            context.intent.lock().allow_lost_changes();
         }
         let node = names_of(&nodes);
         context.note(format!("cutting the power of {node}"));

@@ -47,8 +47,11 @@ impl Action for Promote {
         let connection = context.connection().await?;
         let state = detach(&connection, &mirror.name, *self.within).await?;
         // A repeated promotion keeps the position. The mirror may have new messages since.
-        let last_sequence = context.promotion(&mirror.name).unwrap_or(state.last_seq);
-        context.set_promotion(&mirror.name, last_sequence);
+        let last_sequence = context
+            .promotions
+            .get(&mirror.name)
+            .unwrap_or(state.last_seq);
+        context.promotions.set(&mirror.name, last_sequence);
         let promoted = until(*self.within, || async {
             release_subjects(context, &connection, upstream).await;
             change_stream(&connection, &mirror.name, |config| {
@@ -60,7 +63,7 @@ impl Action for Promote {
             failed(format!("{} was not promoted: {timed_out}", mirror.name))
         })?;
         // The upstream got its declared configuration with other subjects.
-        context.intent().allow_former(upstream);
+        context.intent.lock().allow_former(upstream);
         let unused = json!([unused_subject(upstream)]);
         set_role(context, upstream, unused, Value::Null);
         set_role(context, &mirror.name, subjects, Value::Null);
@@ -102,7 +105,7 @@ impl Promote {
             stream: name.clone(),
             backup: backup(),
         });
-        context.set_promotion(name, last_sequence);
+        context.promotions.set(name, last_sequence);
         context.note(format!(
             "the standby of {name} has its messages up to sequence {last_sequence}"
         ));
@@ -114,11 +117,11 @@ impl Promote {
 pub(super) fn set_role(context: &DrillContext<'_>, stream: &str, subjects: Value, mirror: Value) {
     let fields = [("subjects", subjects), ("mirror", mirror)];
     let fields = fields.map(|(field, value)| (field.to_owned(), value));
-    context.intent().change(stream, Map::from_iter(fields));
+    context.intent.lock().change(stream, Map::from_iter(fields));
     // Servers derive it from the upstream.
     for value in [false, true] {
         let field = (String::from("mirror_direct"), Value::from(value));
-        context.intent().allow(stream, Map::from_iter([field]));
+        context.intent.lock().allow(stream, Map::from_iter([field]));
     }
 }
 

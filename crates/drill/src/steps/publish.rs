@@ -158,7 +158,7 @@ async fn publish_again(
 
 /// Returns the window that the server gave the stream. Its configuration can limit the default.
 fn duplicate_window(context: &DrillContext<'_>, publisher: &Publisher) -> Duration {
-    let window = (context.intent()).field(publisher.stream(), "duplicate_window");
+    let window = (context.intent.lock()).field(publisher.stream(), "duplicate_window");
     let window = window.as_ref().and_then(serde_json::Value::as_u64);
     let window = window.filter(|window| *window > 0);
     window.map_or(DUPLICATE_WINDOW, Duration::from_nanos)

@@ -49,7 +49,7 @@ impl Action for PutObjects {
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
         let connection = context.connection().await?;
         for _ in 0..*self.objects {
-            let number = context.next_object();
+            let number = context.numbers.objects.next();
             let name = format!("object-{number}");
             let seed = context.recorder.seed ^ number.rotate_left(32);
             let mut content = vec![0; usize::try_from(self.size.bytes()).unwrap_or_default()];

@@ -39,7 +39,7 @@ impl Action for RenameNode {
                 node.stop().await.map_err(not_run)?;
             }
             // An earlier name can be one that a step gave.
-            let to = context.named_node(&self.to);
+            let to = context.names.node(&self.to);
             let renamed = node.start_as(&to).await;
             renamed
                 .map(drop)

@@ -48,7 +48,7 @@ impl Action for Restore {
     }
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
-        let NamedBackup { stream, path } = context.named_backup(&self.backup)?;
+        let NamedBackup { stream, path } = context.backups.get(&self.backup)?;
         let replicas = self.replicas.as_deref().copied();
         if !self.fails {
             let fields = changed_fields(replicas, &self.config);

@@ -69,7 +69,7 @@ impl Action for Salvage {
             }
         }
         if let Some(backup) = &self.backup {
-            options.sources.push(context.named_backup(backup)?.path);
+            options.sources.push(context.backups.get(backup)?.path);
         }
         if options.sources.is_empty() {
             return Err(failed(format!("no disk has files of {stream}")));
@@ -93,7 +93,7 @@ impl Action for Salvage {
             manifest.messages
         ));
         missing.iter().for_each(|text| context.note(text.clone()));
-        context.name_backup(&self.name, stream, directory);
+        context.backups.add(&self.name, stream, directory);
         context.record(Event::BackupFinished {
             stream: stream.clone(),
             backup: (*self.name).clone(),

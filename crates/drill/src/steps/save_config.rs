@@ -57,7 +57,7 @@ impl Action for SaveConfig {
         if let Some(lack) = saved.missing.first() {
             return Err(failed(lack));
         }
-        context.intent().save(&self.name);
+        context.intent.lock().save(&self.name);
         context.note(format!(
             "saved {} streams and {} consumers",
             saved.streams.len(),
@@ -75,7 +75,7 @@ impl Action for SaveConfig {
             "{} messages up to sequence {}, {} bytes",
             data.messages, scan.last_sequence, data.bytes
         ));
-        context.name_backup(&self.name, stream, path);
+        context.backups.add(&self.name, stream, path);
         context.record(Event::BackupFinished {
             stream: stream.clone(),
             backup: (*self.name).clone(),

@@ -22,6 +22,6 @@ impl Action for StopApp {
     }
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
-        context.stop_app(&self.app).await
+        context.apps.stop(&self.app).await
     }
 }

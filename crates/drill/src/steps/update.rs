@@ -71,7 +71,7 @@ impl Action for Update {
             let changes = fields_of(&self.config);
             change_unavailable_stream(&connection, context.stream(stream)?, changes.clone()).await;
             // The request has the declared values of all other fields, and may be lost.
-            let mut intent = context.intent();
+            let mut intent = context.intent.lock();
             intent.allow_former(stream);
             intent.allow(stream, changes);
             return Ok(());
@@ -84,11 +84,11 @@ impl Action for Update {
             let response = request().await;
             // A request without a response can be carried out later.
             if !response.as_ref().is_err_and(RequestError::is_rejection) {
-                context.intent().allow(stream, fields_of(&self.config));
+                context.intent.lock().allow(stream, fields_of(&self.config));
             }
             return response.map(drop).map_err(failed);
         }
-        context.intent().allow(stream, fields_of(&self.config));
+        context.intent.lock().allow(stream, fields_of(&self.config));
         // There may be no meta leader at the moment.
         let updated = until(UPDATED_WITHIN, || async {
             match request().await {
@@ -100,7 +100,7 @@ impl Action for Update {
         // Servers change other fields, too: for example, when they seal a stream.
         let mut changes = fields_of(&self.config);
         changes.extend(changed_fields(&config, &updated));
-        context.intent().change(stream, changes);
+        context.intent.lock().change(stream, changes);
         // Older servers ignore fields that they do not know.
         let is_scalar = |value: &Value| !value.is_object() && !value.is_array();
         let mut scalars = self.config.iter().filter(|(_, value)| is_scalar(value));

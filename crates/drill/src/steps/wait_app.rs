@@ -49,7 +49,8 @@ impl Action for WaitApp {
         let [published, received] = [&self.published, &self.received]
             .map(|number| number.as_deref().copied().unwrap_or_default());
         context
-            .wait_for_app(&self.app, published, received, *self.within)
+            .apps
+            .wait_for(&self.app, published, received, *self.within)
             .await
     }
 }

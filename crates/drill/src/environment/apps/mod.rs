@@ -1,8 +1,10 @@
 //! The applications of a drill. Each has its own addresses, so that its traffic can be recorded.
 
 mod app;
+mod list;
 mod login;
 mod recording;
 
 pub(crate) use app::App;
+pub(crate) use list::Apps;
 pub(crate) use login::proxy_login;

@@ -51,11 +51,15 @@ impl<'a> DrillContext<'a> {
 
     /// Returns the variables with the paths of stores: one for each name of a node, and a plain one for a single store.
     pub(crate) fn store_variables(&self, stores: &[LentStore<'_>]) -> Vec<(String, PathBuf)> {
-        let named = self.node_names().into_iter().filter_map(|(name, node)| {
-            let store = stores.iter().find(|store| store.node.name() == node)?;
-            let variable = variable(&format!("{STORE_DIR}_"), &name);
-            Some((variable, store.directory.clone()))
-        });
+        let named = self
+            .names
+            .all(self.cluster())
+            .into_iter()
+            .filter_map(|(name, node)| {
+                let store = stores.iter().find(|store| store.node.name() == node)?;
+                let variable = variable(&format!("{STORE_DIR}_"), &name);
+                Some((variable, store.directory.clone()))
+            });
         let single = stores.first().filter(|_| stores.len() == 1);
         let single = single.map(|store| (STORE_DIR.to_owned(), store.directory.clone()));
         named.chain(single).collect()

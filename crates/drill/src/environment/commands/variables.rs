@@ -81,10 +81,10 @@ impl DrillContext<'_> {
             let url = with_login(&recovery.client_urls(), recovery.credentials());
             set("LIFEBOAT_RECOVERY_URL", url);
         }
-        for (name, node) in self.node_names() {
+        for (name, node) in self.names.all(self.cluster()) {
             set(&variable("LIFEBOAT_NODE_", &name), node.into());
         }
-        for name in self.backup_names() {
+        for name in self.backups.names() {
             let path = std::path::absolute(self.artifacts.backup(&name))?;
             set(&variable("LIFEBOAT_BACKUP_", &name), path.into());
         }

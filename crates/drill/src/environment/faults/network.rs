@@ -82,7 +82,7 @@ impl DrillContext<'_> {
         self.check_alive().await?;
         let sides = self.network(nodes, from).await?;
         if let (Some(name), [node]) = (name, &*sides.nodes) {
-            self.name_node(name, node);
+            self.names.give(name, node);
         }
         let names = sides.nodes.join(", ");
         self.note(format!("between {names} and {}", sides.others.join(", ")));

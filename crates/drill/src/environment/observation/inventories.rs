@@ -28,7 +28,7 @@ const STREAMS_AT_ONCE: usize = 8;
 impl DrillContext<'_> {
     /// Asks for an inventory of streams, as soon as they respond.
     pub(super) fn request_inventories(&self, streams: impl IntoIterator<Item = String>) {
-        let mut outside = self.outside();
+        let mut outside = self.outside.lock();
         outside.unlisted.extend(streams);
         outside.has_unlisted.notify_one();
     }
@@ -53,13 +53,13 @@ impl DrillContext<'_> {
 
     /// Takes the requested inventories until it is dropped.
     pub(super) async fn take_inventories(&self) -> ! {
-        let requested = Arc::clone(&self.outside().has_unlisted);
+        let requested = Arc::clone(&self.outside.lock().has_unlisted);
         loop {
             let _requested = timeout(RETRY_AFTER, requested.notified()).await;
-            let mut open = std::mem::take(&mut self.outside().unlisted);
+            let mut open = std::mem::take(&mut self.outside.lock().unlisted);
             if !open.is_empty() {
                 self.take_round(&mut open).await;
-                self.outside().unlisted.extend(open);
+                self.outside.lock().unlisted.extend(open);
                 pause_for(PAUSE).await;
             }
         }

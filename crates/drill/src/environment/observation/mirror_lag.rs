@@ -64,7 +64,7 @@ pub(crate) async fn newest_in_first_cluster(
 
 /// Whether a stream has the last messages of its upstreams. A promoted mirror has none.
 pub(crate) async fn is_caught_up(context: &DrillContext<'_>, stream: &StreamSpec) -> Probe<()> {
-    if context.promotion(&stream.name).is_some() {
+    if context.promotions.get(&stream.name).is_some() {
         return Probe::Ready(());
     }
     let connection = match context.connection().await {

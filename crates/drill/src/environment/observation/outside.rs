@@ -60,13 +60,16 @@ impl DrillContext<'_> {
         // Another program can restore what a step has saved.
         let is_snapshot = matches!(advisory.operation, StreamOperation::SnapshotStarted(_));
         let is_deletion = advisory.operation == StreamOperation::Deleted;
-        let is_own = self.outside().is_step_failing
-            || self.intent().is_restoring(stream)
-            || (is_deletion && self.intent().may_be_deleted(stream));
+        let is_own = self.outside.lock().is_step_failing
+            || self.intent.lock().is_restoring(stream)
+            || (is_deletion && self.intent.lock().may_be_deleted(stream));
         if !self.followed_streams().contains(stream) || (is_own && !is_snapshot) {
             return;
         }
-        let operation = self.outside().add(advisory, self.recorder.history.now_us());
+        let operation = self
+            .outside
+            .lock()
+            .add(advisory, self.recorder.history.now_us());
         if let Some(operation) = operation {
             self.record_outside(stream, operation);
         }
@@ -79,9 +82,9 @@ impl DrillContext<'_> {
     pub(crate) fn followed_streams(&self) -> BTreeSet<String> {
         let declared = self.setup.streams.iter().map(|stream| stream.name.clone());
         let mut streams: BTreeSet<_> = declared
-            .filter(|name| self.intent().has_stream(name))
+            .filter(|name| self.intent.lock().has_stream(name))
             .collect();
-        for app in self.apps() {
+        for app in self.apps.all() {
             streams.extend(app.activity(|activity| activity.streams.clone()));
         }
         streams
@@ -105,18 +108,21 @@ impl DrillContext<'_> {
             // They show what has survived, and what the command destroys if it replaces a stream.
             self.try_inventories().await;
         }
-        self.outside().changed = restores.then(BTreeMap::new);
+        self.outside.lock().changed = restores.then(BTreeMap::new);
         let followed = self.followed_streams();
-        self.outside().followed = followed;
-        self.outside().handled.clear();
+        self.outside.lock().followed = followed;
+        self.outside.lock().handled.clear();
         self.recorder.history.now_us()
     }
 
     /// Records that a command has backed up the account, as far as the scenario is concerned.
     pub(crate) fn record_command_backup(&self, backup: &str, began_us: u64) {
-        self.outside().backups.insert(backup.to_owned(), began_us);
-        let streams = std::mem::take(&mut self.outside().followed).into_iter();
-        for stream in streams.filter(|stream| !self.intent().may_be_deleted(stream)) {
+        self.outside
+            .lock()
+            .backups
+            .insert(backup.to_owned(), began_us);
+        let streams = std::mem::take(&mut self.outside.lock().followed).into_iter();
+        for stream in streams.filter(|stream| !self.intent.lock().may_be_deleted(stream)) {
             let operation = OutsideOperation::backup(backup, began_us, None);
             self.record_outside(&stream, operation);
         }
@@ -125,7 +131,7 @@ impl DrillContext<'_> {
     /// Records that a backup needs nothing of a stream, if applications began to use that later.
     fn record_empty_backup(&self, stream: &str, backup: &str) -> bool {
         let is_declared = self.setup.streams.iter().any(|one| one.name == stream);
-        let began_us = self.outside().backups.get(backup).copied();
+        let began_us = self.outside.lock().backups.get(backup).copied();
         began_us.filter(|_| !is_declared).is_some_and(|began_us| {
             let operation = OutsideOperation::backup(backup, began_us, None);
             let stream = stream.to_owned();
@@ -162,29 +168,34 @@ impl DrillContext<'_> {
     /// Records the streams that a command changed through the API. If there are none, it may have replaced the files of any
     /// stream.
     fn record_command_restore(&self, restores: Option<&str>, began_us: u64, has_stores: bool) {
-        let changed = self.outside().changed.take();
+        let changed = self.outside.lock().changed.take();
         let (Some(backup), Some(changed)) = (restores, changed) else {
             return;
         };
         let now = self.recorder.history.now_us();
         let is_idle = changed.is_empty() && !has_stores && self.sees_all_streams();
         for stream in &self.followed_streams() {
-            let is_in_backup = self.intent().is_in_backup(stream, backup);
+            let is_in_backup = self.intent.lock().is_in_backup(stream, backup);
             let is_newer = !is_in_backup && self.record_empty_backup(stream, backup);
-            if self.outside().created.remove(stream) && !changed.contains_key(stream) && !is_newer {
+            if self.outside.lock().created.remove(stream)
+                && !changed.contains_key(stream)
+                && !is_newer
+            {
                 self.note(format!(
                     "another client had created {stream} again, and the command did not restore it"
                 ));
             }
             let is_saved = is_in_backup || is_newer;
             // What a step deleted has to come back, also if the command forgot it.
-            let is_purged = self.intent().is_purged_after(stream, backup);
-            let is_due =
-                changed.is_empty() || is_newer || is_purged || self.intent().may_be_deleted(stream);
+            let is_purged = self.intent.lock().is_purged_after(stream, backup);
+            let is_due = changed.is_empty()
+                || is_newer
+                || is_purged
+                || self.intent.lock().may_be_deleted(stream);
             if !(changed.contains_key(stream) || (is_saved && is_due)) {
                 continue;
             }
-            let mut outside = self.outside();
+            let mut outside = self.outside.lock();
             outside.restoring.remove(stream);
             let deleted = outside.deleted.remove(stream);
             drop(outside);

@@ -43,7 +43,7 @@ impl DrillContext<'_> {
                 .extend((stream.all_consumers()).map(|name| (stream.name.clone(), name.clone())));
         }
         let mut of_apps = BTreeSet::new();
-        for app in self.apps() {
+        for app in self.apps.all() {
             of_apps.extend(app.activity(|activity| activity.streams.clone()));
             let durable = app.activity(Activity::durable_consumers).into_iter();
             consumers.extend(durable.map(|one| (one.stream, one.name)));
