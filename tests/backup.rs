@@ -11,6 +11,7 @@ mod hidden;
 mod interrupted;
 mod killed;
 mod model;
+mod nats_cli;
 mod parallel;
 mod peculiar;
 mod power;

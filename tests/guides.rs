@@ -18,6 +18,7 @@ const REPLACEMENTS: &[(&str, &str)] = &[
     ("/backups", "backups"),
     ("/var/lib/node_exporter/", ""),
     ("/var/tmp/", ""),
+    ("/mnt/", ""),
     ("=/", "="),
     // Selections that take too long: one quick drill, once.
     ("matrix --", "matrix nats-6778-purged-then-killed --"),
@@ -428,7 +429,22 @@ fn readme_works() {
     user.start_production();
     // The core drills have tests of their own.
     let quick = "$ lifeboat drill run nats-6778-purged-then-killed\n";
-    user.follow(&read("README.md").replace("$ lifeboat drill run\n", quick));
+    let readme = read("README.md").replace("$ lifeboat drill run\n", quick);
+    let (healthy, damaged) = readme.split_once("\n## Salvage").unwrap();
+    user.follow(healthy);
+    user.follow_command("lifeboat lab kill-all --name production");
+    for node in ["n1", "n2"] {
+        let copy = format!(
+            "cp -r \"$LIFEBOAT_STORE_DIR\" {}",
+            user.path(node).display()
+        );
+        user.follow_command(&format!(
+            "lifeboat lab exec '{copy}' --store {node} --name production"
+        ));
+    }
+    user.follow(damaged);
+    let saved = user.run("lifeboat info saved/*/ORDERS --json");
+    assert_eq!(saved.expect_code(0).json()["totals"]["messages"], 300);
 }
 
 /// Runs the documented commands that need a container engine.

@@ -43,12 +43,25 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - run: cargo run --release --locked -- drill run --server-version ${{ matrix.server }} --runtime ${{ matrix.runtime }} --junit junit.xml
+      - run: cargo run --locked -- drill run --server-version ${{ matrix.server }} --runtime ${{ matrix.runtime }} --junit junit.xml
       - uses: actions/upload-artifact@v7
         if: failure()
         with:
           name: runs-${{ matrix.server }}-${{ matrix.runtime }}
           path: lifeboat-runs
+
+  nats-cli:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - name: Install the nats CLI
+        run: |
+          go install github.com/nats-io/natscli/nats@v0.5.0
+          echo "$(go env GOPATH)/bin" >>"$GITHUB_PATH"
+      - run: cargo test --locked --test lifeboat backup::nats_cli::with_the_program -- --ignored
 
   macos:
     runs-on: macos-15
