@@ -52,7 +52,7 @@ pub use reference::{
     audit_reference, findings_reference, guarantees_reference, scenario_reference,
 };
 pub(crate) use repository::{
-    Listing, listing_json, listing_text, moments_text, point_json, prune_json, prune_text,
+    Listing, listing_json, listing_text, moments_text, prune_json, prune_text,
     repository_verification_json, repository_verification_text, round_json, round_text,
 };
 pub use restore_test::restore_test_as_junit;

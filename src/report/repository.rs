@@ -79,7 +79,7 @@ fn points_text(numbers: &Sequences) -> String {
     }
 }
 
-pub(crate) fn point_json(point: &Point) -> Value {
+fn point_json(point: &Point) -> Value {
     json!({
         "number": point.number,
         "began_at": time_text(point.began_at),

@@ -87,7 +87,7 @@ mod tests {
     #[test]
     fn the_method_follows_from_how_messages_were_removed() {
         let state = |(messages, first, last): (u64, u64, u64)| json!({ "messages": messages, "bytes": 0, "first_seq": first, "last_seq": last });
-        let queue = |version: &str| json!({ "retention": "workqueue", "metadata": { "_nats.ver": version } });
+        let queue = |version: &str| json!({ "retention": "workqueue", "allow_msg_ttl": {}, "metadata": { "_nats.ver": version } });
         let earlier = StreamState::deserialize(state((10, 1, 10))).unwrap();
         for (mut config, now, expected) in [
             (json!({}), (12, 1, 12), None),
