@@ -3,4 +3,5 @@
 mod backups;
 mod command_line;
 mod drill_data;
+mod paths;
 mod rust_api;

@@ -81,11 +81,7 @@ jobs:
       - uses: taiki-e/install-action@v2
         with:
           tool: cargo-semver-checks
-      - name: Compare the public items of all crates with the last release
-        # Without a release type, a higher version such as 0.2.0 would allow every break.
-        run: cargo semver-checks --workspace --all-features --release-type minor --baseline-rev "$LAST_RELEASE"
-        env:
-          LAST_RELEASE: 5561f1871816884c340f12321c150a6e0bdcaa3b
+      - run: SUITES=compatibility .ci/long run compatibility
 
   dependencies:
     runs-on: ubuntu-24.04
