@@ -432,14 +432,15 @@ fn readme_works() {
     let readme = read("README.md").replace("$ lifeboat drill run\n", quick);
     let (healthy, damaged) = readme.split_once("\n## Salvage").unwrap();
     user.follow(healthy);
-    user.follow_command("lifeboat lab kill-all --name production");
-    for node in ["n1", "n2"] {
+    for (role, node) in [("follower", "n1"), ("leader", "n2")] {
+        let kill = format!("lifeboat lab kill '{role} of ORDERS' --as {role}-disk");
+        user.follow_command(&format!("{kill} --name production"));
         let copy = format!(
             "cp -r \"$LIFEBOAT_STORE_DIR\" {}",
             user.path(node).display()
         );
         user.follow_command(&format!(
-            "lifeboat lab exec '{copy}' --store {node} --name production"
+            "lifeboat lab exec '{copy}' --store {role}-disk --name production"
         ));
     }
     user.follow(damaged);
