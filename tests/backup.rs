@@ -2,7 +2,7 @@
 
 mod account;
 mod atomic;
-mod bounded;
+pub(crate) mod bounded;
 mod busy;
 pub(crate) mod context;
 mod damage;

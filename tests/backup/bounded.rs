@@ -19,7 +19,7 @@ pub(super) async fn start_link(server: String, delay: fn(u64) -> Duration) -> St
 }
 
 /// Like [`start_link`]. What clients send passes through `edit`.
-pub(super) async fn start_editing_link(
+pub(crate) async fn start_editing_link(
     server: String,
     delay: fn(u64) -> Duration,
     edit: fn(&mut [u8]),

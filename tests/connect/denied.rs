@@ -1,10 +1,12 @@
 //! Servers report missing permissions immediately. The error contains the subject.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use lifeboat_engine::backup::{BackupOptions, Progress, back_up_stream};
 use lifeboat_engine::jetstream::{ConnectSettings, Connection, Login};
-use serde_json::json;
+use lifeboat_wait::{Probe, until};
+use serde_json::{Value, json};
 
 use super::{Server, write_certificates};
 
@@ -84,6 +86,42 @@ async fn does_not_replace_a_stream_without_the_permissions_for_the_way_back(
     let info = String::from_utf8_lossy(&info.await.unwrap().payload).into_owned();
     assert!(info.contains("\"messages\":1"), "{info}");
     assert!(info.contains("\"subjects\":[\"orders\"]"), "{info}");
+}
+
+#[tokio::test]
+async fn points_follow_a_mirror_without_the_permission_to_read_messages() {
+    let server = Server::start(tempfile::tempdir().unwrap(), USERS).await;
+    let client = create_stream(&server).await;
+    let config = json!({ "name": "COPY", "mirror": { "name": "ORDERS" }, "max_msgs": 1 });
+    let created = client.request("$JS.API.STREAM.CREATE.COPY", config.to_string().into());
+    created.await.unwrap();
+    let repository = server.path("repository");
+    let repository = ["--repo", repository.to_str().unwrap(), "--json"];
+    let login = ["-s", &*server.url, "--user", "snapshot", "--password", "p"];
+    let backup = [&["backup", "stream", "COPY"][..], &repository, &login].concat();
+    let add_point = || {
+        let printed = server.lifeboat.call(&backup).expect_code(0).stdout;
+        let round: Value = serde_json::from_str(&printed).unwrap();
+        json!([
+            round["point"]["added_messages"],
+            round["snapshots"],
+            round["incidents"]
+        ])
+    };
+    for sequence in 1..=2 {
+        let _stored = client.request("orders", "1".into()).await.unwrap();
+        let copied = until(Duration::from_secs(20), || async {
+            let info = client.request("$JS.API.STREAM.INFO.COPY", "".into()).await;
+            let info: Value = serde_json::from_slice(&info.unwrap().payload).unwrap();
+            match info["state"]["last_seq"] == sequence {
+                true => Probe::Ready(()),
+                false => Probe::Pending(info.to_string()),
+            }
+        });
+        copied.await.unwrap();
+        assert_eq!(add_point(), json!([1, ["COPY"], []]));
+        assert_eq!(add_point(), json!([0, [], []]));
+    }
 }
 
 #[tokio::test]

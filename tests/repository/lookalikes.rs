@@ -4,13 +4,22 @@ use rstest::rstest;
 use serde_json::json;
 
 use super::context::RepoContext;
+use crate::backup::bounded::start_editing_link;
 use crate::backup::context::TestContext;
+
+/// Sends the requests for the first message to a subject on which nobody listens.
+fn lose_first_message(sent: &mut [u8]) {
+    let find = |part: &[u8]| sent.windows(part.len()).position(|one| one == part);
+    if let (Some(start), Some(_)) = (find(b"$JS.API.STREAM.MSG.GET"), find(br#""seq":1}"#)) {
+        sent[start] = b'_';
+    }
+}
 
 /// The mirror has five messages of its old upstream and one of the new one. Its next copy has the same last message.
 #[rstest]
 #[case::same_sequences(1, "replaced")]
 #[case::later_start(2, "emptied")]
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread")]
 async fn a_mirror_that_copies_a_replaced_upstream_again_is_saved_again(
     #[case] first: u64,
     #[case] kind: &str,
@@ -37,6 +46,16 @@ async fn a_mirror_that_copies_a_replaced_upstream_again_is_saved_again(
     context.create_stream("M", 1, &mirror).await;
     context.wait_messages("M", 7 - first).await;
     let content = context.content("M").await.messages;
+    if first == 1 {
+        let mut connect = context.connect_arguments();
+        let no_delay = |_| std::time::Duration::ZERO;
+        connect[1] = start_editing_link(connect[1].clone(), no_delay, lose_first_message).await;
+        let backup = format!("backup stream M --retries=0 --repo {}", context.location);
+        let backup = [shlex::split(&backup).unwrap(), connect].concat();
+        let called = tokio::task::block_in_place(|| context.lifeboat.call(&backup));
+        assert!(called.stderr.contains("MSG.GET.M"), "{}", called.stderr);
+        assert_eq!(context.numbers(), [1]);
+    }
     assert_eq!(
         context.json("backup stream M", 0)["incidents"][0]["kind"],
         kind

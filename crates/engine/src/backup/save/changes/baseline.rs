@@ -4,7 +4,7 @@
 //! messages are.
 
 use serde::{Deserialize, Serialize};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::losses::{Holdings, Removal};
 use crate::backup::error::Result;
@@ -237,11 +237,17 @@ impl Baseline {
             earlier => earlier.flatten().or(Some(false)),
         };
         let archive = backup.require_archive()?;
+        let is_whole_mirror = retained.is_none()
+            && (backup.config().and_then(|one| one.get("mirror"))).is_some_and(Value::is_object);
+        let first = (backup.state().filter(|_| is_whole_mirror)).map(|state| state.first_seq);
         let scan = archive.scan_with(Level::Checksums, &mut |message| {
             let (sequence, time_ns) = (message.sequence, message.time_ns);
             self.holdings.add_message(sequence, time_ns);
             if Expiry::has_own_ttl(message) {
                 self.holdings.has_ttls = Some(true);
+            }
+            if first == Some(sequence) {
+                self.oldest = Some((sequence, time_ns));
             }
             self.newest = self.newest.max(Some((sequence, time_ns)));
             self.latest_time_ns = self.latest_time_ns.max(time_ns);

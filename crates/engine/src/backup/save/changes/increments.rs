@@ -185,7 +185,7 @@ impl<'a> Increments<'a> {
         if let Some(previous) = previous.filter(|_| !has_consumers) {
             baseline.keep_consumers_of(previous);
         }
-        check_mirror(connection, &info, &mut baseline, previous).await;
+        let checked = check_mirror(connection, &before, &mut baseline, previous).await;
         let record = |retained, unchanged| {
             let capture = Capture {
                 baseline: baseline.clone(),
@@ -197,7 +197,9 @@ impl<'a> Increments<'a> {
             };
             self.with_captures(|captures| drop(captures.insert(stream.to_owned(), capture)));
         };
+        // A denied request leads to a snapshot, which needs this record.
         record(None, None);
+        checked?;
         let Some(previous) = previous.filter(|one| one.may_continue() && baseline.may_continue())
         else {
             return Ok(Attempt::NeedsSnapshot);

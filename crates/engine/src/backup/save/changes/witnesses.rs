@@ -2,8 +2,10 @@
 
 use super::baseline::Baseline;
 use crate::backup::error::{BackupError, Result};
+use crate::backup::save::preflight::SourceState;
 use crate::jetstream::{Connection, StreamInfo};
 use lifeboat_archive::Sequences;
+use lifeboat_archive::model::parse_time_ns;
 
 /// The number of earlier messages that are requested until one still exists.
 const MAX_WITNESSES: usize = 16;
@@ -45,36 +47,46 @@ pub(super) async fn has_sequences(
     listing
         .sequences
         .remove_range(state.last_seq.saturating_add(1)..);
-    Ok(!listing.is_exact || listing.sequences == *previous.live())
+    Ok(listing.is_exact && listing.sequences == *previous.live())
 }
 
 /// Records the first message of a mirror, and requests a full backup if the mirror may have copied its upstream again. If that
 /// was replaced, the copy has other messages under the old sequences, and still the same last one.
+///
+/// # Errors
+/// If the message can't be read. Only a snapshot can then show that the mirror is the same.
 pub(super) async fn check_mirror(
     connection: &Connection,
-    info: &StreamInfo,
+    before: &SourceState,
     baseline: &mut Baseline,
     previous: Option<&Baseline>,
-) {
-    if info.mirror.is_none() || info.state.messages == 0 {
-        return;
-    }
-    let first = info.state.first_seq;
-    // If it can't be read, neither can the new messages, and the mirror gets a snapshot.
-    let message = connection.message_at(info.name(), first).await;
-    baseline.oldest = (message.ok().flatten()).map(|message| (first, message.time_ns));
-    let Some(previous) = previous else {
-        return;
+) -> Result<()> {
+    let (info, first) = (&before.info, before.info.state.first_seq);
+    let Some(previous) = previous.filter(|_| info.mirror.is_some() && info.state.messages > 0)
+    else {
+        return Ok(());
     };
     let mut removed = previous.live().clone();
     removed.remove_range(first..);
+    if !removed.is_empty() {
+        let removal = previous.removal(removed);
+        if removal.count_unexplained(connection, info, None).await > 0 {
+            baseline.request_full_backup();
+        }
+    }
+    // The time in the state can confirm a message. It can't refute one, because it may be that of a skipped sequence.
+    let reported = before.state["first_ts"].as_str().and_then(parse_time_ns);
+    baseline.oldest = previous
+        .oldest
+        .filter(|oldest| Some(*oldest) == reported.map(|time_ns| (first, time_ns)));
+    if baseline.oldest.is_none() {
+        let message = connection.message_at(info.name(), first).await;
+        let message = message.map_err(BackupError::request(format!("reading {}", info.name())))?;
+        baseline.oldest = message.map(|message| (first, message.time_ns));
+    }
     let differs = |(sequence, time_ns)| previous.is_contradicted_by(sequence, time_ns);
-    let removal = (!removed.is_empty()).then(|| previous.removal(removed));
-    let lost = match removal {
-        Some(removal) => removal.count_unexplained(connection, info, None).await,
-        None => 0,
-    };
-    if lost > 0 || baseline.oldest.is_some_and(differs) {
+    if baseline.oldest.is_some_and(differs) {
         baseline.request_full_backup();
     }
+    Ok(())
 }
