@@ -10,7 +10,7 @@ use glob::Pattern;
 
 use super::account::order::{StreamSelection, fetch_overview};
 use super::account::resume::FirstRun;
-use super::account::run::{AccountRun, AccountSummary, NOT_CURRENT};
+use super::account::run::{AccountRun, AccountSummary};
 use super::account::staging::AccountStaging;
 use super::backup_stream::now;
 use crate::backup::account_progress::AccountProgress;
@@ -161,8 +161,11 @@ fn begin_record(
                 if !staging.path.join(name).is_dir() {
                     let reason = String::from("the directory of its earlier backup is missing");
                     stream = StreamRecord::Failed { reason };
-                } else if let StreamRecord::Saved { missing, .. } = &mut stream {
-                    missing.retain(|part| !part.starts_with(NOT_CURRENT));
+                } else if let StreamRecord::Saved { missing, .. } = &mut stream
+                    && let Ok(files) = BackupFiles::open(&staging.path.join(name))
+                {
+                    // This run finds out again whether the stream was created again.
+                    *missing = files.missing();
                 }
                 record.streams.insert(name.clone(), stream);
             }

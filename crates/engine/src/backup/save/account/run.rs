@@ -19,9 +19,6 @@ use crate::backup::summary::BackupSummary;
 use crate::jetstream::{Connection, ConsumerInfo};
 use lifeboat_archive::offline::{AccountRecord, BackupFiles, Manifest, StreamRecord};
 
-/// Marks the backup of a stream that was created again since.
-pub(crate) const NOT_CURRENT: &str = "the current stream was not saved";
-
 /// The result of an account backup.
 #[derive(Debug, Clone)]
 pub struct AccountSummary {
@@ -203,7 +200,7 @@ fn record_outcome(
             match streams.get_mut(&name) {
                 // The application has created the stream again. Its earlier backup can still be restored.
                 Some(StreamRecord::Saved { missing, .. }) if has_earlier => {
-                    missing.push(format!("{NOT_CURRENT}: {error}"));
+                    missing.push(format!("the current stream was not saved: {error}"));
                 }
                 Some(_) | None => {
                     let reason = error.to_string();
