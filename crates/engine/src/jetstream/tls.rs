@@ -73,7 +73,7 @@ impl Tls {
             // With a given configuration, the client library reads the system's certificates, and fails if one is
             // unreadable. Only its own configuration avoids that, and it needs a default provider.
             Some(ca) if !load_native_certs().errors.is_empty() => {
-                let _is_first = ring::default_provider().install_default();
+                let _is_first = ring_provider().install_default();
                 if let Some((certificate, key)) = self.client.clone() {
                     options = options.add_client_certificate(certificate, key);
                 }
@@ -86,7 +86,7 @@ impl Tls {
     fn client_config(&self) -> Result<ClientConfig, String> {
         // A program that has installed a provider, for example for FIPS, expects it to be used.
         let provider = CryptoProvider::get_default().cloned();
-        let provider = provider.unwrap_or_else(|| Arc::new(ring::default_provider()));
+        let provider = provider.unwrap_or_else(|| Arc::new(ring_provider()));
         let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
             .with_safe_default_protocol_versions()
             .map_err(|error| error.to_string())?;
@@ -111,6 +111,15 @@ impl Tls {
             )
         })
     }
+}
+
+#[expect(
+    clippy::allow_attributes,
+    reason = "it depends on the version of rustls"
+)]
+#[allow(deprecated, reason = "the other provider takes minutes to build")]
+fn ring_provider() -> CryptoProvider {
+    ring::default_provider()
 }
 
 /// Returns the cause and the remedy if the text of an error is about a rejected certificate.
