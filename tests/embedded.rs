@@ -1,5 +1,6 @@
 //! Drills and restore tests as the tests of other projects run them.
 
+mod hidden;
 mod typed;
 
 use std::time::Duration;

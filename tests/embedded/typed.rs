@@ -18,24 +18,24 @@ use tracing_subscriber::layer::{Context, SubscriberExt as _};
 
 use crate::leaks::processes_of;
 
-fn orders() -> Stream {
+pub(super) fn orders() -> Stream {
     Stream::new("ORDERS").subjects(["orders.>"])
 }
 
 /// One node, and no workload.
-fn quiet(artifacts: &TempDir) -> DrillBuilder {
+pub(super) fn quiet(artifacts: &TempDir) -> DrillBuilder {
     Drill::builder()
         .nodes(1)
         .rate(0)
         .artifacts(artifacts.path())
 }
 
-async fn connect(access: Access) -> async_nats::Client {
+pub(super) async fn connect(access: Access) -> async_nats::Client {
     let login = ConnectOptions::with_user_and_password(access.user, access.password);
     login.connect(access.urls).await.unwrap()
 }
 
-async fn place_orders(client: &async_nats::Client, orders: usize) {
+pub(super) async fn place_orders(client: &async_nats::Client, orders: usize) {
     for number in 0..orders {
         let response = client.request("orders.new", format!("order {number}").into());
         assert!(

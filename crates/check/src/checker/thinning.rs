@@ -179,6 +179,7 @@ impl Survey {
             | Event::Outside {
                 operation:
                     OutsideOperation::Left(_)
+                    | OutsideOperation::Held(_)
                     | OutsideOperation::OtherBackup
                     | OutsideOperation::Unlisted,
                 ..

@@ -50,6 +50,9 @@ pub enum OutsideOperation {
     /// While a command ran, a client purged or deleted messages.
     #[doc(hidden)]
     Removal,
+    /// What the stream had between two steps of a lab. Not set if the servers did not find it.
+    #[doc(hidden)]
+    Held(Option<Inventory>),
 }
 
 /// The messages of a stream at one instant, as its leader reported them.

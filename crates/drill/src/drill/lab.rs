@@ -22,6 +22,9 @@ use crate::scenario::{ScenarioRecorder, Source, TypedStep};
 use crate::spec::{AppSpec, Diagnostic, NodeSelector};
 use lifeboat_archive::model::count;
 
+/// The steps after which nothing shows what a stream had.
+const REMOVING_STEPS: [&str; 3] = ["purge", "delete_messages", "delete_stream"];
+
 #[derive(Debug)]
 pub enum LabCommand {
     Step {
@@ -40,6 +43,10 @@ pub enum LabCommand {
         spec: AppSpec,
         response: oneshot::Sender<Result<Vec<String>, String>>,
     },
+    /// Copies the logs of the servers to the artifacts.
+    SaveLogs(std::sync::mpsc::SyncSender<()>),
+    /// Makes the result inconclusive, for this reason.
+    Doubt(String),
     End,
 }
 
@@ -176,8 +183,24 @@ impl<'c, 'a> Lab<'c, 'a> {
                     let _received = response.send(result);
                 }
                 LabCommand::Find { selector, response } => {
-                    drop(response.send(self.find(&selector).await));
+                    let known = self.context.names.all(self.context.cluster());
+                    let found = self.find(&selector).await.and_then(|name| {
+                        let exists = known.iter().any(|(own, _)| *own == name);
+                        exists
+                            .then_some(name)
+                            .ok_or_else(|| String::from("the cluster has no such node"))
+                    });
+                    drop(response.send(found));
                 }
+                LabCommand::SaveLogs(saved) => {
+                    let nodes = self.context.artifacts.nodes();
+                    if let Err(error) = self.context.clusters.copy_artifacts(&nodes).await {
+                        self.context
+                            .note(format!("not all logs could be copied: {error}"));
+                    }
+                    let _received = saved.send(());
+                }
+                LabCommand::Doubt(reason) => self.context.record(Event::DrillAborted { reason }),
                 LabCommand::Observe(response) => drop(response.send(self.context.poll().await)),
                 LabCommand::AddClient { spec, response } => {
                     drop(response.send(self.add_client(&spec).await));
@@ -215,6 +238,9 @@ impl<'c, 'a> Lab<'c, 'a> {
         let seen = self.context.poll().await;
         let nodes = self.placement.locate(self.context, &seen).await;
         let before = (seen, nodes);
+        if REMOVING_STEPS.contains(&typed.name()) {
+            self.context.record_witnesses().await;
+        }
         let result = match self.resolve_roles(&mut typed).await {
             Ok(()) => self.run_step(number, &typed).await,
             Err(reason) => StepResult::Withdrawn { reason },
@@ -305,7 +331,7 @@ impl<'c, 'a> Lab<'c, 'a> {
 
     async fn end_step(&mut self, text: &str, result: &StepResult) {
         // The next status request has to show the effect.
-        let seen = self.context.poll().await;
+        let (seen, ()) = tokio::join!(self.context.poll(), self.context.record_witnesses());
         self.placement.observe(&seen);
         self.idle_since = Instant::now();
         let access = access(self.context);

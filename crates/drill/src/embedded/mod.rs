@@ -4,6 +4,7 @@ mod builder;
 mod client;
 mod drill;
 mod error;
+mod log_keeper;
 mod node;
 mod options;
 mod progress;

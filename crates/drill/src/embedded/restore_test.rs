@@ -87,6 +87,9 @@ impl RestoreTest {
     }
 
     async fn execute(self) -> Result<RestoreTestResult> {
+        if self.server_account.is_some() && self.server_config.is_none() {
+            return Err(ErrorKind::Invalid.error("`server_account` needs `server_config`"));
+        }
         let backup = BackupInput::open(&self.backup, &NameFilter::default());
         let backup = backup.map_err(ErrorKind::Invalid.wrap())?;
         let made_by = backup.server().cloned();

@@ -13,12 +13,17 @@ use crate::summary::{restore_test_text, runs_text};
 /// The result of a drill. `Display` prints it as the command line does.
 #[derive(Debug, Clone)]
 #[must_use = "a drill that failed is no error before `ensure_passed`"]
-pub struct DrillResult(RunRecord, Details);
+pub struct DrillResult(RunRecord, Details, bool);
 
 impl DrillResult {
     pub(super) fn new(record: RunRecord) -> Self {
         let details = Details::read(&record.artifacts);
-        Self(record, details)
+        Self(record, details, false)
+    }
+
+    /// States whether the test had clients of its own.
+    pub(super) fn with_clients(self, has_clients: bool) -> Self {
+        Self(self.0, self.1, has_clients)
     }
 
     /// Whether the drill passed, failed or was inconclusive.
@@ -98,8 +103,14 @@ impl DrillResult {
         }
         let (file, seed) = (quote_path(&self.scenario()), self.seed());
         let version = self.server_version();
+        let limit = match self.2 {
+            true => {
+                "A replay has the steps, but none of the streams and messages of the test's clients. For those, run the test again.\n"
+            }
+            false => "",
+        };
         Err(ErrorKind::of_unexpected(self.result()).error(format!(
-            "the drill did not pass\n{self}\nreplay: lifeboat drill run {file} --seed {seed} --server-version {version}"
+            "the drill did not pass\n{self}\n{limit}replay: lifeboat drill run {file} --seed {seed} --server-version {version}"
         )))
     }
 }

@@ -1,13 +1,15 @@
 //! A drill whose steps a test runs one by one. It is a lab in a thread.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::client::Client;
 use super::error::{Error, ErrorKind, Result};
+use super::log_keeper::LogKeeper;
 use super::node::Node;
 use super::progress::Traced;
 use super::results::DrillResult;
@@ -16,7 +18,7 @@ use crate::checker::RunRecord;
 use crate::drill::{LabChannels, LabCommand, LabState, run_lab};
 use crate::environment::DrillSettings;
 use crate::history::{Observation, StepResult};
-use crate::scenario::ScenarioRecorder;
+use crate::scenario::{ScenarioRecorder, TypedStep};
 
 /// A drill with a running cluster and workload. Dropping it stops the servers, without a result.
 ///
@@ -28,6 +30,11 @@ pub struct RunningDrill {
     planned: VecDeque<String>,
     /// The number of backups and copies that have got a name.
     names: u64,
+    /// The errors of the steps that did not run, by their kind, unless one of that kind has run since.
+    not_run: BTreeMap<String, String>,
+    has_clients: bool,
+    /// It needs the worker, so it is dropped first.
+    _logs: LogKeeper,
     worker: Worker<RunRecord>,
 }
 
@@ -87,6 +94,12 @@ impl RunningDrill {
             lab.await.map_err(ErrorKind::Other.wrap())
         })?;
         let mut drill = Self {
+            _logs: LogKeeper {
+                commands: commands.clone(),
+                state: state.clone(),
+            },
+            not_run: BTreeMap::new(),
+            has_clients: false,
             commands,
             state,
             planned: planned.into(),
@@ -124,6 +137,7 @@ impl RunningDrill {
         let spec = client.into().0;
         let urls = self.request(|response| LabCommand::AddClient { spec, response });
         let urls = urls.await?.map_err(|text| ErrorKind::Invalid.error(text))?;
+        self.has_clients = true;
         Ok(Access {
             urls,
             ..self.access()
@@ -158,17 +172,35 @@ impl RunningDrill {
     /// Runs a step that is written as in a scenario file, such as `kill = { node = "leader of ORDERS" }`.
     ///
     /// # Errors
-    /// If the step is invalid, could not run, or failed.
+    /// If the step is invalid, could not run, or failed. A step that could not run makes the drill inconclusive, unless one of
+    /// its kind runs later.
     pub async fn step(&mut self, step: &str) -> Result {
-        match self.send(step).await? {
+        let result = self.send(step).await?;
+        let kind =
+            TypedStep::parse(step).map_or_else(|_| step.to_owned(), |one| one.name().to_owned());
+        self.not_run.remove(&kind);
+        match result {
             StepResult::Done => Ok(()),
             StepResult::Failed { reason } => {
                 Err(self.error(ErrorKind::StepFailed, &format!("`{step}` failed: {reason}")))
             }
-            StepResult::NotRun { reason } | StepResult::Withdrawn { reason } => {
+            StepResult::NotRun { reason } => Err(self.not_run(step, &reason)),
+            StepResult::Withdrawn { reason } => {
+                self.skip(&kind, &reason);
                 Err(self.not_run(step, &reason))
             }
         }
+    }
+
+    /// Remembers a step that has not run and has changed nothing, so that the history lacks it.
+    pub(super) fn skip(&mut self, kind: &str, reason: &str) {
+        let text = format!("the step `{kind}` did not run: {reason}");
+        self.not_run.insert(kind.to_owned(), text);
+    }
+
+    /// Identifies the drill.
+    pub(super) fn artifacts(&self) -> PathBuf {
+        self.state.borrow().artifacts.clone()
     }
 
     /// Runs the next step of the scenario.
@@ -229,8 +261,12 @@ impl RunningDrill {
     }
 
     async fn end(self) -> Result<DrillResult> {
-        let _sent = self.commands.send(LabCommand::End).await;
-        self.worker.join().await.map(DrillResult::new)
+        let doubts = self.not_run.into_values().map(LabCommand::Doubt);
+        for command in doubts.chain([LabCommand::End]) {
+            let _sent = self.commands.send(command).await;
+        }
+        let record = self.worker.join().await?;
+        Ok(DrillResult::new(record).with_clients(self.has_clients))
     }
 
     fn not_run(&self, step: &str, reason: &str) -> Error {
@@ -241,7 +277,6 @@ impl RunningDrill {
     }
 
     fn error(&self, kind: ErrorKind, text: &str) -> Error {
-        let state = self.state.borrow();
-        kind.error(format!("{text}\nartifacts: {}", state.artifacts.display()))
+        kind.error(format!("{text}\nartifacts: {}", self.artifacts().display()))
     }
 }

@@ -1,5 +1,6 @@
 //! The common steps as methods. Each is the step of the same name in a scenario file.
 
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use toml::{Table, Value};
@@ -17,6 +18,7 @@ pub struct Backup {
     name: String,
     /// The step that restores it.
     step: &'static str,
+    drill: PathBuf,
 }
 
 impl Backup {
@@ -31,6 +33,7 @@ impl Backup {
 pub struct DiskCopy {
     name: String,
     node: Node,
+    drill: PathBuf,
 }
 
 /// Defines steps without fields.
@@ -198,23 +201,33 @@ impl RunningDrill {
         let (name, step) = (self.new_name("backup"), "restore");
         let fields = [("stream", stream.into()), ("as", name.clone().into())];
         self.typed("backup", fields).await?;
-        Ok(Backup { name, step })
+        Ok(Backup {
+            name,
+            step,
+            drill: self.artifacts(),
+        })
     }
 
     /// Backs up all streams.
     pub async fn backup_account(&mut self) -> Result<Backup> {
         let (name, step) = (self.new_name("backup"), "restore_account");
         (self.typed("backup_account", [("as", name.clone().into())])).await?;
-        Ok(Backup { name, step })
+        Ok(Backup {
+            name,
+            step,
+            drill: self.artifacts(),
+        })
     }
 
     /// Restores a backup. Its streams must not exist.
     pub async fn restore(&mut self, backup: &Backup) -> Result {
+        self.check_own(&backup.drill, &backup.name)?;
         (self.typed(backup.step, [("backup", backup.name().into())])).await
     }
 
     /// Restores a backup, and replaces those of its streams that exist.
     pub async fn replace(&mut self, backup: &Backup) -> Result {
+        self.check_own(&backup.drill, &backup.name)?;
         let fields = [
             ("backup", backup.name().into()),
             ("if_exists", "replace".into()),
@@ -227,17 +240,37 @@ impl RunningDrill {
         let name = self.new_name("copy");
         let field = Some(("as", name.clone().into()));
         let node = self.on_node("copy_disk", node.into(), field).await?;
-        Ok(DiskCopy { name, node })
+        Ok(DiskCopy {
+            name,
+            node,
+            drill: self.artifacts(),
+        })
     }
 
     /// Rolls the disk of a stopped node back to its copy, as after lost writes.
     pub async fn roll_back(&mut self, copy: &DiskCopy) -> Result<Node> {
+        self.check_own(&copy.drill, &copy.name)?;
         let field = Some(("to", copy.name.clone().into()));
         self.on_node("roll_back", copy.node.clone(), field).await
     }
 
-    async fn on_node(&mut self, step: &str, node: Node, field: Option<Field>) -> Result<Node> {
-        let node = self.find(node).await?;
+    /// Every drill uses the same names.
+    fn check_own(&self, drill: &Path, name: &str) -> Result {
+        if drill == self.artifacts() {
+            return Ok(());
+        }
+        let text = format!(
+            "{name} belongs to another drill, the one in {}",
+            drill.display()
+        );
+        Err(ErrorKind::Invalid.error(text))
+    }
+
+    async fn on_node(&mut self, step: &str, mut node: Node, field: Option<Field>) -> Result<Node> {
+        if node.0.is_role() {
+            let found = self.find(&node).await;
+            node = found.inspect_err(|_| self.skip(step, &format!("`{node}` was not found")))?;
+        }
         let fields = [("node", node.to_string().into())].into_iter().chain(field);
         self.typed(step, fields).await?;
         Ok(node)

@@ -60,6 +60,7 @@ fn check_stream(stream: &StreamCheck<'_>, out: &mut Subject<'_>) {
         stream.check_readability(out);
     }
     stream.check_message_loss(out);
+    stream.check_lost_before_removal(out);
     if source.upstreams().is_empty() {
         stream.check_published(out);
     } else if !is_gone {

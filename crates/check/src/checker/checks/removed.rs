@@ -11,6 +11,43 @@ use crate::history::{AppEvent, Event, PublishOutcome};
 use lifeboat_archive::model::count;
 
 impl<'a> StreamCheck<'a> {
+    /// Checks that the stream still had the messages that were removed later.
+    pub(super) fn check_lost_before_removal(&self, out: &mut Subject<'_>) {
+        let (mut lost, mut doubtful) = (Vec::new(), Vec::new());
+        for absence in self.early_absences() {
+            if !absence.is_certain {
+                doubtful.push(absence.message);
+                continue;
+            }
+            let metrics = &mut out.report.metrics;
+            metrics.lost += 1;
+            match absence.reason == Reason::Deleted {
+                true => metrics.removed -= 1,
+                false => metrics.evicted -= 1,
+            }
+            lost.push(absence.message);
+        }
+        let text = |all| {
+            format!(
+                "it lacked {} before anything had removed them",
+                describe(ACKED, all)
+            )
+        };
+        if let Some(first) = lost.first() {
+            let kind = match first.client {
+                Client::App(..) => FindingKind::AppLost,
+                Client::Workload | Client::Initial { .. } => FindingKind::LostMiddle,
+            };
+            out.fail(kind, &text(&lost));
+        }
+        if !doubtful.is_empty() {
+            out.not_checked(&format!(
+                "servers reported that {}; finish the drill before you clean up",
+                text(&doubtful)
+            ));
+        }
+    }
+
     /// Checks that a consumer passed no message, from a sequence on, that the stream still had at that time.
     pub(super) fn check_skipped_before_removal(
         &self,

@@ -73,6 +73,13 @@ impl<'a> HistoryIndex<'a> {
                 let requested = self.event_at(inventory.requested_us).min(number);
                 (self.stream(name).inventories).push((requested..number, inventory));
             }
+            OutsideOperation::Held(inventory) => {
+                let requested = inventory
+                    .as_ref()
+                    .map(|one| self.event_at(one.requested_us));
+                let events = requested.map_or(number, |event| event.min(number))..number;
+                (self.stream(name).witnesses).push((events, inventory.as_ref()));
+            }
             OutsideOperation::Unlisted => self.stream(name).unlisted.push(number),
             OutsideOperation::Untouched => self.stream(name).idle_restores += 1,
             OutsideOperation::Removal => self.stream(name).outside_removals.push(number),

@@ -65,6 +65,8 @@ pub struct StreamIndex<'a> {
     pub(crate) idle_restores: usize,
     /// What it had after other programs had run, each with the events between which it was taken.
     pub(crate) inventories: Vec<(Range<EventNumber>, &'a Inventory)>,
+    /// The same between the steps of a lab, unless the stream was not found.
+    pub(crate) witnesses: Vec<(Range<EventNumber>, Option<&'a Inventory>)>,
     /// The ends of the commands after which it gave no inventory at once.
     pub(crate) unlisted: Vec<EventNumber>,
     /// The purges and deletions of messages during commands, also those of applications.

@@ -54,6 +54,15 @@ impl<'a> StreamCheck<'a> {
         all.any(|event| message.sent_event < event && next.is_none_or(|next| event < *next))
     }
 
+    /// The same for an event between two steps.
+    pub(super) fn may_be_purged_before(
+        &self,
+        message: &AckedMessage<'_>,
+        until: EventNumber,
+    ) -> bool {
+        (self.deletions_by_steps(message)).any(|event| message.sent_event < event && event < until)
+    }
+
     /// Returns the purges and deletions of steps that include the sequence of a message.
     fn deletions_by_steps(&self, message: &AckedMessage<'_>) -> impl Iterator<Item = EventNumber> {
         let (stream, sequence) = (self.stream, message.sequence);

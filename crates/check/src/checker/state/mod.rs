@@ -17,6 +17,7 @@ mod repeats;
 mod results;
 mod size_limit;
 mod stream;
+mod witnesses;
 
 pub(crate) use consumers::Consumer;
 pub(crate) use copy_limits::CopyLimits;

@@ -51,6 +51,19 @@ impl DrillContext<'_> {
         open
     }
 
+    /// Records what the streams have between two steps, so that a later purge or deletion hides no loss.
+    pub(crate) async fn record_witnesses(&self) {
+        let streams = iter(self.followed_streams());
+        let round = streams.for_each_concurrent(STREAMS_AT_ONCE, |stream| async move {
+            if let Some(held) = self.read_inventory(&stream).await {
+                self.record_outside(&stream, OutsideOperation::Held(held));
+            }
+        });
+        if !self.cluster().reachable().is_empty() {
+            let _taken = timeout(STEP_DELAY, round).await;
+        }
+    }
+
     /// Takes the requested inventories until it is dropped.
     pub(super) async fn take_inventories(&self) -> ! {
         let requested = Arc::clone(&self.outside.lock().has_unlisted);
@@ -80,14 +93,23 @@ impl DrillContext<'_> {
     }
 
     async fn take_inventory(&self, stream: &str) -> Option<()> {
+        let inventory = self.read_inventory(stream).await??;
+        self.record_outside(stream, OutsideOperation::Left(inventory));
+        Some(())
+    }
+
+    /// Returns nothing without a response of the leader, and no inventory if the stream was not found.
+    async fn read_inventory(&self, stream: &str) -> Option<Option<Inventory>> {
         let requested_us = self.recorder.history.now_us();
         let connections = self.recorder.clients.publishing();
         connections.first()?;
         let requests = connections
             .iter()
             .map(|one| Box::pin(one.inventory(stream)));
-        let (found, _) = (timeout(RESPONSE_WITHIN, select_ok(requests)).await.ok()?).ok()?;
-        let found = found?;
+        let found = match timeout(RESPONSE_WITHIN, select_ok(requests)).await.ok()? {
+            Ok((found, _)) => found?,
+            Err(error) => return error.is_stream_not_found().then_some(None),
+        };
         let inventory = Inventory {
             requested_us,
             last_sequence: found.last_seq,
@@ -99,8 +121,7 @@ impl DrillContext<'_> {
             ranges: ranges_of(&found),
             subjects: found.subjects,
         };
-        self.record_outside(stream, OutsideOperation::Left(inventory));
-        Some(())
+        Some(Some(inventory))
     }
 
     /// Records each purge or deletion of messages and requests an inventory, until it is dropped. Clients can write every key

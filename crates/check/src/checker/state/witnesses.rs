@@ -1,0 +1,77 @@
+//! Finds the messages that a stream had lost before a purge, a deletion or a limit would have removed them anyway.
+
+use super::lives::{ExpectedState, Write};
+use super::moments::Moment;
+use super::reason::Reason;
+use super::stream::StreamCheck;
+use crate::checker::index::AckedMessage;
+
+/// A message that is absent for a reason, and that a stream lacked before there was one.
+pub(crate) struct EarlyAbsence<'a> {
+    pub(crate) message: &'a AckedMessage<'a>,
+    pub(crate) reason: Reason,
+    /// Otherwise, the response can have come from a new leader that was still behind.
+    pub(crate) is_certain: bool,
+}
+
+impl<'a> StreamCheck<'a> {
+    pub(crate) fn early_absences(&self) -> Vec<EarlyAbsence<'a>> {
+        let stream = self.stream;
+        // Without its configuration, any limit can have removed a message.
+        if stream.witnesses.is_empty()
+            || stream.config().is_none()
+            || stream.outside_deletion.is_some()
+            || stream.has_tail
+        {
+            return Vec::new();
+        }
+        let removed = self.absences().filter(|(_, one, reason)| {
+            !reason.is_loss()
+                && one.has_new_sequence()
+                && !stream.is_after_promotion(one.sequence)
+                && self.state.lives.state(one) == ExpectedState::Stored
+        });
+        let early = removed.filter_map(|(_, message, reason)| {
+            Some(EarlyAbsence {
+                is_certain: self.was_absent_early(message)?,
+                message,
+                reason,
+            })
+        });
+        early.collect()
+    }
+
+    /// Asks the last witness from a time at which nothing had removed a message. If that lacks it, returns whether it is certain.
+    fn was_absent_early(&self, message: &AckedMessage<'a>) -> Option<bool> {
+        let (stream, lives) = (self.stream, &self.state.lives);
+        let mut witnesses = stream.witnesses.iter().rev();
+        let (events, inventory) = witnesses.find(|(events, inventory)| {
+            let first = inventory.and_then(|one| one.ranges.first());
+            let moment = Moment {
+                until: events.end,
+                bounds: inventory
+                    .map(|one| (first.map_or(u64::MAX, |(own, _)| *own), one.last_sequence)),
+                inventory: *inventory,
+                has_open_requests: true,
+            };
+            message.acked_event < events.start
+                && lives.numbering_at(Write::of(message), events.end) == ExpectedState::Stored
+                && !self.may_be_purged_before(message, events.end)
+                && self.removal_by(message, moment).is_none()
+        })?;
+        // A restore, or the return of a disk, can have brought it back.
+        let mut restores = stream.restores.iter();
+        if restores.any(|one| one.end.is_none_or(|end| events.start < end))
+            || (self.index.rollback).is_some_and(|(event, _)| events.start < event)
+        {
+            return None;
+        }
+        match inventory {
+            Some(one) if message.sequence <= one.last_sequence => {
+                one.lacks(message.sequence).then_some(true)
+            }
+            Some(_) => Some(self.stream_rules.replicas == 1),
+            None => Some(false),
+        }
+    }
+}
