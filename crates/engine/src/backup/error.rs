@@ -292,6 +292,14 @@ impl BackupError {
         Self::comparison_incomplete(stream, &self)
     }
 
+    /// Returns what the user can do, if single messages can't be read now.
+    pub(super) fn remedy_of_barred_read(&self) -> Option<String> {
+        let Self::Request { source, .. } = self else {
+            return None;
+        };
+        source.remedy_of_barred_read()
+    }
+
     /// Whether a restored stream may be complete, although its comparison did not finish.
     pub(super) fn is_comparison_incomplete(&self) -> bool {
         matches!(self, Self::ComparisonIncomplete { .. })

@@ -6,6 +6,8 @@ use std::time::Instant;
 use semver::Version;
 use tokio::sync::Mutex;
 
+use super::memory::Memory;
+
 /// An API prefix, and the name of a server.
 type ServerKey = (String, Option<String>);
 
@@ -14,6 +16,10 @@ pub(super) struct Cache {
     /// The versions of servers before 2.11, which streams do not report.
     pub(super) old_versions: Mutex<BTreeMap<ServerKey, Option<Version>>>,
     pub(super) account: Mutex<Option<KnownAccount>>,
+    /// By API prefix.
+    pub(super) memories: std::sync::Mutex<BTreeMap<String, Memory>>,
+    /// Locked by the request whose response the checks of a leaf connection wait for.
+    pub(super) link_reports: Mutex<()>,
 }
 
 /// The name of the user's account.

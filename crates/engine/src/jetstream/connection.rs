@@ -8,12 +8,11 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use async_nats::connection::State;
-use async_nats::{Client, HeaderMap, Message, Request, Subscriber};
+use async_nats::{Client, HeaderMap, Message, Request, ServerAddr, Subscriber};
 use bytes::Bytes;
 use futures_util::StreamExt as _;
 use lifeboat_wait::pause_for;
 use semver::Version;
-use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::Value;
 use tokio::sync::Mutex;
 use tokio::time::timeout;
@@ -22,7 +21,6 @@ use tracing::debug;
 use super::cache::Cache;
 use super::command_line::ConnectOptions;
 use super::error::{RequestError, Result};
-use super::response::decode;
 use super::settings::ConnectSettings;
 use super::tls_first::wait_tls_first;
 use super::transfers::Transfers;
@@ -33,7 +31,6 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 const LIST_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long requests are retried: an election takes up to nine seconds.
 pub(super) const RETRY_WITHIN: Duration = Duration::from_secs(20);
-pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(100);
 /// How often the state of the connection is checked.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A server counts as unreachable after this time without a connection.
@@ -41,12 +38,24 @@ const UNREACHABLE_AFTER: Duration = Duration::from_secs(30);
 /// The client library delivers violations that it has received within this time.
 const VIOLATION_DELAY: Duration = Duration::from_millis(20);
 
+/// What a connection is used for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Role {
+    General,
+    /// It withholds requests that could do harm, because a snapshot can replace them.
+    Backup,
+    /// A backup whose next round follows soon.
+    Continuous,
+}
+
 /// A connection to an account.
 #[derive(Debug, Clone)]
 pub struct Connection {
     client: Client,
     prefix: String,
     request_timeout: Duration,
+    role: Role,
+    retry_within: Duration,
     violations: Violations,
     transfers: Transfers,
     /// Locked by the restore that may add and delete streams.
@@ -61,20 +70,27 @@ impl Connection {
     /// # Errors
     /// [`RequestError::Unreachable`] with the addresses that were tried.
     pub async fn open(settings: &ConnectSettings) -> Result<Self> {
-        let addresses = settings.addresses()?;
+        Self::open_at(settings, &settings.addresses()?, settings.options().await?).await
+    }
+
+    pub(super) async fn open_at(
+        settings: &ConnectSettings,
+        addresses: &[ServerAddr],
+        options: async_nats::ConnectOptions,
+    ) -> Result<Self> {
         debug!(?settings, "connecting");
         let violations = Violations::new(settings.inbox_prefix());
         let recorded = violations.clone();
-        let options = settings.options().await?.event_callback(move |event| {
+        let options = options.event_callback(move |event| {
             debug!(%event, "connection");
             recorded.record(&event);
             std::future::ready(())
         });
         let client = tokio::select! {
-            connected = options.connect(&addresses[..]) => {
+            connected = options.connect(addresses) => {
                 connected.map_err(|error| settings.unreachable(settings.explain(&error)))?
             }
-            address = wait_tls_first(&addresses), if !settings.tls.handshake_first => {
+            address = wait_tls_first(addresses), if !settings.tls.handshake_first => {
                 let reason = format!("{address} expects the TLS handshake first; use --tlsfirst");
                 return Err(settings.unreachable(reason));
             }
@@ -94,6 +110,8 @@ impl Connection {
             client,
             prefix: settings.prefix(),
             request_timeout: settings.timeout.unwrap_or(REQUEST_TIMEOUT),
+            role: Role::General,
+            retry_within: RETRY_WITHIN,
         })
     }
 
@@ -120,7 +138,7 @@ impl Connection {
     pub async fn wait_unreachable(&self) -> RequestError {
         let mut lost_since = None::<Instant>;
         loop {
-            if self.client.connection_state() == State::Connected {
+            if self.is_connected() {
                 lost_since = None;
             } else if lost_since.get_or_insert_with(Instant::now).elapsed() > UNREACHABLE_AFTER {
                 let info = self.client.server_info();
@@ -139,9 +157,15 @@ impl Connection {
         self.client.statistics().connects.load(Ordering::Relaxed)
     }
 
+    /// Whether the client has a connection now.
+    #[doc(hidden)]
+    pub fn is_connected(&self) -> bool {
+        self.client.connection_state() == State::Connected
+    }
+
     /// Whether the client lost the connection that it had at this connect count.
     fn is_lost_since(&self, connect_count: u64) -> bool {
-        self.connect_count() != connect_count || self.client.connection_state() != State::Connected
+        self.connect_count() != connect_count || !self.is_connected()
     }
 
     /// Returns the next message of a transfer that started at this connect count. A transfer does not survive
@@ -209,6 +233,23 @@ impl Connection {
         self.request_timeout.max(LIST_TIMEOUT)
     }
 
+    pub(super) fn role(&self) -> Role {
+        self.role
+    }
+
+    /// Returns how long requests that only read are repeated.
+    pub(super) fn retry_within(&self) -> Duration {
+        self.retry_within
+    }
+
+    pub(super) fn with_role(&self, role: Role, retry_within: Duration) -> Self {
+        Self {
+            role,
+            retry_within,
+            ..self.clone()
+        }
+    }
+
     pub(super) fn client(&self) -> &Client {
         &self.client
     }
@@ -266,75 +307,6 @@ impl Connection {
             denied.extend(std::iter::from_fn(|| violations.try_recv().ok()));
         }
         Ok(denied)
-    }
-
-    /// Makes an API call and decodes the response.
-    pub(super) async fn call<T: DeserializeOwned>(&self, call: &str, body: &Value) -> Result<T> {
-        self.call_within(call, body, self.request_timeout).await
-    }
-
-    /// Makes an API call whose response contains nothing of interest.
-    pub(super) async fn command(&self, call: &str, body: &Value) -> Result<()> {
-        let response = self.call::<IgnoredAny>(call, body).await;
-        response.map(drop)
-    }
-
-    pub(super) async fn call_within<T: DeserializeOwned>(
-        &self,
-        call: &str,
-        body: &Value,
-        within: Duration,
-    ) -> Result<T> {
-        let subject = self.api_subject(call);
-        let body = Bytes::from(body.to_string());
-        // Bodies are not logged: they can contain messages, and metadata with secrets.
-        debug!(subject, bytes = body.len(), "request");
-        let began = Instant::now();
-        let response = self.request(&subject, None, body, within).await;
-        let bytes = response.as_ref().map_or(0, Bytes::len);
-        let (response, elapsed) = (response.and_then(|r| decode(&subject, &r)), began.elapsed());
-        match &response {
-            Ok(_) => debug!(subject, bytes, ?elapsed, "response"),
-            Err(RequestError::Unreadable { .. }) => debug!(subject, bytes, "invalid response"),
-            Err(error) => debug!(%error, ?elapsed, "request failed"),
-        }
-        response
-    }
-
-    /// Makes an API call that only reads. Retries it when the request or its response is lost, or there is no meta
-    /// leader, as happens while a cluster elects one.
-    pub(super) async fn read<T: DeserializeOwned>(&self, call: &str, body: &Value) -> Result<T> {
-        self.read_within(call, body, self.request_timeout).await
-    }
-
-    /// Like [`Self::read`], with a timeout for each attempt.
-    pub(super) async fn read_within<T: DeserializeOwned>(
-        &self,
-        call: &str,
-        body: &Value,
-        within: Duration,
-    ) -> Result<T> {
-        let deadline = Instant::now() + RETRY_WITHIN;
-        self.read_until(call, body, within, deadline).await
-    }
-
-    /// Like [`Self::read_within`], without attempts that begin after the deadline, apart from the first one.
-    pub(super) async fn read_until<T: DeserializeOwned>(
-        &self,
-        call: &str,
-        body: &Value,
-        within: Duration,
-        deadline: Instant,
-    ) -> Result<T> {
-        loop {
-            match self.call_within(call, body, within).await {
-                Err(error) if error.is_interrupted() && Instant::now() < deadline => {
-                    debug!(call, "retrying");
-                    pause_for(RETRY_PAUSE).await;
-                }
-                result => return result,
-            }
-        }
     }
 
     /// Sends a request that gets several responses.

@@ -1,18 +1,15 @@
 //! Creates, reads and lists consumers.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use futures_util::StreamExt as _;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
 use super::connection::Connection;
 use super::error::Result;
+use super::memory::KnownConsumer;
 use super::stream::{ClusterInfo, ConfigResponse};
 use lifeboat_archive::model::{SequencePair, is_durable, is_short_lived};
-
-/// The number of consumers whose state is requested concurrently. A lost node can have hundreds.
-const MAX_CONCURRENT: usize = 64;
 
 /// The configuration and state of a consumer, as reported by its leader.
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -111,39 +108,40 @@ impl Connection {
     /// # Errors
     /// [`super::RequestError::is_stream_not_found`] is true if the stream does not exist.
     pub async fn list_consumers(&self, stream: &str) -> Result<ConsumerList> {
+        Ok(self.survey_consumers(stream, None).await?.0)
+    }
+
+    /// Also returns the short-lived consumers that did not respond. `expected` is the number that the stream has reported.
+    pub(super) async fn survey_consumers(
+        &self,
+        stream: &str,
+        expected: Option<usize>,
+    ) -> Result<(ConsumerList, Vec<String>)> {
         let call = format!("CONSUMER.LIST.{stream}");
-        let pages = self.read_pages::<ConsumerInfo>(&call, self.list_timeout());
+        let pages = (self.read_pages::<ConsumerInfo>(&call, self.list_timeout())).await?;
         // A consumer whose nodes are all offline is listed without a name, but with its configuration.
-        let all = pages.await?.items.into_iter();
+        let all = pages.items.into_iter();
         let (mut infos, offline): (Vec<_>, Vec<_>) = all.partition(|info| !info.name.is_empty());
-        // Clients create such a consumer again.
-        let is_short_lived = |name: &str| {
+        let listed: BTreeSet<String> = infos.iter().map(|info| info.name.clone()).collect();
+        let mut unlisted = Vec::new();
+        if expected != Some(listed.len()) || !offline.is_empty() || !pages.missing.is_empty() {
+            unlisted = self.consumer_names(stream).await?;
+            unlisted.retain(|name| !listed.contains(name));
+        }
+        // They may have been created after the list was made. Those of a lost node do not respond.
+        let known = unlisted.iter().map(|name| {
             let mut configs = offline.iter().map(|info| &info.config);
             let config = configs.find(|config| config.get("name").is_some_and(|one| one == name));
-            config.is_some_and(is_short_lived)
-        };
-        let mut unresponsive = Vec::new();
-        let listed: BTreeSet<String> = infos.iter().map(|info| info.name.clone()).collect();
-        let names = self.consumer_names(stream).await?;
-        let unlisted = names.into_iter().filter(|name| !listed.contains(name));
-        // They may have been created after the list was made. Those of a lost node do not respond.
-        let requests = unlisted.map(|name| async move {
-            let call = format!("CONSUMER.INFO.{stream}.{name}");
-            (self.call(&call, &json!({})).await, name)
+            let consumer = KnownConsumer {
+                is_silent: config.is_some() || pages.missing.contains(name),
+                is_short_lived: config.is_some_and(is_short_lived),
+            };
+            (name.clone(), consumer)
         });
-        let mut responses = futures_util::stream::iter(requests).buffered(MAX_CONCURRENT);
-        while let Some((response, name)) = responses.next().await {
-            match response {
-                Ok(info) => infos.push(info),
-                Err(error) if error.is_consumer_not_found() => {}
-                Err(_) if is_short_lived(&name) => {}
-                Err(_) => unresponsive.push(name),
-            }
-        }
-        Ok(ConsumerList {
-            infos,
-            unresponsive,
-        })
+        let known: BTreeMap<_, _> = known.collect();
+        let (mut list, gone) = self.ask_consumers(stream, unlisted, &known).await;
+        infos.append(&mut list.infos);
+        Ok((ConsumerList { infos, ..list }, gone))
     }
 
     /// Returns the names of a stream's consumers, in the order of the server.

@@ -25,6 +25,16 @@ const NO_MESSAGE_TO_DELETE: &str = "no message found";
 /// JetStream's error number for a consumer that does not exist.
 const CONSUMER_NOT_FOUND: u32 = 10014;
 
+/// The error number of a request that a backup does not make. Servers begin at 10002.
+const WITHHELD: u32 = 1;
+
+fn numbers(code: u16, err_code: u32) -> String {
+    match err_code {
+        WITHHELD => String::new(),
+        _ => format!(" ({code}/{err_code})"),
+    }
+}
+
 /// A failed request.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum RequestError {
@@ -37,7 +47,7 @@ pub enum RequestError {
         reason: String,
     },
     /// The server responded with an error and did not carry out the request.
-    #[error("{subject}: {description} ({code}/{err_code})")]
+    #[error("{subject}: {description}{}", numbers(*.code, *.err_code))]
     Rejected {
         /// The subject of the request.
         subject: String,
@@ -106,7 +116,36 @@ impl RequestError {
     /// Whether the request got no response, or there was no meta leader, as during an election.
     pub(super) fn is_interrupted(&self) -> bool {
         matches!(self, Self::TimedOut { .. } | Self::Disconnected { .. })
-            || self.err_code() == Some(UNAVAILABLE)
+            || self.lacks_meta_leader()
+    }
+
+    pub(super) fn lacks_meta_leader(&self) -> bool {
+        self.err_code() == Some(UNAVAILABLE)
+    }
+
+    /// Returns what the user can do, if messages can't be read this way now. A snapshot may still work.
+    pub(crate) fn remedy_of_barred_read(&self) -> Option<String> {
+        if let Self::PublishDenied(subject) = self {
+            return Some(format!("allow this user to publish to {subject}"));
+        }
+        let Self::Rejected {
+            err_code: WITHHELD,
+            description,
+            ..
+        } = self
+        else {
+            return None;
+        };
+        Some(description.clone())
+    }
+
+    pub(super) fn withheld(subject: &str, reason: String) -> Self {
+        Self::Rejected {
+            subject: subject.to_owned(),
+            code: 0,
+            err_code: WITHHELD,
+            description: reason,
+        }
     }
 
     /// Whether the server reported that the sequence has no message.

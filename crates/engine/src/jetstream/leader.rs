@@ -8,7 +8,8 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use super::connection::{Connection, RETRY_PAUSE, RETRY_WITHIN};
+use super::calls::RETRY_PAUSE;
+use super::connection::Connection;
 use super::error::{RequestError, Result};
 use super::stream::{ClusterInfo, StreamInfo};
 
@@ -45,7 +46,10 @@ impl Connection {
         reached: u64,
     ) -> Result<T> {
         let call = format!("STREAM.INFO.{stream}");
-        let (subject, deadline) = (self.api_subject(&call), Instant::now() + RETRY_WITHIN);
+        let (subject, deadline) = (
+            self.api_subject(&call),
+            Instant::now() + self.retry_within(),
+        );
         loop {
             let response: Value =
                 (self.read_until(&call, body, self.list_timeout(), deadline)).await?;
@@ -65,7 +69,7 @@ impl Connection {
             if Instant::now() >= deadline {
                 return Err(RequestError::timed_out(
                     &format!("{subject} ({reason})"),
-                    RETRY_WITHIN,
+                    self.retry_within(),
                 ));
             }
             pause_for(RETRY_PAUSE).await;

@@ -57,14 +57,7 @@ impl Connection {
         Ok(configs.collect())
     }
 
-    /// Like [`Connection::stream_configs`], with the states.
-    pub(crate) async fn stream_infos(&self) -> Result<BTreeMap<String, StreamInfo>> {
-        let pages = self.read_stream_list().await?;
-        let infos = pages.items.iter().flat_map(StreamInfo::deserialize);
-        Ok(infos.map(|info| (info.name().to_owned(), info)).collect())
-    }
-
-    async fn read_stream_list(&self) -> Result<Pages<Value>> {
+    pub(super) async fn read_stream_list(&self) -> Result<Pages<Value>> {
         self.read_pages("STREAM.LIST", self.list_timeout()).await
     }
 

@@ -18,7 +18,11 @@ use super::error::{RequestError, Result};
 use super::transfers::{MIN_IN_FLIGHT, Reservation};
 use lifeboat_archive::model::StoredMessage;
 
+/// The most requests in flight to a near server, and to a distant one. Servers queue 10,000 for all clients.
 const MAX_REQUESTS: usize = 64;
+const MAX_DISTANT_REQUESTS: usize = 512;
+/// The time that a server needs for a request (measured).
+const REQUEST_TIME: Duration = Duration::from_micros(40);
 /// The bytes of all responses if each has a message of the maximum size, which then still fit into the server's buffer.
 const MAX_RESPONSE_BYTES: usize = 48 << 20;
 
@@ -27,6 +31,10 @@ pub(crate) struct ReadAhead<'a> {
     connection: &'a Connection,
     responses: usize,
     largest: usize,
+    /// The shortest time of a request.
+    round_trip: Option<Duration>,
+    /// Whether all responses together fit into the server's buffer.
+    all_fit: bool,
 }
 
 impl<'a> ReadAhead<'a> {
@@ -35,7 +43,19 @@ impl<'a> ReadAhead<'a> {
             connection,
             responses: 0,
             largest: 1,
+            round_trip: None,
+            all_fit: false,
         }
+    }
+
+    /// States the size of all messages that will be read. Otherwise each can have the maximum size.
+    pub(crate) fn expect_total(&mut self, bytes: u64) {
+        self.all_fit =
+            usize::try_from(bytes).is_ok_and(|all| encoded_size(all) <= MAX_RESPONSE_BYTES);
+    }
+
+    pub(super) fn record_round_trip(&mut self, time: Duration) {
+        self.round_trip = Some(self.round_trip.map_or(time, |least| least.min(time)));
     }
 
     pub(super) fn record(&mut self, message: &StoredMessage) {
@@ -56,9 +76,14 @@ impl<'a> ReadAhead<'a> {
 
     pub(super) fn requests(&self) -> usize {
         let usual = usize::try_from(MIN_IN_FLIGHT).unwrap_or(usize::MAX) / self.largest;
-        let worst = MAX_RESPONSE_BYTES / encoded_size(self.connection.max_payload());
+        let worst = match self.all_fit {
+            true => usize::MAX,
+            false => MAX_RESPONSE_BYTES / encoded_size(self.connection.max_payload()),
+        };
+        let under_way = self.round_trip.unwrap_or_default().as_micros() / REQUEST_TIME.as_micros();
+        let useful = usize::try_from(under_way).unwrap_or(usize::MAX);
         let requests = usual.min(worst).min(self.responses + 2);
-        requests.clamp(1, MAX_REQUESTS)
+        requests.clamp(1, useful.clamp(MAX_REQUESTS, MAX_DISTANT_REQUESTS))
     }
 }
 

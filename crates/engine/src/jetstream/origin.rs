@@ -40,6 +40,12 @@ impl Connection {
     /// # Errors
     /// If the streams can't be listed.
     pub async fn account_origin(&self) -> Result<Origin> {
+        if self.is_backup() {
+            let names = self.reach_overview().await?;
+            let names = names.map_or_else(|_| self.known_streams(), |(_, names)| names);
+            let infos = self.reach_streams(&names).await?.infos();
+            return Ok(self.origin(&Vec::from_iter(infos.into_values())).await);
+        }
         let streams = self.list_streams(|_| true).await?;
         Ok(self.origin(&streams.infos).await)
     }

@@ -5,6 +5,7 @@
 
 use std::collections::HashSet;
 use std::ops::RangeInclusive;
+use std::time::Instant;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
@@ -12,7 +13,7 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::connection::Connection;
-use super::error::{RequestError, Result};
+use super::error::Result;
 use super::messages::ReadAhead;
 use lifeboat_archive::Sequences;
 use lifeboat_archive::model::StoredMessage;
@@ -114,15 +115,17 @@ impl Connection {
         let reached = candidates.max().unwrap_or(0);
         let mut state = self.state(stream, false, reached).await?;
         candidates &= state.range();
-        if state.num_deleted > MAX_LISTED {
+        let fits_link = self.max_deleted(stream, state.last_seq);
+        if state.num_deleted > MAX_LISTED.min(fits_link) {
             let (mut read_ahead, mut found) = (ReadAhead::new(self), 0);
             let probing = self.probe(stream, (candidates.clone(), ">"), &mut read_ahead, |_| {
                 found += 1;
                 found < enough
             });
             match probing.await {
-                Err(RequestError::PublishDenied(_))
-                    if state.num_deleted <= MAX_LISTED_WITHOUT_PROBES => {}
+                Err(error)
+                    if error.remedy_of_barred_read().is_some()
+                        && state.num_deleted <= MAX_LISTED_WITHOUT_PROBES.min(fits_link) => {}
                 probed => return probed,
             }
         }
@@ -140,7 +143,8 @@ impl Connection {
     ) -> Result<SequenceListing> {
         let reached = known.map_or(0, |(_, last)| last);
         let mut state = self.state(stream, false, reached).await?;
-        if (1..=MAX_LISTED).contains(&state.num_deleted) {
+        let most = MAX_LISTED.min(self.max_deleted(stream, state.last_seq));
+        if (1..=most).contains(&state.num_deleted) {
             state = self.state(stream, true, state.last_seq).await?;
         }
         // Counts can't show that one message has returned in place of another, so they only replace a list that is too long.
@@ -191,9 +195,12 @@ impl Connection {
                     last = middle;
                 }
                 let body = json!({ "seq": first, "next_by_subj": filter });
-                probes.push(async move { (first, last, self.read_message(stream, &body).await) });
+                probes.push(async move {
+                    let (began, found) = (Instant::now(), self.read_message(stream, &body).await);
+                    (first, last, found, began.elapsed())
+                });
             }
-            let Some((first, last, found)) = probes.next().await else {
+            let Some((first, last, found, round_trip)) = probes.next().await else {
                 break;
             };
             let Some(message) = found? else {
@@ -201,6 +208,7 @@ impl Connection {
                 continue;
             };
             read_ahead.record(&message);
+            read_ahead.record_round_trip(round_trip);
             open.remove_range(first..=message.sequence);
             let is_new = candidates.contains(message.sequence) && stored.insert(message.sequence);
             if is_new && !on_message(&message) {

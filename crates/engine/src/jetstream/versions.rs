@@ -103,7 +103,15 @@ impl Connection {
             server: Server,
         }
         let mut servers = Vec::new();
-        let Ok(Account { domain }) = self.read("INFO", &json!({})).await else {
+        let domain = match self.is_backup() && self.is_meta_lost() {
+            true => Ok(self
+                .origin(&[])
+                .await
+                .domain
+                .filter(|name| !name.is_empty())),
+            false => (self.read("INFO", &json!({})).await).map(|Account { domain }| domain),
+        };
+        let Ok(domain) = domain else {
             return servers;
         };
         let body = json!({ "include_unused": true });

@@ -21,6 +21,8 @@ use lifeboat_archive::model::Identity;
 use lifeboat_archive::offline::{AccountFiles, AccountRecord, BackupFiles, StreamRecord};
 
 const COUNTS_DIFFER: &str = "the account counts";
+const NOT_LISTED: &str =
+    "the cluster has no meta leader, so it is unknown whether the account has further streams";
 
 /// Backs up an account to a directory.
 ///
@@ -48,9 +50,10 @@ fn back_up_account_boxed<'a>(
 ) -> BoxFuture<'a, Result<AccountSummary>> {
     Box::pin(async move {
         let began = Instant::now();
+        let connection = &connection.for_backup();
         let mut staging = AccountStaging::open(target, options.resume)?;
         let options = &staging.resume_options(options)?;
-        let mut selection = StreamSelection::fetch(connection, options, false).await?;
+        let mut selection = StreamSelection::fetch(connection, options, &[]).await?;
         check_same_account(connection, &staging.path, &selection).await?;
         progress.begin(selection.groups.iter().map(Vec::len).sum());
         let record = begin_record(&staging, &selection, options)?;
@@ -153,7 +156,8 @@ fn begin_record(
             record.began_at.clone_from(&earlier.began_at);
             // What moved between the saved streams stays missing. Only the counts are compared again.
             record.unexplained.clone_from(&earlier.unexplained);
-            (record.unexplained).retain(|missing| !missing.starts_with(COUNTS_DIFFER));
+            (record.unexplained)
+                .retain(|missing| !missing.starts_with(COUNTS_DIFFER) && missing != NOT_LISTED);
             let streams = earlier.streams.iter();
             let saved = streams.filter(|(_, stream)| matches!(stream, StreamRecord::Saved { .. }));
             for (name, stream) in saved {
@@ -189,7 +193,16 @@ pub(super) async fn complete_record(
     selection: &StreamSelection,
     record: &mut AccountRecord,
 ) -> Result<()> {
-    let (counts_after, names) = fetch_overview(connection).await?;
+    let mut overview = None;
+    if !connection.is_meta_lost() {
+        overview = fetch_overview(connection).await?.ok();
+    }
+    if selection.may_lack_names {
+        record.unexplained.push(NOT_LISTED.to_owned());
+    }
+    let is_listed = overview.is_some();
+    let (counts_after, names) =
+        overview.unwrap_or_else(|| (selection.counts, selection.all.clone()));
     record.counts_after = counts_after;
     for name in selection.all.iter().chain(&names) {
         let stream = record.streams.entry(name.clone());
@@ -198,7 +211,7 @@ pub(super) async fn complete_record(
             false => StreamRecord::Excluded,
         });
     }
-    for name in &names {
+    for name in names.iter().filter(|_| is_listed) {
         if let Some(stream @ StreamRecord::Deleted) = record.streams.get_mut(name) {
             let reason = String::from("the server listed the stream but did not find it");
             *stream = StreamRecord::Failed { reason };

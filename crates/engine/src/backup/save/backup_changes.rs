@@ -51,6 +51,8 @@ pub struct StreamChange {
     pub missing: Vec<String>,
     /// What the stream has lost since its earlier backup, unless it was replaced.
     pub loss: Loss,
+    /// Additional information, in sentences. It does not make the backup incomplete.
+    pub notes: Vec<String>,
 }
 
 /// Backs up the streams that differ from their baseline, into an existing directory. It creates no consumer and changes
@@ -74,8 +76,9 @@ fn back_up_changes_boxed<'a>(
     progress: &'a dyn AccountProgress,
 ) -> BoxFuture<'a, Result<Changes>> {
     Box::pin(async move {
-        let had_streams = baselines.keys().any(|name| options.names.matches(name));
-        let selection = StreamSelection::fetch(connection, options, had_streams).await?;
+        let connection = &connection.for_backup();
+        let earlier = Vec::from_iter(baselines.keys());
+        let selection = StreamSelection::fetch(connection, options, &earlier).await?;
         progress.begin(selection.groups.iter().map(Vec::len).sum());
         let amends_queues =
             selection.groups_of(true).flatten().count() > 1 || selection.groups.len() > 1;
@@ -109,6 +112,7 @@ fn back_up_changes_boxed<'a>(
             let (previous, info) = (baselines.get(&name).cloned(), capture.info.clone());
             let compare = move || compare(saved.directory, capture, previous.as_ref());
             let mut change = run_blocking(compare).await??;
+            change.notes = saved.notes;
             if let Some(previous) = baselines.get(&name)
                 && change.continuity != Continuity::Replaced
                 && !previous.live().is_subset(change.baseline.live())
@@ -158,6 +162,7 @@ fn compare(
         continuity,
         is_snapshot: capture.retained.is_none(),
         missing: backup.missing(),
+        notes: Vec::new(),
         loss: Loss {
             messages: 0,
             consumers: capture.lost_consumers,

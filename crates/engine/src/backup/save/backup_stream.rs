@@ -16,12 +16,14 @@ use super::receive::{ReceivedArchive, receive};
 use super::repair::{Remarks, repair, repair_consumers};
 use super::retry::RetryState;
 use super::seal::{seal, summarize};
+use super::sizes::learn_from_snapshot;
 use super::source_positions::fetch_source_positions;
 use crate::backup::Progress;
 use crate::backup::error::{BackupError, Result, check_name};
 use crate::backup::options::BackupOptions;
 use crate::backup::summary::BackupSummary;
 use crate::jetstream::{Connection, ConsumerInfo, SnapshotOptions};
+use lifeboat_archive::model::count;
 use lifeboat_archive::offline::{Manifest, Staging};
 use lifeboat_archive::{ArchiveError, Scan};
 
@@ -51,9 +53,10 @@ fn back_up_stream_boxed<'a>(
     options: BackupOptions,
     progress: Arc<dyn Progress>,
 ) -> BoxFuture<'a, Result<BackupSummary>> {
-    Box::pin(
-        async move { back_up_from(connection, (stream, &[]), target, options, progress).await },
-    )
+    Box::pin(async move {
+        let connection = &connection.for_backup();
+        back_up_from(connection, (stream, &[]), target, options, progress).await
+    })
 }
 
 /// Like [`back_up_stream`]. The `earlier` consumers are restored at these positions, if they have advanced since.
@@ -80,7 +83,8 @@ pub(super) async fn back_up_from(
         )
         .await
         {
-            Ok(scan) => {
+            Ok(None) => {}
+            Ok(Some(scan)) => {
                 let mut summary = summarize(target, scan)?;
                 summary.attempts = retry.attempts;
                 summary.elapsed = began.elapsed();
@@ -103,14 +107,14 @@ pub(super) async fn back_up_from(
     }
 }
 
-/// Makes one attempt, and renames the backup to its target if it is complete.
+/// Makes one attempt, and renames the backup to its target if it is complete. Returns nothing if it has to be repeated at once.
 async fn attempt(
     connection: &Connection,
     (stream, earlier): (&str, &[ConsumerInfo]),
     staging: Staging,
     retry: &mut RetryState,
     progress: &Arc<dyn Progress>,
-) -> Result<Scan> {
+) -> Result<Option<Scan>> {
     // A cluster does not respond to snapshot requests for streams that do not exist or have no leader, so this is
     // checked first.
     let mut before = SourceState::fetch(connection, stream).await?;
@@ -134,13 +138,23 @@ async fn attempt(
             defect: ArchiveError::Damaged(defect.clone()),
         });
     }
+    // The positions of consumers have to be read before the snapshot, but without a meta leader only that has their names.
+    let names = received.scan.consumers.iter().map(|one| &one.name);
+    if before.unnamed_consumers > 0
+        && connection.remember_consumers(stream, names)
+        && !std::mem::replace(&mut retry.has_found_consumers, true)
+    {
+        return Ok(None);
+    }
+    learn_from_snapshot(connection, &before, &received).await?;
     let removed_meanwhile = check_completeness(connection, stream, &received).await?;
     drop(link);
     let snapshot = (&mut received, removed_meanwhile);
     let remarks = repair(connection, &before, snapshot, staging.path()).await?;
     let snapshot = (received, removed_meanwhile, remarks);
     let has_consumers = !retry.options.snapshot.no_consumers;
-    finish(connection, &mut before, snapshot, has_consumers, staging).await
+    let finished = finish(connection, &mut before, snapshot, has_consumers, staging);
+    finished.await.map(Some)
 }
 
 /// Completes the consumers of an archive, seals the backup, and renames it to its target.
@@ -157,8 +171,15 @@ pub(super) async fn finish(
     } else {
         let saved = (&mut *before, &mut received);
         repair_consumers(connection, saved, staging.path(), &mut remarks).await?;
-        let names = connection.consumer_names(stream).await;
+        let names = connection.reach_consumer_names(stream).await;
         let names = names.map_err(BackupError::request("listing the consumers"))?;
+        let names = names.unwrap_or_else(|| before.consumer_names());
+        if before.unnamed_consumers > 0 {
+            remarks.missing.push(format!(
+                "it has {} that could not be listed, because the cluster has no meta leader",
+                count(before.unnamed_consumers as u64, "consumer")
+            ));
+        }
         find_consumer_gaps(before, &names, &received.scan)
     };
 

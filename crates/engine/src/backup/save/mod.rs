@@ -11,4 +11,5 @@ mod receive;
 mod repair;
 mod retry;
 mod seal;
+mod sizes;
 mod source_positions;

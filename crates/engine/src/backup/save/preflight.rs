@@ -23,6 +23,8 @@ pub(super) struct SourceState {
     pub(super) state: Value,
     pub(super) info: StreamInfo,
     pub(super) consumers: ConsumerList,
+    /// The number of further consumers, whose names only a meta leader could tell.
+    pub(super) unnamed_consumers: usize,
     /// The consumers whose positions are from the start of the backup of their account.
     consumers_set_back: BTreeSet<String>,
     /// The version of the server that leads the stream.
@@ -46,7 +48,19 @@ impl SourceState {
             }
             response => response.map_err(failed())?,
         };
-        let info = StreamInfo::deserialize(&response).map_err(|error| BackupError::Io {
+        let mut state = Self::of(connection, (stream, &response), None).await?;
+        state.server = connection.leader_version(&state.info).await;
+        Ok(state)
+    }
+
+    /// Completes a response to `STREAM.INFO`, apart from the version of its server. The consumers are requested unless `earlier` has as many as it counts.
+    pub(super) async fn of(
+        connection: &Connection,
+        (stream, response): (&str, &Value),
+        earlier: Option<&[ConsumerInfo]>,
+    ) -> Result<Self> {
+        let failed = || BackupError::request(format!("reading the state of stream {stream}"));
+        let info = StreamInfo::deserialize(response).map_err(|error| BackupError::Io {
             what: format!("decoding the state of stream {stream}"),
             source: error.into(),
         })?;
@@ -55,14 +69,23 @@ impl SourceState {
         if has_marker(&info.config) && !is_abandoned(connection, &info.config).await {
             return Err(BackupError::ConcurrentRestore(stream.to_owned()));
         }
-        let consumers = connection.list_consumers(stream).await.map_err(failed())?;
+        connection.watch_link(&info).await;
+        let (mut consumers, mut unnamed_consumers) = (ConsumerList::default(), 0);
+        match earlier.filter(|earlier| earlier.len() == info.state.consumer_count) {
+            Some(earlier) => consumers.infos = earlier.to_vec(),
+            None => {
+                let reached = connection.reach_consumers(&info).await;
+                (consumers, unnamed_consumers) = reached.map_err(failed())?;
+            }
+        }
         Ok(Self {
             state: response["state"].clone(),
-            server: connection.leader_version(&info).await,
+            server: None,
             origin: connection.origin(std::slice::from_ref(&info)).await,
             read_at_ns: response["ts"].as_str().and_then(parse_time_ns),
             info,
             consumers,
+            unnamed_consumers,
             consumers_set_back: BTreeSet::new(),
         })
     }
@@ -82,6 +105,12 @@ impl SourceState {
                 self.consumers_set_back.insert(info.name.clone());
             }
         }
+    }
+
+    /// Returns the names of the consumers.
+    pub(super) fn consumer_names(&self) -> Vec<String> {
+        let names = self.consumers.infos.iter().map(|info| &info.name);
+        names.chain(&self.consumers.unresponsive).cloned().collect()
     }
 
     /// Whether the stream has memory storage. Servers up to 2.14 create no snapshots of such streams.

@@ -26,6 +26,8 @@ pub(super) struct RetryState {
     pub(crate) attempts: u32,
     /// Whether the stream existed in any attempt.
     pub(super) has_existed: bool,
+    /// Whether a snapshot was repeated because it had the names of consumers.
+    pub(super) has_found_consumers: bool,
     retries_left: u32,
     pause: Duration,
     /// When the server first failed because of a consumer, without another failure since then.
@@ -39,6 +41,7 @@ impl RetryState {
             separate_consumers: false,
             attempts: 0,
             has_existed: false,
+            has_found_consumers: false,
             retries_left: options.retries,
             pause: FIRST_PAUSE,
             unavailable_since: None,

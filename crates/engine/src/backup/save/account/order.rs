@@ -5,16 +5,18 @@
 //! ahead, and skip the next messages after a restore. A consumer of any stream can fill one that was saved already, so
 //! its position is read before the first stream is saved.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::StreamExt as _;
+use glob::Pattern;
 use serde_json::Map;
 
 use crate::backup::error::{BackupError, Result};
 use crate::backup::options::AccountOptions;
 use crate::backup::save::repair::is_queue;
 use crate::jetstream::{Connection, ConsumerInfo, StreamInfo};
-use lifeboat_archive::model::group_upstreams_first;
+use lifeboat_archive::is_valid_name;
+use lifeboat_archive::model::{NameFilter, group_upstreams_first};
 use lifeboat_archive::offline::AccountCounts;
 
 /// The number of streams whose consumers are listed at the same time.
@@ -24,6 +26,10 @@ const PARALLEL_LISTS: usize = 16;
 pub(crate) struct StreamSelection {
     pub(crate) counts: AccountCounts,
     pub(crate) all: Vec<String>,
+    /// Whether the account can have further selected streams, which only a meta leader could list.
+    pub(crate) may_lack_names: bool,
+    /// The streams whose leader did not respond at the start of the backup.
+    pub(crate) silent: BTreeSet<String>,
     /// The streams that responded at the start of the backup.
     pub(crate) infos: BTreeMap<String, StreamInfo>,
     /// The consumers of the selected streams at the start of the backup, except those of queues.
@@ -33,13 +39,17 @@ pub(crate) struct StreamSelection {
 }
 
 impl StreamSelection {
-    /// Fails if the patterns select none of the streams, unless the selection `may_be_empty`.
+    /// Fails if the patterns select none of the streams, unless they select one of the `earlier` backups.
     pub(crate) async fn fetch(
         connection: &Connection,
         options: &AccountOptions,
-        may_be_empty: bool,
+        earlier: &[&String],
     ) -> Result<Self> {
-        let (counts, all) = fetch_overview(connection).await?;
+        let may_be_empty = earlier.iter().any(|name| options.names.matches(name));
+        let ((counts, all), may_lack_names) = match fetch_overview(connection).await? {
+            Ok(overview) => (overview, false),
+            Err(error) => recall_overview(connection, &options.names, earlier).ok_or(error)?,
+        };
         let selected = all.iter().filter(|name| options.names.matches(name));
         let selected: Vec<&String> = selected.collect();
         if selected.is_empty() && options.names.has_patterns() && !all.is_empty() && !may_be_empty {
@@ -47,7 +57,9 @@ impl StreamSelection {
                 options.names.no_match_message(&all),
             ));
         }
-        let infos = fetch_infos(connection).await?;
+        let reports = connection.reach_streams(&all).await;
+        let reports = reports.map_err(BackupError::request("listing the streams"))?;
+        let infos = reports.infos();
         let unknown = Map::new();
         let streams = selected.into_iter().map(|name| {
             let config = infos.get(name).and_then(|info| info.config.as_object());
@@ -62,6 +74,8 @@ impl StreamSelection {
             consumers: BTreeMap::new(),
             groups: groups.collect(),
             all,
+            may_lack_names,
+            silent: reports.silent,
             infos,
         };
         if !options.stream.snapshot.no_consumers {
@@ -76,10 +90,16 @@ impl StreamSelection {
     ) -> BTreeMap<String, Vec<ConsumerInfo>> {
         let (mut requests, mut consumers) = (Vec::new(), BTreeMap::new());
         for name in self.groups_of(false).flatten() {
-            match self.infos.get(&name).map(|info| info.state.consumer_count) {
-                Some(0) => drop(consumers.insert(name, Vec::new())),
-                Some(_) => {
-                    requests.push(async move { (connection.list_consumers(&name).await, name) });
+            match self
+                .infos
+                .get(&name)
+                .filter(|_| !self.silent.contains(&name))
+            {
+                Some(info) if info.state.consumer_count == 0 => {
+                    drop(consumers.insert(name, Vec::new()))
+                }
+                Some(info) => {
+                    requests.push(async move { (connection.reach_consumers(info).await, name) });
                 }
                 None => {}
             }
@@ -87,7 +107,7 @@ impl StreamSelection {
         let mut lists = futures_util::stream::iter(requests).buffer_unordered(PARALLEL_LISTS);
         while let Some((list, name)) = lists.next().await {
             // The backup of the stream makes the same request, and reports why it fails.
-            consumers.extend(list.ok().map(|list| (name, list.infos)));
+            consumers.extend(list.ok().map(|(list, _)| (name, list.infos)));
         }
         consumers
     }
@@ -109,21 +129,40 @@ impl StreamSelection {
     }
 }
 
-/// Fetches the streams whose leader responds, by name.
-pub(crate) async fn fetch_infos(connection: &Connection) -> Result<BTreeMap<String, StreamInfo>> {
-    let failed = BackupError::request("listing the streams");
-    connection.stream_infos().await.map_err(failed)
+type Overview = (AccountCounts, Vec<String>);
+
+/// Fetches the size of the account and the names of its streams. The inner error says that there is no meta leader.
+pub(crate) async fn fetch_overview(connection: &Connection) -> Result<Result<Overview>> {
+    let failed = BackupError::request("listing the streams of the account");
+    let overview = connection.reach_overview().await.map_err(failed)?;
+    let overview = overview.map(|(totals, names)| {
+        let counts = AccountCounts {
+            streams: totals.usage.streams,
+            consumers: totals.usage.consumers,
+        };
+        (counts, names)
+    });
+    Ok(overview.map_err(BackupError::request(
+        "no meta leader lists the streams of the account, so name each one with --include",
+    )))
 }
 
-/// Fetches the size of the account and the names of its streams.
-pub(crate) async fn fetch_overview(
+/// Returns the streams that are known without a meta leader, if one is selected, and whether the selection can have others.
+fn recall_overview(
     connection: &Connection,
-) -> Result<(AccountCounts, Vec<String>)> {
-    let failed = BackupError::request("listing the streams of the account");
-    let (totals, names) = connection.account_overview().await.map_err(failed)?;
+    filter: &NameFilter,
+    earlier: &[&String],
+) -> Option<(Overview, bool)> {
+    let named = filter.include.iter().map(Pattern::as_str);
+    let named = named.filter(|name| Pattern::escape(name) == *name && is_valid_name(name));
+    let mut names: BTreeSet<String> = named.clone().map(str::to_owned).collect();
+    let may_lack_names = filter.include.is_empty() || named.count() < filter.include.len();
+    names.extend(connection.known_streams());
+    names.extend(earlier.iter().copied().cloned());
     let counts = AccountCounts {
-        streams: totals.usage.streams,
-        consumers: totals.usage.consumers,
+        streams: names.len() as u64,
+        consumers: 0,
     };
-    Ok((counts, names))
+    let has_selected = names.iter().any(|name| filter.matches(name));
+    has_selected.then(|| ((counts, Vec::from_iter(names)), may_lack_names))
 }

@@ -1,8 +1,7 @@
 //! Completes the queues of an account with the jobs that moved from one to another while they were saved.
 
-use super::order::fetch_infos;
 use super::run::{AccountRun, Amendment};
-use crate::backup::error::Result;
+use crate::backup::error::{BackupError, Result};
 use crate::backup::save::repair::{Additions, Tail, follow_together, may_have_finished_jobs};
 use lifeboat_archive::offline::Manifest;
 
@@ -49,7 +48,13 @@ impl AccountRun<'_> {
 
     /// Whether a queue has received messages since its backup, and one has finished jobs since the run began.
     async fn may_have_moved_jobs(&self, queues: &[Manifest]) -> Result<bool> {
-        let infos = fetch_infos(self.connection).await?;
+        let names: Vec<String> = queues.iter().map(|queue| queue.stream.clone()).collect();
+        let reports = self.connection.reach_streams(&names).await;
+        let reports = reports.map_err(BackupError::request("listing the streams"))?;
+        if names.iter().any(|name| reports.silent.contains(name)) {
+            return Ok(true);
+        }
+        let infos = reports.infos();
         let (mut has_received, mut has_finished) = (false, !self.summary.kept.is_empty());
         for queue in queues {
             let earlier = self.selection.infos.get(&queue.stream);

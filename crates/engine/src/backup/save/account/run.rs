@@ -6,6 +6,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
+use futures_util::future::OptionFuture;
+use tokio::sync::Semaphore;
 
 use super::order::StreamSelection;
 use crate::backup::account_progress::AccountProgress;
@@ -18,6 +20,11 @@ use crate::backup::save::seal::SealedBackup;
 use crate::backup::summary::BackupSummary;
 use crate::jetstream::{Connection, ConsumerInfo};
 use lifeboat_archive::offline::{AccountRecord, BackupFiles, Manifest, StreamRecord};
+
+/// The number of streams whose changes a continuous backup reads at the same time, so that slow ones leave room.
+const PARALLEL_CHANGES: usize = 32;
+/// The number of silent streams that wait for their leaders at the same time.
+const PARALLEL_WAITS: usize = 128;
 
 /// The result of an account backup.
 #[derive(Debug, Clone)]
@@ -61,24 +68,51 @@ pub(crate) struct AccountRun<'a> {
 
 impl AccountRun<'_> {
     /// Backs up streams in parallel.
-    pub(crate) async fn save(&mut self, names: Vec<String>) {
+    pub(crate) async fn save(&mut self, mut names: Vec<String>) {
         let (connection, options, progress) = (self.connection, self.options, self.progress);
         let (directory, is_new) = (&self.directory, self.is_new);
         let (consumers, increments) = (&self.selection.consumers, self.increments);
+        let (silent, jobs) = (
+            &self.selection.silent,
+            options.jobs.clamp(1, Semaphore::MAX_PERMITS),
+        );
+        names.sort_by_key(|name| !silent.contains(name));
+        let (waits, answering) =
+            names.split_at(names.partition_point(|name| silent.contains(name)));
+        if let Some(increments) = increments {
+            let account = (self.selection.all.len(), !silent.is_empty());
+            Box::pin(increments.list(connection, answering, account)).await;
+        }
+        let reads = if connection.is_continuous() {
+            jobs.max(PARALLEL_CHANGES)
+        } else {
+            jobs
+        };
+        let parallel = reads + waits.len().min(PARALLEL_WAITS);
+        let (reads, snapshots) = (&Semaphore::new(reads), &Semaphore::new(jobs));
         let backups = names.into_iter().map(|name| async move {
+            // A silent stream waits for its leader without a slot, or for the next round.
+            let (mut _slot, mut snapshots) = (None, Some(snapshots));
+            match silent.contains(&name) {
+                true if connection.is_continuous() => {
+                    return (name.clone(), Err(BackupError::NoLeader(name)));
+                }
+                true => snapshots = None,
+                false => _slot = Some(reads.acquire().await),
+            }
             let path = directory.join(&name);
             let earlier = consumers.get(&name).map_or(&[][..], Vec::as_slice);
             let outcome = back_up_or_keep(
                 connection,
                 (&name, earlier),
                 (&path, is_new),
-                (options, increments),
+                (options, increments, snapshots),
                 progress,
             );
             let outcome = outcome.await;
             (name, outcome)
         });
-        let mut backups = futures_util::stream::iter(backups).buffer_unordered(options.jobs.max(1));
+        let mut backups = futures_util::stream::iter(backups).buffer_unordered(parallel);
         while let Some((name, outcome)) = backups.next().await {
             let has_earlier = directory.join(&name).is_dir();
             if let Err(error) =
@@ -226,7 +260,7 @@ async fn back_up_or_keep(
     connection: &Connection,
     (name, earlier): (&str, &[ConsumerInfo]),
     (path, is_new): (&Path, bool),
-    (options, increments): (&AccountOptions, Option<&Increments<'_>>),
+    (options, increments, slots): (&AccountOptions, Option<&Increments<'_>>, Option<&Semaphore>),
     progress: &dyn AccountProgress,
 ) -> Result<Outcome> {
     // The name comes from the server and becomes part of a path.
@@ -260,6 +294,7 @@ async fn back_up_or_keep(
             Attempt::NeedsSnapshot => {}
         }
     }
+    let _slot = OptionFuture::from(slots.map(Semaphore::acquire)).await;
     let saved = back_up_from(
         connection,
         (name, earlier),

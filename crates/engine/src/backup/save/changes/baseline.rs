@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::losses::{Holdings, Removal};
 use crate::backup::error::Result;
 use crate::backup::save::preflight::SourceState;
-use crate::jetstream::ConsumerList;
+use crate::jetstream::{ConsumerList, StreamState};
 use lifeboat_archive::model::{Life, is_short_lived, parse_time_ns};
 use lifeboat_archive::offline::{BackupFiles, sha256};
 use lifeboat_archive::{Consumer, Expiry, Level, Message, Sequences, sequences_as_text};
@@ -30,7 +30,7 @@ pub struct Baseline {
     latest_time_ns: i64,
     created: Option<String>,
     /// The digest of the configuration, the state and the consumers.
-    fingerprint: String,
+    pub(super) fingerprint: String,
     #[serde(default)]
     holdings: Holdings,
     #[serde(skip)]
@@ -67,6 +67,14 @@ fn find_ttls(files: &BackupFiles) -> Option<bool> {
             .ok()?;
     }
     Some(has_ttls)
+}
+
+/// Removes what servers add to a configuration in some responses, and not in lists.
+fn as_stored(mut config: Value) -> Value {
+    if let Some(metadata) = config.get_mut("metadata").and_then(Value::as_object_mut) {
+        metadata.retain(|key, _| !["_nats.ver", "_nats.level"].contains(&key.as_str()));
+    }
+    config
 }
 
 impl Baseline {
@@ -171,6 +179,14 @@ impl Baseline {
         earlier.lacking_consumers(names.chain(&list.unresponsive))
     }
 
+    /// Estimates the size of the messages that a stream has received since. It is exact unless it has removed others.
+    pub(super) fn estimate_new_bytes(&self, now: &StreamState) -> u64 {
+        let (earlier, messages) = (self.holdings.bytes.unwrap_or(0), self.live.len());
+        let kept = (now.messages).saturating_sub(now.last_seq.saturating_sub(self.cursor()));
+        let kept_bytes = (earlier / messages.max(1)).saturating_mul(kept.min(messages));
+        now.bytes.saturating_sub(kept_bytes)
+    }
+
     pub(super) fn may_continue(&self) -> bool {
         !self.needs_full_backup
     }
@@ -182,16 +198,20 @@ impl Baseline {
         infos.sort_by_key(|info| &info.name);
         let consumers = infos.into_iter().map(|info| {
             let positions = (info.delivered, info.ack_floor, info.num_ack_pending);
-            json!([info.name, info.config, positions])
+            json!([info.name, as_stored(json!(info.config)), positions])
         });
         let fields = ["messages", "bytes", "first_seq", "last_seq", "last_ts"];
         let described = json!([
-            before.info.config,
+            as_stored(before.info.config.clone()),
             fields.map(|field| &before.state[field]),
             consumers.collect::<Vec<_>>(),
             before.consumers.unresponsive,
             without_consumers,
         ]);
+        let mut described = described.to_string();
+        if before.unnamed_consumers > 0 {
+            described += &before.unnamed_consumers.to_string();
+        }
         let last_time = before.state["last_ts"].as_str().unwrap_or_default();
         let config = before.info.config.as_object().cloned().unwrap_or_default();
         let consumers = before.consumers.infos.iter().map(Into::into);
@@ -202,7 +222,7 @@ impl Baseline {
             latest_time_ns: parse_time_ns(last_time).unwrap_or(0),
             holdings,
             created: before.info.created.clone(),
-            fingerprint: sha256(described.to_string().as_bytes()),
+            fingerprint: sha256(described.as_bytes()),
             ..Self::default()
         }
     }

@@ -7,6 +7,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use lifeboat_wait::pause_for;
+use serde_json::Value;
 
 use super::baseline::Baseline;
 use super::witnesses::{check_mirror, has_history, has_sequences};
@@ -19,9 +20,10 @@ use crate::backup::save::preflight::SourceState;
 use crate::backup::save::repair::{Additions, Remarks, is_queue, read_increment, write_increment};
 use crate::backup::save::retry::RetryState;
 use crate::backup::save::seal::summarize;
+use crate::backup::save::sizes::learn_from_reads;
 use crate::backup::save::source_positions::fetch_source_positions;
 use crate::backup::summary::BackupSummary;
-use crate::jetstream::{Connection, ConsumerInfo, ConsumerList, RequestError, StreamInfo};
+use crate::jetstream::{Connection, ConsumerInfo, ConsumerList, StreamInfo};
 use lifeboat_archive::Sequences;
 use lifeboat_archive::offline::{Manifest, SourcePositions, Staging};
 
@@ -31,6 +33,8 @@ const SMALL_BACKLOG: (u64, u64) = (10_000, 16 << 20);
 const MAX_BACKLOG: u64 = 500_000;
 /// A single message costs the server as much as this many in a snapshot (measured).
 const MESSAGE_COST: u64 = 10;
+/// The number of streams in one response to a list.
+const STREAMS_PER_PAGE: usize = 256;
 /// The time in which a new leader applies its log.
 const APPLY_TIME: Duration = Duration::from_secs(2);
 
@@ -40,6 +44,8 @@ pub(crate) struct Increments<'a> {
     /// Whether the backups of queues can get more messages later in the run.
     amends_queues: bool,
     captures: Mutex<BTreeMap<String, Capture>>,
+    /// The states of the streams whose turn has begun, from one list.
+    listed: Mutex<BTreeMap<String, Value>>,
 }
 
 pub(crate) struct Capture {
@@ -73,11 +79,55 @@ impl<'a> Increments<'a> {
             baselines,
             amends_queues,
             captures: Mutex::default(),
+            listed: Mutex::default(),
         }
     }
 
     fn with_captures<T>(&self, work: impl FnOnce(&mut BTreeMap<String, Capture>) -> T) -> T {
         work(&mut self.captures.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    /// Reads the states of streams together, so that the unchanged ones need no requests. An earlier list would not do: the
+    /// order of the streams has to hold for these too. The account has `all` streams.
+    pub(crate) async fn list(
+        &self,
+        connection: &Connection,
+        names: &[String],
+        (all, has_silent): (usize, bool),
+    ) {
+        let is_cheaper = names.len() > 1 + all / STREAMS_PER_PAGE;
+        // A single backup would wait for the silent streams again.
+        let is_quick = !has_silent || connection.is_continuous();
+        let mut listed = BTreeMap::new();
+        if is_cheaper
+            && is_quick
+            && !self.baselines.is_empty()
+            && let Ok(mut found) = connection.reach_streams(names).await
+        {
+            (found.reports).retain(|name, _| !found.silent.contains(name));
+            listed = found.reports;
+        }
+        *self.listed.lock().unwrap_or_else(PoisonError::into_inner) = listed;
+    }
+
+    /// Returns the state of a stream, if the list shows that it is unchanged.
+    async fn find_unchanged(
+        &self,
+        connection: &Connection,
+        (stream, earlier): (&str, &[ConsumerInfo]),
+        has_consumers: bool,
+    ) -> Option<SourceState> {
+        let previous = self.baselines.get(stream)?;
+        let report = (self.listed.lock().unwrap_or_else(PoisonError::into_inner)).remove(stream)?;
+        if report["state"]["last_seq"] != previous.cursor() {
+            return None;
+        }
+        let before = SourceState::of(connection, (stream, &report), Some(earlier));
+        let mut before = before.await.ok()?;
+        prepare_consumers(&mut before, earlier, has_consumers);
+        Baseline::of(&before, !has_consumers)
+            .has_same_state(previous)
+            .then_some(before)
     }
 
     pub(crate) fn take(&self, stream: &str) -> Option<Capture> {
@@ -122,9 +172,14 @@ impl<'a> Increments<'a> {
         target: &Path,
     ) -> Result<Option<BackupSummary>> {
         let source = self.with_captures(|captures| captures.get_mut(stream)?.unchanged.take());
-        let Some(source) = source else {
+        let Some(mut source) = source else {
             return Ok(None);
         };
+        if source.before.server.is_none()
+            && let Ok(info) = connection.stream_info(stream).await
+        {
+            source.before.server = connection.leader_version(&info).await;
+        }
         let (staging, last) = (Staging::create(target)?, source.before.info.state.last_seq);
         let additions = Additions::new(connection, stream, staging.path());
         let increment = (additions, Sequences::default(), last);
@@ -150,13 +205,10 @@ impl<'a> Increments<'a> {
                     (summary.attempts, summary.elapsed) = (retry.attempts, began.elapsed());
                     return Ok(Attempt::Saved(summary));
                 }
-                Err(
-                    BackupError::StreamDeleted(_)
-                    | BackupError::Request {
-                        source: RequestError::PublishDenied(_),
-                        ..
-                    },
-                ) => return Ok(Attempt::NeedsSnapshot),
+                Err(BackupError::StreamDeleted(_)) => return Ok(Attempt::NeedsSnapshot),
+                Err(error) if error.remedy_of_barred_read().is_some() => {
+                    return Ok(Attempt::NeedsSnapshot);
+                }
                 Err(error) if error.is_transient() => {
                     pause_for(retry.pause_after(error, connection, stream, progress)?).await;
                 }
@@ -173,16 +225,17 @@ impl<'a> Increments<'a> {
     ) -> Result<Attempt> {
         let previous = self.baselines.get(stream);
         let cursor = previous.map_or(0, Baseline::cursor);
-        let mut before = fetch_state(connection, stream, cursor).await?;
-        before.use_positions(earlier);
         let has_consumers = !options.snapshot.no_consumers;
-        if !has_consumers {
-            before.consumers = ConsumerList::default();
-        }
+        let unchanged = self.find_unchanged(connection, (stream, earlier), has_consumers);
+        let before = match unchanged.await {
+            Some(before) => before,
+            None => fetch_state(connection, (stream, earlier), previous, has_consumers).await?,
+        };
         let (mut baseline, info) = (Baseline::of(&before, !has_consumers), before.info.clone());
-        let lost_consumers = (previous.filter(|_| has_consumers))
+        let has_all_names = has_consumers && before.unnamed_consumers == 0;
+        let lost_consumers = (previous.filter(|_| has_all_names))
             .map(|previous| baseline.follow_consumers(previous, &before.consumers));
-        if let Some(previous) = previous.filter(|_| !has_consumers) {
+        if let Some(previous) = previous.filter(|_| !has_all_names) {
             baseline.keep_consumers_of(previous);
         }
         let checked = check_mirror(connection, &before, &mut baseline, previous).await;
@@ -206,7 +259,8 @@ impl<'a> Increments<'a> {
         };
         let is_unchanged =
             baseline.has_same_state(previous) && has_sequences(connection, &info, previous).await?;
-        if !is_unchanged && self.needs_snapshot(&before.info, cursor) {
+        let is_readable = !connection.is_meta_lost() && before.unnamed_consumers == 0;
+        if !is_unchanged && (!is_readable || self.needs_snapshot(&before.info, cursor)) {
             return Ok(Attempt::NeedsSnapshot);
         }
         let source = Source {
@@ -220,6 +274,7 @@ impl<'a> Increments<'a> {
         }
         let staging = Staging::create(target)?;
         let mut additions = Additions::new(connection, stream, staging.path());
+        additions.expect_total(previous.estimate_new_bytes(&info.state));
         let read = read_increment(&mut additions, &source.before.info, previous.live(), cursor);
         let Some((listed, last)) = read.await? else {
             return Ok(Attempt::NeedsSnapshot);
@@ -229,6 +284,7 @@ impl<'a> Increments<'a> {
         if !has_history(connection, stream, previous, &retained).await? {
             return Ok(Attempt::NeedsSnapshot);
         }
+        learn_from_reads(connection, &source.before, &listed);
         let increment = (additions, listed - &retained, last);
         let summary = seal_increment(connection, source, increment, staging, target).await?;
         record(Some(retained), None);
@@ -256,13 +312,27 @@ impl<'a> Increments<'a> {
     }
 }
 
-/// Reads the state of a stream that had reached the sequence `cursor`.
-async fn fetch_state(connection: &Connection, stream: &str, cursor: u64) -> Result<SourceState> {
+fn prepare_consumers(before: &mut SourceState, earlier: &[ConsumerInfo], has_consumers: bool) {
+    before.use_positions(earlier);
+    if !has_consumers {
+        (before.consumers, before.unnamed_consumers) = (ConsumerList::default(), 0);
+    }
+}
+
+/// Reads the state of a stream, from a leader that has reached its `previous` backup.
+async fn fetch_state(
+    connection: &Connection,
+    (stream, earlier): (&str, &[ConsumerInfo]),
+    previous: Option<&Baseline>,
+    has_consumers: bool,
+) -> Result<SourceState> {
+    let cursor = previous.map_or(0, Baseline::cursor);
     let mut before = SourceState::fetch(connection, stream).await?;
     if before.info.state.last_seq < cursor && !before.info.followers().is_empty() {
         pause_for(APPLY_TIME).await;
         before = SourceState::fetch(connection, stream).await?;
     }
+    prepare_consumers(&mut before, earlier, has_consumers);
     if has_marker(&before.info.config) {
         return Err(BackupError::InvalidInput(format!(
             "the restore of stream {stream} was interrupted; repeat it, or remove `{KEY}` from the stream's metadata"

@@ -42,7 +42,7 @@ pub(crate) struct Holdings {
     /// The digest of the limits. Earlier releases did not record it.
     limits: String,
     /// The size of the stream, which no message exceeds, and the number of its subjects.
-    bytes: Option<u64>,
+    pub(super) bytes: Option<u64>,
     subjects: Option<u64>,
     /// Whether a saved message had a time to live. Not set if that is unknown.
     pub(super) has_ttls: Option<bool>,
@@ -213,7 +213,7 @@ impl Removal<'_> {
         .unwrap_or(0);
         let mut lost = self.unexplained(now);
         if let Some(worker) = self.earlier.worker.filter(|_| lost > 0) {
-            let deliveries = worker.deliveries_since(connection, info.name()).await;
+            let deliveries = worker.deliveries_since(connection, now.info).await;
             lost = deliveries.map_or(0, |deliveries| undelivered(lost, deliveries));
         }
         if lost > 0 && now.info.config["allow_rollup_hdrs"] == true {

@@ -41,13 +41,24 @@ pub(super) async fn has_sequences(
     if state.messages == 0 || state.messages > state.last_seq.saturating_sub(state.first_seq) {
         return Ok(true);
     }
+    let described = format!(
+        "{:?}",
+        (&previous.fingerprint, &info.created, info.leader())
+    );
+    if connection.are_gaps_confirmed(stream, &described) {
+        return Ok(true);
+    }
     let known = (previous.live(), previous.cursor());
     let listing = connection.list_sequences(stream, Some(known)).await;
     let mut listing = listing.map_err(BackupError::request(format!("reading {stream}")))?;
     listing
         .sequences
         .remove_range(state.last_seq.saturating_add(1)..);
-    Ok(listing.is_exact && listing.sequences == *previous.live())
+    let is_same = listing.is_exact && listing.sequences == *previous.live();
+    if is_same {
+        connection.confirm_gaps(stream, described);
+    }
+    Ok(is_same)
 }
 
 /// Records the first message of a mirror, and requests a full backup if the mirror may have copied its upstream again. If that

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use crate::jetstream::{Connection, ConsumerInfo};
+use crate::jetstream::{Connection, ConsumerInfo, StreamInfo};
 use lifeboat_archive::Consumer;
 use lifeboat_archive::model::{SequencePair, filter_subjects, parse_time_ns};
 
@@ -64,9 +64,9 @@ impl Worker {
     pub(super) async fn deliveries_since(
         self,
         connection: &Connection,
-        stream: &str,
+        stream: &StreamInfo,
     ) -> Option<u64> {
-        let consumers = connection.list_consumers(stream).await.ok()?.infos;
+        let consumers = connection.reach_consumers(stream).await.ok()?.0.infos;
         let led = (consumers.iter()).filter(|one| one.cluster.is_none() || one.leader().is_some());
         let mut workers = led.filter_map(|one| Self::of(one.into()));
         let now = workers.find(|one| one.created_ns == self.created_ns)?;

@@ -4,9 +4,9 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::{Path, PathBuf};
 
 use crate::backup::error::{BackupError, Result};
-use crate::jetstream::{Connection, Lookup, ReadAhead, RequestError};
+use crate::jetstream::{Connection, KnownSizes, Lookup, ReadAhead, RequestError};
 use lifeboat_archive::model::StoredMessage;
-use lifeboat_archive::{ArchiveError, Sequences, Supplement};
+use lifeboat_archive::{ArchiveError, Message, Sequences, Supplement};
 
 /// The number of missing parts that are named.
 const MAX_NAMED: usize = 20;
@@ -38,6 +38,8 @@ pub(super) struct Saved {
     pub(super) subjects: Option<HashMap<String, BTreeSet<u64>>>,
     missing: BTreeSet<String>,
     unnamed: u64,
+    /// The stored size of the largest message.
+    largest: u64,
     failure: Option<ArchiveError>,
 }
 
@@ -65,7 +67,9 @@ impl Saved {
             Some(supplement) => supplement,
             absent => absent.insert(Supplement::create_in(&self.directory)?),
         };
-        supplement.add(&message.into())
+        let message: Message<'_> = message.into();
+        self.largest = self.largest.max(message.stored_bytes());
+        supplement.add(&message)
     }
 
     /// Records something that the stream has and the backup lacks.
@@ -103,6 +107,11 @@ impl<'a> Additions<'a> {
             },
             not_found: NotFound::default(),
         }
+    }
+
+    /// See [`ReadAhead::expect_total`].
+    pub(crate) fn expect_total(&mut self, bytes: u64) {
+        self.read_ahead.expect_total(bytes);
     }
 
     pub(super) fn failed(&self) -> impl FnOnce(RequestError) -> BackupError + use<> {
@@ -174,6 +183,10 @@ impl<'a> Additions<'a> {
     }
 
     fn check<T>(&mut self, result: Result<T, RequestError>) -> Result<T> {
+        self.connection.update_sizes(&self.stream, |known| {
+            let largest = known?.largest.max(self.saved.largest);
+            Some(KnownSizes { largest, ..known? })
+        });
         match self.saved.failure.take() {
             Some(error) => Err(error.into()),
             None => result.map_err(self.failed()),

@@ -3,9 +3,8 @@
 //! A snapshot can begin while the server stores a batch, and a repair can read single messages of later ones.
 
 use super::merge::Repair;
-use crate::backup::error::{BackupError, Result};
+use crate::backup::error::Result;
 use crate::backup::save::preflight::fetch_info;
-use crate::jetstream::RequestError;
 use lifeboat_archive::model::Retention;
 use lifeboat_archive::model::config::allows_batches;
 use lifeboat_archive::{Message, Sequences};
@@ -26,21 +25,16 @@ impl Repair<'_> {
         let Some(last) = self.kept.max().filter(|_| allows_batches(&self.config)) else {
             return Ok(());
         };
-        match self.add_batches(last).await {
-            Err(BackupError::Request {
-                source: RequestError::PublishDenied(subject),
-                ..
-            }) => {
-                if self.open_position(last).await?.is_some() {
-                    self.additions.saved.report(format!(
-                        "the rest of the atomic batch at sequence {last} could not be read; allow this user to \
-                         publish to {subject}"
-                    ));
-                }
-                Ok(())
-            }
-            added => added,
+        let Err(error) = self.add_batches(last).await else {
+            return Ok(());
+        };
+        let remedy = error.remedy_of_barred_read().ok_or(error)?;
+        if self.open_position(last).await?.is_some() {
+            self.additions.saved.report(format!(
+                "the rest of the atomic batch at sequence {last} could not be read; {remedy}"
+            ));
         }
+        Ok(())
     }
 
     async fn add_batches(&mut self, last: u64) -> Result<()> {

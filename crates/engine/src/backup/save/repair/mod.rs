@@ -21,7 +21,7 @@ use std::path::Path;
 use super::preflight::{SourceState, fetch_info};
 use super::receive::ReceivedArchive;
 use crate::backup::error::{BackupError, Result};
-use crate::jetstream::{Connection, RequestError};
+use crate::jetstream::Connection;
 use choice::{Method, choose_repair};
 use lifeboat_archive::ArchiveFormat;
 use lifeboat_archive::model::config::allows_batches;
@@ -65,26 +65,21 @@ pub(super) async fn repair(
     let Some(method) = choose_repair(&config, archived, &now) else {
         return Box::pin(repair_batches(connection, before, received, directory)).await;
     };
-    let additions = Additions::new(connection, stream, directory);
+    let mut additions = Additions::new(connection, stream, directory);
+    additions.expect_total(now.state.bytes);
     let mut repair = Repair::new(received, additions)?;
     let start = SnapshotStart {
         consumers: &before.consumers.infos,
         is_instant,
     };
-    match complete(&mut repair, start, method).await {
-        Err(BackupError::Request {
-            source: RequestError::PublishDenied(subject),
-            ..
-        }) => {
-            return Ok(Remarks {
-                missing: vec![format!(
-                    "messages were replaced during the backup, and their successors could not be read; allow this \
-                     user to publish to {subject}"
-                )],
-                notes: Vec::new(),
-            });
-        }
-        completed => completed?,
+    if let Err(error) = complete(&mut repair, start, method).await {
+        let remedy = error.remedy_of_barred_read().ok_or(error)?;
+        return Ok(Remarks {
+            missing: vec![format!(
+                "messages were replaced during the backup, and their successors could not be read; {remedy}"
+            )],
+            notes: Vec::new(),
+        });
     }
     let (repaired, remarks) = repair.write(directory).await?;
     check_identity(connection, before).await?;
@@ -123,7 +118,13 @@ async fn check_identity(connection: &Connection, before: &SourceState) -> Result
 
 async fn complete(repair: &mut Repair<'_>, start: SnapshotStart<'_>, method: Method) -> Result<()> {
     match method {
-        Method::Keys => repair.fill_keys().await,
+        Method::Keys => match repair.fill_keys().await {
+            // The new messages can be read without a list of the keys, unless they are replaced too fast.
+            Err(error) if error.remedy_of_barred_read().is_some() => {
+                repair.follow_tail(start).await
+            }
+            filled => filled,
+        },
         Method::TailIfSubjectsLack if !repair.may_lack_subjects().await? => Ok(()),
         Method::Tail | Method::TailIfSubjectsLack => repair.follow_tail(start).await,
     }

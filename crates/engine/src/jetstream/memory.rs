@@ -1,0 +1,52 @@
+//! What the backups of a connection remember about an account, for the time when servers can't list it.
+
+use std::collections::BTreeMap;
+use std::time::Instant;
+
+use super::size_bounds::LeafLink;
+
+#[derive(Debug, Default)]
+pub(super) struct Memory {
+    /// When the meta leader last failed to respond, unless it has responded since.
+    pub(super) meta_lost_at: Option<Instant>,
+    pub(super) streams: BTreeMap<String, KnownStream>,
+    /// Whether the connected server has leaf connections of the account, at a connect count.
+    pub(super) has_leaves: Option<(u64, bool)>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct KnownStream {
+    /// Whether its leader did not respond to the last request.
+    pub(super) is_silent: bool,
+    pub(super) consumers: BTreeMap<String, KnownConsumer>,
+    /// Set if its responses can cross a leaf connection.
+    pub(super) link: Option<LeafLink>,
+    /// The state in which its gaps were compared, the connect count, and the time.
+    pub(super) confirmed: Option<(String, u64, Instant)>,
+}
+
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct KnownConsumer {
+    pub(super) is_silent: bool,
+    pub(super) is_short_lived: bool,
+}
+
+impl Memory {
+    /// Returns what also holds for a connection to another server.
+    pub(super) fn for_next_server(&self) -> Self {
+        let streams = self.streams.iter().map(|(name, known)| {
+            let known = KnownStream {
+                is_silent: known.is_silent,
+                consumers: known.consumers.clone(),
+                link: known.link.clone(),
+                confirmed: None,
+            };
+            (name.clone(), known)
+        });
+        Self {
+            meta_lost_at: self.meta_lost_at,
+            streams: streams.collect(),
+            has_leaves: None,
+        }
+    }
+}

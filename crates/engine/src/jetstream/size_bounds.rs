@@ -1,0 +1,100 @@
+//! Bounds the size of a stream's responses. Servers tell no size in advance, so the bound is the bytes of the stream that are
+//! not in messages of a known size.
+
+use std::time::Instant;
+
+/// The messages that a stream had at some time, all of which were read.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct KnownSizes {
+    pub(crate) messages: u64,
+    /// Not more than their bytes in the store.
+    pub(crate) bytes: u64,
+    pub(crate) last_sequence: u64,
+    /// The bytes of the largest one, and of the longest subject.
+    pub(crate) largest: u64,
+    pub(crate) longest_subject: u64,
+}
+
+/// A stream behind a leaf connection.
+#[derive(Debug, Clone)]
+pub(super) struct LeafLink {
+    pub(super) created: Option<String>,
+    pub(super) known: Option<KnownSizes>,
+    /// Its last response to `STREAM.INFO`, and the time of that request.
+    pub(super) report: Option<(Report, Instant)>,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Report {
+    pub(super) messages: u64,
+    pub(super) bytes: u64,
+    pub(super) last_seq: u64,
+    /// The number of subjects in a page of their list.
+    pub(super) page_subjects: u64,
+    pub(super) max_msg_size: Option<u64>,
+}
+
+impl Report {
+    /// Returns the sizes that still apply, and the most bytes that all other messages can have.
+    fn split(&self, known: Option<KnownSizes>) -> (KnownSizes, u64) {
+        let known = known.filter(|known| known.last_sequence <= self.last_seq);
+        let known = known.unwrap_or_default();
+        let kept = (self.messages).saturating_sub(self.last_seq - known.last_sequence);
+        let removed = (known.messages.saturating_sub(kept)).saturating_mul(known.largest);
+        let unknown = (self.bytes).saturating_sub(known.bytes.saturating_sub(removed));
+        (known, unknown)
+    }
+
+    pub(super) fn message_bytes(&self, known: Option<KnownSizes>) -> u64 {
+        let (known, unknown) = self.split(known);
+        let largest = (known.largest).max(unknown.min(self.max_msg_size.unwrap_or(u64::MAX)));
+        largest.div_ceil(3).saturating_mul(4)
+    }
+
+    pub(super) fn page_bytes(&self, known: Option<KnownSizes>) -> u64 {
+        let (known, unknown) = self.split(known);
+        let each = known.longest_subject + r#""":,"#.len() as u64 + digits(self.messages);
+        let listed = self.page_subjects.saturating_mul(each);
+        listed.saturating_add(unknown).min(self.bytes)
+    }
+}
+
+pub(super) fn digits(number: u64) -> u64 {
+    u64::from(number.checked_ilog10().unwrap_or(0)) + 1
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A stream gains and loses messages of random sizes. The bound has to cover each one that it still has.
+    #[test]
+    fn no_message_exceeds_the_bound() {
+        let mut random = fastrand::Rng::with_seed(1);
+        for _ in 0..2000 {
+            let (known_count, added) = (random.usize(..20), random.usize(..20));
+            let size = |_| 30 + (random.u64(..100) << random.u32(..14));
+            let sizes: Vec<u64> = (0..known_count + added).map(size).collect();
+            let known = KnownSizes {
+                messages: known_count as u64,
+                bytes: sizes[..known_count].iter().sum(),
+                last_sequence: known_count as u64,
+                largest: sizes[..known_count].iter().max().copied().unwrap_or(0),
+                longest_subject: 1,
+            };
+            let stored: Vec<u64> = sizes.iter().copied().filter(|_| random.bool()).collect();
+            let report = Report {
+                messages: stored.len() as u64,
+                bytes: stored.iter().sum(),
+                last_seq: sizes.len() as u64,
+                page_subjects: 1,
+                max_msg_size: None,
+            };
+            let largest = stored.iter().max().copied().unwrap_or(0);
+            assert!(
+                report.message_bytes(Some(known)) >= largest * 4 / 3,
+                "{sizes:?} {stored:?}"
+            );
+        }
+    }
+}

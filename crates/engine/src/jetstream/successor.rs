@@ -1,0 +1,87 @@
+//! Opens the connections of a program that runs for months, one after the other.
+//!
+//! The client library reconnects with the credentials that it read at first, and stays with a server that has lost its cluster.
+
+use std::sync::PoisonError;
+use std::time::Duration;
+
+use async_nats::ServerAddr;
+
+use super::connection::Connection;
+use super::error::Result;
+use super::settings::ConnectSettings;
+
+/// How often a connection is tried again before it ends. It takes about 30 seconds.
+const MAX_RECONNECTS: usize = 20;
+const FIRST_DELAY: Duration = Duration::from_millis(50);
+const MAX_DELAY: Duration = Duration::from_secs(2);
+/// The most addresses that are kept of those that servers have announced.
+const MAX_ANNOUNCED: usize = 100;
+
+/// Opens connections that replace each other. Each begins with another server.
+#[derive(Debug)]
+#[doc(hidden)]
+pub struct Succession {
+    /// The addresses that servers have announced, newest first.
+    announced: Vec<ServerAddr>,
+    turn: usize,
+}
+
+impl Default for Succession {
+    fn default() -> Self {
+        Self {
+            announced: Vec::new(),
+            turn: fastrand::usize(..1 << 16),
+        }
+    }
+}
+
+impl Succession {
+    /// Opens a connection that reconnects only for a limited time. It remembers the streams of the `earlier` one.
+    ///
+    /// # Errors
+    /// See [`Connection::open`].
+    pub async fn open(
+        &mut self,
+        settings: &ConnectSettings,
+        earlier: Option<&Connection>,
+    ) -> Result<Connection> {
+        let mut addresses = settings.addresses()?;
+        // Servers only announce the addresses of their client port.
+        if let Some(earlier) = earlier.filter(|_| !addresses.iter().any(ServerAddr::is_websocket)) {
+            let urls = earlier.client().server_info().connect_urls;
+            let scheme = addresses.first().map_or("nats", ServerAddr::scheme);
+            for address in urls
+                .iter()
+                .flat_map(|url| format!("{scheme}://{url}").parse())
+            {
+                self.announced.retain(|known| *known != address);
+                self.announced.insert(0, address);
+            }
+            self.announced.truncate(MAX_ANNOUNCED);
+        }
+        let mut others = self.announced.clone();
+        others.retain(|address| !addresses.contains(address));
+        others.sort_by_key(|address| (address.host().to_owned(), address.port()));
+        addresses.append(&mut others);
+        self.turn += 1;
+        let first = self.turn % addresses.len().max(1);
+        addresses.rotate_left(first);
+        let servers = addresses.len();
+        let options = (settings.options().await?.retain_servers_order())
+            .max_reconnects(servers + MAX_RECONNECTS)
+            .reconnect_delay_callback(move |attempts| match attempts.saturating_sub(servers) {
+                0 => Duration::ZERO,
+                later => (FIRST_DELAY * (1 << later.min(8))).min(MAX_DELAY),
+            });
+        let connection = Connection::open_at(settings, &addresses, options).await?;
+        if let Some(earlier) = earlier {
+            let memories = earlier.cache().memories.lock();
+            let memories = memories.unwrap_or_else(PoisonError::into_inner);
+            for (prefix, memory) in memories.iter() {
+                (connection.with_api(prefix)).with_memory(|own| *own = memory.for_next_server());
+            }
+        }
+        Ok(connection)
+    }
+}
