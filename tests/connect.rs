@@ -1,7 +1,9 @@
 //! Tests of logins, TLS and contexts of the `nats` CLI, with servers that require them.
 
 mod container_engine;
+mod continuous;
 mod denied;
+mod leaf;
 mod logins;
 mod tls;
 
@@ -37,10 +39,14 @@ impl Drop for Server {
 impl Server {
     /// Starts a server with additional configuration.
     async fn start(directory: TempDir, configuration: &str) -> Self {
+        Self::start_in_domain(directory, "", configuration).await
+    }
+
+    async fn start_in_domain(directory: TempDir, domain: &str, configuration: &str) -> Self {
         let binary = ServerRequest::from_env().unwrap().locate().unwrap();
         let root = directory.path();
         let text = format!(
-            "listen: \"127.0.0.1:-1\"\nports_file_dir: {root:?}\njetstream: {{ store_dir: {:?} }}\n{configuration}\n",
+            "listen: \"127.0.0.1:-1\"\nports_file_dir: {root:?}\njetstream: {{ store_dir: {:?}, domain: {domain:?} }}\n{configuration}\n",
             root.join("store")
         );
         fs::write(root.join("server.conf"), text).unwrap();

@@ -4,5 +4,6 @@ mod context;
 mod faults;
 mod incidents;
 mod lookalikes;
+mod outages;
 mod points;
 mod s3;

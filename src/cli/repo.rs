@@ -1,5 +1,6 @@
 //! Arguments of `lifeboat repo`, and those of backups and restores with a repository.
 
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -132,6 +133,15 @@ pub(crate) struct ToRepo {
     /// Keep running, and add a point this often if something has changed, such as 10s
     #[arg(long, value_name = "TIME", requires = "repo", conflicts_with = "directory", value_parser = interval)]
     pub every: Option<Duration>,
+    /// With --every, serve /metrics and /health over HTTP: on a port of 127.0.0.1, or at an address such as 0.0.0.0:9464
+    #[arg(long, value_name = "ADDRESS", requires = "every", conflicts_with = "directory", value_parser = listen_address)]
+    pub listen: Option<SocketAddr>,
+    /// With --every, exit with 14 when rounds still fail this long after the last one that succeeded, such as 10m
+    #[arg(long, value_name = "TIME", requires = "every", conflicts_with = "directory", value_parser = humantime::parse_duration)]
+    pub give_up_after: Option<Duration>,
+    /// With --every, remove old points like `repo prune --keep`, such as 30d
+    #[arg(long, value_name = "TIME", requires = "every", conflicts_with = "directory", value_parser = humantime::parse_duration)]
+    pub keep: Option<Duration>,
     /// Encrypt a new repository to this public key of age; can be repeated
     #[arg(
         long,
@@ -191,6 +201,20 @@ pub(crate) struct FromRepo {
 fn moment(text: &str) -> Result<Moment, String> {
     let period = |error| Period::parse(text.trim()).ok_or(error);
     (text.parse()).or_else(|error| period(error).map(|period| Moment::Time(period.start)))
+}
+
+fn listen_address(text: &str) -> Result<SocketAddr, String> {
+    let text = text.trim();
+    let port = text
+        .strip_prefix("localhost:")
+        .or(text.strip_prefix(':'))
+        .unwrap_or(text);
+    let on_loopback = port
+        .parse()
+        .map(|port: u16| (Ipv4Addr::LOCALHOST, port).into());
+    on_loopback.or_else(|_| text.parse()).map_err(|_| {
+        String::from("expected a port such as 9464, or an IP address with a port, such as 0.0.0.0:9464 or [::]:9464")
+    })
 }
 
 fn interval(text: &str) -> Result<Duration, String> {

@@ -14,12 +14,16 @@ use lifeboat_engine::jetstream::{
 /// The server if neither an option nor a context has one.
 const DEFAULT_SERVER: &str = "nats://127.0.0.1:4222";
 
-pub(super) async fn open(connect: &Connect) -> Result<Connection, Failure> {
+pub(super) fn report_ignored_proxy() {
     if env::var_os("NATS_SOCKS_PROXY").is_some_and(|proxy| !proxy.is_empty()) {
         let note = "NATS_SOCKS_PROXY is not supported, so this connection does not use the proxy; forward a \
                     port instead, for example with `ssh -L`";
         report_notes(&[note.to_owned()]);
     }
+}
+
+pub(super) async fn open(connect: &Connect) -> Result<Connection, Failure> {
+    report_ignored_proxy();
     let settings = settings(connect)?;
     let context = non_empty(connect.context.as_ref()).or_else(selected_context);
     Ok(match context.filter(|_| !connect.no_context) {
@@ -55,7 +59,7 @@ pub(super) fn system_settings(
 }
 
 /// Returns the settings of the context, overridden by the options.
-fn settings(connect: &Connect) -> Result<ConnectSettings, Failure> {
+pub(super) fn settings(connect: &Connect) -> Result<ConnectSettings, Failure> {
     let servers = connect.server.iter().filter(|server| !server.is_empty());
     let servers: Vec<String> = servers.cloned().collect();
     let mut settings = context_settings(connect, !servers.is_empty())?;

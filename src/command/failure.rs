@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::io;
+use std::io::ErrorKind::{FileTooLarge, QuotaExceeded, StorageFull};
 
 use lifeboat_harness::{BinaryError, Error as HarnessError};
 use lifeboat_repository::RepositoryError;
@@ -190,6 +191,14 @@ impl From<RepositoryError> for Failure {
             RepositoryError::Backup(error) => exit_of_backup(error),
             _ => Exit::Unexpected,
         };
+        if let RepositoryError::Backup(
+            BackupError::Io { source, .. } | BackupError::Archive(ArchiveError::Io { source, .. }),
+        ) = &error
+            && matches!(source.kind(), StorageFull | QuotaExceeded | FileTooLarge)
+        {
+            let hint = "free some space, or move the temporary files with --work-dir";
+            return Self::new(exit, format!("{error}; {hint}"));
+        }
         Self::new(exit, error)
     }
 }
@@ -220,6 +229,7 @@ pub(super) fn exit_of_backup(error: &BackupError) -> Exit {
         | BackupError::NotRestorable { .. } => Exit::Refused,
         BackupError::IncompleteSnapshot { .. } => Exit::Incomplete,
         BackupError::Archive(ArchiveError::Unsupported { .. }) => Exit::Unsupported,
+        BackupError::Io { .. } | BackupError::Archive(ArchiveError::Io { .. }) => Exit::Unexpected,
         BackupError::NotABackup { .. }
         | BackupError::DamagedSnapshot { .. }
         | BackupError::Archive(_) => Exit::Damaged,
@@ -237,6 +247,5 @@ pub(super) fn exit_of_backup(error: &BackupError) -> Exit {
         | BackupError::MarkerNotRemoved { .. }
         | BackupError::HasNewMessages { .. } => Exit::Inconclusive,
         BackupError::Interrupted => Exit::Interrupted,
-        BackupError::Io { .. } => Exit::Unexpected,
     }
 }

@@ -142,6 +142,20 @@ async fn export(options: RepoExport) -> Outcome {
     Ok(if is_damaged { Exit::Damaged } else { exit })
 }
 
+/// Returns the time from which `--keep` keeps everything.
+pub(super) async fn cut_off(
+    repository: &Repository,
+    keep: std::time::Duration,
+) -> lifeboat_repository::Result<Option<OffsetDateTime>> {
+    let catalog = repository.catalog().await?;
+    let newest = catalog
+        .choose(Some(Moment::Latest), &NameFilter::default())
+        .await?;
+    // Neither stopped backups nor a clock that is ahead may cost the last points.
+    let now = OffsetDateTime::now_utc().min(newest.ended_at.saturating_add(time::Duration::HOUR));
+    Ok(keep.try_into().ok().and_then(|keep| now.checked_sub(keep)))
+}
+
 async fn prune(options: RepoPrune) -> Outcome {
     if options.json {
         ui::enable_json_events();
@@ -149,14 +163,7 @@ async fn prune(options: RepoPrune) -> Outcome {
     let mut prune = PruneOptions::default();
     let repository = Repository::open(&options.location.repo).await?;
     if let Some(keep) = options.keep {
-        let catalog = repository.catalog().await?;
-        let newest = catalog
-            .choose(Some(Moment::Latest), &NameFilter::default())
-            .await?;
-        // Neither stopped backups nor a clock that is ahead may cost the last points.
-        let now =
-            OffsetDateTime::now_utc().min(newest.ended_at.saturating_add(time::Duration::HOUR));
-        prune.keep_since = keep.try_into().ok().and_then(|keep| now.checked_sub(keep));
+        prune.keep_since = cut_off(&repository, keep).await?;
     }
     (prune.keep_from, prune.is_quick) = (options.keep_from, options.quick);
     prune.drop_streams = options.drop.into_iter().collect();

@@ -2,7 +2,6 @@
 
 use std::fmt;
 
-use lifeboat_repository::{Repository, Round};
 use prometheus_client::encoding::text::encode;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
@@ -12,6 +11,7 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use super::audit::{AuditReport, AuditView};
+use super::writer_status::WriterStatus;
 use crate::checker::{Details, RunRecord};
 use crate::compat::drill_data::metrics::{OldMetric, old_guarantee_label};
 use crate::model::TestResult;
@@ -288,24 +288,6 @@ fn add_findings(metrics: &mut Metrics, report: &AuditReport<'_>) {
     }
 }
 
-/// What a backup to a repository has achieved so far.
-pub(crate) struct WriterStatus {
-    repository: Repository,
-    /// The last round that succeeded.
-    pub(crate) round: Option<Round>,
-    pub(crate) failures: u64,
-}
-
-impl WriterStatus {
-    pub(crate) fn new(repository: Repository) -> Self {
-        Self {
-            repository,
-            round: None,
-            failures: 0,
-        }
-    }
-}
-
 /// Formats the state of a backup to a repository.
 pub(crate) fn writer_as_metrics(status: &WriterStatus) -> Result<String, fmt::Error> {
     let mut metrics = Metrics::new("lifeboat_repository");
@@ -316,6 +298,11 @@ pub(crate) fn writer_as_metrics(status: &WriterStatus) -> Result<String, fmt::Er
         "Rounds that failed since the command began",
     );
     set(&failures, &labels, count(status.failures));
+    let prunes = metrics.numbers(
+        "failed_prunes",
+        "Prunes of --keep that failed since the command began",
+    );
+    set(&prunes, &labels, count(status.failed_prunes));
     let requests = metrics.numbers(
         "requests",
         "Requests to the store since the command began, without retries",

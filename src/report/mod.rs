@@ -24,6 +24,7 @@ mod salvage;
 mod saved;
 mod servers;
 mod text;
+mod writer_status;
 
 pub use account::{account_text, account_verification_json, account_verification_text};
 pub(crate) use applied::{applied_configs_text, count_steps};
@@ -46,7 +47,7 @@ pub(crate) use lifeboat_drill::summary::app_answers;
 pub use lifeboat_drill::summary::{headline, restore_test_headline, restore_test_text};
 pub use markdown::{restore_test_markdown, runs_markdown};
 pub use matrix::{matrix_counts, matrix_markdown, matrix_text};
-pub(crate) use metrics::{WriterStatus, writer_as_metrics};
+pub(crate) use metrics::writer_as_metrics;
 pub use metrics::{audit_as_metrics, restore_test_as_metrics, runs_as_metrics};
 pub use reference::{
     audit_reference, findings_reference, guarantees_reference, scenario_reference,
@@ -66,5 +67,6 @@ pub(crate) use saved::{
 };
 pub(crate) use servers::{server_json, server_text};
 pub use text::summary;
+pub(crate) use writer_status::WriterStatus;
 
 use lifeboat_drill::summary::{align_right, text_table};

@@ -336,6 +336,7 @@ pub(crate) fn round_json(round: &Round) -> Value {
         "snapshots": round.snapshots,
         "missing": round.missing,
         "warnings": round.warnings,
+        "notes": round.notes,
         "incidents": round.incidents,
     })
 }

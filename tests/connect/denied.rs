@@ -125,6 +125,51 @@ async fn points_follow_a_mirror_without_the_permission_to_read_messages() {
 }
 
 #[tokio::test]
+async fn the_permissions_in_the_manual_suffice() {
+    let manual = std::fs::read_to_string(crate::support::root().join("docs/transfers.md")).unwrap();
+    let permissions = manual
+        .split("```text\n")
+        .nth(1)
+        .unwrap()
+        .split("```")
+        .next()
+        .unwrap();
+    let users = format!(
+        "authorization {{ users: [{{ user: admin, password: p }}, {{ user: backup, password: p\n{permissions} }}] }}"
+    );
+    let server = Server::start(tempfile::tempdir().unwrap(), &users).await;
+    let client = create_stream(&server).await;
+    let consumer = json!({ "stream_name": "ORDERS", "config": { "durable_name": "c" } });
+    let created = client.request(
+        "$JS.API.CONSUMER.CREATE.ORDERS.c",
+        consumer.to_string().into(),
+    );
+    created.await.unwrap();
+    let login = ["-s", &*server.url, "--user", "backup", "--password", "p"];
+    let backup = [
+        "backup",
+        "account",
+        "--repo=r",
+        "--json",
+        "--chunk-size=16KiB",
+        "--window-size=64KiB",
+    ];
+    for snapshots in [json!(["ORDERS"]), json!([])] {
+        let mut payload = vec![0; 500_000];
+        fastrand::fill(&mut payload);
+        client.request("orders", payload.into()).await.unwrap();
+        let round = server
+            .lifeboat
+            .call(&[&backup[..], &login].concat())
+            .expect_code(0)
+            .json();
+        assert_eq!(round["snapshots"], snapshots);
+    }
+    let log = std::fs::read_to_string(server.path("server.log")).unwrap();
+    assert!(!log.contains("Violation"), "{log}");
+}
+
+#[tokio::test]
 async fn suggests_tlsfirst_for_servers_that_require_it() {
     let directory = tempfile::tempdir().unwrap();
     write_certificates(directory.path());

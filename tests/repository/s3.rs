@@ -29,6 +29,13 @@ struct Faults {
     injected: AtomicU32,
     deletions: AtomicU32,
     denies_deletions: AtomicBool,
+    /// The numbers of the next requests for a part that get a 503, and then no response.
+    rejected_parts: AtomicU32,
+    stalled_parts: AtomicU32,
+    /// The number of the next conditional writes that get a 409.
+    conflicts: AtomicU32,
+    /// As for a bucket with an object lock.
+    needs_checksums: AtomicBool,
 }
 
 /// MinIO behind a proxy that injects faults.
@@ -152,6 +159,29 @@ async fn forward(
     if chance < faults.rejected.load(Ordering::Relaxed) {
         return client.write_all(&failure("503 Slow Down")).await;
     }
+    let takes = |left: &AtomicU32| {
+        (left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| {
+            left.checked_sub(1)
+        }))
+        .is_ok()
+    };
+    if head.contains(".tar") && takes(&faults.rejected_parts) {
+        return client.write_all(&failure("503 Slow Down")).await;
+    } else if head.contains(".tar") && takes(&faults.stalled_parts) {
+        return client.read_to_end(&mut body).await.map(drop);
+    } else if head.contains("if-none-match") && takes(&faults.conflicts) {
+        return client.write_all(&failure("409 Conflict")).await;
+    } else if head.starts_with("PUT")
+        && !head.contains("x-amz-checksum-")
+        && faults.needs_checksums.load(Ordering::Relaxed)
+    {
+        let body = "<?xml version=\"1.0\"?><Error><Message>It needs Content-MD5 or a checksum</Message></Error>";
+        let response = format!(
+            "HTTP/1.1 400 Bad Request\r\ncontent-length: {}\r\n\r\n{body}",
+            body.len()
+        );
+        return client.write_all(response.as_bytes()).await;
+    }
     let head = head.replacen("\r\n", "\r\nconnection: close\r\n", 1);
     let mut response = exchange(server, &[head.as_bytes(), &body].concat()).await?;
     if 99 - chance < faults.unanswered.load(Ordering::Relaxed) {
@@ -227,4 +257,52 @@ async fn every_point_survives_errors_timeouts_and_an_outage() {
         "{}",
         denied.stderr
     );
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn single_commands_outlast_conflicts_errors_stalls_and_an_object_lock() {
+    let (mut context, s3) = start().await;
+    context.environment.push(("AWS_TIMEOUT", "3s".into()));
+    // A folder, as the console of S3 creates it.
+    let folder = format!("{}/backups/nats/prod/", context.environment[0].1);
+    let mut curl = Command::new("curl");
+    curl.args([
+        "-fsS",
+        "--noproxy",
+        "*",
+        "-X",
+        "PUT",
+        "-H",
+        "content-length: 0",
+        "--aws-sigv4",
+        "aws:amz:us-east-1:s3",
+        "--user",
+    ]);
+    curl.args([
+        &format!("{KEY}:{SECRET}"),
+        "-H",
+        "x-amz-content-sha256: UNSIGNED-PAYLOAD",
+        &folder,
+    ]);
+    assert!(curl.status().unwrap().success());
+    context.create_stream("LARGE", 1, &json!({})).await;
+    context.publish_bulk("LARGE", 10, 1_000_000).await;
+    let faults = &s3.faults;
+    faults.conflicts.store(2, Ordering::Relaxed);
+    faults.needs_checksums.store(true, Ordering::Relaxed);
+    faults.rejected_parts.store(8, Ordering::Relaxed);
+    context.add_point();
+
+    let content = context.content("LARGE").await;
+    context.delete_stream("LARGE").await;
+    // Each of the five chunks gets more errors than a quick client retries.
+    faults.rejected_parts.store(40, Ordering::Relaxed);
+    faults.stalled_parts.store(2, Ordering::Relaxed);
+    context.run("restore stream LARGE", 0);
+    assert_eq!(faults.stalled_parts.load(Ordering::Relaxed), 0);
+    assert_eq!(context.content("LARGE").await, content);
+
+    let closed = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr();
+    (context.environment).push(("AWS_ENDPOINT_URL", format!("http://{}", closed.unwrap())));
+    context.run("repo list", 14);
 }

@@ -113,3 +113,49 @@ pub(crate) async fn run_blocking<T: Send + 'static>(
         source: io::Error::other(error),
     })?
 }
+
+/// Returns the text of an error with its first cause, in one line and without the queries of URLs, which can have signatures.
+pub(crate) fn describe(error: &dyn std::error::Error) -> String {
+    let mut text = error.to_string();
+    let cause = std::iter::successors(error.source(), |cause| cause.source()).last();
+    if let Some(cause) = cause
+        .map(ToString::to_string)
+        .filter(|cause| !text.contains(cause))
+    {
+        text = format!("{text}: {cause}");
+    }
+    // Of the XML of a response, only the reason is of use.
+    if let Some((start, xml)) = text.split_once("<?xml") {
+        let field = |name: &str| xml.split_once(&format!("<{name}>"))?.1.split('<').next();
+        text = [Some(start), field("Code"), field("Message")]
+            .into_iter()
+            .flatten()
+            .collect::<Vec<_>>()
+            .join(" ");
+    }
+    let words = text
+        .split_whitespace()
+        .map(|word| match word.split_once('?') {
+            Some((url, _)) if url.contains("://") => url,
+            Some(_) | None => word,
+        });
+    let text = words.collect::<Vec<_>>().join(" ");
+    match text.contains("UnknownIssuer") || text.contains("No CA certificates") {
+        true => {
+            text + "; set SSL_CERT_FILE or AWS_CA_BUNDLE to a file with the certificate of the store's CA"
+        }
+        false => text,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn errors_have_no_signatures() {
+        let error = std::io::Error::other("PUT https://a.example/b?sig=secret failed:\n why?");
+        assert_eq!(
+            super::describe(&error),
+            "PUT https://a.example/b failed: why?"
+        );
+    }
+}

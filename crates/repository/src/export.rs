@@ -14,9 +14,10 @@ use crate::repository::Repository;
 use crate::scratch::Scratch;
 use lifeboat_archive::model::{NameFilter, did_you_mean};
 use lifeboat_archive::offline::{
-    AccountCounts, AccountRecord, BackupFiles, Manifest, Staging, StreamRecord, replace_messages,
+    AccountCounts, AccountRecord, BackupFiles, Manifest, OfflineError, Staging, StreamRecord,
+    replace_messages,
 };
-use lifeboat_archive::{Archive, Sequences};
+use lifeboat_archive::{Archive, ArchiveError, Sequences};
 
 /// How to export.
 #[derive(Debug, Clone)]
@@ -91,7 +92,13 @@ impl Repository {
             let live = version.stream.live();
             let messages = concatenate(parts.iter().zip(&archives), live, &version.part)?;
             let head = BackupFiles::open(&newest)?;
-            let manifest = replace_messages(&head, (&messages, live), described.at, &target)?;
+            let written = replace_messages(&head, (&messages, live), described.at, &target);
+            let manifest = written.map_err(|mut error| {
+                if let OfflineError::Archive(ArchiveError::Io { what, .. }) = &mut error {
+                    *what = format!("{what} of {}", target.display());
+                }
+                error
+            })?;
             drop(scratch);
             Ok((described, manifest))
         })

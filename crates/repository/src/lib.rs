@@ -9,6 +9,7 @@
 mod catalog;
 mod chain;
 mod choice;
+mod clients;
 mod document;
 mod download;
 mod dropping;

@@ -1,6 +1,7 @@
 //! A restore point: the document that commits one backup of an account.
 
 use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
@@ -55,6 +56,9 @@ pub struct Point {
     /// The streams that have changed.
     pub(crate) versions: BTreeMap<String, Version>,
     pub(crate) lifeboat: String,
+    /// The versions of its other streams, as far as their points were read.
+    #[serde(skip)]
+    pub(crate) inherited: Arc<Mutex<BTreeMap<(u64, String), Version>>>,
 }
 
 /// A point whose time is before that of its predecessor.
@@ -184,26 +188,34 @@ impl Point {
 
     /// Returns the version of one of its streams, which an earlier point may have.
     pub(crate) async fn version(&self, store: &Store, stream: &str) -> Result<Version> {
-        match self.versions.get(stream) {
-            Some(version) => Ok(version.clone()),
-            None => {
-                Version::read(
-                    store,
-                    stream,
-                    self.streams.get(stream).copied().unwrap_or(0),
-                )
-                .await
-            }
+        if let Some(version) = self.versions.get(stream) {
+            return Ok(version.clone());
         }
+        let number = self.streams.get(stream).copied().unwrap_or(0);
+        let key = (number, stream.to_owned());
+        let inherited = || {
+            self.inherited
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner)
+        };
+        if !inherited().contains_key(&key) {
+            let versions = Self::read(store, number).await?.versions.into_iter();
+            let own = versions.filter(|(name, _)| self.streams.get(name) == Some(&number));
+            inherited().extend(own.map(|(name, version)| ((number, name), version)));
+        }
+        let version = inherited().get(&key).cloned();
+        version.ok_or_else(|| lacks_stream(number, stream))
     }
+}
+
+fn lacks_stream(point: u64, stream: &str) -> RepositoryError {
+    RepositoryError::damaged(&POINTS.name(point), format!("lacks stream {stream}"))
 }
 
 impl Version {
     pub(crate) async fn read(store: &Store, stream: &str, point: u64) -> Result<Self> {
         let version = Point::read(store, point).await?.versions.remove(stream);
-        version.ok_or_else(|| {
-            RepositoryError::damaged(&POINTS.name(point), format!("lacks stream {stream}"))
-        })
+        version.ok_or_else(|| lacks_stream(point, stream))
     }
 }
 

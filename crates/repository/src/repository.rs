@@ -1,5 +1,8 @@
 //! Opens and creates repositories.
 
+use std::time::Duration;
+
+use lifeboat_wait::pause_for;
 use serde::{Deserialize, Serialize};
 
 use crate::document;
@@ -8,6 +11,9 @@ use crate::keys::Recipients;
 use crate::store::Store;
 
 const SETTINGS: &str = "repository.json";
+/// How often a repository is tried to be created, and by how much each pause is longer than the last.
+const CREATIONS: u32 = 5;
+const CREATION_PAUSE: Duration = Duration::from_millis(200);
 
 #[derive(Serialize, Deserialize)]
 struct Settings {
@@ -29,7 +35,7 @@ impl Repository {
     /// If the location has no repository or can't be read.
     pub async fn open(location: &str) -> Result<Self> {
         let store = Store::open(location, false)?;
-        let Some(settings) = document::read::<Settings>(&store, SETTINGS).await? else {
+        let Some(text) = store.read_first(SETTINGS).await? else {
             return Err(match document::POINTS.list(&store).await?.is_empty() {
                 true => RepositoryError::InvalidInput(format!(
                     "{location} has no repository; `lifeboat backup account --repo` creates one"
@@ -39,6 +45,7 @@ impl Repository {
                 )),
             });
         };
+        let settings: Settings = document::decode(SETTINGS, &text)?;
         let recipients = Recipients::parse(&settings.recipients)?;
         Ok(Self { store, recipients })
     }
@@ -51,18 +58,25 @@ impl Repository {
     pub async fn open_or_create(location: &str, recipients: &Recipients) -> Result<Self> {
         let store = Store::open(location, true)?;
         let refused = |reason: &str| Err(RepositoryError::Refused(format!("{location} {reason}")));
-        let mut text = store.read(SETTINGS).await?;
-        if text.is_none() {
-            if store.is_empty().await? {
+        let mut text = store.read_first(SETTINGS).await?;
+        // S3 rejects a creation while another one is in progress, which can fail too.
+        for attempt in 0..CREATIONS {
+            if text.is_some() {
+                break;
+            }
+            pause_for(CREATION_PAUSE * attempt).await;
+            let is_empty = store.is_empty().await?;
+            if is_empty {
                 let recipients = recipients.texts();
                 let settings = document::encode(SETTINGS, &Settings { recipients })?;
                 store.create(SETTINGS, settings).await?;
             }
             text = store.read(SETTINGS).await?;
+            if text.is_none() && !is_empty {
+                return refused("is not empty and has no repository.json; choose another location");
+            }
         }
-        let Some(text) = text else {
-            return refused("is not empty and has no repository.json; choose another location");
-        };
+        let text = text.ok_or_else(|| RepositoryError::Conflict(SETTINGS.to_owned()))?;
         let settings: Settings = document::decode(SETTINGS, &text)?;
         if !recipients.is_empty() && recipients.texts() != settings.recipients {
             return refused(match settings.recipients.is_empty() {
@@ -97,6 +111,13 @@ impl Repository {
                     .await
             }
         }
+    }
+
+    /// Returns this repository with requests that outlast minutes of errors, or that fail soon.
+    pub(crate) fn with_patience(&self, is_patient: bool) -> Self {
+        let mut repository = self.clone();
+        repository.store.is_patient = is_patient;
+        repository
     }
 
     /// Returns the location.

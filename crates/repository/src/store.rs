@@ -1,19 +1,23 @@
 //! Requests to a store. Each transfers a bounded number of bytes, so that it fits into the memory and into a timeout.
 
+use std::error::Error as _;
 use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
+use lifeboat_wait::pause_for;
+use object_store::client::{HttpError, HttpErrorKind};
 use object_store::path::Path as Key;
-use object_store::{Error, MultipartUpload, ObjectStore, ObjectStoreExt as _, PutMode};
+use object_store::{Error, MultipartUpload, ObjectMeta, ObjectStore, ObjectStoreExt as _, PutMode};
 use tokio::io::AsyncReadExt as _;
 use tracing::debug;
 
-use crate::error::{RepositoryError, Result};
-use crate::location;
+use crate::clients::Clients;
+use crate::error::{RepositoryError, Result, describe};
 
 /// The bytes of a request that reads. Several are in memory at once.
 const READ_BYTES: u64 = 2 << 20;
@@ -23,6 +27,8 @@ const CHUNK_BYTES: u64 = 8 << 20;
 const MAX_CHUNKS: u64 = 10_000;
 /// The largest document: a point of streams with many millions of gaps.
 const MAX_DOCUMENT_BYTES: u64 = 256 << 20;
+/// The time without a first response after which it is checked whether the store can be reached.
+const PROBE_AFTER: Duration = Duration::from_secs(1);
 /// The number of objects in one response to a list.
 const PAGE: u64 = 1000;
 /// The number of small objects that are requested at the same time.
@@ -30,8 +36,9 @@ pub(crate) const PARALLEL: usize = 8;
 
 #[derive(Debug, Clone)]
 pub(crate) struct Store {
-    objects: Arc<dyn ObjectStore>,
-    location: Arc<str>,
+    clients: Arc<Clients>,
+    /// Whether requests outlast stalls and minutes of errors.
+    pub(crate) is_patient: bool,
     requests: Arc<AtomicU64>,
 }
 
@@ -41,14 +48,39 @@ pub(crate) type Listed = (String, u64);
 impl Store {
     pub(crate) fn open(location: &str, creates: bool) -> Result<Self> {
         Ok(Self {
-            objects: location::open(location, creates)?,
-            location: location.into(),
+            clients: Arc::new(Clients::open(location, creates)?),
+            is_patient: true,
             requests: Arc::default(),
         })
     }
 
     pub(crate) fn location(&self) -> &str {
-        &self.location
+        self.clients.location()
+    }
+
+    fn objects(&self) -> Result<Arc<dyn ObjectStore>> {
+        self.clients.get(self.is_patient)
+    }
+
+    /// Like [`Store::read`]. It does not wait for a store that can't be reached at all, because its address may be wrong.
+    pub(crate) async fn read_first(&self, name: &str) -> Result<Option<Bytes>> {
+        let probe = async {
+            pause_for(PROBE_AFTER).await;
+            let error = self
+                .clients
+                .get(false)
+                .ok()?
+                .head(&Key::from(name))
+                .await
+                .err()?;
+            let mut causes = std::iter::successors(error.source(), |&cause| cause.source());
+            let http = causes.find_map(|cause| cause.downcast_ref::<HttpError>())?;
+            (http.kind() == HttpErrorKind::Connect).then(|| self.begin("reading", name)(error))
+        };
+        tokio::select! {
+            read = self.read(name) => read,
+            Some(error) = probe => Err(error),
+        }
     }
 
     /// Returns the number of requests so far, without retries.
@@ -60,7 +92,7 @@ impl Store {
     fn begin(&self, doing: &str, name: &str) -> impl Fn(Error) -> RepositoryError + use<> {
         self.requests.fetch_add(1, Ordering::Relaxed);
         debug!(doing, name, "request to the store");
-        let doing = format!("{doing} {}/{name}", self.location.trim_end_matches('/'));
+        let doing = format!("{doing} {}/{name}", self.location().trim_end_matches('/'));
         move |error| RepositoryError::Store {
             doing: doing.clone(),
             reason: describe(&error),
@@ -70,7 +102,7 @@ impl Store {
     /// Reads a small object, if it exists.
     pub(crate) async fn read(&self, name: &str) -> Result<Option<Bytes>> {
         let failed = self.begin("reading", name);
-        let response = match self.objects.get(&Key::from(name)).await {
+        let response = match self.objects()?.get(&Key::from(name)).await {
             Err(Error::NotFound { .. }) => return Ok(None),
             response => response.map_err(&failed)?,
         };
@@ -80,23 +112,23 @@ impl Store {
         response.bytes().await.map(Some).map_err(failed)
     }
 
-    /// Creates an object. Returns `false` if it exists.
+    /// Creates an object. Returns `false` if it exists, or if another request for it is in progress.
     pub(crate) async fn create(&self, name: &str, content: Bytes) -> Result<bool> {
         if content.len() as u64 > MAX_DOCUMENT_BYTES {
             let reason =
                 format!("{name} would exceed 256 MiB; use several repositories for these streams");
             return Err(RepositoryError::Refused(reason));
         }
-        let (failed, key) = (self.begin("creating", name), Key::from(name));
-        match self
-            .objects
-            .put_opts(&key, content.into(), PutMode::Create.into())
-            .await
-        {
-            Ok(_) => Ok(true),
-            Err(Error::AlreadyExists { .. } | Error::Precondition { .. }) => Ok(false),
-            Err(error) => Err(failed(error)),
-        }
+        let create = || async {
+            let (failed, key) = (self.begin("creating", name), Key::from(name));
+            let (objects, mode) = (self.objects()?, PutMode::Create.into());
+            match objects.put_opts(&key, content.clone().into(), mode).await {
+                Ok(_) => Ok(true),
+                Err(Error::AlreadyExists { .. } | Error::Precondition { .. }) => Ok(false),
+                Err(error) => Err(failed(error)),
+            }
+        };
+        self.clients.write(create).await
     }
 
     /// Creates an object that only one process may create.
@@ -110,6 +142,12 @@ impl Store {
 
     /// Uploads a file.
     pub(crate) async fn upload(&self, name: &str, path: &Path, bytes: u64) -> Result<()> {
+        self.clients
+            .write(|| self.send_file(name, path, bytes))
+            .await
+    }
+
+    async fn send_file(&self, name: &str, path: &Path, bytes: u64) -> Result<()> {
         let file = tokio::fs::File::open(path).await;
         let mut file = file.map_err(RepositoryError::io("opening", path))?;
         let (failed, key) = (self.begin("writing", name), Key::from(name));
@@ -117,13 +155,19 @@ impl Store {
         if bytes <= size {
             let content = read_chunk((&mut file, path), bytes).await?;
             return self
-                .objects
+                .objects()?
                 .put(&key, content.into())
                 .await
                 .map(drop)
                 .map_err(failed);
         }
-        let mut upload = self.objects.put_multipart(&key).await.map_err(failed)?;
+        // One chunk that fails would cost all the others.
+        let mut upload = self
+            .clients
+            .get(true)?
+            .put_multipart(&key)
+            .await
+            .map_err(failed)?;
         let sent = self
             .send_chunks(name, &mut *upload, (&mut file, path), size)
             .await;
@@ -156,7 +200,7 @@ impl Store {
     pub(crate) async fn read_range(&self, name: &str, range: Range<u64>) -> Result<Bytes> {
         let failed = self.begin("reading", name);
         match self
-            .objects
+            .objects()?
             .get_range(&Key::from(name), range.clone())
             .await
         {
@@ -171,7 +215,7 @@ impl Store {
     /// Returns the size of an object, if it exists.
     pub(crate) async fn size(&self, name: &str) -> Result<Option<u64>> {
         let failed = self.begin("reading", name);
-        match self.objects.head(&Key::from(name)).await {
+        match self.objects()?.head(&Key::from(name)).await {
             Err(Error::NotFound { .. }) => Ok(None),
             response => Ok(Some(response.map_err(failed)?.size)),
         }
@@ -184,9 +228,15 @@ impl Store {
         after: &str,
     ) -> impl Stream<Item = Result<Listed>> + use<> {
         let (failed, requests) = (self.begin("listing", directory), Arc::clone(&self.requests));
-        let listed = match after {
-            "" => self.objects.list(Some(&Key::from(directory))),
-            _ => (self.objects).list_with_offset(Some(&Key::from(directory)), &Key::from(after)),
+        let listed = match (self.objects(), after) {
+            (Ok(objects), "") => objects.list(Some(&Key::from(directory))),
+            (Ok(objects), _) => {
+                objects.list_with_offset(Some(&Key::from(directory)), &Key::from(after))
+            }
+            (Err(error), _) => {
+                let (store, source) = ("client", error.into());
+                stream::iter([Err(Error::Generic { store, source })]).boxed()
+            }
         };
         listed
             .zip(stream::iter(1..))
@@ -201,12 +251,16 @@ impl Store {
     pub(crate) async fn is_empty(&self) -> Result<bool> {
         let failed = self.begin("listing", "");
         let top = self
-            .objects
+            .objects()?
             .list_with_delimiter(None)
             .await
             .map_err(failed)?;
         let mut directories = top.common_prefixes.iter();
-        Ok(top.objects.is_empty() && directories.all(|name| name.as_ref() == "lost+found"))
+        // The console of S3 creates a folder as an empty object with its name.
+        let is_folder =
+            |object: &ObjectMeta| object.size == 0 && object.location.as_ref().is_empty();
+        Ok(top.objects.iter().all(is_folder)
+            && directories.all(|name| name.as_ref() == "lost+found"))
     }
 
     /// Deletes objects, if they exist.
@@ -216,7 +270,7 @@ impl Store {
         };
         let keys = stream::iter(names).map(|name| Ok(Key::from(name)));
         let deleted = self
-            .objects
+            .objects()?
             .delete_stream(keys.boxed())
             .map(|deleted| match deleted {
                 Ok(_) | Err(Error::NotFound { .. }) => Ok(()),
@@ -237,44 +291,4 @@ async fn read_chunk((file, path): (&mut tokio::fs::File, &Path), size: u64) -> R
     let read = file.take(size).read_to_end(&mut chunk).await;
     read.map_err(RepositoryError::io("reading", path))?;
     Ok(chunk.into())
-}
-
-/// Returns the text of an error with its first cause, in one line and without the queries of URLs, which can have signatures.
-fn describe(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let cause = std::iter::successors(error.source(), |cause| cause.source()).last();
-    if let Some(cause) = cause
-        .map(ToString::to_string)
-        .filter(|cause| !text.contains(cause))
-    {
-        text = format!("{text}: {cause}");
-    }
-    // Of the XML of a response, only the reason is of use.
-    if let Some((start, xml)) = text.split_once("<?xml") {
-        let field = |name: &str| xml.split_once(&format!("<{name}>"))?.1.split('<').next();
-        text = [Some(start), field("Code"), field("Message")]
-            .into_iter()
-            .flatten()
-            .collect::<Vec<_>>()
-            .join(" ");
-    }
-    let words = text
-        .split_whitespace()
-        .map(|word| match word.split_once('?') {
-            Some((url, _)) if url.contains("://") => url,
-            Some(_) | None => word,
-        });
-    words.collect::<Vec<_>>().join(" ")
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn errors_have_no_signatures() {
-        let error = std::io::Error::other("PUT https://a.example/b?sig=secret failed:\n why?");
-        assert_eq!(
-            super::describe(&error),
-            "PUT https://a.example/b failed: why?"
-        );
-    }
 }

@@ -1,5 +1,6 @@
 //! `backup`.
 
 pub(super) mod account;
+mod continuous;
 mod points;
 pub(super) mod stream;

@@ -1,14 +1,13 @@
 //! `backup account --repo` and `backup stream --repo`: add one point to a repository, or keep adding them.
 
 use std::path::Path;
-use std::time::Duration;
 
-use lifeboat_repository::{Recipients, Repository, RepositoryError, Round, Scratch, Writer};
-use lifeboat_wait::pause_for;
-use tokio::sync::watch;
+use futures_util::future::OptionFuture;
+use lifeboat_repository::{Recipients, Repository, Round, Scratch, Writer};
 
+use super::continuous::{Continuous, Link, Listener};
 use crate::cli::{Connect, Output, ToRepo};
-use crate::command::output::{print_result, report_missing, start_output};
+use crate::command::output::{print_result, report_missing, report_notes, start_output};
 use crate::command::repo_source::work_directory;
 use crate::command::report_files::MetricsFile;
 use crate::command::{Failure, Outcome, connect, interruption};
@@ -19,9 +18,6 @@ use lifeboat_archive::model::NameFilter;
 use lifeboat_engine::backup::{AccountOptions, BackupError};
 use lifeboat_engine::jetstream::Connection;
 
-/// How often the metrics are written while no round ends, so that the age in them grows.
-const METRICS_INTERVAL: Duration = Duration::from_secs(5);
-
 pub(crate) async fn run(
     to: &ToRepo,
     mut account: AccountOptions,
@@ -29,47 +25,45 @@ pub(crate) async fn run(
 ) -> Outcome {
     let (can_draw, stop) = (start_output(output), interruption());
     let recipients = Recipients::parse(&to.recipient)?;
-    let (location, work) = (
-        to.repo.as_deref().unwrap_or_default(),
-        work_directory(to.work_dir.as_deref()),
-    );
     // Paths that can't be written are reported before anything is created.
     drop((
         MetricsFile::create(to.metrics.as_deref())?,
-        Scratch::create_in(&work)?,
+        Scratch::create_in(&work_directory(to.work_dir.as_deref()))?,
     ));
     if to.every.is_some() {
         // A stream that fails delays the others, and the next round tries it again.
         account.stream.retries = account.stream.retries.min(1);
     }
     let backup = async {
+        if let Some(interval) = to.every {
+            let listener = OptionFuture::from(to.listen.map(Listener::bind))
+                .await
+                .transpose()?;
+            let link = Link::open(connect).await?;
+            let (writer, repository) = open_writer(to, &recipients, account).await?;
+            let continuous = Continuous {
+                to,
+                interval,
+                as_json: output.json,
+                listener,
+            };
+            return Box::pin(continuous.run(writer, link, repository)).await;
+        }
         let connection = connect::open(connect).await?;
-        if account.names.has_patterns() && to.every.is_none() {
+        if account.names.has_patterns() {
             require_match(&connection, &account).await?;
         }
-        let repository = Repository::open_or_create(location, &recipients).await?;
-        let mut writer = Writer::new(repository.clone(), account, work);
-        configure(&mut writer, to);
-        let mut status = WriterStatus::new(repository);
-        if let Some(interval) = to.every {
-            let (metrics, every) = (to.metrics.as_deref(), humantime::format_duration(interval));
-            ui::status(&format!("reading the account every {every}"));
-            return follow(
-                (&mut writer, &connection),
-                interval,
-                status,
-                (metrics, output.json),
-            )
-            .await;
-        }
+        let (mut writer, repository) = open_writer(to, &recipients, account).await?;
         let bars = AccountBars::new(can_draw);
         let round = writer.add_point(&connection, &bars).await;
         bars.clear();
         let round = round?;
         print_result(output.json, || round_json(&round), || round_text(&round))?;
+        report_notes(&round.notes);
         report_warnings(&round);
         let exit = report_missing(&round.missing);
-        status.round = Some(round);
+        let mut status = WriterStatus::new(repository);
+        status.record_round(round);
         write_metrics(to.metrics.as_deref(), &status)?;
         Ok(exit)
     };
@@ -80,7 +74,18 @@ pub(crate) async fn run(
     }
 }
 
-fn configure(writer: &mut Writer, to: &ToRepo) {
+async fn open_writer(
+    to: &ToRepo,
+    recipients: &Recipients,
+    account: AccountOptions,
+) -> Result<(Writer, Repository), Failure> {
+    let location = to.repo.as_deref().unwrap_or_default();
+    let repository = Repository::open_or_create(location, recipients).await?;
+    let mut writer = Writer::new(
+        repository.clone(),
+        account,
+        work_directory(to.work_dir.as_deref()),
+    );
     if to.adopt_account {
         writer.adopt_account();
     }
@@ -93,11 +98,15 @@ fn configure(writer: &mut Writer, to: &ToRepo) {
             exclude: Vec::new(),
         });
     }
+    Ok((writer, repository))
 }
 
 /// A backup of streams that do not exist must not succeed, also if they were deleted.
 async fn require_match(connection: &Connection, account: &AccountOptions) -> Result<(), Failure> {
-    let all = connection.stream_names().await?;
+    // Without a meta leader, the round asks the streams themselves.
+    let Some(all) = connection.for_backup().reach_stream_names().await? else {
+        return Ok(());
+    };
     if all.iter().any(|name| account.names.matches(name)) {
         return Ok(());
     }
@@ -108,72 +117,12 @@ async fn require_match(connection: &Connection, account: &AccountOptions) -> Res
     Err(Failure::new(Exit::Usage, text))
 }
 
-/// Adds points until the command is interrupted. It ends if a later release has changed the repository, or if it
-/// begins with the wrong account.
-async fn follow(
-    (writer, connection): (&mut Writer, &Connection),
-    interval: Duration,
-    status: WriterStatus,
-    (metrics, as_json): (Option<&Path>, bool),
-) -> Outcome {
-    let (status, mut statuses) = watch::channel(status);
-    let rounds = async {
-        loop {
-            let round = writer.follow(connection, interval).await;
-            let is_misdirected = status.borrow().round.is_none()
-                && matches!(round, Err(RepositoryError::OtherAccount { .. }));
-            match round.map_err(Failure::from) {
-                Ok(round) => {
-                    report_round(&round, as_json);
-                    status.send_modify(|status| status.round = Some(round));
-                }
-                Err(failure) if failure.exit == Exit::Unsupported || is_misdirected => {
-                    return Err(failure);
-                }
-                Err(failure) => {
-                    ui::status(&format!("warning: no point was added: {failure}"));
-                    status.send_modify(|status| status.failures += 1);
-                }
-            }
-        }
-    };
-    let reports = async {
-        loop {
-            if let Err(failure) = write_metrics(metrics, &statuses.borrow_and_update()) {
-                ui::status(&format!("warning: {failure}"));
-            }
-            tokio::select! {
-                _ = statuses.changed() => {}
-                () = pause_for(METRICS_INTERVAL) => {}
-            }
-        }
-    };
-    tokio::select! {
-        outcome = rounds => outcome,
-        outcome = reports => outcome,
-    }
-}
-
-fn report_round(round: &Round, as_json: bool) {
-    if round.is_new {
-        let line = if as_json {
-            round_json(round).to_string()
-        } else {
-            round_text(round)
-        };
-        // A full disk for the log must not end the backups.
-        let _written = ui::print(&line);
-        report_missing(&round.missing);
-    }
-    report_warnings(round);
-}
-
-fn report_warnings(round: &Round) {
+pub(super) fn report_warnings(round: &Round) {
     for warning in &round.warnings {
         ui::status(&format!("warning: {warning}"));
     }
 }
 
-fn write_metrics(path: Option<&Path>, status: &WriterStatus) -> Result<(), Failure> {
+pub(super) fn write_metrics(path: Option<&Path>, status: &WriterStatus) -> Result<(), Failure> {
     MetricsFile::create(path)?.write(|| writer_as_metrics(status))
 }

@@ -21,6 +21,7 @@ use crate::part;
 use crate::point::{Point, now};
 use crate::repository::Repository;
 use crate::scratch::Scratch;
+use crate::store::Store;
 use lifeboat_archive::model::NameFilter;
 use lifeboat_engine::backup::{
     AccountOptions, AccountProgress, BackupError, Changes, Continuity, Loss, back_up_changes,
@@ -33,6 +34,8 @@ use state::State;
 
 /// An account without changes gets a point this often, which shows that its writer is alive.
 const HEARTBEAT: Duration = Duration::from_secs(300);
+/// A round that has taken this long waits for a store that fails. A shorter one is repeated instead.
+const LONG_ROUND: Duration = Duration::from_secs(20);
 /// How often a point is tried if other writers are faster.
 const MAX_ATTEMPTS: usize = 5;
 /// The number of parts that are uploaded at the same time.
@@ -74,6 +77,8 @@ pub struct Round {
     pub warnings: Vec<String>,
     /// The streams that the server has sent as a whole.
     pub snapshots: Vec<String>,
+    /// Additional information about the changed streams, in sentences. It does not make the point incomplete.
+    pub notes: Vec<String>,
 }
 
 impl Writer {
@@ -161,6 +166,10 @@ impl Writer {
         progress: &'a dyn AccountProgress,
     ) -> BoxFuture<'a, Result<Round>> {
         Box::pin(async move {
+            let connection = &match is_forced {
+                true => connection.for_backup(),
+                false => connection.for_continuous_backup(),
+            };
             let round = tokio::select! {
                 round = self.write(connection, is_forced, progress) => round,
                 source = connection.wait_unreachable() => {
@@ -182,7 +191,8 @@ impl Writer {
         is_forced: bool,
         progress: &dyn AccountProgress,
     ) -> Result<Round> {
-        let (repository, options) = (&self.repository, &self.options);
+        let (repository, options) = (&self.repository.with_patience(is_forced), &self.options);
+        let began = Instant::now();
         self.state.take_if(|state| state.is_outdated());
         let state = match &mut self.state {
             Some(state) if self.failures == 0 => state,
@@ -210,6 +220,7 @@ impl Writer {
         let current = state.newest.as_ref().filter(is_current).cloned();
         let is_new = current.is_none();
         if is_new {
+            let repository = &repository.with_patience(is_forced || began.elapsed() > LONG_ROUND);
             if let Some(previous) = state.newest.as_ref().map(|point| POINTS.name(point.number))
                 && repository.store.size(&previous).await?.is_none()
             {
@@ -217,13 +228,12 @@ impl Writer {
                 return Err(RepositoryError::missing(&previous));
             }
             upload(repository, state, &changes, &mut point).await?;
-            self.commit(&point).await?;
+            self.commit(&repository.store, &point).await?;
             self.warnings.extend(ownership.warning);
             self.warnings.extend(warnings_of(&point, &changes));
         }
         (self.is_adopting, self.is_full) = (false, false);
         let snapshots = changes.streams.iter().filter(|(_, one)| one.is_snapshot);
-        let snapshots = snapshots.map(|(stream, _)| stream.clone()).collect();
         let point = current.unwrap_or(point);
         let incidents = match &self.state {
             Some(state) => state.pruned.open_incidents(&point),
@@ -236,12 +246,13 @@ impl Writer {
             point,
             is_new,
             began_at,
-            snapshots,
+            snapshots: snapshots.map(|(stream, _)| stream.clone()).collect(),
+            notes: notes_of(&changes),
         })
     }
 
-    async fn commit(&mut self, point: &Point) -> Result<()> {
-        let (store, name) = (&self.repository.store, POINTS.name(point.number));
+    async fn commit(&mut self, store: &Store, point: &Point) -> Result<()> {
+        let name = POINTS.name(point.number);
         let state = self.state.take();
         let mut state = state.ok_or_else(|| RepositoryError::Conflict(name.clone()))?;
         store.commit(&name, document::encode(&name, point)?).await?;
@@ -321,6 +332,17 @@ fn warnings_of(point: &Point, changes: &Changes) -> Vec<String> {
     });
     let all = incidents.clone().map(ToString::to_string).chain(returned);
     all.chain(unrecorded).chain(clock).collect()
+}
+
+fn notes_of(changes: &Changes) -> Vec<String> {
+    let streams = changes.streams.iter();
+    let notes = streams.flat_map(|(stream, change)| {
+        change
+            .notes
+            .iter()
+            .map(move |note| format!("stream {stream}: {note}"))
+    });
+    notes.collect()
 }
 
 fn missing_of(point: &Point, changes: &Changes) -> Vec<String> {

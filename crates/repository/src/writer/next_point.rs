@@ -1,6 +1,7 @@
 //! Builds the next point from the changes of an account.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use time::{Duration, OffsetDateTime};
 
@@ -47,6 +48,7 @@ pub(super) fn next_point(
         streams: BTreeMap::new(),
         versions: BTreeMap::new(),
         lifeboat: String::from(env!("CARGO_PKG_VERSION")),
+        inherited: Arc::default(),
     };
     for (stream, record) in &changes.record.streams {
         if let StreamRecord::Failed { reason } = record {

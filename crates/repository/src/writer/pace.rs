@@ -8,7 +8,7 @@ use lifeboat_engine::backup::{
 };
 
 const FIRST_BACKOFF: Duration = Duration::from_millis(250);
-const MAX_BACKOFF: Duration = Duration::from_secs(60);
+const MAX_BACKOFF: Duration = Duration::from_secs(8);
 
 /// Observes one round.
 #[derive(Clone)]

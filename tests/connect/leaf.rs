@@ -1,0 +1,140 @@
+//! Backups through a leaf node never close its connection, which all of its clients share.
+
+use std::fs;
+use std::sync::Arc;
+use std::time::Duration;
+
+use lifeboat_engine::backup::{AccountOptions, BackupOptions};
+use lifeboat_engine::jetstream::{ConnectSettings, Connection};
+use lifeboat_repository::{Recipients, Repository, Writer};
+use lifeboat_wait::{Probe, until};
+use serde_json::{Value, json};
+
+use super::Server;
+use crate::support::read_archive;
+
+/// A hub with a stream S, a leaf node, and a client of the hub.
+async fn start(stream: Value) -> (Server, Server, async_nats::Client) {
+    let port = std::net::TcpListener::bind("127.0.0.1:0")
+        .unwrap()
+        .local_addr()
+        .unwrap();
+    let hub = format!("max_payload: 65536\nleafnodes {{ listen: \"{port}\" }}");
+    let hub = Server::start_in_domain(tempfile::tempdir().unwrap(), "hub", &hub).await;
+    let leaf =
+        format!("max_payload: 65536\nleafnodes {{ remotes: [{{ url: \"nats://{port}\" }}] }}");
+    let leaf = Server::start_in_domain(tempfile::tempdir().unwrap(), "leaf", &leaf).await;
+    let behind = async_nats::connect(&leaf.url).await.unwrap();
+    let created = until(Duration::from_secs(20), || async {
+        match behind
+            .request("$JS.hub.API.STREAM.CREATE.S", stream.to_string().into())
+            .await
+        {
+            Ok(_) => Probe::Ready(()),
+            Err(error) => Probe::Pending(error.to_string()),
+        }
+    });
+    created.await.unwrap();
+    let client = async_nats::connect(&hub.url).await.unwrap();
+    (hub, leaf, client)
+}
+
+fn assert_link_stayed_up(leaf: &Server) {
+    let log = fs::read_to_string(leaf.path("server.log")).unwrap();
+    assert!(log.contains("Leafnode connection created"), "{log}");
+    assert!(!log.contains("Leafnode connection closed"), "{log}");
+}
+
+#[tokio::test]
+async fn small_messages_are_read_singly_and_a_large_one_in_a_snapshot() {
+    let (_hub, leaf, client) =
+        start(json!({ "name": "S", "subjects": ["s"], "max_msgs": 200 })).await;
+    let settings = ConnectSettings {
+        servers: vec![leaf.url.clone()],
+        domain: Some(String::from("hub")),
+        ..ConnectSettings::default()
+    };
+    let connection = Connection::open(&settings).await.unwrap();
+    let location = leaf.path("repository").to_str().unwrap().to_owned();
+    let repository = Repository::open_or_create(&location, &Recipients::default()).await;
+    let options = AccountOptions {
+        names: Default::default(),
+        jobs: 1,
+        resume: false,
+        stream: BackupOptions::default(),
+    };
+    let mut writer = Writer::new(repository.unwrap(), options, leaf.path(""));
+    for (messages, bytes, snapshots) in
+        [(200, 1000, 1), (30, 1000, 0), (30, 1000, 0), (1, 60_000, 1)]
+    {
+        for _ in 0..messages {
+            client.request("s", vec![b'x'; bytes].into()).await.unwrap();
+        }
+        let round = writer.add_point(&connection, &()).await.unwrap();
+        assert_eq!(
+            (round.point.added_messages, round.snapshots.len()),
+            (messages, snapshots)
+        );
+        assert_eq!(round.missing, [""; 0]);
+    }
+    assert_link_stayed_up(&leaf);
+}
+
+/// The list of its keys exceeds `max_payload`.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_busy_bucket_has_all_keys_or_says_what_it_lacks() {
+    const KEYS: usize = 4000;
+    let stream = json!({ "name": "S", "subjects": ["k.>"], "max_msgs_per_subject": 1, "max_msg_size": 2000 });
+    let (_hub, leaf, client) = start(stream).await;
+    let put = move |key: usize| {
+        let (client, mut value) = (client.clone(), vec![0; 1000]);
+        fastrand::Rng::with_seed(key as u64).fill(&mut value);
+        async move {
+            client
+                .request(format!("k.a-rather-long-name.{key}"), value.into())
+                .await
+                .unwrap()
+        }
+    };
+    for key in 0..KEYS {
+        put(key).await;
+    }
+    let is_running = Arc::new(());
+    let weak = Arc::downgrade(&is_running);
+    let updates = tokio::spawn(async move {
+        // A snapshot reaches the newest keys last.
+        for key in (0..KEYS)
+            .rev()
+            .cycle()
+            .take_while(|_| weak.strong_count() > 0)
+        {
+            put(key).await;
+        }
+    });
+    let backup = [
+        "backup",
+        "stream",
+        "S",
+        "b",
+        "--js-domain=hub",
+        "--window-size=64KiB",
+        "-s",
+        &leaf.url,
+    ];
+    let called = tokio::task::block_in_place(|| leaf.lifeboat.call(&backup));
+    drop(is_running);
+    updates.await.unwrap();
+    assert_link_stayed_up(&leaf);
+    if called.stderr.contains("could close a leaf connection") {
+        let _incomplete = called.expect_code(12);
+        return;
+    }
+    let _complete = called.expect_code(0);
+    let archives = leaf.lifeboat.home.path().join("b/*.s2");
+    let archive = glob::glob(archives.to_str().unwrap())
+        .unwrap()
+        .next()
+        .unwrap()
+        .unwrap();
+    assert_eq!(read_archive(&archive).unwrap().messages.len(), KEYS);
+}
