@@ -1,6 +1,8 @@
 # Kubernetes Deployment for a continuous backup, and a CronJob that prunes its repository.
 #
-# examples/Containerfile builds the image. Both secrets have AWS_REGION, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; only
+# Push the image of a release, or that of examples/Containerfile, to your registry, and name it below.
+#
+# Both secrets have AWS_REGION, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; only
 # the key of `lifeboat-prune` may delete. `lifeboat-backup` also has NATS_URL, NATS_USER, NATS_PASSWORD, and a public key of
 # age in RECIPIENT.
 apiVersion: apps/v1
@@ -16,9 +18,19 @@ spec:
     metadata:
       labels: { app: jetstream-backup }
     spec:
+      automountServiceAccountToken: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        seccompProfile: { type: RuntimeDefault }
       containers:
         - name: lifeboat
-          image: lifeboat:0.1.0
+          image: registry.example/lifeboat:0.1.0
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: { drop: [ALL] }
           args:
             - backup
             - account
@@ -26,17 +38,22 @@ spec:
             - --every=10s
             - --recipient=$(RECIPIENT)
             - --work-dir=/scratch
-            - --metrics=/metrics/lifeboat-repo.prom
+            - --listen=0.0.0.0:9464
+            - --give-up-after=10m
+          ports:
+            - { name: metrics, containerPort: 9464 }
+          # /health is for your monitoring: it fails while a stream has no leader, which a restart would not mend.
+          livenessProbe:
+            httpGet: { path: /metrics, port: metrics }
+            timeoutSeconds: 5
+            failureThreshold: 30
           envFrom:
             - secretRef: { name: lifeboat-backup }
           resources:
             requests: { cpu: 250m, memory: 256Mi }
           volumeMounts:
-            - { name: metrics, mountPath: /metrics }
             - { name: scratch, mountPath: /scratch }
       volumes:
-        - name: metrics
-          hostPath: { path: /var/lib/node_exporter/textfile, type: DirectoryOrCreate }
         # The first point needs twice the size of the compressed account.
         - name: scratch
           emptyDir: { sizeLimit: 50Gi }
@@ -53,9 +70,19 @@ spec:
       template:
         spec:
           restartPolicy: Never
+          automountServiceAccountToken: false
+          securityContext:
+            runAsNonRoot: true
+            runAsUser: 65532
+            runAsGroup: 65532
+            fsGroup: 65532
+            seccompProfile: { type: RuntimeDefault }
           containers:
             - name: lifeboat
-              image: lifeboat:0.1.0
+              image: registry.example/lifeboat:0.1.0
+              securityContext:
+                allowPrivilegeEscalation: false
+                capabilities: { drop: [ALL] }
               args:
                 - repo
                 - prune

@@ -1,6 +1,9 @@
 # Kubernetes CronJob that tests the newest backup every morning, outside of the production cluster.
 #
-# examples/Containerfile builds the image. The job fails with every exit code except 0:
+# Push the image of a release, or that of examples/Containerfile, to your registry, and name it below. The user 65532 has to be
+# able to read the backups.
+#
+# The job fails with every exit code except 0:
 # 10 if a check failed, 11 if one was inconclusive, others if the test could not run.
 apiVersion: batch/v1
 kind: CronJob
@@ -17,9 +20,19 @@ spec:
       template:
         spec:
           restartPolicy: Never
+          automountServiceAccountToken: false
+          securityContext:
+            runAsNonRoot: true
+            runAsUser: 65532
+            runAsGroup: 65532
+            fsGroup: 65532
+            seccompProfile: { type: RuntimeDefault }
           containers:
             - name: lifeboat
-              image: lifeboat:0.1.0
+              image: registry.example/lifeboat:0.1.0
+              securityContext:
+                allowPrivilegeEscalation: false
+                capabilities: { drop: [ALL] }
               args:
                 - restore
                 - test
@@ -40,14 +53,12 @@ spec:
                   memory: 1Gi
               volumeMounts:
                 - { name: backups, mountPath: /backups, readOnly: true }
-                - { name: metrics, mountPath: /metrics }
+                - { name: artifacts, mountPath: /metrics, subPath: metrics }
                 - { name: artifacts, mountPath: /artifacts }
                 - { name: scratch, mountPath: /scratch }
           volumes:
             - name: backups
-              persistentVolumeClaim: { claimName: jetstream-backups }
-            - name: metrics
-              hostPath: { path: /var/lib/node_exporter/textfile, type: DirectoryOrCreate }
+              persistentVolumeClaim: { claimName: jetstream-backups, readOnly: true }
             - name: artifacts
               persistentVolumeClaim: { claimName: restore-test-artifacts }
             - name: scratch

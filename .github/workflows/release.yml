@@ -1,5 +1,6 @@
-# Publishes a release for every tag such as v0.1.0: binaries without dependencies, their checksums, and the installer. The
-# release stays a draft until all builds have ended. A failed build fails the workflow, but the others are published.
+# Publishes a release for every tag such as v0.1.0: binaries without dependencies, their checksums, the installer, and a
+# container image for `docker load`. The release stays a draft until all builds have ended.
+# A failed build fails the workflow, but the others are published.
 name: release
 on:
   push:
@@ -56,8 +57,34 @@ jobs:
           checksum: sha256
           token: ${{ github.token }}
 
+  image:
+    needs: draft
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { arch: amd64, os: ubuntu-24.04 }
+          - { arch: arm64, os: ubuntu-24.04-arm }
+    runs-on: ${{ matrix.os }}
+    env:
+      GH_TOKEN: ${{ github.token }}
+      FILE: lifeboat-image-${{ matrix.arch }}.tgz
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - name: Build the image, run a drill in it without privileges, and upload it
+        shell: bash
+        run: |
+          image=lifeboat:${GITHUB_REF_NAME#v}
+          docker build -f examples/Containerfile -t "$image" .
+          docker run --rm --user 65532 --cap-drop ALL --network none "$image" drill run r3-leader-replaced --offline
+          docker save "$image" | gzip > "$FILE"
+          sha256sum "$FILE" > "$FILE.sha256"
+          gh release upload "$GITHUB_REF_NAME" "$FILE" "$FILE.sha256" --clobber
+
   publish:
-    needs: [draft, binaries]
+    needs: [draft, binaries, image]
     if: ${{ !cancelled() && needs.draft.result == 'success' }}
     runs-on: ubuntu-24.04
     env:
