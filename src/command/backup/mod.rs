@@ -3,4 +3,5 @@
 pub(super) mod account;
 mod continuous;
 mod points;
+mod round_output;
 pub(super) mod stream;

@@ -1,19 +1,18 @@
 //! `backup account --repo` and `backup stream --repo`: add one point to a repository, or keep adding them.
 
-use std::path::Path;
-
 use futures_util::future::OptionFuture;
-use lifeboat_repository::{Recipients, Repository, Round, Scratch, Writer};
+use lifeboat_repository::{Recipients, Repository, Scratch, Writer};
 
 use super::continuous::{Continuous, Link, Listener};
+use super::round_output::{report_warnings, write_metrics};
 use crate::cli::{Connect, Output, ToRepo};
 use crate::command::output::{print_result, report_missing, report_notes, start_output};
 use crate::command::repo_source::work_directory;
 use crate::command::report_files::MetricsFile;
 use crate::command::{Failure, Outcome, connect, interruption};
 use crate::exit::Exit;
-use crate::report::{WriterStatus, round_json, round_text, writer_as_metrics};
-use crate::ui::{self, AccountBars};
+use crate::report::{WriterStatus, round_json, round_text};
+use crate::ui::AccountBars;
 use lifeboat_archive::model::NameFilter;
 use lifeboat_engine::backup::{AccountOptions, BackupError};
 use lifeboat_engine::jetstream::Connection;
@@ -115,14 +114,4 @@ async fn require_match(connection: &Connection, account: &AccountOptions) -> Res
         account.names.no_match_message(&all)
     );
     Err(Failure::new(Exit::Usage, text))
-}
-
-pub(super) fn report_warnings(round: &Round) {
-    for warning in &round.warnings {
-        ui::status(&format!("warning: {warning}"));
-    }
-}
-
-pub(super) fn write_metrics(path: Option<&Path>, status: &WriterStatus) -> Result<(), Failure> {
-    MetricsFile::create(path)?.write(|| writer_as_metrics(status))
 }

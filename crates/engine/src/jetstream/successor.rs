@@ -6,6 +6,7 @@ use std::sync::PoisonError;
 use std::time::Duration;
 
 use async_nats::ServerAddr;
+use futures_util::future::BoxFuture;
 
 use super::connection::Connection;
 use super::error::Result;
@@ -41,11 +42,21 @@ impl Succession {
     ///
     /// # Errors
     /// See [`Connection::open`].
-    pub async fn open(
+    pub fn open(
         &mut self,
         settings: &ConnectSettings,
         earlier: Option<&Connection>,
-    ) -> Result<Connection> {
+    ) -> BoxFuture<'static, Result<Connection>> {
+        let addresses = self.next_addresses(settings, earlier);
+        let (settings, earlier) = (settings.clone(), earlier.cloned());
+        Box::pin(async move { open_limited(&settings, &addresses?, earlier).await })
+    }
+
+    fn next_addresses(
+        &mut self,
+        settings: &ConnectSettings,
+        earlier: Option<&Connection>,
+    ) -> Result<Vec<ServerAddr>> {
         let mut addresses = settings.addresses()?;
         // Servers only announce the addresses of their client port.
         if let Some(earlier) = earlier.filter(|_| !addresses.iter().any(ServerAddr::is_websocket)) {
@@ -67,21 +78,29 @@ impl Succession {
         self.turn += 1;
         let first = self.turn % addresses.len().max(1);
         addresses.rotate_left(first);
-        let servers = addresses.len();
-        let options = (settings.options().await?.retain_servers_order())
-            .max_reconnects(servers + MAX_RECONNECTS)
-            .reconnect_delay_callback(move |attempts| match attempts.saturating_sub(servers) {
-                0 => Duration::ZERO,
-                later => (FIRST_DELAY * (1 << later.min(8))).min(MAX_DELAY),
-            });
-        let connection = Connection::open_at(settings, &addresses, options).await?;
-        if let Some(earlier) = earlier {
-            let memories = earlier.cache().memories.lock();
-            let memories = memories.unwrap_or_else(PoisonError::into_inner);
-            for (prefix, memory) in memories.iter() {
-                (connection.with_api(prefix)).with_memory(|own| *own = memory.for_next_server());
-            }
-        }
-        Ok(connection)
+        Ok(addresses)
     }
+}
+
+async fn open_limited(
+    settings: &ConnectSettings,
+    addresses: &[ServerAddr],
+    earlier: Option<Connection>,
+) -> Result<Connection> {
+    let servers = addresses.len();
+    let options = (settings.options().await?.retain_servers_order())
+        .max_reconnects(servers + MAX_RECONNECTS)
+        .reconnect_delay_callback(move |attempts| match attempts.saturating_sub(servers) {
+            0 => Duration::ZERO,
+            later => (FIRST_DELAY * (1 << later.min(8))).min(MAX_DELAY),
+        });
+    let connection = Connection::open_at(settings, addresses, options).await?;
+    if let Some(earlier) = earlier {
+        let memories = earlier.cache().memories.lock();
+        let memories = memories.unwrap_or_else(PoisonError::into_inner);
+        for (prefix, memory) in memories.iter() {
+            (connection.with_api(prefix)).with_memory(|own| *own = memory.for_next_server());
+        }
+    }
+    Ok(connection)
 }

@@ -11,7 +11,7 @@ use lifeboat_repository::{PruneOptions, Repository, RepositoryError, Round, Writ
 use lifeboat_wait::pause_for;
 use tokio::sync::watch;
 
-use super::points::{report_warnings, write_metrics};
+use super::round_output::{report_warnings, write_metrics};
 use crate::cli::ToRepo;
 use crate::command::output::{report_missing, report_notes};
 use crate::command::repo::cut_off;
@@ -101,9 +101,8 @@ impl Continuous<'_> {
                     }
                 }
             }
-            if may_be_server || connection.is_meta_lost() {
-                link.try_next_server().await;
-            }
+            link.end_round(may_be_server || connection.is_meta_lost())
+                .await;
         }
     }
 
