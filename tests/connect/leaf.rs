@@ -45,7 +45,7 @@ fn assert_link_stayed_up(leaf: &Server) {
     assert!(!log.contains("Leafnode connection closed"), "{log}");
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread")]
 async fn small_messages_are_read_singly_and_a_large_one_in_a_snapshot() {
     let (_hub, leaf, client) =
         start(json!({ "name": "S", "subjects": ["s"], "max_msgs": 200 })).await;
@@ -77,6 +77,25 @@ async fn small_messages_are_read_singly_and_a_large_one_in_a_snapshot() {
         );
         assert_eq!(round.missing, [""; 0]);
     }
+    let restore = [
+        "restore",
+        "stream",
+        "S",
+        "--if-exists=replace",
+        "--js-domain=hub",
+        "--repo",
+        &location,
+        "-s",
+        &leaf.url,
+    ];
+    let restored = leaf.lifeboat.call(&restore).expect_code(0);
+    assert!(
+        restored
+            .stderr
+            .contains("reads by subject were not checked"),
+        "{}",
+        restored.stderr
+    );
     assert_link_stayed_up(&leaf);
 }
 

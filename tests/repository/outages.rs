@@ -12,7 +12,7 @@ use super::context::RepoContext;
 use crate::backup::context::{TIMEOUT, TestContext};
 use crate::support::{Called, read_archive};
 
-/// Three nodes. LIVE and its consumer are on the first one, and each other one has twelve streams.
+/// Three nodes. LARGE, LIVE and its consumer are on the first one, and each other one has twelve streams.
 async fn start_spread(version: &str) -> RepoContext {
     let builder = Cluster::builder()
         .nodes(3)
@@ -28,6 +28,8 @@ async fn start_spread(version: &str) -> RepoContext {
             .await;
     }
     context.publish_bulk("LIVE", 10, 10).await;
+    context.create_stream("LARGE", 1, &on("n1")).await;
+    context.publish_bulk("LARGE", 18, 1_000_000).await;
     let consumer = json!({ "durable_name": "c", "ack_policy": "explicit" });
     context
         .connection
@@ -91,6 +93,8 @@ async fn what_responds_is_saved_without_nodes_and_without_a_meta_leader(#[case] 
     wait_saved(&context, 11, 25.0).await;
     publish(&context, 12).await;
     wait_saved(&context, 12, 25.0).await;
+    // It waits for an election, and then gets a snapshot too.
+    context.publish("LARGE.x", "late").await;
 
     // New processes know no names of consumers.
     let (stream, account) = (context.path("stream"), context.path("account"));
@@ -101,6 +105,13 @@ async fn what_responds_is_saved_without_nodes_and_without_a_meta_leader(#[case] 
     });
     let _saved = saved.expect_code(0);
     assert!(unlisted.expect_code(14).stderr.contains("--include"));
+    let has_large = until(TIMEOUT, || async {
+        match context.json("repo list", 0)["streams"]["LARGE"]["messages"].as_u64() {
+            Some(19) => Probe::Ready(()),
+            other => Probe::Pending(format!("{other:?}")),
+        }
+    });
+    has_large.await.unwrap();
 
     for node in ["n2", "n3"] {
         context.cluster.node(node).start().await.unwrap();

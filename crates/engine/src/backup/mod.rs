@@ -19,6 +19,7 @@ mod overrides;
 mod progress;
 mod restore_job;
 mod restore_marker;
+mod sizes;
 mod subject_guard;
 mod summary;
 

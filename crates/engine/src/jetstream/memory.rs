@@ -7,8 +7,8 @@ use super::size_bounds::LeafLink;
 
 #[derive(Debug, Default)]
 pub(super) struct Memory {
-    /// When the meta leader last failed to respond, unless it has responded since.
-    pub(super) meta_lost_at: Option<Instant>,
+    /// When the meta leader first and last failed to respond, unless it has responded since.
+    pub(super) meta_lost_at: Option<(Instant, Instant)>,
     pub(super) streams: BTreeMap<String, KnownStream>,
     /// Whether the connected server has leaf connections of the account, at a connect count.
     pub(super) has_leaves: Option<(u64, bool)>,

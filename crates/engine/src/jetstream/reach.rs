@@ -11,7 +11,7 @@ use serde::Deserialize as _;
 use serde_json::{Value, json};
 
 use super::account::AccountTotals;
-use super::connection::Connection;
+use super::connection::{Connection, RETRY_WITHIN};
 use super::consumer::{ConsumerInfo, ConsumerList};
 use super::error::{RequestError, Result};
 use super::memory::KnownConsumer;
@@ -58,6 +58,12 @@ impl Connection {
         self.with_memory(|memory| memory.meta_lost_at.is_some())
     }
 
+    /// Whether a continuous backup has lost the meta leader so recently that an election may be in progress.
+    pub(crate) fn expects_meta_leader(&self) -> bool {
+        let lost_at = self.with_memory(|memory| memory.meta_lost_at);
+        self.is_continuous() && lost_at.is_some_and(|(first, _)| first.elapsed() < RETRY_WITHIN)
+    }
+
     /// Makes requests to the meta leader. Returns the error as a value if there is none. Only the first request of an outage
     /// waits for an election.
     async fn ask_meta<T, F: Future<Output = Result<T>>>(
@@ -72,7 +78,12 @@ impl Connection {
         let is_lost = response.as_ref().is_err_and(|error| {
             error.is_interrupted() && self.is_connected() && !self.is_standalone()
         });
-        self.with_memory(|memory| memory.meta_lost_at = is_lost.then(Instant::now));
+        self.with_memory(|memory| {
+            let first = memory
+                .meta_lost_at
+                .map_or_else(Instant::now, |(first, _)| first);
+            memory.meta_lost_at = is_lost.then(|| (first, Instant::now()));
+        });
         match is_lost {
             true => Ok(response),
             false => response.map(Ok),
@@ -85,7 +96,7 @@ impl Connection {
         ask: impl FnOnce(Self) -> F,
     ) -> Result<Option<T>> {
         let lost_at = self.with_memory(|memory| memory.meta_lost_at);
-        if lost_at.is_some_and(|time| time.elapsed() < ASK_AGAIN_AFTER) {
+        if lost_at.is_some_and(|(_, last)| last.elapsed() < ASK_AGAIN_AFTER) {
             return Ok(None);
         }
         Ok(self.ask_meta(ask).await?.ok())

@@ -7,7 +7,8 @@ use futures_util::{StreamExt as _, future};
 
 use crate::backup::error::{BackupError, Result};
 use crate::backup::restore_job::RestoreJob;
-use crate::jetstream::{Lookup, ReadAhead, RequestError, read_messages};
+use crate::backup::sizes::learn_from_archive;
+use crate::jetstream::{Connection, Lookup, ReadAhead, RequestError, read_messages};
 use lifeboat_archive::model::StoredMessage;
 
 /// The most subjects that are read of a replica. They find a defect in 2 % of them with a probability of 99 %.
@@ -26,10 +27,20 @@ fn is_literal(subject: &str) -> bool {
 }
 
 impl RestoreJob<'_> {
-    /// Checks that the leader finds the subjects of evenly spread messages. Returns a note if the user may not read them.
+    /// Checks that the leader finds the subjects of evenly spread messages. Returns a note if they can't be read.
     pub(super) async fn compare_subjects(&self) -> Result<Option<String>> {
         let stream = &self.plan.stream;
-        match self.find_hidden_message().await {
+        let failed = |error| BackupError::comparison_incomplete(stream, &error);
+        let connection = &self.connection.for_backup();
+        let info = connection.leader_info(stream).await.map_err(failed)?;
+        connection.watch_link(&info).await;
+        learn_from_archive(
+            connection,
+            &info,
+            (self.backup.archive.clone(), &self.backup.scan),
+        )
+        .await?;
+        match self.find_hidden_message(connection).await {
             Ok(None) => Ok(None),
             Ok(Some((sequence, subject))) => Err(BackupError::ContentMismatch {
                 stream: stream.clone(),
@@ -38,16 +49,18 @@ impl RestoreJob<'_> {
                      convert` writes the backup with a new index"
                 ),
             }),
-            Err(RequestError::PublishDenied(subject)) => Ok(Some(format!(
-                "reads by subject were not checked; allow this user to publish to {subject}"
-            ))),
-            Err(error) => Err(BackupError::comparison_incomplete(stream, &error)),
+            Err(error) => match error.remedy_of_barred_read() {
+                Some(remedy) => Ok(Some(format!("reads by subject were not checked; {remedy}"))),
+                None => Err(failed(error)),
+            },
         }
     }
 
-    async fn find_hidden_message(&self) -> Result<Option<(u64, String)>, RequestError> {
-        let (connection, stream, live) =
-            (self.connection, &self.plan.stream, &self.backup.scan.live);
+    async fn find_hidden_message(
+        &self,
+        connection: &Connection,
+    ) -> Result<Option<(u64, String)>, RequestError> {
+        let (stream, live) = (&self.plan.stream, &self.backup.scan.live);
         let average = self.plan.bytes / live.len().max(1);
         let reads = (MAX_BYTES / average.max(1))
             .clamp(MIN_READS, MAX_READS)

@@ -16,16 +16,16 @@ use super::receive::{ReceivedArchive, receive};
 use super::repair::{Remarks, repair, repair_consumers};
 use super::retry::RetryState;
 use super::seal::{seal, summarize};
-use super::sizes::learn_from_snapshot;
 use super::source_positions::fetch_source_positions;
 use crate::backup::Progress;
 use crate::backup::error::{BackupError, Result, check_name};
 use crate::backup::options::BackupOptions;
+use crate::backup::sizes::learn_from_archive;
 use crate::backup::summary::BackupSummary;
 use crate::jetstream::{Connection, ConsumerInfo, SnapshotOptions};
 use lifeboat_archive::model::count;
 use lifeboat_archive::offline::{Manifest, Staging};
-use lifeboat_archive::{ArchiveError, Scan};
+use lifeboat_archive::{Archive, ArchiveError, Scan};
 
 /// Backs up a stream to a new directory.
 ///
@@ -146,7 +146,8 @@ async fn attempt(
     {
         return Ok(None);
     }
-    learn_from_snapshot(connection, &before, &received).await?;
+    let archive = (Archive::open(&received.path)?, &received.scan);
+    learn_from_archive(connection, &before.info, archive).await?;
     let removed_meanwhile = check_completeness(connection, stream, &received).await?;
     drop(link);
     let snapshot = (&mut received, removed_meanwhile);

@@ -11,5 +11,4 @@ mod receive;
 mod repair;
 mod retry;
 mod seal;
-mod sizes;
 mod source_positions;

@@ -20,8 +20,8 @@ use crate::backup::save::preflight::SourceState;
 use crate::backup::save::repair::{Additions, Remarks, is_queue, read_increment, write_increment};
 use crate::backup::save::retry::RetryState;
 use crate::backup::save::seal::summarize;
-use crate::backup::save::sizes::learn_from_reads;
 use crate::backup::save::source_positions::fetch_source_positions;
+use crate::backup::sizes::learn_from_reads;
 use crate::backup::summary::BackupSummary;
 use crate::jetstream::{Connection, ConsumerInfo, ConsumerList, StreamInfo};
 use lifeboat_archive::Sequences;
@@ -207,7 +207,12 @@ impl<'a> Increments<'a> {
                 }
                 Err(BackupError::StreamDeleted(_)) => return Ok(Attempt::NeedsSnapshot),
                 Err(error) if error.remedy_of_barred_read().is_some() => {
-                    return Ok(Attempt::NeedsSnapshot);
+                    // The snapshot of a large stream would take longer than an election, and hold up the next points.
+                    let bytes = self.with_captures(|all| Some(all.get(stream)?.info.state.bytes));
+                    return match bytes > Some(SMALL_BACKLOG.1) && connection.expects_meta_leader() {
+                        true => Err(error),
+                        false => Ok(Attempt::NeedsSnapshot),
+                    };
                 }
                 Err(error) if error.is_transient() => {
                     pause_for(retry.pause_after(error, connection, stream, progress)?).await;
@@ -259,8 +264,8 @@ impl<'a> Increments<'a> {
         };
         let is_unchanged =
             baseline.has_same_state(previous) && has_sequences(connection, &info, previous).await?;
-        let is_readable = !connection.is_meta_lost() && before.unnamed_consumers == 0;
-        if !is_unchanged && (!is_readable || self.needs_snapshot(&before.info, cursor)) {
+        let has_unnamed = before.unnamed_consumers > 0;
+        if !is_unchanged && (has_unnamed || self.needs_snapshot(&before.info, cursor)) {
             return Ok(Attempt::NeedsSnapshot);
         }
         let source = Source {
@@ -284,7 +289,7 @@ impl<'a> Increments<'a> {
         if !has_history(connection, stream, previous, &retained).await? {
             return Ok(Attempt::NeedsSnapshot);
         }
-        learn_from_reads(connection, &source.before, &listed);
+        learn_from_reads(connection, &info, &listed);
         let increment = (additions, listed - &retained, last);
         let summary = seal_increment(connection, source, increment, staging, target).await?;
         record(Some(retained), None);

@@ -1,30 +1,28 @@
 //! Tells the connection how large the messages of a stream behind a leaf connection are, so that it can read further ones.
 
-use super::preflight::SourceState;
-use super::receive::ReceivedArchive;
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::Result;
-use crate::jetstream::{Connection, KnownSizes};
-use lifeboat_archive::{Archive, Level, Sequences};
+use crate::jetstream::{Connection, KnownSizes, StreamInfo};
+use lifeboat_archive::{Archive, Level, Scan, Sequences};
 
 /// By how many bytes a message in memory can count less than its record in a file.
 const SMALLER_IN_MEMORY: u64 = 18;
 
-/// Records the sizes in a snapshot.
-pub(super) async fn learn_from_snapshot(
+/// Records the sizes in an archive that has all messages of a stream.
+pub(super) async fn learn_from_archive(
     connection: &Connection,
-    before: &SourceState,
-    received: &ReceivedArchive,
+    info: &StreamInfo,
+    (archive, scan): (Archive, &Scan),
 ) -> Result<()> {
-    let stream = before.info.name();
+    let stream = info.name();
     if !connection.is_behind_leaf(stream) {
         return Ok(());
     }
-    let (archive, live) = (Archive::open(&received.path)?, received.scan.live.clone());
-    let less = u64::from(before.is_in_memory()) * SMALLER_IN_MEMORY;
+    let live = scan.live.clone();
+    let less = u64::from(info.config["storage"] == "memory") * SMALLER_IN_MEMORY;
     let mut sizes = KnownSizes {
         messages: live.len(),
-        last_sequence: received.scan.last_sequence,
+        last_sequence: scan.last_sequence,
         ..KnownSizes::default()
     };
     let scanning = run_blocking(move || {
@@ -43,9 +41,9 @@ pub(super) async fn learn_from_snapshot(
 }
 
 /// Records that the backups of a stream have these messages.
-pub(super) fn learn_from_reads(connection: &Connection, before: &SourceState, read: &Sequences) {
-    let state = before.info.state;
-    connection.update_sizes(before.info.name(), |known| {
+pub(super) fn learn_from_reads(connection: &Connection, info: &StreamInfo, read: &Sequences) {
+    let state = info.state;
+    connection.update_sizes(info.name(), |known| {
         let known = known?;
         let new = state.last_seq.checked_sub(known.last_sequence)?;
         let has_all = read.rank(state.last_seq) - read.rank(known.last_sequence) == new;
