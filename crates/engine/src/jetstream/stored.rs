@@ -92,7 +92,7 @@ impl Connection {
     /// Returns the sequences of a stream that have a message, as reported by its leader.
     ///
     /// # Errors
-    /// [`RequestError::is_stream_not_found`] is true if the stream does not exist.
+    /// [`super::RequestError::is_stream_not_found`] is true if the stream does not exist.
     pub async fn stored_sequences(&self, stream: &str) -> Result<StoredSequences> {
         let state = self.state(stream, false, 0).await?;
         let stored = self.stored_among(stream, state.range(), u64::MAX).await?;
