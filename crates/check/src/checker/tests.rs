@@ -8,7 +8,9 @@ use super::*;
 use crate::history::{
     AckOutcome, BucketObject, BucketValue, ClientEvent, PubAck, PublishOutcome, STANDBY,
 };
-use crate::history::{Event, LossScope, StepResult, TimedEvent};
+use crate::history::{
+    AppEvent, Event, Inventory, LossScope, OutsideOperation, StepResult, TimedEvent,
+};
 use crate::model::StreamSource;
 use crate::model::TestResult;
 use lifeboat_archive::model::{
@@ -2102,4 +2104,46 @@ fn a_sequence_may_be_acknowledged_again_only_after_a_restore_or_an_expected_loss
     assert!(!is_found(LossScope::BeforeFault, fault, true));
     assert!(!is_found(LossScope::Nothing, restore, true));
     assert!(!is_found(LossScope::Nothing, fault, false), "format 1");
+}
+
+/// After message 4, a response says that the stream ends at 2. Later, `max_msgs` evicts all of these.
+#[test]
+fn an_old_end_is_a_doubt_only_if_its_sequences_are_assigned_again() {
+    let findings = |kept: usize| {
+        let config = json!({ "name": S, "subjects": ["s"], "max_msgs": 5 });
+        let mut history = HistoryBuilder::new();
+        history.event(Event::App {
+            app: "a".into(),
+            what: AppEvent::StreamFound {
+                stream: S.into(),
+                config: config.as_object().unwrap().clone(),
+            },
+        });
+        history.publish(1..=4);
+        let held = Inventory {
+            requested_us: history.events.len() as u64,
+            last_sequence: 2,
+            messages: 2,
+            ranges: vec![(1, 2)],
+            ..Inventory::default()
+        };
+        history.event(Event::Outside {
+            stream: S.into(),
+            operation: OutsideOperation::Held(Some(held)),
+        });
+        history.stream.truncate(kept);
+        history.publish(5..=16 - kept as u64).bounds(8, 12);
+        history.stream.drain(..7);
+        let mut rules = rules(LossScope::Nothing, 3);
+        rules.streams.get_mut(S).unwrap().retention.messages = Some(5);
+        let report = check(&rules, &history.end(&[unchanged as Change; 3]));
+        let of_stream = report.findings.into_iter().map(|one| format!("{one:?}"));
+        Vec::from_iter(of_stream.filter(|text| text.contains("stream S")))
+    };
+    assert_eq!(findings(4), [""; 0]);
+    assert!(
+        findings(2).concat().contains("2 acknowledged messages"),
+        "{:?}",
+        findings(2)
+    );
 }

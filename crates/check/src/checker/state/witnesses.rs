@@ -1,10 +1,10 @@
 //! Finds the messages that a stream had lost before a purge, a deletion or a limit would have removed them anyway.
 
 use super::lives::{ExpectedState, Write};
-use super::moments::Moment;
+use super::moments::{END, Moment};
 use super::reason::Reason;
 use super::stream::StreamCheck;
-use crate::checker::index::AckedMessage;
+use crate::checker::index::{AckedMessage, EventNumber};
 
 /// A message that is absent for a reason, and that a stream lacked before there was one.
 pub(crate) struct EarlyAbsence<'a> {
@@ -70,8 +70,24 @@ impl<'a> StreamCheck<'a> {
             Some(one) if message.sequence <= one.last_sequence => {
                 one.lacks(message.sequence).then_some(true)
             }
-            Some(_) => Some(self.stream_rules.replicas == 1),
-            None => Some(false),
+            Some(_) if self.stream_rules.replicas == 1 => Some(true),
+            Some(_) if self.reaches_later(message, events.end) => None,
+            Some(_) | None => Some(false),
         }
+    }
+
+    /// Whether the stream had the sequence of a message after an event, without assigning it again. A response with an
+    /// earlier end then came from a deposed leader.
+    fn reaches_later(&self, message: &AckedMessage<'a>, event: EventNumber) -> bool {
+        let lives = &self.state.lives;
+        let later = (self.stream.witnesses.iter()).filter(|(events, _)| event < events.end);
+        let ends = later.filter_map(|(events, one)| Some((events.end, (*one)?.last_sequence)));
+        let mut ends = ends.chain(self.bounds().map(|(_, last)| (END, last)));
+        let restart = lives.restart_after(message);
+        ends.any(|(at, last)| {
+            message.sequence <= last
+                && !lives.is_renumbered(event, at)
+                && restart.is_none_or(|one| at < one.event)
+        })
     }
 }
