@@ -196,7 +196,8 @@ impl Connection {
                     // Servers then respond for a deleted consumer as for a dead one.
                     let rest = count.saturating_sub(list.infos.len());
                     list.unresponsive.retain(|_| rest > 0);
-                    unnamed = rest.saturating_sub(list.unresponsive.len() + gone.len());
+                    // A short-lived one explains nothing: a durable one can have taken its place.
+                    unnamed = rest.saturating_sub(list.unresponsive.len());
                     (list, gone)
                 }
             },
