@@ -1,11 +1,13 @@
 //! A stream can have the counts and the last message of its earlier point, and still other messages.
 
+use lifeboat_harness::StoreArea;
 use rstest::rstest;
 use serde_json::json;
 
 use super::context::RepoContext;
 use crate::backup::bounded::start_editing_link;
 use crate::backup::context::TestContext;
+use crate::support::read_archive;
 
 /// Sends the requests for the first message to a subject on which nobody listens.
 fn lose_first_message(sent: &mut [u8]) {
@@ -86,6 +88,49 @@ async fn a_message_that_returns_in_place_of_another_is_saved(#[case] added: u64)
     context.delete_stream("S").await;
     context.run("restore stream S --at latest", 0);
     assert_eq!(context.content("S").await.messages, content);
+}
+
+/// The list of its gaps is too long to request. A disk that has lost a deletion leaves all counts as they were.
+#[rstest]
+#[case::idle(0)]
+#[case::with_new_messages(2)]
+#[tokio::test(flavor = "multi_thread")]
+async fn counts_replace_a_long_list_of_gaps_only_until_a_restart(#[case] added: u64) {
+    let context = RepoContext::new(TestContext::start_version(1, "2.15.1").await);
+    context.create_stream("S", 1, &json!({})).await;
+    context.publish_bulk("S", 5, 10).await;
+    for _ in 0..101 {
+        for _ in 0..1000 {
+            context.client.publish("S.gap", "".into()).await.unwrap();
+        }
+        context.publish("S.gap", "").await;
+    }
+    context.publish("S.x", "after the gap").await;
+    let purge = json!({ "filter": "S.gap" });
+    context.api("STREAM.PURGE.S", &purge).await.unwrap();
+    context.add_point();
+    context.publish("S.x", "counted").await;
+    assert_eq!(context.add_point()["snapshots"], json!([]));
+
+    let node = context.cluster.node("n1");
+    node.stop().await.unwrap();
+    let disk = context.path("disk");
+    node.copy_store(&StoreArea::All, &disk).await.unwrap();
+    node.start().await.unwrap();
+    context.wait_messages("S", 7).await;
+    context.remove("S", 2).await;
+    context.add_point();
+    node.kill().await.unwrap();
+    node.replace_store(&StoreArea::All, &disk).await.unwrap();
+    node.start().await.unwrap();
+    context.wait_messages("S", 7).await;
+    context.remove("S", 3).await;
+    context.publish_bulk("S", added, 10).await;
+    context.add_point();
+    context.run("repo export out --at latest", 0);
+    let exported = context.lifeboat.home.path().join("out/S/stream.tar.s2");
+    let sequences = read_archive(&exported).unwrap().messages.into_keys();
+    assert_eq!(Vec::from_iter(sequences.take(4)), [1, 2, 4, 5]);
 }
 
 /// The restore changes only the creation time. Later, no job is left that would show the same history.

@@ -38,6 +38,7 @@ mod stream;
 mod subjects;
 mod successor;
 mod system;
+mod tenure;
 mod tls;
 mod tls_first;
 mod transfers;
@@ -68,8 +69,8 @@ pub use restore::{RestoreTransfer, RestoreTuning};
 pub use settings::ConnectSettings;
 pub(crate) use size_bounds::KnownSizes;
 pub use snapshot::{Snapshot, SnapshotOptions};
-pub(crate) use stored::SequenceListing;
 pub use stored::StoredSequences;
+pub(crate) use stored::{KnownSequences, SequenceListing};
 pub use stream::{ClusterInfo, ExternalApi, PeerInfo, StreamInfo, StreamState, UpstreamInfo};
 pub(crate) use subjects::{Lookup, SUBJECTS_PER_PAGE};
 #[doc(hidden)]

@@ -15,6 +15,7 @@ use serde_json::json;
 use super::connection::Connection;
 use super::error::Result;
 use super::messages::ReadAhead;
+use super::stream::StreamInfo;
 use lifeboat_archive::Sequences;
 use lifeboat_archive::model::StoredMessage;
 
@@ -41,6 +42,14 @@ impl StoredSequences {
         let deleted: HashSet<u64> = self.deleted.iter().copied().collect();
         (self.first_seq.max(1)..=self.last_seq).filter(move |sequence| !deleted.contains(sequence))
     }
+}
+
+/// The messages that a stream had earlier.
+pub(crate) struct KnownSequences {
+    pub(crate) sequences: Sequences,
+    pub(crate) last_sequence: u64,
+    /// From [`Connection::tenure_for_counts`], before they were read.
+    pub(crate) tenure: Option<String>,
 }
 
 /// The sequences of a stream at one instant.
@@ -78,10 +87,10 @@ impl State {
     }
 
     /// Returns the stored sequences, if only the oldest of the known and the later ones were removed.
-    fn infer(&self, (known, last): (&Sequences, u64)) -> Option<Sequences> {
+    fn infer(&self, known: &KnownSequences) -> Option<Sequences> {
         let mut possible = self.range();
-        let earlier = known & &possible;
-        possible.remove_range(..=last);
+        let earlier = &known.sequences & &possible;
+        possible.remove_range(..=known.last_sequence);
         possible |= earlier;
         let has_first = self.messages == 0 || possible.min() == Some(self.first_seq);
         (possible.len() == self.messages && has_first).then_some(possible)
@@ -135,21 +144,44 @@ impl Connection {
         Ok((candidates & state.range()) - state.deleted.into_iter().collect::<Sequences>())
     }
 
-    /// Lists the sequences of a stream. `known` are the messages that it had earlier, and its last sequence then.
+    /// Returns the tenure of a stream's leader, if its gaps are too many to list.
+    pub(crate) async fn tenure_for_counts(&self, info: &StreamInfo) -> Option<String> {
+        let (stream, state) = (info.name(), info.state);
+        let span = state
+            .last_seq
+            .saturating_add(1)
+            .saturating_sub(state.first_seq);
+        if span.saturating_sub(state.messages) <= self.max_listed(stream, state.last_seq) {
+            return None;
+        }
+        self.tenure(stream).await.ok()?
+    }
+
+    fn max_listed(&self, stream: &str, last_sequence: u64) -> u64 {
+        MAX_LISTED.min(self.max_deleted(stream, last_sequence))
+    }
+
+    /// Lists the sequences of a stream.
     pub(crate) async fn list_sequences(
         &self,
         stream: &str,
-        known: Option<(&Sequences, u64)>,
+        known: Option<&KnownSequences>,
     ) -> Result<SequenceListing> {
-        let reached = known.map_or(0, |(_, last)| last);
+        let reached = known.map_or(0, |known| known.last_sequence);
         let mut state = self.state(stream, false, reached).await?;
-        let most = MAX_LISTED.min(self.max_deleted(stream, state.last_seq));
+        let most = self.max_listed(stream, state.last_seq);
         if (1..=most).contains(&state.num_deleted) {
             state = self.state(stream, true, state.last_seq).await?;
         }
-        // Counts can't show that one message has returned in place of another, so they only replace a list that is too long.
-        let known = known.filter(|_| state.num_deleted != state.deleted.len() as u64);
-        let inferred = known.and_then(|known| state.infer(known));
+        // Counts can't show that one message has returned in place of another, so they hold only within a tenure.
+        let mut inferred = None;
+        if let Some(known) = known.filter(|_| state.num_deleted != state.deleted.len() as u64)
+            && known.tenure.is_some()
+            && let Some(sequences) = state.infer(known)
+            && self.tenure(stream).await? == known.tenure
+        {
+            inferred = Some(sequences);
+        }
         let listed = || state.range() - state.deleted.iter().collect::<Sequences>();
         Ok(SequenceListing {
             last_sequence: state.last_seq,

@@ -28,6 +28,8 @@ const FIELD_SINCE_2_11: &str = "allow_msg_ttl";
 #[derive(Debug, Clone, Deserialize)]
 pub(crate) struct Server {
     name: String,
+    /// It changes with each start.
+    id: Option<String>,
     #[serde(rename = "ver")]
     pub(crate) version: Version,
     pub(crate) cluster: Option<String>,
@@ -56,9 +58,7 @@ impl Connection {
             return Some(version);
         }
         let leader = info.leader();
-        if self.is_standalone()
-            || (leader.is_some() && self.connected_server().as_deref() == leader)
-        {
+        if self.is_connected_to(leader) {
             return self.server_version();
         }
         let key = (self.api_prefix().to_owned(), leader.map(str::to_owned));
@@ -66,15 +66,31 @@ impl Connection {
         if let Some(version) = known.get(&key) {
             return version.clone();
         }
-        // A standalone server without a domain does not send its name, but is the only one with JetStream.
-        let is_leader = |server: &Server| leader == Some(server.name.as_str());
-        let servers = self.ping_servers(is_leader).await;
-        let version = match (&servers[..], leader) {
-            ([only], None) => Some(only.version.clone()),
-            _ => (servers.into_iter().find(is_leader)).map(|server| server.version),
-        };
+        let version = self.ping_leader(leader).await.map(|server| server.version);
         known.insert(key, version.clone());
         version
+    }
+
+    /// Returns the id of the process that leads a stream.
+    pub(super) async fn leader_id(&self, info: &StreamInfo) -> Option<String> {
+        match self.is_connected_to(info.leader()) {
+            true => Some(self.client().server_info().server_id),
+            false => self.ping_leader(info.leader()).await?.id,
+        }
+    }
+
+    fn is_connected_to(&self, leader: Option<&str>) -> bool {
+        self.is_standalone() || (leader.is_some() && self.connected_server().as_deref() == leader)
+    }
+
+    async fn ping_leader(&self, leader: Option<&str>) -> Option<Server> {
+        let is_leader = |server: &Server| leader == Some(server.name.as_str());
+        let mut servers = self.ping_servers(is_leader).await;
+        match (servers.len(), leader) {
+            // A standalone server without a domain does not send its name, but is the only one with JetStream.
+            (1, None) => servers.pop(),
+            _ => servers.into_iter().find(is_leader),
+        }
     }
 
     /// Returns the running servers that can get a new stream. Returns none if the user may not ask for them.
@@ -85,6 +101,7 @@ impl Connection {
         };
         vec![Server {
             name: String::new(),
+            id: None,
             version,
             cluster: None,
             domain: None,

@@ -291,7 +291,7 @@ async fn back_up_or_keep(
         match Box::pin(saving).await? {
             Attempt::Unchanged => return Ok(Outcome::Unchanged),
             Attempt::Saved(saved) => return Ok(Outcome::Saved(saved)),
-            Attempt::NeedsSnapshot => {}
+            Attempt::NeedsSnapshot => Box::pin(increments.begin_snapshot(connection, name)).await,
         }
     }
     let _slot = OptionFuture::from(slots.map(Semaphore::acquire)).await;

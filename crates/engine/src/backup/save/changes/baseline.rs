@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::losses::{Holdings, Removal};
 use crate::backup::error::Result;
 use crate::backup::save::preflight::SourceState;
-use crate::jetstream::{ConsumerList, StreamState};
+use crate::jetstream::{ConsumerList, KnownSequences, StreamState};
 use lifeboat_archive::model::{Life, is_short_lived, parse_time_ns};
 use lifeboat_archive::offline::{BackupFiles, sha256};
 use lifeboat_archive::{Consumer, Expiry, Level, Message, Sequences, sequences_as_text};
@@ -33,6 +33,9 @@ pub struct Baseline {
     pub(super) fingerprint: String,
     #[serde(default)]
     holdings: Holdings,
+    /// The tenure of the leader at the last snapshot, if the gaps were too many to list.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) tenure: Option<String>,
     #[serde(skip)]
     needs_full_backup: bool,
 }
@@ -126,6 +129,14 @@ impl Baseline {
             created: (files.manifest.as_ref()).and_then(|one| one.stream_created.clone()),
             holdings,
             ..Self::default()
+        }
+    }
+
+    pub(super) fn known_sequences(&self) -> KnownSequences {
+        KnownSequences {
+            sequences: self.live.clone(),
+            last_sequence: self.cursor(),
+            tenure: self.tenure.clone(),
         }
     }
 
@@ -250,6 +261,7 @@ impl Baseline {
         let mut contradicting = Sequences::default();
         if let Some((previous, retained)) = previous.zip(retained) {
             self.holdings.retain_from(&previous.holdings, retained);
+            self.tenure.clone_from(&previous.tenure);
         }
         // A stream that has used TTLs can have had further ones since.
         self.holdings.has_ttls = match previous.map(|one| one.holdings.has_ttls) {

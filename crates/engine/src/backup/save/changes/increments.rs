@@ -164,6 +164,14 @@ impl<'a> Increments<'a> {
         });
     }
 
+    /// Records who sends the snapshot of a stream, so that later backups can rely on its counts.
+    pub(crate) async fn begin_snapshot(&self, connection: &Connection, stream: &str) {
+        if let Some(mut capture) = self.take(stream) {
+            capture.baseline.tenure = connection.tenure_for_counts(&capture.info).await;
+            self.with_captures(|captures| captures.insert(stream.to_owned(), capture));
+        }
+    }
+
     /// Writes the backup of an unchanged stream, so that it can be amended.
     pub(crate) async fn write_unchanged(
         &self,
@@ -280,7 +288,11 @@ impl<'a> Increments<'a> {
         let staging = Staging::create(target)?;
         let mut additions = Additions::new(connection, stream, staging.path());
         additions.expect_total(previous.estimate_new_bytes(&info.state));
-        let read = read_increment(&mut additions, &source.before.info, previous.live(), cursor);
+        let read = read_increment(
+            &mut additions,
+            &source.before.info,
+            previous.known_sequences(),
+        );
         let Some((listed, last)) = read.await? else {
             return Ok(Attempt::NeedsSnapshot);
         };

@@ -48,8 +48,8 @@ pub(super) async fn has_sequences(
     if connection.are_gaps_confirmed(stream, &described) {
         return Ok(true);
     }
-    let known = (previous.live(), previous.cursor());
-    let listing = connection.list_sequences(stream, Some(known)).await;
+    let known = previous.known_sequences();
+    let listing = connection.list_sequences(stream, Some(&known)).await;
     let mut listing = listing.map_err(BackupError::request(format!("reading {stream}")))?;
     listing
         .sequences

@@ -11,7 +11,7 @@ use super::tail::Tail;
 use crate::backup::error::Result;
 use crate::backup::save::preflight::{SourceState, saved_consumer};
 use crate::backup::save::receive::ReceivedArchive;
-use crate::jetstream::StreamInfo;
+use crate::jetstream::{KnownSequences, StreamInfo};
 use lifeboat_archive::model::config::allows_batches;
 use lifeboat_archive::offline::{BackupMethod, SaveReason};
 use lifeboat_archive::{
@@ -23,20 +23,19 @@ use lifeboat_archive::{
 const ROUNDS: usize = 3;
 const ROUNDS_OF_QUEUES: usize = 20;
 
-/// Reads the messages after `cursor`. Returns all sequences that the stream had at one instant and its last one, or `None`
-/// if there was no such instant at which all could be read. `known` are those that it had earlier.
+/// Reads the messages after the `known` ones. Returns all sequences that the stream had at one instant and its last one, or `None`
+/// if there was no such instant at which all could be read.
 pub(crate) async fn read_increment(
     additions: &mut Additions<'_>,
     info: &StreamInfo,
-    known: &Sequences,
-    cursor: u64,
+    known: KnownSequences,
 ) -> Result<Option<(Sequences, u64)>> {
     let config = info.config.as_object().cloned().unwrap_or_default();
     let rounds = match super::is_queue(&config) {
         true => ROUNDS_OF_QUEUES,
         false => ROUNDS,
     };
-    let mut tail = Tail::after(cursor).knowing(known.clone());
+    let mut tail = Tail::knowing(known);
     for _ in 0..rounds {
         tail.read_round(additions).await?;
         if !tail.is_exact() || !additions.saved.missing().is_empty() {

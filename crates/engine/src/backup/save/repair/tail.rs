@@ -14,7 +14,7 @@ use tracing::debug;
 use super::additions::Additions;
 use super::merge::Repair;
 use crate::backup::error::{BackupError, Result};
-use crate::jetstream::{ConsumerInfo, SequenceListing};
+use crate::jetstream::{ConsumerInfo, KnownSequences, SequenceListing};
 use lifeboat_archive::Sequences;
 
 /// The number of lists that queues keep if they are followed together. They share the instant of the middle one.
@@ -40,7 +40,7 @@ pub(crate) struct Tail {
     /// Whether the last lists are known to have every job.
     is_proven: bool,
     /// The only sequences of the archive that can still have a message, if they are known.
-    known: Option<Sequences>,
+    known: Option<KnownSequences>,
 }
 
 /// What is known about the start of a snapshot.
@@ -76,9 +76,12 @@ impl Tail {
     }
 
     /// Makes lists exact despite many deleted sequences, while the stream removes only its oldest messages.
-    pub(super) fn knowing(self, known: Sequences) -> Self {
-        let known = Some(known);
-        Self { known, ..self }
+    pub(super) fn knowing(known: KnownSequences) -> Self {
+        let tail = Self::after(known.last_sequence);
+        Self {
+            known: Some(known),
+            ..tail
+        }
     }
 
     /// Whether the last list has only sequences with a message.
@@ -102,8 +105,7 @@ impl Tail {
     }
 
     pub(super) async fn read_round(&mut self, additions: &mut Additions<'_>) -> Result<()> {
-        let known = self.known.as_ref().map(|known| (known, self.archived));
-        let listing = list(additions, known).await?;
+        let listing = list(additions, self.known.as_ref()).await?;
         if listing.last_sequence < self.last_sequence {
             return Err(BackupError::StreamDeleted(additions.stream.clone()));
         }
@@ -151,7 +153,7 @@ impl Tail {
 
 async fn list(
     additions: &Additions<'_>,
-    known: Option<(&Sequences, u64)>,
+    known: Option<&KnownSequences>,
 ) -> Result<SequenceListing> {
     let listing = additions
         .connection
