@@ -1,5 +1,6 @@
 //! Tests of logins, TLS and contexts of the `nats` CLI, with servers that require them.
 
+mod batches;
 mod container_engine;
 mod continuous;
 mod denied;

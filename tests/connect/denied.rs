@@ -24,7 +24,8 @@ authorization { users: [
 async fn create_stream(server: &Server) -> async_nats::Client {
     let options = async_nats::ConnectOptions::with_user_and_password("admin".into(), "p".into());
     let client = options.connect(&server.url).await.unwrap();
-    let config = json!({ "name": "ORDERS", "subjects": ["orders"] }).to_string();
+    let config =
+        json!({ "name": "ORDERS", "subjects": ["orders"], "allow_direct": true }).to_string();
     let created = client.request("$JS.API.STREAM.CREATE.ORDERS", config.into());
     let created = created.await.unwrap().payload;
     assert!(!String::from_utf8_lossy(&created).contains("error"));
@@ -155,9 +156,11 @@ async fn the_permissions_in_the_manual_suffice() {
         "--window-size=64KiB",
     ];
     for snapshots in [json!(["ORDERS"]), json!([])] {
-        let mut payload = vec![0; 500_000];
-        fastrand::fill(&mut payload);
-        client.request("orders", payload.into()).await.unwrap();
+        for _ in 0..100 {
+            let mut payload = vec![0; 5000];
+            fastrand::fill(&mut payload);
+            client.request("orders", payload.into()).await.unwrap();
+        }
         let round = server
             .lifeboat
             .call(&[&backup[..], &login].concat())

@@ -69,8 +69,8 @@ async fn connects_with_websockets(#[values(false, true)] is_encrypted: bool) {
 }
 
 /// The configuration of a server in operator mode, and a user of an account with JetStream.
-struct Operator {
-    configuration: String,
+pub(super) struct Operator {
+    pub(super) configuration: String,
     user_jwt: String,
     user_seed: String,
 }
@@ -93,7 +93,7 @@ fn sign(issuer: &KeyPair, subject: &KeyPair, mut claims: Value) -> String {
     format!("{text}.{}", URL_SAFE_NO_PAD.encode(signature))
 }
 
-fn operator() -> Operator {
+pub(super) fn operator() -> Operator {
     let (operator, user) = (KeyPair::new_operator(), KeyPair::new_user());
     let (system, account) = (KeyPair::new_account(), KeyPair::new_account());
     let unlimited = [
@@ -188,7 +188,7 @@ async fn accepts_user_jwts_and_embedded_credentials() {
     }
 }
 
-fn credentials_of(operator: &Operator) -> String {
+pub(super) fn credentials_of(operator: &Operator) -> String {
     format!(
         "-----BEGIN NATS USER JWT-----\n{}\n------END NATS USER JWT------\n\n\
          -----BEGIN USER NKEY SEED-----\n{}\n------END USER NKEY SEED------\n",

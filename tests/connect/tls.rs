@@ -16,7 +16,7 @@ use rustls::crypto::CryptoProvider;
 use super::{Server, write_certificates};
 use crate::support::Called;
 
-fn tls_block(directory: &Path, more: &str) -> String {
+pub(super) fn tls_block(directory: &Path, more: &str) -> String {
     let [certificate, key] = ["server.pem", "server.key"].map(|name| directory.join(name));
     format!("tls {{ cert_file: {certificate:?}, key_file: {key:?}, {more} }}")
 }

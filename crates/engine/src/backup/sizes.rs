@@ -1,12 +1,21 @@
-//! Tells the connection how large the messages of a stream behind a leaf connection are, so that it can read further ones.
+//! The sizes of messages. Behind a leaf connection, further ones can only be read if those of the earlier ones are known.
 
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::Result;
 use crate::jetstream::{Connection, KnownSizes, StreamInfo};
-use lifeboat_archive::{Archive, Level, Scan, Sequences};
+use lifeboat_archive::{Archive, Level, Message, Scan, Sequences};
 
-/// By how many bytes a message in memory can count less than its record in a file.
-const SMALLER_IN_MEMORY: u64 = 18;
+/// The bytes that a stream with memory storage counts for a message, in addition to its content.
+const MEMORY_OVERHEAD: usize = 16;
+
+/// Returns what a message adds to the `bytes` of its stream.
+pub(super) fn counted_bytes(message: &Message<'_>, is_in_memory: bool) -> u64 {
+    let content = message.subject.len() + message.headers.len() + message.payload.len();
+    match is_in_memory {
+        true => (content + MEMORY_OVERHEAD) as u64,
+        false => message.stored_bytes(),
+    }
+}
 
 /// Records the sizes in an archive that has all messages of a stream.
 pub(super) async fn learn_from_archive(
@@ -19,7 +28,7 @@ pub(super) async fn learn_from_archive(
         return Ok(());
     }
     let live = scan.live.clone();
-    let less = u64::from(info.config["storage"] == "memory") * SMALLER_IN_MEMORY;
+    let is_in_memory = info.config["storage"] == "memory";
     let mut sizes = KnownSizes {
         messages: live.len(),
         last_sequence: scan.last_sequence,
@@ -28,7 +37,7 @@ pub(super) async fn learn_from_archive(
     let scanning = run_blocking(move || {
         let scan = archive.scan_with(Level::Checksums, &mut |message| {
             if live.contains(message.sequence) {
-                sizes.bytes += message.stored_bytes().saturating_sub(less);
+                sizes.bytes += counted_bytes(message, is_in_memory);
                 sizes.largest = sizes.largest.max(message.stored_bytes());
                 sizes.longest_subject = sizes.longest_subject.max(message.subject.len() as u64);
             }

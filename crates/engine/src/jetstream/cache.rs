@@ -6,7 +6,9 @@ use std::time::Instant;
 use semver::Version;
 use tokio::sync::Mutex;
 
+use super::error::RequestError;
 use super::memory::Memory;
+use super::raw::RawClient;
 
 /// An API prefix, and the name of a server.
 type ServerKey = (String, Option<String>);
@@ -20,6 +22,8 @@ pub(super) struct Cache {
     pub(super) memories: std::sync::Mutex<BTreeMap<String, Memory>>,
     /// Locked by the request whose response the checks of a leaf connection wait for.
     pub(super) link_reports: Mutex<()>,
+    /// The second connection, for batches, or when and why it could not be opened.
+    pub(super) raw_client: Mutex<Option<Result<RawClient, (Instant, RequestError)>>>,
 }
 
 /// The name of the user's account.

@@ -62,6 +62,7 @@ pub struct Connection {
     turns: Arc<Mutex<()>>,
     cache: Arc<Cache>,
     options: Arc<ConnectOptions>,
+    settings: Arc<ConnectSettings>,
 }
 
 impl Connection {
@@ -106,6 +107,7 @@ impl Connection {
             turns: Arc::default(),
             cache: Arc::default(),
             options: Arc::new(ConnectOptions::of(settings, None)),
+            settings: Arc::new(settings.clone()),
             violations,
             client,
             prefix: settings.prefix(),
@@ -252,6 +254,10 @@ impl Connection {
 
     pub(super) fn client(&self) -> &Client {
         &self.client
+    }
+
+    pub(super) fn settings(&self) -> &ConnectSettings {
+        &self.settings
     }
 
     pub(super) fn transfers(&self) -> &Transfers {

@@ -4,8 +4,11 @@ use std::fmt;
 use std::path::PathBuf;
 
 use async_nats::{ConnectOptions, ServerAddr};
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use lifeboat_archive::model::decode_text;
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use serde_json::{Value, json};
 
 /// How a client authenticates.
 #[derive(Clone, Default)]
@@ -153,6 +156,34 @@ impl Login {
             Self::BearerJwt(jwt) => {
                 options.jwt(jwt.trim().to_owned(), |_| async { Ok(Vec::new()) })
             }
+        })
+    }
+
+    /// Returns the login as fields of the protocol's `CONNECT`, for a server that has sent this nonce.
+    pub(super) async fn fields(&self, nonce: &str) -> Result<Value, String> {
+        let file = match self {
+            Self::None => return Ok(json!({})),
+            Self::Password { user, password } => {
+                return Ok(json!({ "user": user, "pass": password }));
+            }
+            Self::Token(token) => return Ok(json!({ "auth_token": token })),
+            Self::BearerJwt(jwt) => return Ok(json!({ "jwt": jwt.trim() })),
+            Self::Nkey(file) | Self::Credentials(file) => file,
+        };
+        let text = file.read().await?;
+        let signed = seed_in(&text).and_then(|seed| {
+            let key = nkeys::KeyPair::from_seed(seed).ok()?;
+            Some((
+                URL_SAFE_NO_PAD.encode(key.sign(nonce.as_bytes()).ok()?),
+                key,
+            ))
+        });
+        let (signature, key) = signed.ok_or_else(|| format!("{file}: expected a seed"))?;
+        // Every JWT begins with these letters.
+        let jwt = text.lines().find(|line| line.starts_with("eyJ"));
+        Ok(match matches!(self, Self::Nkey(_)) {
+            true => json!({ "sig": signature, "nkey": key.public_key() }),
+            false => json!({ "sig": signature, "jwt": jwt }),
         })
     }
 }

@@ -23,6 +23,8 @@ pub(super) struct KnownStream {
     pub(super) link: Option<LeafLink>,
     /// The state in which its gaps were compared, the connect count, and the time.
     pub(super) confirmed: Option<(String, u64, Instant)>,
+    /// Until when it is not read in batches.
+    pub(super) unbatched_until: Option<Instant>,
 }
 
 #[derive(Debug, Clone, Copy, Default)]
@@ -40,6 +42,7 @@ impl Memory {
                 consumers: known.consumers.clone(),
                 link: known.link.clone(),
                 confirmed: None,
+                unbatched_until: None,
             };
             (name.clone(), known)
         });

@@ -2,6 +2,7 @@
 
 mod account;
 mod advisories;
+mod batches;
 mod buckets;
 mod cache;
 mod calls;
@@ -11,6 +12,7 @@ pub(crate) mod config_fields;
 mod connection;
 mod consumer;
 mod context;
+mod direct_get;
 mod error;
 mod inventory;
 mod leader;
@@ -26,6 +28,7 @@ mod pages;
 mod publish;
 mod pull_consumer;
 mod push_consumer;
+mod raw;
 mod reach;
 mod recall;
 mod response;

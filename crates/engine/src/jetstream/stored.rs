@@ -55,6 +55,7 @@ pub(crate) struct KnownSequences {
 /// The sequences of a stream at one instant.
 pub(crate) struct SequenceListing {
     pub(crate) last_sequence: u64,
+    pub(crate) bytes: u64,
     /// Those with a message.
     pub(crate) sequences: Sequences,
     /// If not, the deleted sequences were too many to list, and are included.
@@ -69,6 +70,7 @@ struct Response {
 #[derive(Deserialize)]
 struct State {
     messages: u64,
+    bytes: u64,
     first_seq: u64,
     last_seq: u64,
     #[serde(default)]
@@ -185,6 +187,7 @@ impl Connection {
         let listed = || state.range() - state.deleted.iter().collect::<Sequences>();
         Ok(SequenceListing {
             last_sequence: state.last_seq,
+            bytes: state.bytes,
             is_exact: inferred.is_some() || state.num_deleted == state.deleted.len() as u64,
             sequences: inferred.unwrap_or_else(listed),
         })

@@ -66,7 +66,7 @@ impl Tls {
         if self.handshake_first {
             options = options.tls_first();
         }
-        if self.required || self.handshake_first || self.ca.is_some() || self.client.is_some() {
+        if self.is_required() {
             options = options.require_tls(true);
         }
         match &self.ca {
@@ -83,7 +83,11 @@ impl Tls {
         }
     }
 
-    fn client_config(&self) -> Result<ClientConfig, String> {
+    pub(super) fn is_required(&self) -> bool {
+        self.required || self.handshake_first || self.ca.is_some() || self.client.is_some()
+    }
+
+    pub(super) fn client_config(&self) -> Result<ClientConfig, String> {
         // A program that has installed a provider, for example for FIPS, expects it to be used.
         let provider = CryptoProvider::get_default().cloned();
         let provider = provider.unwrap_or_else(|| Arc::new(ring_provider()));

@@ -79,7 +79,7 @@ impl Violations {
 }
 
 /// Returns the action and the subject in `Permissions Violation for Publish to "orders.new"`.
-fn parse(text: &str) -> Option<(&str, &str)> {
+pub(super) fn parse(text: &str) -> Option<(&str, &str)> {
     let violation = text.strip_prefix("Permissions Violation for ")?;
     let (action, rest) = violation.split_once(" to \"")?;
     let (subject, _) = rest.split_once('"')?;

@@ -16,6 +16,8 @@ pub(crate) const WINDOW_BYTES: usize = 128 << 10;
 const FIXED_WINDOW_BYTES: usize = 8 << 20;
 /// The block that the S2 writer fills before it sends anything.
 const READ_AHEAD_BYTES: usize = 1 << 20;
+/// More new messages than the engine reads singly.
+const BATCHED_MESSAGES: usize = 24;
 /// No message is delivered again unless a client rejects it.
 const ACK_WAIT_NS: u64 = 3_600_000_000_000;
 /// The errors for a second consumer of the same subjects of a work queue.
@@ -39,6 +41,9 @@ impl Workload<'_> {
     /// Returns the number of ballast messages that clients publish to a stream.
     fn ballast(&self, stream: usize) -> usize {
         let case = &self.model.case;
+        if case.batches {
+            return usize::from(!case.streams[stream].kind.is_derived()) * BATCHED_MESSAGES;
+        }
         let is_needed = case.during.iter().any(|hold| {
             hold.point == Point::InSnapshot
                 && case.origin(hold.stream) == stream
@@ -48,6 +53,14 @@ impl Workload<'_> {
             (self.window() + READ_AHEAD_BYTES) / BALLAST_BYTES + 1
         } else {
             0
+        }
+    }
+
+    fn ballast_bytes(&self) -> usize {
+        if self.model.case.batches {
+            100
+        } else {
+            BALLAST_BYTES
         }
     }
 
@@ -87,10 +100,10 @@ impl Workload<'_> {
             "compression": if settings.compressed { "s2" } else { "none" },
             "discard": if settings.discard_new || is_store { "new" } else { "old" },
             "max_msgs": limit(settings.max_msgs, ballast),
-            "max_bytes": limit(settings.max_bytes, ballast * (BALLAST_BYTES + 100)),
+            "max_bytes": limit(settings.max_bytes, ballast * (self.ballast_bytes() + 100)),
             "max_msgs_per_subject": limit(settings.per_subject, 0),
             "allow_rollup_hdrs": origin.rollups || is_store,
-            "allow_direct": matches!(settings.kind, Kind::Bucket | Kind::Objects),
+            "allow_direct": model.case.batches || matches!(settings.kind, Kind::Bucket | Kind::Objects),
         });
         if origin.ttls && self.servers.is_since(11) {
             config["allow_msg_ttl"] = json!(true);
@@ -126,7 +139,8 @@ impl Workload<'_> {
         for stream in self.model.indexes() {
             for number in 0..self.ballast(stream) {
                 let subject = self.model.subject(stream, &format!("ballast.{number}"));
-                let (id, _) = self.model.create(|id| Message::ballast(id, subject));
+                let bytes = self.ballast_bytes();
+                let (id, _) = self.model.create(|id| Message::ballast(id, subject, bytes));
                 self.publish(stream, id).await?;
             }
         }

@@ -21,6 +21,8 @@ pub(crate) struct Case {
     pub(crate) restart: bool,
     /// Whether the backup is a point of a repository, which has earlier and later ones.
     pub(crate) points: bool,
+    /// Whether that point has enough new messages for batches, and all streams allow them. One node of a cluster lags.
+    pub(crate) batches: bool,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]

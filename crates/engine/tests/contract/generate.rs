@@ -146,6 +146,7 @@ fn case_of(theme: &Theme, restarts: f64) -> impl Strategy<Value = Case> + use<> 
                 parallel,
                 restart,
                 points: false,
+                batches: false,
             }
             .normalized()
         },

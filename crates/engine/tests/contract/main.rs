@@ -26,7 +26,7 @@ mod workload;
 /// The newest server, unless `LIFEBOAT_SERVER_VERSION` selects another one.
 mod selected_server {
     use crate::regressions::replay;
-    use crate::search::{search, search_points};
+    use crate::search::{search, search_batches, search_points};
 
     #[test]
     fn generated_cases_on_one_node() {
@@ -41,6 +41,16 @@ mod selected_server {
     #[test]
     fn generated_points_on_three_nodes() {
         search_points(None, 3, 3, 13);
+    }
+
+    #[test]
+    fn generated_batches_on_one_node() {
+        search_batches(1, 4, 14);
+    }
+
+    #[test]
+    fn generated_batches_on_three_nodes() {
+        search_batches(3, 2, 15);
     }
 
     #[test]

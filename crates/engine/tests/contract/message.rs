@@ -53,9 +53,9 @@ impl Message {
         }
     }
 
-    pub(crate) fn ballast(id: Id, subject: String) -> Self {
+    pub(crate) fn ballast(id: Id, subject: String, bytes: usize) -> Self {
         let start = id as usize % DISTINCT_BALLAST * BALLAST_BYTES;
-        Self::with_payload(id, subject, &RANDOM[start..][..BALLAST_BYTES])
+        Self::with_payload(id, subject, &RANDOM[start..][..bytes])
     }
 
     fn with_payload(id: Id, subject: String, rest: &[u8]) -> Self {

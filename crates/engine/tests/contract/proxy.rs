@@ -45,6 +45,7 @@ pub(crate) struct Snapshot {
 pub(crate) struct Proxy {
     pub(crate) url: String,
     pub(crate) holds: mpsc::UnboundedReceiver<Held>,
+    shared: Arc<Shared>,
     _task: JoinSet<()>,
 }
 
@@ -75,7 +76,7 @@ impl Proxy {
             snapshots: Mutex::default(),
             holds: send,
         });
-        let mut task = JoinSet::new();
+        let (mut task, own) = (JoinSet::new(), Arc::clone(&shared));
         task.spawn(async move {
             let mut connections = JoinSet::new();
             while let Ok((engine, _)) = listener.accept().await {
@@ -85,8 +86,14 @@ impl Proxy {
         Self {
             url,
             holds,
+            shared: own,
             _task: task,
         }
+    }
+
+    pub(crate) fn has_seen_batches(&self) -> bool {
+        let requests = self.shared.requests.lock().unwrap();
+        requests.iter().any(|one| one.contains(".DIRECT.GET."))
     }
 }
 

@@ -41,6 +41,8 @@ pub(crate) struct Races {
     pub(crate) torn_snapshots: u32,
     /// Streams whose changes a point has saved without a snapshot.
     pub(crate) increments: u32,
+    /// Points that have requested batches.
+    pub(crate) batched: u32,
 }
 
 pub(crate) async fn run_case(servers: &mut Servers, case: &Case, races: &mut Races) -> Violations {
@@ -70,11 +72,17 @@ impl Workload<'_> {
         self.add_point(points.as_ref(), violations).await?;
         self.run(&case.early).await?;
         self.create_consumers(true).await?;
-        self.add_ballast().await?;
+        if !case.batches {
+            self.add_ballast().await?;
+        }
         let (first, second) = case.before.split_at(case.before.len() / 2);
         self.add_point(points.as_ref(), violations).await?;
         self.run(first).await?;
         self.add_point(points.as_ref(), violations).await?;
+        if case.batches {
+            self.servers.delay_last_node().await;
+            self.add_ballast().await?;
+        }
         self.run(second).await?;
 
         self.model.record_state();
@@ -183,6 +191,8 @@ impl Workload<'_> {
             }
         };
         let (summary, operations) = tokio::join!(backup, operations);
+        self.servers.cluster.heal().await;
+        races.batched += u32::from(proxy.has_seen_batches());
         operations?;
         for (snapshot, before, after) in stalled {
             races.stalls += 1;

@@ -89,15 +89,26 @@ impl Session {
 
 /// Runs `cases` cases, unless the environment asks for another number.
 pub(crate) fn search(version: Option<&'static str>, nodes: usize, cases: u32, seed: u64) {
-    search_with(version, nodes, cases, seed, false);
+    search_with(version, nodes, cases, seed, (false, false));
 }
 
 /// Like [`search`], with backups that are points of a repository.
 pub(crate) fn search_points(version: Option<&'static str>, nodes: usize, cases: u32, seed: u64) {
-    search_with(version, nodes, cases, seed, true);
+    search_with(version, nodes, cases, seed, (true, false));
 }
 
-fn search_with(version: Option<&'static str>, nodes: usize, cases: u32, seed: u64, points: bool) {
+/// Like [`search_points`], with new messages that are read in batches.
+pub(crate) fn search_batches(nodes: usize, cases: u32, seed: u64) {
+    search_with(None, nodes, cases, seed, (true, true));
+}
+
+fn search_with(
+    version: Option<&'static str>,
+    nodes: usize,
+    cases: u32,
+    seed: u64,
+    (points, batches): (bool, bool),
+) {
     let cases = setting("CONTRACT_CASES").unwrap_or(cases);
     let seed = setting("CONTRACT_SEED").unwrap_or(seed);
     let mut runner = TestRunner::new(Config {
@@ -117,7 +128,11 @@ fn search_with(version: Option<&'static str>, nodes: usize, cases: u32, seed: u6
     });
     // A cluster needs several seconds for its elections after a restart.
     let restarts = if nodes == 1 { 0.3 } else { 0.1 };
-    let generated = generate::case(restarts).prop_map(|case| Case { points, ..case });
+    let generated = generate::case(restarts).prop_map(|case| Case {
+        points,
+        batches,
+        ..case
+    });
     let result = runner.run(&generated, |case| search.borrow_mut().test(&case));
     let Search {
         session,
@@ -137,6 +152,8 @@ fn search_with(version: Option<&'static str>, nodes: usize, cases: u32, seed: u6
         ),
         Err(error) => panic!("{setup}: {error}"),
     }
+    let needs_batches = batches && session.servers.is_since(11);
+    assert!(races.batched > 0 || !needs_batches, "{setup}: {races:?}");
     let has_raced = races.changes > 0
         && (races.increments > 0 || (races.stalls > 0 && races.torn_snapshots > 0));
     assert!(

@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
+use std::time::Duration;
 
 use lifeboat_engine::jetstream::{ConnectSettings, Connection, Login};
 use lifeboat_harness::{Cluster, Runtime, ServerRequest};
@@ -75,6 +76,17 @@ impl Servers {
         Connection::open(&settings)
             .await
             .map_err(|error| error.to_string())
+    }
+
+    /// Lets the replicas of one node of a cluster lag behind the others.
+    pub(crate) async fn delay_last_node(&self) {
+        if self.nodes > 1 {
+            let network = self.cluster.around(&[&format!("n{}", self.nodes)]).unwrap();
+            network
+                .set_latency(Duration::from_millis(20))
+                .await
+                .unwrap();
+        }
     }
 
     pub(crate) async fn restart(&self) -> Result<Client> {

@@ -1,5 +1,4 @@
-//! Saves the new messages of a stream as an ordinary backup, without a snapshot. It is the stream at one instant, apart from
-//! the messages that earlier backups have.
+//! Decides for each stream whether it is unchanged, needs only its new messages, or needs a snapshot.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -10,29 +9,23 @@ use lifeboat_wait::pause_for;
 use serde_json::Value;
 
 use super::baseline::Baseline;
-use super::witnesses::{check_mirror, has_history, has_sequences};
+use super::cost::{SMALL_BACKLOG, needs_snapshot};
+use super::new_messages::{Increment, Source, save_increment, seal_increment};
+use super::witnesses::{check_mirror, has_sequences};
 use crate::backup::Progress;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::options::BackupOptions;
 use crate::backup::restore_marker::{KEY, has_marker};
-use crate::backup::save::backup_stream::{finish, now};
+use crate::backup::save::backup_stream::now;
 use crate::backup::save::preflight::SourceState;
-use crate::backup::save::repair::{Additions, Remarks, is_queue, read_increment, write_increment};
+use crate::backup::save::repair::Additions;
 use crate::backup::save::retry::RetryState;
-use crate::backup::save::seal::summarize;
 use crate::backup::save::source_positions::fetch_source_positions;
-use crate::backup::sizes::learn_from_reads;
 use crate::backup::summary::BackupSummary;
 use crate::jetstream::{Connection, ConsumerInfo, ConsumerList, StreamInfo};
 use lifeboat_archive::Sequences;
-use lifeboat_archive::offline::{Manifest, SourcePositions, Staging};
+use lifeboat_archive::offline::{Manifest, Staging};
 
-/// Up to this many new messages and bytes, no snapshot is cheaper for the server.
-const SMALL_BACKLOG: (u64, u64) = (10_000, 16 << 20);
-/// The most messages that are read one by one. Each takes memory.
-const MAX_BACKLOG: u64 = 500_000;
-/// A single message costs the server as much as this many in a snapshot (measured).
-const MESSAGE_COST: u64 = 10;
 /// The number of streams in one response to a list.
 const STREAMS_PER_PAGE: usize = 256;
 /// The time in which a new leader applies its log.
@@ -59,12 +52,6 @@ pub(crate) struct Capture {
     pub(crate) retained: Option<Sequences>,
     /// The stream, if it is unchanged and has no backup in this run.
     unchanged: Option<Box<Source>>,
-}
-
-struct Source {
-    before: SourceState,
-    positions: SourcePositions,
-    has_consumers: bool,
 }
 
 pub(crate) enum Attempt {
@@ -273,7 +260,9 @@ impl<'a> Increments<'a> {
         let is_unchanged =
             baseline.has_same_state(previous) && has_sequences(connection, &info, previous).await?;
         let has_unnamed = before.unnamed_consumers > 0;
-        if !is_unchanged && (has_unnamed || self.needs_snapshot(&before.info, cursor)) {
+        if !is_unchanged
+            && (has_unnamed || needs_snapshot(connection, &info, cursor, self.amends_queues))
+        {
             return Ok(Attempt::NeedsSnapshot);
         }
         let source = Source {
@@ -285,47 +274,21 @@ impl<'a> Increments<'a> {
             record(Some(previous.live().clone()), Some(Box::new(source)));
             return Ok(Attempt::Unchanged);
         }
-        let staging = Staging::create(target)?;
-        let mut additions = Additions::new(connection, stream, staging.path());
-        additions.expect_total(previous.estimate_new_bytes(&info.state));
-        let read = read_increment(
-            &mut additions,
-            &source.before.info,
-            previous.known_sequences(),
-        );
-        let Some((listed, last)) = read.await? else {
+        let saving = Box::pin(save_increment(connection, source, previous, target));
+        let Some(Increment {
+            summary,
+            retained,
+            totals,
+        }) = saving.await?
+        else {
             return Ok(Attempt::NeedsSnapshot);
         };
-        let mut retained = listed.clone();
-        retained.remove_range(cursor.saturating_add(1)..);
-        if !has_history(connection, stream, previous, &retained).await? {
-            return Ok(Attempt::NeedsSnapshot);
-        }
-        learn_from_reads(connection, &info, &listed);
-        let increment = (additions, listed - &retained, last);
-        let summary = seal_increment(connection, source, increment, staging, target).await?;
         record(Some(retained), None);
+        self.with_captures(|all| {
+            all.get_mut(stream)
+                .map(|one| one.baseline.totals = Some(totals))
+        });
         Ok(Attempt::Saved(Box::new(summary)))
-    }
-
-    fn needs_snapshot(&self, info: &StreamInfo, cursor: u64) -> bool {
-        let state = &info.state;
-        let Some(backlog) = state.last_seq.checked_sub(cursor) else {
-            return true;
-        };
-        let backlog = backlog.min(state.messages);
-        let bytes = backlog.saturating_mul(state.bytes / state.messages.max(1));
-        let is_small = backlog <= SMALL_BACKLOG.0 && bytes <= SMALL_BACKLOG.1;
-        let is_costly = backlog > MAX_BACKLOG || backlog * MESSAGE_COST > state.messages;
-        // An amended queue has the jobs of several instants. Only with all of them can it be kept within its limits.
-        let limit = |field: &str| info.config[field].as_u64().filter(|limit| *limit > 0);
-        let is_half_full = |field, used| limit(field).is_some_and(|limit| used > limit / 2);
-        let may_overflow = self.amends_queues
-            && info.config.as_object().is_some_and(is_queue)
-            && (limit("max_msgs_per_subject").is_some()
-                || is_half_full("max_msgs", state.messages)
-                || is_half_full("max_bytes", state.bytes));
-        (is_costly && !is_small) || may_overflow
     }
 }
 
@@ -356,24 +319,4 @@ async fn fetch_state(
         )));
     }
     Ok(before)
-}
-
-async fn seal_increment(
-    connection: &Connection,
-    mut source: Source,
-    (additions, added, last): (Additions<'_>, Sequences, u64),
-    staging: Staging,
-    target: &Path,
-) -> Result<BackupSummary> {
-    source.positions.write(&staging)?;
-    let written = write_increment(additions, &source.before, (added, last), staging.path());
-    let snapshot = (written.await?, 0, Remarks::default());
-    let finished = finish(
-        connection,
-        &mut source.before,
-        snapshot,
-        source.has_consumers,
-        staging,
-    );
-    summarize(target, Box::pin(finished).await?)
 }

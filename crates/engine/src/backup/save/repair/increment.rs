@@ -11,7 +11,7 @@ use super::tail::Tail;
 use crate::backup::error::Result;
 use crate::backup::save::preflight::{SourceState, saved_consumer};
 use crate::backup::save::receive::ReceivedArchive;
-use crate::jetstream::{KnownSequences, StreamInfo};
+use crate::jetstream::{KnownSequences, SequenceListing, StreamInfo};
 use lifeboat_archive::model::config::allows_batches;
 use lifeboat_archive::offline::{BackupMethod, SaveReason};
 use lifeboat_archive::{
@@ -23,13 +23,13 @@ use lifeboat_archive::{
 const ROUNDS: usize = 3;
 const ROUNDS_OF_QUEUES: usize = 20;
 
-/// Reads the messages after the `known` ones. Returns all sequences that the stream had at one instant and its last one, or `None`
+/// Reads the messages after the `known` ones. Returns all sequences that the stream had at one instant, or `None`
 /// if there was no such instant at which all could be read.
 pub(crate) async fn read_increment(
     additions: &mut Additions<'_>,
     info: &StreamInfo,
     known: KnownSequences,
-) -> Result<Option<(Sequences, u64)>> {
+) -> Result<Option<SequenceListing>> {
     let config = info.config.as_object().cloned().unwrap_or_default();
     let rounds = match super::is_queue(&config) {
         true => ROUNDS_OF_QUEUES,
@@ -41,10 +41,12 @@ pub(crate) async fn read_increment(
         if !tail.is_exact() || !additions.saved.missing().is_empty() {
             break;
         }
-        if let Some((listed, last)) = tail.instant()
-            && !(listed.contains(last) && is_in_open_batch(additions, &config, last).await?)
+        if let Some(listing) = tail.instant()
+            && let last = listing.last_sequence
+            && !(listing.sequences.contains(last)
+                && is_in_open_batch(additions, &config, last).await?)
         {
-            return Ok(Some((listed, last)));
+            return Ok(Some(listing));
         }
     }
     Ok(None)

@@ -12,6 +12,7 @@ use super::subject_index::{SubjectHasher, SubjectIndex};
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::save::receive::ReceivedArchive;
+use crate::backup::sizes::counted_bytes;
 use lifeboat_archive::model::count;
 use lifeboat_archive::offline::{
     BackupFiles, BackupMethod, Metadata, RewriteOptions, RewriteSource,
@@ -19,9 +20,6 @@ use lifeboat_archive::offline::{
 use lifeboat_archive::{
     Archive, Consumer, Message, MessageTotals, Scan, Sequences, VisitResult, VisitStop,
 };
-
-/// The bytes that a stream with memory storage counts for a message, in addition to its content.
-const MEMORY_OVERHEAD: usize = 16;
 
 /// An archive, and the changes that complete it.
 pub(crate) struct Repair<'a> {
@@ -131,13 +129,7 @@ impl<'a> Repair<'a> {
             .config
             .get("storage")
             .is_some_and(|kind| kind == "memory");
-        let size = move |message: &Message<'_>| {
-            let content = message.subject.len() + message.headers.len() + message.payload.len();
-            match is_in_memory {
-                true => (content + MEMORY_OVERHEAD) as u64,
-                false => message.stored_bytes(),
-            }
-        };
+        let size = move |message: &Message<'_>| counted_bytes(message, is_in_memory);
         let total = self.fold(0, move |total: &mut u64, message| {
             *total += size(message);
             Ok(())

@@ -34,6 +34,8 @@ pub(crate) struct Tail {
     archived: u64,
     /// The last sequence of the latest list.
     last_sequence: u64,
+    /// The size of the stream at that list.
+    bytes: u64,
     /// Sequences after the archive that are known to have no message.
     removed: Sequences,
     rounds: VecDeque<Round>,
@@ -68,6 +70,7 @@ impl Tail {
         Self {
             archived,
             last_sequence: archived,
+            bytes: 0,
             removed: Sequences::default(),
             rounds: VecDeque::new(),
             is_proven: false,
@@ -89,9 +92,14 @@ impl Tail {
         self.rounds.back().is_some_and(|round| round.is_exact)
     }
 
-    /// Returns the last list and its last sequence, if all its messages were read.
-    pub(super) fn instant(&self) -> Option<(Sequences, u64)> {
-        (self.is_complete(1)).then(|| (self.listed(1), self.last_sequence))
+    /// Returns the last list, if all its messages were read.
+    pub(super) fn instant(&self) -> Option<SequenceListing> {
+        (self.is_complete(1)).then(|| SequenceListing {
+            last_sequence: self.last_sequence,
+            bytes: self.bytes,
+            sequences: self.listed(1),
+            is_exact: self.is_exact(),
+        })
     }
 
     /// Returns the sequences that a queue had while it was followed, if no job is missing in them.
@@ -127,7 +135,7 @@ impl Tail {
             listed: listing.sequences,
         });
         self.removed |= unread - found;
-        self.last_sequence = listing.last_sequence;
+        (self.last_sequence, self.bytes) = (listing.last_sequence, listing.bytes);
         Ok(())
     }
 

@@ -1,0 +1,125 @@
+//! Sends requests that get several responses. A task owns the socket, so that pings are answered between requests.
+
+use std::collections::HashMap;
+use std::io;
+use std::time::Duration;
+
+use async_nats::ServerInfo;
+use futures_util::future::select_ok;
+use lifeboat_wait::pause_for;
+use tokio::sync::mpsc;
+use tokio::time::timeout;
+use tracing::debug;
+
+use super::frames::{Frame, RawMessage, Socket};
+use super::handshake::{greet, log_in};
+use crate::jetstream::error::{RequestError, Result};
+use crate::jetstream::settings::ConnectSettings;
+use crate::jetstream::violations;
+
+/// How long an address is tried before the next one is tried beside it.
+const HEAD_START: Duration = Duration::from_millis(250);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
+const MAX_QUEUED: usize = 256;
+
+/// Its connection ends with its last clone.
+#[derive(Debug, Clone)]
+pub(crate) struct RawClient(mpsc::Sender<Request>);
+
+struct Request {
+    subject: String,
+    body: String,
+    responses: mpsc::Sender<Result<RawMessage>>,
+}
+
+impl RawClient {
+    /// Connects to the cluster of the server `own`. The caller has to limit the time.
+    pub(crate) async fn open(
+        settings: &ConnectSettings,
+        own: &ServerInfo,
+        inbox: String,
+    ) -> io::Result<Self> {
+        let mut addresses = settings.addresses().map_err(io::Error::other)?;
+        if addresses.is_empty() {
+            return Err(io::Error::other("there is no address"));
+        }
+        // One that responds can still have lost its cluster.
+        fastrand::shuffle(&mut addresses);
+        let greetings = addresses.into_iter().zip(0..).map(|(address, turn)| {
+            Box::pin(async move {
+                pause_for(HEAD_START * turn).await;
+                greet(settings, &address, own).await
+            })
+        });
+        let (greeted, _) = select_ok(greetings).await?;
+        let socket = log_in(settings, greeted, &inbox).await?;
+        let (sender, requests) = mpsc::channel(MAX_QUEUED);
+        tokio::spawn(async move {
+            if let Err(error) = serve(socket, &inbox, requests).await {
+                debug!(%error, "the connection for batches has ended");
+            }
+        });
+        Ok(Self(sender))
+    }
+
+    pub(crate) fn is_closed(&self) -> bool {
+        self.0.is_closed()
+    }
+
+    /// Returns up to `most` responses. They end early if the connection does.
+    pub(crate) fn request(
+        &self,
+        subject: &str,
+        body: String,
+        most: usize,
+    ) -> mpsc::Receiver<Result<RawMessage>> {
+        let ((responses, receiver), subject) = (mpsc::channel(most), subject.to_owned());
+        let _queued = self.0.try_send(Request {
+            subject,
+            body,
+            responses,
+        });
+        receiver
+    }
+}
+
+async fn serve(
+    mut socket: Socket,
+    inbox: &str,
+    mut requests: mpsc::Receiver<Request>,
+) -> io::Result<()> {
+    let (mut open, mut number) = (HashMap::<String, Request>::new(), 0_u64);
+    loop {
+        let outgoing = tokio::select! {
+            request = requests.recv() => {
+                let Some(request) = request else { return Ok(()) };
+                number += 1;
+                let (reply, Request { subject, body, .. }) = (format!("{inbox}.{number}"), &request);
+                let text = format!("PUB {subject} {reply} {}\r\n{body}\r\n", body.len());
+                open.retain(|_, one| !one.responses.is_closed());
+                open.insert(reply, request);
+                Some(text)
+            }
+            frame = socket.next_frame() => dispatch(frame?, &open),
+        };
+        if let Some(text) = outgoing {
+            timeout(WRITE_TIMEOUT, socket.send(&text)).await??;
+        }
+    }
+}
+
+/// Passes a frame to its requests. Returns what the server expects in return.
+fn dispatch(frame: Frame, open: &HashMap<String, Request>) -> Option<String> {
+    match frame {
+        Frame::Message(reply, message) => drop(open.get(&reply)?.responses.try_send(Ok(message))),
+        Frame::Line(line) if line == "PING" => return Some(String::from("PONG\r\n")),
+        Frame::Line(line) => {
+            let (_, subject) = violations::parse(line.strip_prefix("-ERR '")?)?;
+            for request in open.values().filter(|one| one.subject == subject) {
+                let denied = RequestError::PublishDenied(subject.to_owned());
+                let _sent = request.responses.try_send(Err(denied));
+            }
+        }
+    }
+    None
+}
