@@ -1,5 +1,6 @@
 //! Tests of repositories, through the command line and with real servers. Those in `s3` use a real S3 server.
 
+mod background;
 mod batches;
 mod context;
 mod faults;

@@ -40,7 +40,7 @@ pub(crate) async fn find_chain(
         let find = |point| async move {
             let name = match of(point) {
                 [(name, _)] if trusts_names => name.clone(),
-                _ => Version::read(store, stream, point).await?.part,
+                _ => version.part_name(store, stream, point).await?,
             };
             select(of(point), &name)
         };

@@ -11,6 +11,7 @@ use time::serde::rfc3339;
 use crate::document::{self, POINTS};
 use crate::error::{RepositoryError, Result};
 use crate::incident::Incident;
+use crate::part::PartId;
 use crate::store::Store;
 use lifeboat_archive::model::Origin;
 use lifeboat_archive::{Sequences, sequences_as_text};
@@ -55,6 +56,10 @@ pub struct Point {
     pub(crate) streams: BTreeMap<String, u64>,
     /// The streams that have changed.
     pub(crate) versions: BTreeMap<String, Version>,
+    /// The streams that are saved in the background, with the number that their next part can have: that of the first point
+    /// that said so. An entry stays until its stream is read, so that no prune deletes that part.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) reserved: BTreeMap<String, u64>,
     pub(crate) lifeboat: String,
     /// The versions of its other streams, as far as their points were read.
     #[serde(skip)]
@@ -86,11 +91,14 @@ pub struct Unconfirmed {
 pub(crate) struct Version {
     /// The part with its configuration, its consumers and its newest messages.
     pub(crate) part: String,
-    /// The points whose parts have its other messages.
+    /// The numbers of the parts with its other messages.
     #[serde(with = "sequences_as_text")]
     pub(crate) earlier: Sequences,
     /// The exclusive or of their marks. Interrupted writers leave other parts with the same numbers.
     pub(crate) earlier_marks: String,
+    /// The names of its parts that have a reserved number. The point with that number does not describe them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) reserved_parts: BTreeMap<u64, String>,
     /// The point with its last full backup, or 0 if that is unknown.
     #[serde(default)]
     pub(crate) since: u64,
@@ -213,9 +221,23 @@ fn lacks_stream(point: u64, stream: &str) -> RepositoryError {
 }
 
 impl Version {
-    pub(crate) async fn read(store: &Store, stream: &str, point: u64) -> Result<Self> {
+    /// Returns the number of its newest part.
+    pub(crate) fn head(&self) -> u64 {
+        PartId::parse(&self.part).map_or(0, |id| id.point)
+    }
+
+    /// Returns the name of one of its earlier parts.
+    pub(crate) async fn part_name(
+        &self,
+        store: &Store,
+        stream: &str,
+        point: u64,
+    ) -> Result<String> {
+        if let Some(name) = self.reserved_parts.get(&point) {
+            return Ok(name.clone());
+        }
         let version = Point::read(store, point).await?.versions.remove(stream);
-        version.ok_or_else(|| lacks_stream(point, stream))
+        Ok(version.ok_or_else(|| lacks_stream(point, stream))?.part)
     }
 }
 

@@ -1,6 +1,7 @@
 //! Removes old points, and the objects that only they need.
 //!
-//! It needs no lock. A writer continues only the newest point, which is always kept, and names its parts after the next one.
+//! It needs no lock. A writer continues only the newest point, which is always kept, and names its parts after the next one
+//! or after a number that it reserves.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -167,7 +168,7 @@ impl Repository {
         checks.try_collect().await
     }
 
-    /// Later points need only what the first one needs, and their own parts.
+    /// Later points need only what the first one needs or reserves, and their own parts.
     async fn find_needed(&self, pruned: &Pruned) -> Result<Needed> {
         let mut needed = Needed::new();
         for number in pruned
@@ -180,8 +181,13 @@ impl Repository {
                 let points = needed
                     .entry(directory_of(stream).to_lowercase())
                     .or_default();
-                *points |= point.version(&self.store, stream).await?.earlier;
-                points.insert(*own);
+                let version = point.version(&self.store, stream).await?;
+                points.extend([*own, version.head()]);
+                *points |= version.earlier;
+            }
+            for (stream, number) in &point.reserved {
+                let points = needed.entry(directory_of(stream).to_lowercase());
+                points.or_default().insert(*number);
             }
         }
         Ok(needed)

@@ -145,7 +145,7 @@ impl Checked {
         let number = point.streams.get(stream).copied().unwrap_or(0);
         if self.current.0 != number {
             let defects = match unless_damaged(point.version(store, stream).await)? {
-                Ok(version) => self.check(store, stream, (number, &version)).await?,
+                Ok(version) => self.check(store, stream, &version).await?,
                 Err(error) => vec![defect_of(error)],
             };
             self.current = (number, defects);
@@ -157,9 +157,9 @@ impl Checked {
         &mut self,
         store: &Store,
         stream: &str,
-        (number, version): (u64, &Version),
+        version: &Version,
     ) -> Result<Vec<Defect>> {
-        let unread = &version.earlier - &self.points;
+        let (number, unread) = (version.head(), &version.earlier - &self.points);
         // A restore needs the document of an earlier point only if the names of the parts are ambiguous.
         let mut names = BTreeMap::from([(number, version.part.clone())]);
         if !unread.is_empty()
@@ -172,7 +172,7 @@ impl Checked {
             let read = async {
                 let name = match names.get(&point) {
                     Some(name) => name.clone(),
-                    None => Version::read(store, stream, point).await?.part,
+                    None => version.part_name(store, stream, point).await?,
                 };
                 part::verify(store, &name).await
             };

@@ -9,6 +9,7 @@ use tokio::sync::Mutex;
 use super::error::RequestError;
 use super::memory::Memory;
 use super::raw::RawClient;
+use super::transfers::Transfers;
 
 /// An API prefix, and the name of a server.
 type ServerKey = (String, Option<String>);
@@ -22,6 +23,8 @@ pub(super) struct Cache {
     pub(super) memories: std::sync::Mutex<BTreeMap<String, Memory>>,
     /// Locked by the request whose response the checks of a leaf connection wait for.
     pub(super) link_reports: Mutex<()>,
+    /// Those of all connections for backups in the background, which share one link.
+    pub(super) background_transfers: Transfers,
     /// The second connection, for batches, or when and why it could not be opened.
     pub(super) raw_client: Mutex<Option<Result<RawClient, (Instant, RequestError)>>>,
 }

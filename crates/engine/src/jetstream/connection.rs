@@ -57,7 +57,7 @@ pub struct Connection {
     role: Role,
     retry_within: Duration,
     violations: Violations,
-    transfers: Transfers,
+    pub(super) transfers: Transfers,
     /// Locked by the restore that may add and delete streams.
     turns: Arc<Mutex<()>>,
     cache: Arc<Cache>,

@@ -82,6 +82,30 @@ impl Succession {
     }
 }
 
+impl Connection {
+    /// Opens a connection for a long transfer, so that the responses on this one do not queue behind it. Returns this one if
+    /// the servers accept no other.
+    #[doc(hidden)]
+    pub async fn for_background(&self) -> Self {
+        let opened = Succession::default()
+            .open(self.settings(), Some(self))
+            .await;
+        let Ok(mut other) = opened else {
+            return self.clone();
+        };
+        other.transfers = self.cache().background_transfers.clone();
+        (other.with_api(self.api_prefix())).with_role(self.role(), self.retry_within())
+    }
+
+    /// Takes over what another connection knows about the sizes in a stream behind a leaf connection.
+    #[doc(hidden)]
+    pub fn adopt_sizes(&self, other: &Self, stream: &str) {
+        if let Some(link) = other.with_stream(stream, |known| known.link.clone()) {
+            self.with_stream(stream, |known| known.link = Some(link));
+        }
+    }
+}
+
 async fn open_limited(
     settings: &ConnectSettings,
     addresses: &[ServerAddr],

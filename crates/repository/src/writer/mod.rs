@@ -1,9 +1,12 @@
 //! Adds points to a repository: it uploads the parts, and then creates the point. Only that commits, and only one writer can
 //! create each point.
 
+mod background;
+mod job;
 mod next_point;
 mod owner;
 mod pace;
+mod round;
 mod state;
 
 use std::path::PathBuf;
@@ -12,24 +15,26 @@ use std::time::{Duration, Instant};
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use lifeboat_wait::pause_for;
-use time::OffsetDateTime;
 
 use crate::document::{self, POINTS};
 use crate::error::{RepositoryError, Result};
-use crate::incident::Incident;
 use crate::part;
 use crate::point::{Point, now};
 use crate::repository::Repository;
 use crate::scratch::Scratch;
 use crate::store::Store;
+use background::Background;
+use job::Job;
 use lifeboat_archive::model::NameFilter;
 use lifeboat_engine::backup::{
-    AccountOptions, AccountProgress, BackupError, Changes, Continuity, Loss, back_up_changes,
+    AccountOptions, AccountProgress, BackupError, Changes, Loss, back_up_changes_within,
 };
 use lifeboat_engine::jetstream::Connection;
-use next_point::{differs, next_point};
+use next_point::{differs, next_point, point_with_stream};
 use owner::check_owner;
 use pace::Pace;
+pub use round::Round;
+use round::{missing_of, notes_of, warnings_of};
 use state::State;
 
 /// An account without changes gets a point this often, which shows that its writer is alive.
@@ -52,33 +57,13 @@ pub struct Writer {
     failures: u32,
     next_round: Instant,
     warnings: Vec<String>,
+    notes: Vec<String>,
+    background: Background,
     /// Whether the next point may be of another account.
     is_adopting: bool,
     /// Whether the next point gets full backups.
     is_full: bool,
     allowed_deletions: Option<NameFilter>,
-}
-
-/// The result of reading an account once.
-#[derive(Debug, Clone)]
-#[non_exhaustive]
-pub struct Round {
-    /// The newest point.
-    pub point: Point,
-    /// Whether this round has added it. If not, it still equals the account.
-    pub is_new: bool,
-    /// When the round began.
-    pub began_at: OffsetDateTime,
-    /// The incidents that are open, including those of this round.
-    pub incidents: Vec<Incident>,
-    /// What the point lacks, with details, in sentences.
-    pub missing: Vec<String>,
-    /// The incidents of this round, and the chains that had to start again, in sentences.
-    pub warnings: Vec<String>,
-    /// The streams that the server has sent as a whole.
-    pub snapshots: Vec<String>,
-    /// Additional information about the changed streams, in sentences. It does not make the point incomplete.
-    pub notes: Vec<String>,
 }
 
 impl Writer {
@@ -92,6 +77,8 @@ impl Writer {
             failures: 0,
             next_round: Instant::now(),
             warnings: Vec::new(),
+            notes: Vec::new(),
+            background: Background::default(),
             is_adopting: false,
             is_full: false,
             allowed_deletions: None,
@@ -124,30 +111,40 @@ impl Writer {
         progress: &dyn AccountProgress,
     ) -> Result<Round> {
         for _ in 1..MAX_ATTEMPTS {
-            match self.round(connection, true, progress).await {
+            match self.round(connection, None, progress).await {
                 Err(RepositoryError::Conflict(_)) => {
                     pause_for(Duration::from_millis(fastrand::u64(..500))).await
                 }
                 other => return other,
             }
         }
-        self.round(connection, true, progress).await
+        self.round(connection, None, progress).await
     }
 
     /// Waits for the next round, and adds a point if the account has changed or the last one is five minutes old. Rounds begin
-    /// an `interval` apart, and less often after failures and snapshots.
+    /// an `interval` apart, and less often after failures and snapshots. A stream that would delay the others is saved by a
+    /// task in the background, and counts as missing until then.
     ///
     /// # Errors
     /// See [`Writer::add_point`].
     pub async fn follow(&mut self, connection: &Connection, interval: Duration) -> Result<Round> {
-        pause_for(self.next_round.saturating_duration_since(Instant::now())).await;
+        tokio::select! {
+            () = pause_for(self.next_round.saturating_duration_since(Instant::now())) => {}
+            () = self.background.wait_uploaded() => {}
+        }
         let pace = Pace::begin_round();
         let known = self
             .state
             .iter()
             .flat_map(|state| state.baselines.keys().cloned());
         let known: Vec<String> = known.collect();
-        let round = self.round(connection, false, &pace).await;
+        // A request to a dead server fails with a better reason.
+        let limit = interval.max(
+            connection
+                .request_timeout()
+                .saturating_add(Duration::from_secs(1)),
+        );
+        let round = self.round(connection, Some(limit), &pace).await;
         let are_first = |round: &Round| {
             round.missing.is_empty() && round.snapshots.iter().all(|stream| !known.contains(stream))
         };
@@ -159,19 +156,20 @@ impl Writer {
         round
     }
 
+    /// A continuous backup has a `limit` for the time of each stream.
     fn round<'a>(
         &'a mut self,
         connection: &'a Connection,
-        is_forced: bool,
+        limit: Option<Duration>,
         progress: &'a dyn AccountProgress,
     ) -> BoxFuture<'a, Result<Round>> {
         Box::pin(async move {
-            let connection = &match is_forced {
-                true => connection.for_backup(),
-                false => connection.for_continuous_backup(),
+            let connection = &match limit {
+                None => connection.for_backup(),
+                Some(_) => connection.for_continuous_backup(),
             };
             let round = tokio::select! {
-                round = self.write(connection, is_forced, progress) => round,
+                round = self.write(connection, limit, progress) => round,
                 source = connection.wait_unreachable() => {
                     Err(BackupError::Request { doing: String::from("connection lost"), source }.into())
                 }
@@ -185,35 +183,78 @@ impl Writer {
         })
     }
 
+    /// Reads the state if that is due, and gives the parts from the background their points.
+    async fn prepare(&mut self, repository: &Repository) -> Result<()> {
+        self.state.take_if(|state| state.is_outdated());
+        // The account is not read for a store that does not respond.
+        if let Some(state) = self.state.as_mut().filter(|_| self.failures > 0) {
+            state.pruned.update(&repository.store).await?;
+        }
+        loop {
+            let state = State::get(&mut self.state, repository, &mut self.warnings).await?;
+            let Some(((stream, upload), previous)) = self
+                .background
+                .next_upload(state)
+                .zip(state.newest.as_ref())
+            else {
+                return Ok(());
+            };
+            let (stream, changes) = (stream.to_owned(), &mut upload.changes);
+            adjust(changes, repository, self.allowed_deletions.as_ref());
+            let mut point =
+                point_with_stream((state, previous), (&stream, upload.read_at), changes);
+            let exists = repository.store.size(&upload.part).await?.is_some();
+            let change = changes.streams.get(&stream);
+            let Some(change) = change.filter(|change| exists && state.can_take(&stream, change))
+            else {
+                self.background.forget(&stream);
+                continue;
+            };
+            let version = state.version(&stream, change, upload.part.clone());
+            let (warnings, mut notes) = (warnings_of(&point, changes), notes_of(changes));
+            notes.push(format!(
+                "stream {stream} was saved in the background, and point {} has it",
+                point.number
+            ));
+            point.versions.insert(stream, version);
+            point.added_bytes = upload.bytes;
+            self.check_newest(repository).await?;
+            self.commit(&repository.store, &point).await?;
+            self.warnings.extend(warnings);
+            self.notes.extend(notes);
+        }
+    }
+
     async fn write(
         &mut self,
         connection: &Connection,
-        is_forced: bool,
+        limit: Option<Duration>,
         progress: &dyn AccountProgress,
     ) -> Result<Round> {
-        let (repository, options) = (&self.repository.with_patience(is_forced), &self.options);
-        let began = Instant::now();
-        self.state.take_if(|state| state.is_outdated());
-        let state = match &mut self.state {
-            Some(state) if self.failures == 0 => state,
-            // The account is not read for a store that does not respond.
-            Some(state) => state
-                .pruned
-                .update(&repository.store)
-                .await
-                .map(|()| state)?,
-            unread => unread.insert(State::read(repository, &mut self.warnings).await?),
-        };
+        let (is_forced, began) = (limit.is_none(), Instant::now());
+        let repository = &self.repository.with_patience(is_forced);
+        self.prepare(repository).await?;
+        let state = State::get(&mut self.state, repository, &mut self.warnings).await?;
         let owner = (repository.location(), self.is_adopting);
         let ownership = check_owner(connection, state.newest.as_ref(), owner).await?;
         for baseline in state.baselines.values_mut().filter(|_| self.is_full) {
             baseline.request_full_backup();
         }
         let (scratch, began_at) = (Scratch::create_in(&self.work_directory)?, now(false));
-        let earlier = (scratch.path(), &state.baselines);
-        let mut changes = back_up_changes(connection, earlier, options, progress).await?;
+        let limits = limit.map(|time| self.background.limits(time, !connection.is_meta_lost()));
+        let (earlier, options) = (
+            (scratch.path(), &state.baselines),
+            (&self.options, limits.as_ref()),
+        );
+        let mut changes = back_up_changes_within(connection, earlier, options, progress).await?;
         adjust(&mut changes, repository, self.allowed_deletions.as_ref());
+        if let Some(limits) = &limits {
+            self.background.record_round(limits, &mut changes);
+        }
         let mut point = next_point(state, (&changes, &ownership), (began_at, now(true)));
+        for stream in self.background.queued().filter(|_| !is_forced) {
+            point.reserved.entry(stream.clone()).or_insert(point.number);
+        }
         let is_current = |newest: &&Point| {
             !is_forced && !differs(&point, newest) && began_at < newest.began_at + HEARTBEAT
         };
@@ -221,18 +262,15 @@ impl Writer {
         let is_new = current.is_none();
         if is_new {
             let repository = &repository.with_patience(is_forced || began.elapsed() > LONG_ROUND);
-            if let Some(previous) = state.newest.as_ref().map(|point| POINTS.name(point.number))
-                && repository.store.size(&previous).await?.is_none()
-            {
-                self.state = None;
-                return Err(RepositoryError::missing(&previous));
-            }
+            self.check_newest(repository).await?;
+            let state = State::get(&mut self.state, repository, &mut self.warnings).await?;
             upload(repository, state, &changes, &mut point).await?;
             self.commit(&repository.store, &point).await?;
             self.warnings.extend(ownership.warning);
             self.warnings.extend(warnings_of(&point, &changes));
         }
         (self.is_adopting, self.is_full) = (false, false);
+        self.start_jobs(connection);
         let snapshots = changes.streams.iter().filter(|(_, one)| one.is_snapshot);
         let point = current.unwrap_or(point);
         let incidents = match &self.state {
@@ -247,8 +285,36 @@ impl Writer {
             is_new,
             began_at,
             snapshots: snapshots.map(|(stream, _)| stream.clone()).collect(),
-            notes: notes_of(&changes),
+            notes: [std::mem::take(&mut self.notes), notes_of(&changes)].concat(),
         })
+    }
+
+    fn start_jobs(&mut self, connection: &Connection) {
+        self.background.start(self.options.jobs.max(1), |stream| {
+            let state = self.state.as_ref()?;
+            Some(Job {
+                stream: stream.to_owned(),
+                number: state.reserved(stream)?,
+                baseline: state.baselines.get(stream).cloned(),
+                newest: state.newest.clone(),
+                repository: self.repository.with_patience(true),
+                connection: connection.clone(),
+                options: self.options.clone(),
+                work_directory: self.work_directory.clone(),
+            })
+        });
+    }
+
+    /// Checks that the point which the next one continues still exists.
+    async fn check_newest(&mut self, repository: &Repository) -> Result<()> {
+        let newest = self.state.as_ref().and_then(|state| state.newest.as_ref());
+        if let Some(name) = newest.map(|point| POINTS.name(point.number))
+            && repository.store.size(&name).await?.is_none()
+        {
+            self.state = None;
+            return Err(RepositoryError::missing(&name));
+        }
+        Ok(())
     }
 
     async fn commit(&mut self, store: &Store, point: &Point) -> Result<()> {
@@ -306,54 +372,4 @@ async fn upload(
         point.added_bytes += bytes;
     }
     Ok(())
-}
-
-fn warnings_of(point: &Point, changes: &Changes) -> Vec<String> {
-    let incidents = point
-        .incidents
-        .iter()
-        .filter(|incident| incident.point == point.number);
-    let returned = changes
-        .streams
-        .iter()
-        .filter(|(_, change)| change.continuity == Continuity::Returned);
-    let returned = returned.map(|(stream, _)| {
-        format!("stream {stream} has messages again that it had removed, as after a restore, and got a full backup")
-    });
-    let unrecorded = changes.streams.iter().filter(|(stream, change)| {
-        (change.loss.messages > 0 || !change.loss.consumers.is_empty())
-            && incidents.clone().all(|one| one.stream != **stream)
-    });
-    let unrecorded = unrecorded.map(|(stream, _)| {
-        format!("stream {stream} has lost messages or consumers again; if its clients delete them, pass --allow-deletions")
-    });
-    let clock = point.is_clock_step().then(|| {
-        String::from("the clock of this machine is behind the previous point; one of them is wrong, so choose these points by number")
-    });
-    let all = incidents.clone().map(ToString::to_string).chain(returned);
-    all.chain(unrecorded).chain(clock).collect()
-}
-
-fn notes_of(changes: &Changes) -> Vec<String> {
-    let streams = changes.streams.iter();
-    let notes = streams.flat_map(|(stream, change)| {
-        change
-            .notes
-            .iter()
-            .map(move |note| format!("stream {stream}: {note}"))
-    });
-    notes.collect()
-}
-
-fn missing_of(point: &Point, changes: &Changes) -> Vec<String> {
-    let mut missing = point.missing.clone();
-    for (stream, change) in &changes.streams {
-        missing.extend(
-            change
-                .missing
-                .iter()
-                .map(|part| format!("stream {stream}: {part}")),
-        );
-    }
-    missing
 }

@@ -8,7 +8,8 @@ use time::{Duration, OffsetDateTime};
 use super::owner::Ownership;
 use super::state::State;
 use crate::incident::{Incident, IncidentKind};
-use crate::point::{ClockStep, Point, Unconfirmed};
+use crate::point::{ClockStep, Point, Unconfirmed, now};
+use lifeboat_archive::model::Identity;
 use lifeboat_archive::offline::StreamRecord;
 use lifeboat_engine::backup::{Changes, Continuity, Loss, PLACEMENT_PROBE_PREFIX};
 
@@ -47,6 +48,7 @@ pub(super) fn next_point(
             .map_or_else(Vec::new, |previous| state.pruned.later_incidents(previous)),
         streams: BTreeMap::new(),
         versions: BTreeMap::new(),
+        reserved: BTreeMap::new(),
         lifeboat: String::from(env!("CARGO_PKG_VERSION")),
         inherited: Arc::default(),
     };
@@ -65,6 +67,15 @@ pub(super) fn next_point(
     if let Some(previous) = previous {
         follow_clock(&mut point, previous, state.pruned.first);
         carry_over(&mut point, (state, previous), changes);
+        point.reserved.clone_from(&previous.reserved);
+        point.reserved.retain(|stream, _| {
+            let record = changes.record.streams.get(stream);
+            matches!(
+                record,
+                Some(StreamRecord::Failed { .. } | StreamRecord::Excluded)
+            ) && state.reserved(stream).is_some()
+                && point.owner.compare(&previous.owner) != Identity::Another
+        });
     }
     point.streams.extend(
         changes
@@ -73,6 +84,46 @@ pub(super) fn next_point(
             .map(|stream| (stream.clone(), state.next)),
     );
     add_totals(&mut point, state, changes);
+    point
+}
+
+/// Returns the point that adds a stream from the background to the `previous` one, without its version. The stream was read
+/// before the others, so the point does not meet the contract between streams, and says so.
+pub(super) fn point_with_stream(
+    (state, previous): (&State, &Point),
+    (stream, read_at): (&str, OffsetDateTime),
+    changes: &mut Changes,
+) -> Point {
+    let record = &mut changes.record;
+    record.unexplained.clone_from(&previous.unexplained);
+    record.streams.retain(|name, _| name == stream);
+    let names = (previous.streams.keys().chain(previous.unconfirmed.keys()))
+        .chain(previous.reserved.keys());
+    for name in names.filter(|name| *name != stream) {
+        let failure = (previous.unconfirmed.get(name)).and_then(|one| one.failure.clone());
+        let kept = failure.map_or(StreamRecord::Excluded, |reason| StreamRecord::Failed {
+            reason,
+        });
+        record.streams.insert(name.clone(), kept);
+    }
+    let ownership = Ownership {
+        origin: previous.origin.clone(),
+        owner: previous.owner.clone(),
+        warning: None,
+    };
+    let mut point = next_point(state, (changes, &ownership), (previous.began_at, now(true)));
+    let reason = "it was saved in the background, apart from the other streams";
+    point
+        .missing
+        .push(format!("stream {stream} can be behind: {reason}"));
+    let (last_read_at, failure) = (Some(read_at), Some(String::from(reason)));
+    (point.unconfirmed).insert(
+        stream.to_owned(),
+        Unconfirmed {
+            last_read_at,
+            failure,
+        },
+    );
     point
 }
 
@@ -191,6 +242,7 @@ pub(super) fn differs(point: &Point, previous: &Point) -> bool {
             .collect::<Vec<_>>()
     };
     point.streams != previous.streams
+        || point.reserved != previous.reserved
         || point.owner != previous.owner
         || point.origin.account != previous.origin.account
         || point.is_clock_step()

@@ -12,6 +12,7 @@ use crate::part::PartId;
 use crate::point::{Point, Version, marks_text};
 use crate::repository::Repository;
 use crate::store::PARALLEL;
+use lifeboat_archive::Sequences;
 use lifeboat_engine::backup::{Baseline, Continuity, StreamChange};
 
 /// A chain with this many parts is replaced by a full backup, which bounds the requests of a restore.
@@ -34,13 +35,26 @@ pub(super) struct State {
 #[derive(Default)]
 pub(super) struct Chain {
     parts: Vec<PartId>,
+    reserved_parts: BTreeMap<u64, String>,
     since: u64,
     pub(super) is_incomplete: bool,
 }
 
 impl State {
+    /// Returns the `known` state, or reads it.
+    pub(super) async fn get<'a>(
+        known: &'a mut Option<Self>,
+        repository: &Repository,
+        warnings: &mut Vec<String>,
+    ) -> Result<&'a mut Self> {
+        Ok(match known {
+            Some(state) => state,
+            unread => unread.insert(Box::pin(Self::read(repository, warnings)).await?),
+        })
+    }
+
     /// Reads the state. A stream whose chain is broken gets a full backup, and a sentence in `warnings`.
-    pub(super) async fn read(repository: &Repository, warnings: &mut Vec<String>) -> Result<Self> {
+    async fn read(repository: &Repository, warnings: &mut Vec<String>) -> Result<Self> {
         if repository.repair_settings().await? {
             warnings.push(String::from(
                 "something has deleted the repository or a part of it; it is created again",
@@ -71,7 +85,9 @@ impl State {
                 .as_ref()
                 .is_some_and(|version| version.is_incomplete);
             let since = version.as_ref().map_or(0, |version| version.since);
-            let mut baseline = version.map(|version| version.stream).unwrap_or_default();
+            let (mut baseline, reserved_parts) = version
+                .map(|version| (version.stream, version.reserved_parts))
+                .unwrap_or_default();
             let parts = unless_damaged(parts)?.unwrap_or_else(|error| {
                 warnings.push(format!("stream {stream} gets a full backup: {error}"));
                 Vec::new()
@@ -85,6 +101,7 @@ impl State {
                 stream.to_owned(),
                 Chain {
                     parts,
+                    reserved_parts,
                     since,
                     is_incomplete,
                 },
@@ -105,6 +122,23 @@ impl State {
         self.read_at.elapsed() > READ_EVERY
     }
 
+    /// Returns the number that is reserved for a part of a stream. While it stays the same, so does the stream's version.
+    pub(super) fn reserved(&self, stream: &str) -> Option<u64> {
+        let number = self.newest.as_ref()?.reserved.get(stream);
+        number
+            .filter(|_| number > self.pruned.dropped.get(stream))
+            .copied()
+    }
+
+    /// Whether the earlier parts that a change needs still exist.
+    pub(super) fn can_take(&self, stream: &str, change: &StreamChange) -> bool {
+        change.continuity != Continuity::Continued
+            || self
+                .chains
+                .get(stream)
+                .is_some_and(|chain| !chain.parts.is_empty())
+    }
+
     /// Returns the version of a stream whose change was uploaded as `part`.
     pub(super) fn version(&self, stream: &str, change: &StreamChange, part: String) -> Version {
         let chain = self
@@ -115,11 +149,19 @@ impl State {
         let earlier: Vec<&PartId> = parts
             .filter(|part| part.has_any(change.baseline.live()))
             .collect();
+        let numbers: Sequences = earlier.iter().map(|part| part.point).collect();
+        let own = PartId::parse(&part).map_or(self.next, |id| id.point);
+        let mut reserved_parts = chain
+            .map(|one| one.reserved_parts.clone())
+            .unwrap_or_default();
+        reserved_parts.retain(|number, _| numbers.contains(*number));
+        reserved_parts.extend((own != self.next).then(|| (own, part.clone())));
         Version {
             part,
-            earlier: earlier.iter().map(|part| part.point).collect(),
+            earlier: numbers,
+            reserved_parts,
             earlier_marks: marks_text(earlier.iter().map(|part| part.mark)),
-            since: chain.map_or(self.next, |chain| chain.since),
+            since: chain.map_or(own, |chain| chain.since),
             is_incomplete: !change.missing.is_empty(),
             stream: change.baseline.clone(),
         }
@@ -139,6 +181,7 @@ impl State {
             chain
                 .parts
                 .retain(|part| version.earlier.contains(part.point));
+            chain.reserved_parts.clone_from(&version.reserved_parts);
             chain.parts.extend(PartId::parse(&version.part));
             (chain.since, chain.is_incomplete) = (version.since, version.is_incomplete);
             if chain.parts.len() >= MAX_PARTS {

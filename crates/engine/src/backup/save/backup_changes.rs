@@ -14,6 +14,7 @@ use super::backup_account::complete_record;
 use super::backup_stream::now;
 use super::changes::baseline::{Baseline, Continuity};
 use super::changes::increments::{Capture, Increments};
+use super::changes::limits::RoundLimits;
 use super::changes::losses::Loss;
 use crate::backup::account_progress::AccountProgress;
 use crate::backup::blocking::run_blocking;
@@ -66,23 +67,34 @@ pub async fn back_up_changes(
     options: &AccountOptions,
     progress: &dyn AccountProgress,
 ) -> Result<Changes> {
-    back_up_changes_boxed(connection, (directory, baselines), options, progress).await
+    back_up_changes_within(
+        connection,
+        (directory, baselines),
+        (options, None),
+        progress,
+    )
+    .await
 }
 
-fn back_up_changes_boxed<'a>(
+/// Like [`back_up_changes`]. The streams that exceed the limits count as failed.
+#[doc(hidden)]
+pub fn back_up_changes_within<'a>(
     connection: &'a Connection,
     (directory, baselines): (&'a Path, &'a BTreeMap<String, Baseline>),
-    options: &'a AccountOptions,
+    (options, limits): (&'a AccountOptions, Option<&'a RoundLimits>),
     progress: &'a dyn AccountProgress,
 ) -> BoxFuture<'a, Result<Changes>> {
     Box::pin(async move {
         let connection = &connection.for_backup();
         let earlier = Vec::from_iter(baselines.keys());
         let selection = StreamSelection::fetch(connection, options, &earlier).await?;
-        progress.begin(selection.groups.iter().map(Vec::len).sum());
+        let selected = selection.groups.iter().map(Vec::len).sum();
+        progress.begin(selected);
+        // A single stream delays no other.
+        let limits = limits.filter(|limits| selected > 1 || !limits.skipped.is_empty());
         let amends_queues =
             selection.groups_of(true).flatten().count() > 1 || selection.groups.len() > 1;
-        let increments = Increments::new(baselines, amends_queues);
+        let increments = Increments::new(baselines, amends_queues, limits);
         let mut run = AccountRun {
             connection,
             options,
@@ -101,6 +113,9 @@ fn back_up_changes_boxed<'a>(
             first_failure: None,
         };
         Box::pin(run.save_all()).await?;
+        // A stream is saved in the background only after a point has announced that.
+        run.first_failure
+            .take_if(|_| limits.is_some_and(RoundLimits::has_left_out));
         let mut summary = run.finish()?;
         complete_record(connection, options, &selection, &mut summary.record).await?;
         summary.record.ended_at = now();

@@ -109,7 +109,10 @@ impl AccountRun<'_> {
                 (options, increments, snapshots),
                 progress,
             );
-            let outcome = outcome.await;
+            let outcome = match increments.and_then(|own| own.limits) {
+                Some(limits) => limits.run(&name, Box::pin(outcome)).await,
+                None => outcome.await,
+            };
             (name, outcome)
         });
         let mut backups = futures_util::stream::iter(backups).buffer_unordered(parallel);
@@ -291,7 +294,7 @@ async fn back_up_or_keep(
         match Box::pin(saving).await? {
             Attempt::Unchanged => return Ok(Outcome::Unchanged),
             Attempt::Saved(saved) => return Ok(Outcome::Saved(saved)),
-            Attempt::NeedsSnapshot => Box::pin(increments.begin_snapshot(connection, name)).await,
+            Attempt::NeedsSnapshot => Box::pin(increments.begin_snapshot(connection, name)).await?,
         }
     }
     let _slot = OptionFuture::from(slots.map(Semaphore::acquire)).await;

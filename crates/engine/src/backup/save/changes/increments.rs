@@ -10,6 +10,7 @@ use serde_json::Value;
 
 use super::baseline::Baseline;
 use super::cost::{SMALL_BACKLOG, needs_snapshot};
+use super::limits::RoundLimits;
 use super::new_messages::{Increment, Source, save_increment, seal_increment};
 use super::witnesses::{check_mirror, has_sequences};
 use crate::backup::Progress;
@@ -36,6 +37,7 @@ pub(crate) struct Increments<'a> {
     baselines: &'a BTreeMap<String, Baseline>,
     /// Whether the backups of queues can get more messages later in the run.
     amends_queues: bool,
+    pub(crate) limits: Option<&'a RoundLimits>,
     captures: Mutex<BTreeMap<String, Capture>>,
     /// The states of the streams whose turn has begun, from one list.
     listed: Mutex<BTreeMap<String, Value>>,
@@ -61,10 +63,15 @@ pub(crate) enum Attempt {
 }
 
 impl<'a> Increments<'a> {
-    pub(crate) fn new(baselines: &'a BTreeMap<String, Baseline>, amends_queues: bool) -> Self {
+    pub(crate) fn new(
+        baselines: &'a BTreeMap<String, Baseline>,
+        amends_queues: bool,
+        limits: Option<&'a RoundLimits>,
+    ) -> Self {
         Self {
             baselines,
             amends_queues,
+            limits,
             captures: Mutex::default(),
             listed: Mutex::default(),
         }
@@ -151,12 +158,20 @@ impl<'a> Increments<'a> {
         });
     }
 
-    /// Records who sends the snapshot of a stream, so that later backups can rely on its counts.
-    pub(crate) async fn begin_snapshot(&self, connection: &Connection, stream: &str) {
+    /// Records who sends the snapshot of a stream, so that later backups can rely on its counts. Fails if the round has
+    /// no room for it.
+    pub(crate) async fn begin_snapshot(&self, connection: &Connection, stream: &str) -> Result<()> {
         if let Some(mut capture) = self.take(stream) {
+            self.admit(stream, capture.info.state.bytes)?;
             capture.baseline.tenure = connection.tenure_for_counts(&capture.info).await;
             self.with_captures(|captures| captures.insert(stream.to_owned(), capture));
         }
+        Ok(())
+    }
+
+    fn admit(&self, stream: &str, bytes: u64) -> Result<()> {
+        self.limits
+            .map_or(Ok(()), |limits| limits.admit(stream, bytes))
     }
 
     /// Writes the backup of an unchanged stream, so that it can be amended.
@@ -274,6 +289,7 @@ impl<'a> Increments<'a> {
             record(Some(previous.live().clone()), Some(Box::new(source)));
             return Ok(Attempt::Unchanged);
         }
+        self.admit(stream, previous.estimate_new_bytes(&info.state))?;
         let saving = Box::pin(save_increment(connection, source, previous, target));
         let Some(Increment {
             summary,

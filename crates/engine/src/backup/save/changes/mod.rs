@@ -3,6 +3,7 @@
 pub(crate) mod baseline;
 mod cost;
 pub(super) mod increments;
+pub(crate) mod limits;
 pub(crate) mod losses;
 mod new_messages;
 mod witnesses;

@@ -1,0 +1,79 @@
+//! What a writer reports about a round.
+
+use time::OffsetDateTime;
+
+use crate::incident::Incident;
+use crate::point::Point;
+use lifeboat_engine::backup::{Changes, Continuity};
+
+/// The result of reading an account once.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct Round {
+    /// The newest point.
+    pub point: Point,
+    /// Whether this round has added it. If not, it still equals the account.
+    pub is_new: bool,
+    /// When the round began.
+    pub began_at: OffsetDateTime,
+    /// The incidents that are open, including those of this round.
+    pub incidents: Vec<Incident>,
+    /// What the point lacks, with details, in sentences.
+    pub missing: Vec<String>,
+    /// The incidents of this round, and the chains that had to start again, in sentences.
+    pub warnings: Vec<String>,
+    /// The streams that the server has sent as a whole.
+    pub snapshots: Vec<String>,
+    /// Additional information about the changed streams, in sentences. It does not make the point incomplete.
+    pub notes: Vec<String>,
+}
+
+pub(super) fn warnings_of(point: &Point, changes: &Changes) -> Vec<String> {
+    let incidents = point
+        .incidents
+        .iter()
+        .filter(|incident| incident.point == point.number);
+    let returned = changes
+        .streams
+        .iter()
+        .filter(|(_, change)| change.continuity == Continuity::Returned);
+    let returned = returned.map(|(stream, _)| {
+        format!("stream {stream} has messages again that it had removed, as after a restore, and got a full backup")
+    });
+    let unrecorded = changes.streams.iter().filter(|(stream, change)| {
+        (change.loss.messages > 0 || !change.loss.consumers.is_empty())
+            && incidents.clone().all(|one| one.stream != **stream)
+    });
+    let unrecorded = unrecorded.map(|(stream, _)| {
+        format!("stream {stream} has lost messages or consumers again; if its clients delete them, pass --allow-deletions")
+    });
+    let clock = point.is_clock_step().then(|| {
+        String::from("the clock of this machine is behind the previous point; one of them is wrong, so choose these points by number")
+    });
+    let all = incidents.clone().map(ToString::to_string).chain(returned);
+    all.chain(unrecorded).chain(clock).collect()
+}
+
+pub(super) fn notes_of(changes: &Changes) -> Vec<String> {
+    let streams = changes.streams.iter();
+    let notes = streams.flat_map(|(stream, change)| {
+        change
+            .notes
+            .iter()
+            .map(move |note| format!("stream {stream}: {note}"))
+    });
+    notes.collect()
+}
+
+pub(super) fn missing_of(point: &Point, changes: &Changes) -> Vec<String> {
+    let mut missing = point.missing.clone();
+    for (stream, change) in &changes.streams {
+        missing.extend(
+            change
+                .missing
+                .iter()
+                .map(|part| format!("stream {stream}: {part}")),
+        );
+    }
+    missing
+}

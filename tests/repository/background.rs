@@ -1,0 +1,164 @@
+//! A stream that would delay the points of the others is saved in the background.
+
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use lifeboat_engine::backup::{AccountOptions, BackupOptions};
+use lifeboat_engine::jetstream::Connection;
+use lifeboat_repository::{Recipients, Repository, Round, Writer};
+use rstest::rstest;
+use serde_json::json;
+
+use super::context::RepoContext;
+use crate::backup::bounded::start_editing_link;
+use crate::backup::context::TIMEOUT;
+
+/// A writer with a point of the empty streams LARGE and SMALL. LARGE has grown beyond the room of a round since.
+async fn start() -> (RepoContext, Writer) {
+    let context = RepoContext::start(1).await;
+    for stream in ["LARGE", "SMALL"] {
+        context.create_stream(stream, 1, &json!({})).await;
+    }
+    let repository = Repository::open_or_create(&context.location, &Recipients::default()).await;
+    let options = AccountOptions {
+        names: Default::default(),
+        jobs: 2,
+        resume: false,
+        stream: BackupOptions::default(),
+    };
+    let mut writer = Writer::new(repository.unwrap(), options, context.path(""));
+    writer.add_point(&context.connection, &()).await.unwrap();
+    for _ in 0..102 {
+        context.publish("LARGE.x", &"x".repeat(1_000_000)).await;
+    }
+    (context, writer)
+}
+
+async fn follow_until_complete(writer: &mut Writer, connection: &Connection) -> Round {
+    let rounds = async {
+        loop {
+            match writer.follow(connection, Duration::from_millis(200)).await {
+                Ok(round) if round.missing.is_empty() => return round,
+                other => eprintln!("{:?}", other.map(|round| round.missing)),
+            }
+        }
+    };
+    tokio::time::timeout(3 * TIMEOUT, rounds).await.unwrap()
+}
+
+#[track_caller]
+fn exported_messages(context: &RepoContext, at: &str, code: i32) -> [u64; 2] {
+    let target = format!("out-{}", fastrand::u32(..));
+    context.run(&format!("repo export {target} --at {at}"), code);
+    ["LARGE", "SMALL"].map(|stream| {
+        let path = context
+            .lifeboat
+            .home
+            .path()
+            .join(format!("{target}/{stream}/stream.tar.s2"));
+        crate::support::read_archive(&path).unwrap().messages.len() as u64
+    })
+}
+
+fn divert_snapshots(sent: &mut [u8]) {
+    if let Some(start) = memchr::memmem::find(sent, b"$JS.API.STREAM.SNAPSHOT.LARGE") {
+        sent[start] = b'_';
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn other_streams_get_points_while_a_snapshot_is_held_back() {
+    let (context, mut writer) = start().await;
+    let mut held = context.client.subscribe("_JS.API.>").await.unwrap();
+    let server = context.cluster.client_urls().remove(0);
+    let link = start_editing_link(server, |_| Duration::ZERO, divert_snapshots).await;
+    let connection = context.connect_to(vec![link]).await;
+    for _ in 0..3 {
+        context.publish("SMALL.x", "meanwhile").await;
+        let round = writer.follow(&connection, Duration::ZERO).await.unwrap();
+        assert_eq!(round.point.added_messages, 1);
+        assert!(
+            round.missing[0].contains("background"),
+            "{:?}",
+            round.missing
+        );
+    }
+    let client = context.client.clone();
+    tokio::spawn(async move {
+        while let Some(request) = held.next().await {
+            let subject = request.subject.replacen('_', "$", 1);
+            client
+                .publish_with_reply(subject, request.reply.unwrap(), request.payload)
+                .await
+                .unwrap();
+        }
+    });
+    let complete = follow_until_complete(&mut writer, &connection)
+        .await
+        .point
+        .number;
+    assert_eq!(exported_messages(&context, "4", 12), [0, 3]);
+    // LARGE was not read in its turn for this one.
+    assert_eq!(
+        exported_messages(&context, &(complete - 1).to_string(), 12),
+        [102, 3]
+    );
+    context.run("repo verify", 0);
+}
+
+/// Between the upload of the part and its point, another writer adds one, and a prune removes all earlier ones.
+#[rstest]
+#[case::of_another_stream("SMALL", true)]
+#[case::of_the_same_stream("LARGE", false)]
+#[tokio::test(flavor = "multi_thread")]
+async fn a_part_waits_for_its_point_unless_it_is_outdated(
+    #[case] stream: &str,
+    #[case] is_used: bool,
+) {
+    let (context, mut writer) = start().await;
+    let connection = &context.connection;
+    writer.follow(connection, Duration::ZERO).await.unwrap();
+    let reserved = || context.objects("data/LARGE/000000000002-*.tar");
+    let uploaded = lifeboat_wait::until(3 * TIMEOUT, || async {
+        match reserved().pop() {
+            Some(part) => lifeboat_wait::Probe::Ready(part),
+            None => lifeboat_wait::Probe::Pending(String::from("no part")),
+        }
+    });
+    let part = uploaded.await.unwrap();
+    context.publish("LARGE.x", "later").await;
+    context.run(&format!("backup stream {stream}"), 0);
+    context.run("repo prune --keep 0s", 0);
+    let round = follow_until_complete(&mut writer, connection).await;
+    assert_eq!((round.incidents.len(), round.snapshots.len()), (0, 0));
+    context.run("repo prune --keep 0s", 0);
+    assert_eq!(reserved().len(), usize::from(is_used));
+    // An interrupted writer has left another part with that number.
+    std::fs::write(
+        part.with_file_name(format!("000000000002-1-9-{:064}.tar", 0)),
+        "",
+    )
+    .unwrap();
+    context.run("repo verify", 0);
+    assert_eq!(exported_messages(&context, "latest", 0), [103, 0]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stream_that_needs_a_snapshot_in_every_round_still_gets_complete_points() {
+    let (context, mut writer) = start().await;
+    let rounds = async {
+        loop {
+            writer.request_full_backup();
+            let round = writer
+                .follow(&context.connection, Duration::from_secs(1))
+                .await
+                .unwrap();
+            if round.missing.is_empty() {
+                return round;
+            }
+        }
+    };
+    let round = tokio::time::timeout(6 * TIMEOUT, rounds).await.unwrap();
+    assert_eq!(round.point.added_messages, 102);
+    assert!(round.notes.concat().contains("a repository of its own"));
+}
