@@ -8,4 +8,5 @@ mod incidents;
 mod lookalikes;
 mod outages;
 mod points;
+mod recipients;
 mod s3;

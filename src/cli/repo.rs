@@ -150,6 +150,9 @@ pub(crate) struct ToRepo {
         conflicts_with = "directory"
     )]
     pub recipient: Vec<String>,
+    /// Replace the recipients of the repository by those of --recipient, and save the streams in full for them
+    #[arg(long, requires = "recipient", conflicts_with = "directory")]
+    pub change_recipients: bool,
     /// Continue a repository of another account, domain or cluster, as after a rebuild
     #[arg(long, requires = "repo", conflicts_with = "directory")]
     pub adopt_account: bool,

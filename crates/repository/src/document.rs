@@ -11,7 +11,8 @@ use crate::store::Store;
 use lifeboat_archive::Sequences;
 use lifeboat_archive::offline::sha256;
 
-/// The version of the format of repositories. Version 2 added accounts, losses, steps of the clock and dropped streams.
+/// The version of the format of repositories. Version 2 added accounts, losses, steps of the clock, dropped streams,
+/// reserved numbers and changes of recipients.
 const VERSION: u64 = 2;
 /// The most values in a document. Each needs over 100 bytes of memory.
 const MAX_VALUES: usize = 3_000_000;
@@ -21,6 +22,7 @@ const MAX_VALUES: usize = 3_000_000;
 pub(crate) struct Series(&'static str);
 
 pub(crate) const POINTS: Series = Series("points");
+pub(crate) const RECIPIENTS: Series = Series("recipients");
 pub(crate) const PRUNES: Series = Series("prunes");
 
 impl Series {

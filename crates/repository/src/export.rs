@@ -77,9 +77,11 @@ impl Repository {
             let reason = format!("point {} has no stream {stream}{hint}", point.number);
             return Err(RepositoryError::InvalidInput(reason));
         }
-        options.identities.check(&self.recipients)?;
         Staging::check_target(target)?;
         let version = point.version(&self.store, stream).await?;
+        if let Some(recipients) = self.recipients_of(&version) {
+            options.identities.check(stream, recipients)?;
+        }
         let parts = find_chain(&self.store, stream, &version).await?;
         let scratch = Scratch::create_in(&options.work_directory)?;
         let (newest, identities) = (

@@ -12,6 +12,7 @@ use age::{DecryptError, Decryptor, Encryptor, pq, x25519};
 
 use crate::error::{RepositoryError, Result};
 use lifeboat_archive::model::decode_text;
+use lifeboat_archive::offline::sha256;
 
 /// The public keys to which a repository is encrypted. Without any, it is not encrypted.
 #[derive(Clone, Default)]
@@ -71,6 +72,11 @@ impl Recipients {
     /// Returns the sorted keys.
     pub(crate) fn texts(&self) -> Vec<String> {
         self.0.keys().cloned().collect()
+    }
+
+    /// Identifies these keys in a point. A post-quantum key has 2,000 characters.
+    pub(crate) fn digest(&self) -> String {
+        sha256(self.texts().join("\n").as_bytes())
     }
 
     pub(crate) fn encrypt<W: Write>(&self, output: W) -> io::Result<StreamWriter<W>> {
@@ -144,16 +150,16 @@ impl Identities {
         Ok(Self(keys))
     }
 
-    /// Checks that one of the keys opens a repository.
-    pub(crate) fn check(&self, recipients: &Recipients) -> Result<()> {
+    /// Checks that one of the keys opens the parts of a stream.
+    pub(crate) fn check(&self, stream: &str, recipients: &Recipients) -> Result<()> {
         let texts = recipients.texts();
         let opens = |(public, _): &Identity| texts.contains(public);
         if texts.is_empty() || self.0.iter().any(opens) {
             return Ok(());
         }
         let problem = match self.0.is_empty() {
-            true => "the repository is encrypted",
-            false => "the repository is encrypted to other keys",
+            true => String::from("the repository is encrypted"),
+            false => format!("stream {stream} is encrypted to other keys at this point"),
         };
         // A post-quantum key has 2,000 characters.
         let texts: Vec<&str> = texts

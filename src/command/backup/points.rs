@@ -12,7 +12,7 @@ use crate::command::report_files::MetricsFile;
 use crate::command::{Failure, Outcome, connect, interruption};
 use crate::exit::Exit;
 use crate::report::{WriterStatus, round_json, round_text};
-use crate::ui::AccountBars;
+use crate::ui::{self, AccountBars};
 use lifeboat_archive::model::NameFilter;
 use lifeboat_engine::backup::{AccountOptions, BackupError};
 use lifeboat_engine::jetstream::Connection;
@@ -39,7 +39,8 @@ pub(crate) async fn run(
                 .await
                 .transpose()?;
             let link = Link::open(connect).await?;
-            let (writer, repository) = open_writer(to, &recipients, account).await?;
+            let (writer, repository) =
+                open_writer(to, (&recipients, link.connection()), account).await?;
             let continuous = Continuous {
                 to,
                 interval,
@@ -52,7 +53,7 @@ pub(crate) async fn run(
         if account.names.has_patterns() {
             require_match(&connection, &account).await?;
         }
-        let (mut writer, repository) = open_writer(to, &recipients, account).await?;
+        let (mut writer, repository) = open_writer(to, (&recipients, &connection), account).await?;
         let bars = AccountBars::new(can_draw);
         let round = writer.add_point(&connection, &bars).await;
         bars.clear();
@@ -75,10 +76,19 @@ pub(crate) async fn run(
 
 async fn open_writer(
     to: &ToRepo,
-    recipients: &Recipients,
+    (recipients, connection): (&Recipients, &Connection),
     account: AccountOptions,
 ) -> Result<(Writer, Repository), Failure> {
     let location = to.repo.as_deref().unwrap_or_default();
+    if to.change_recipients {
+        let mut repository = Repository::open(location).await?;
+        if !to.adopt_account {
+            repository.check_account(connection).await?;
+        }
+        if repository.change_recipients(recipients).await? {
+            ui::status("the recipients were changed; earlier points still need the earlier keys");
+        }
+    }
     let repository = Repository::open_or_create(location, recipients).await?;
     let mut writer = Writer::new(
         repository.clone(),

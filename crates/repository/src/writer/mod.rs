@@ -271,6 +271,7 @@ impl Writer {
         }
         (self.is_adopting, self.is_full) = (false, false);
         self.start_jobs(connection);
+        self.notes.extend(self.state.iter().flat_map(State::notes));
         let snapshots = changes.streams.iter().filter(|(_, one)| one.is_snapshot);
         let point = current.unwrap_or(point);
         let incidents = match &self.state {
@@ -305,7 +306,7 @@ impl Writer {
         });
     }
 
-    /// Checks that the point which the next one continues still exists.
+    /// Checks that the point which the next one continues still exists, and that the recipients are the same.
     async fn check_newest(&mut self, repository: &Repository) -> Result<()> {
         let newest = self.state.as_ref().and_then(|state| state.newest.as_ref());
         if let Some(name) = newest.map(|point| POINTS.name(point.number))
@@ -314,7 +315,7 @@ impl Writer {
             self.state = None;
             return Err(RepositoryError::missing(&name));
         }
-        Ok(())
+        repository.check_recipients().await
     }
 
     async fn commit(&mut self, store: &Store, point: &Point) -> Result<()> {

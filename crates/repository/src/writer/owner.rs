@@ -2,6 +2,7 @@
 
 use crate::error::{RepositoryError, Result};
 use crate::point::Point;
+use crate::repository::Repository;
 use lifeboat_archive::model::{Identity, Origin};
 use lifeboat_engine::backup::BackupError;
 use lifeboat_engine::jetstream::Connection;
@@ -13,6 +14,23 @@ pub(super) struct Ownership {
     /// The account of the repository.
     pub(super) owner: Origin,
     pub(super) warning: Option<String>,
+}
+
+impl Repository {
+    /// Checks that a connection is not known to read another account than the repository has.
+    ///
+    /// # Errors
+    /// If it does, or the store or the account can't be read.
+    pub async fn check_account(&self, connection: &Connection) -> Result<()> {
+        let newest = self.catalog().await?.newest_undamaged().await?;
+        check_owner(
+            &connection.for_backup(),
+            newest.as_ref(),
+            (self.location(), false),
+        )
+        .await
+        .map(drop)
+    }
 }
 
 /// Compares the account of a connection with that of the newest point. Another one is refused unless it `is_adopted`.

@@ -7,7 +7,7 @@ use futures_util::{StreamExt as _, stream};
 
 use crate::catalog::Pruned;
 use crate::chain::find_chain;
-use crate::error::{Result, unless_damaged};
+use crate::error::{RepositoryError, Result, unless_damaged};
 use crate::part::PartId;
 use crate::point::{Point, Version, marks_text};
 use crate::repository::Repository;
@@ -27,6 +27,7 @@ pub(super) struct State {
     /// The point that the next one continues.
     pub(super) newest: Option<Point>,
     read_at: Instant,
+    recipients: Option<String>,
     pub(super) pruned: Pruned,
     pub(super) baselines: BTreeMap<String, Baseline>,
     pub(super) chains: BTreeMap<String, Chain>,
@@ -38,6 +39,28 @@ pub(super) struct Chain {
     reserved_parts: BTreeMap<u64, String>,
     since: u64,
     pub(super) is_incomplete: bool,
+    /// Whether its parts are encrypted to earlier recipients.
+    has_old_keys: bool,
+}
+
+impl Chain {
+    /// Describes a version, apart from its parts.
+    fn of(repository: &Repository, stream: &str, version: &Version) -> Result<Self> {
+        // The keys before a lost change may have been replaced for a reason.
+        let recipients = repository.recipients_of(version).ok_or_else(|| {
+            RepositoryError::Refused(format!(
+                "a file in {}/recipients is missing; pass the recipients of stream {stream} again, with --change-recipients",
+                repository.location()
+            ))
+        })?;
+        Ok(Self {
+            parts: Vec::new(),
+            reserved_parts: version.reserved_parts.clone(),
+            since: version.since,
+            is_incomplete: version.is_incomplete,
+            has_old_keys: recipients.texts() != repository.recipients.texts(),
+        })
+    }
 }
 
 impl State {
@@ -81,40 +104,38 @@ impl State {
         });
         let mut reads = stream::iter(reads.collect::<Vec<_>>()).buffered(PARALLEL);
         while let Some((stream, parts, version)) = reads.next().await {
-            let is_incomplete = version
-                .as_ref()
-                .is_some_and(|version| version.is_incomplete);
-            let since = version.as_ref().map_or(0, |version| version.since);
-            let (mut baseline, reserved_parts) = version
-                .map(|version| (version.stream, version.reserved_parts))
-                .unwrap_or_default();
+            let (mut chain, mut baseline) = match version {
+                Some(version) => (Chain::of(repository, stream, &version)?, version.stream),
+                None => Default::default(),
+            };
             let parts = unless_damaged(parts)?.unwrap_or_else(|error| {
                 warnings.push(format!("stream {stream} gets a full backup: {error}"));
                 Vec::new()
             });
-            if parts.is_empty() || parts.len() >= MAX_PARTS {
+            if parts.is_empty() || parts.len() >= MAX_PARTS || chain.has_old_keys {
                 baseline.request_full_backup();
             }
-            let parts = parts.iter().map(|part| part.id).collect();
+            chain.parts = parts.iter().map(|part| part.id).collect();
             baselines.insert(stream.to_owned(), baseline);
-            chains.insert(
-                stream.to_owned(),
-                Chain {
-                    parts,
-                    reserved_parts,
-                    since,
-                    is_incomplete,
-                },
-            );
+            chains.insert(stream.to_owned(), chain);
         }
         drop(reads);
         Ok(Self {
             next: catalog.numbers().max().unwrap_or(0) + 1,
             read_at: Instant::now(),
+            recipients: repository.recipients_digest(),
             pruned: catalog.pruned,
             newest,
             baselines,
             chains,
+        })
+    }
+
+    /// Names the streams of the newest point that the current keys alone may not restore.
+    pub(super) fn notes(&self) -> impl Iterator<Item = String> {
+        let old = self.chains.iter().filter(|(_, chain)| chain.has_old_keys);
+        old.map(|(stream, _)| {
+            format!("stream {stream} is still encrypted to the earlier recipients; keep their keys")
         })
     }
 
@@ -162,6 +183,7 @@ impl State {
             reserved_parts,
             earlier_marks: marks_text(earlier.iter().map(|part| part.mark)),
             since: chain.map_or(own, |chain| chain.since),
+            recipients: self.recipients.clone(),
             is_incomplete: !change.missing.is_empty(),
             stream: change.baseline.clone(),
         }
@@ -182,6 +204,7 @@ impl State {
                 .parts
                 .retain(|part| version.earlier.contains(part.point));
             chain.reserved_parts.clone_from(&version.reserved_parts);
+            chain.has_old_keys = false;
             chain.parts.extend(PartId::parse(&version.part));
             (chain.since, chain.is_incomplete) = (version.since, version.is_incomplete);
             if chain.parts.len() >= MAX_PARTS {

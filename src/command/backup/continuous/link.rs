@@ -51,7 +51,7 @@ impl<'a> Link<'a> {
         })
     }
 
-    pub(super) fn connection(&self) -> &Connection {
+    pub(crate) fn connection(&self) -> &Connection {
         &self.connection
     }
 
