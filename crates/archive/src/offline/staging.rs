@@ -37,6 +37,17 @@ pub struct Staging {
     target: PathBuf,
     /// Shows that the process is alive. Absent on file systems without locks.
     _lock: Option<File>,
+    _entry: UnfinishedEntry,
+}
+
+/// Removes a path from [`UNFINISHED`] when it is dropped.
+#[derive(Debug)]
+struct UnfinishedEntry(PathBuf);
+
+impl Drop for UnfinishedEntry {
+    fn drop(&mut self) {
+        forget_unfinished(&self.0);
+    }
 }
 
 impl Staging {
@@ -75,6 +86,7 @@ impl Staging {
             if !is_removed {
                 change_unfinished(|paths| paths.push(directory.path().to_owned()));
                 return Ok(Self {
+                    _entry: UnfinishedEntry(directory.path().to_owned()),
                     directory,
                     target: target.to_owned(),
                     _lock: lock.ok(),
@@ -319,6 +331,15 @@ pub(super) fn sync(path: &Path) -> Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_dropped_directory_takes_no_memory() {
+        let parent = tempfile::tempdir().unwrap();
+        let staging = Staging::create(&parent.path().join("a")).unwrap();
+        let path = staging.path().to_owned();
+        drop(staging);
+        assert!(!forget_unfinished(&path));
+    }
 
     #[test]
     fn directories_of_killed_processes_are_removed() {
