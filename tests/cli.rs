@@ -251,7 +251,7 @@ fn images_require_the_container_runtime() {
 #[test]
 fn series_with_a_later_release_says_that_it_is_not_the_newest() {
     let lifeboat = Lifeboat::new();
-    for (version, has_note) in [("2.12", true), ("2.12.8", false), ("2.15", false)] {
+    for (version, has_note) in [("2.12", true), ("2.12.8", false), ("2.15.1", false)] {
         let called = lifeboat.call(&["drill", "run", "missing", "--server-version", version]);
         let note =
             "2.12 selects 2.12.8, which is not the newest release of its series; to use 2.12.15";

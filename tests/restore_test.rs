@@ -459,3 +459,27 @@ fn path_without_a_backup_is_rejected() {
     }
     assert_eq!(lifeboat.leftovers(), [""; 0]);
 }
+
+#[tokio::test]
+async fn an_unknown_patch_release_is_tested_offline_on_its_series() {
+    let context = TestContext::start_version(1, "2.15.1").await;
+    context.create_stream("S", 1, &json!({})).await;
+    let backup = context.back_up("S", "backup").await.directory;
+    let lifeboat = Lifeboat::new();
+    for (version, code, text) in [
+        ("2.15.99", 0, "testing with 2.15."),
+        ("2.99.1", 14, "was not found"),
+    ] {
+        let manifest = backup.join(lifeboat_archive::MANIFEST_FILE);
+        crate::backup::context::edit_json(&manifest, |manifest| {
+            manifest["server"] = json!(version)
+        });
+        let mut test =
+            lifeboat.command(&["restore", "test", "--offline", backup.to_str().unwrap()]);
+        let output = test.env_remove("LIFEBOAT_SERVER_VERSION").output().unwrap();
+        let log = crate::support::Called::from(output)
+            .expect_code(code)
+            .stderr;
+        assert!(log.contains(text), "{log}");
+    }
+}

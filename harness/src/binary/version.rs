@@ -50,6 +50,8 @@ const NEWER_RELEASES: &[Version] = &[
     Version::new(2, 10, 29),
     Version::new(2, 11, 17),
     Version::new(2, 12, 15),
+    Version::new(2, 14, 10),
+    Version::new(2, 15, 3),
 ];
 
 /// Returns a release of the same series that is newer than all its [`KNOWN_VERSIONS`] and than `version`, if one is

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use lifeboat_harness::{Runtime, ServerBinary, ServerConfig, ServerSource};
+use lifeboat_harness::{Cache, Runtime, ServerBinary, ServerConfig, ServerRequest, ServerSource};
 use semver::Version;
 
 use super::stream::overrides;
@@ -263,7 +263,7 @@ async fn choose_server(
     let is_requested = options.server_binary.is_some()
         || options.server_version.is_some()
         || options.runtime.image.is_some();
-    let (version, is_from_backup) = match made_by {
+    let (version, is_from_backup) = match &made_by {
         _ if is_requested => (options.server_version.clone(), false),
         Some(version) => (Some(version.to_string()), true),
         None => {
@@ -275,12 +275,21 @@ async fn choose_server(
             (Some(likely.to_string()), false)
         }
     };
-    let server = ServerArgs {
+    let mut server = ServerArgs {
         server_binary: options.server_binary.clone(),
         server_version: version,
         offline: options.offline,
     };
-    let found = find_server(&server, &options.runtime).await;
+    let mut found = find_server(&server, &options.runtime).await;
+    if let Some(wanted) = made_by.filter(|_| found.is_err() && is_from_backup && options.offline)
+        && let Some(nearest) = nearest_cached(&wanted).filter(|nearest| *nearest != wanted)
+    {
+        ui::status(&format!(
+            "warning: nats-server {wanted} made the backup, but is not available offline; testing with {nearest}"
+        ));
+        server.server_version = Some(nearest.to_string());
+        found = find_server(&server, &options.runtime).await;
+    }
     let (server, runtime) = match found {
         Err(failure) if is_from_backup => {
             let text = format!(
@@ -295,6 +304,15 @@ async fn choose_server(
         ui::status(&format!("{server}: image {}", server.path.display()));
     }
     Ok((server, runtime))
+}
+
+/// Returns the cached release of a version's series whose patch number is nearest.
+fn nearest_cached(wanted: &Version) -> Option<Version> {
+    let cache = Cache::open(ServerRequest::from_env().ok()?.cache.as_deref()).ok()?;
+    let versions = cache.list().into_iter().rev().map(|one| one.version);
+    versions
+        .filter(|one| (one.major, one.minor) == (wanted.major, wanted.minor))
+        .min_by_key(|one| one.patch.abs_diff(wanted.patch))
 }
 
 /// Writes the reports. `name` is the backup as it was typed: the target of a link changes with every new backup, and
