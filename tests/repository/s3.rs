@@ -41,6 +41,8 @@ struct Faults {
 /// MinIO behind a proxy that injects faults.
 struct S3 {
     faults: Arc<Faults>,
+    /// That of MinIO itself.
+    address: SocketAddr,
     _proxy: JoinSet<()>,
     _server: Running,
 }
@@ -118,6 +120,7 @@ async fn start() -> (RepoContext, S3) {
         context,
         S3 {
             faults,
+            address,
             _proxy: proxy,
             _server: server,
         },
@@ -305,4 +308,65 @@ async fn single_commands_outlast_conflicts_errors_stalls_and_an_object_lock() {
     let closed = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr();
     (context.environment).push(("AWS_ENDPOINT_URL", format!("http://{}", closed.unwrap())));
     context.run("repo list", 14);
+}
+
+/// Gives the program keys that are limited to the first statements of the policy in the manual.
+fn use_policy(context: &mut RepoContext, s3: &S3, statements: usize) {
+    let manual =
+        std::fs::read_to_string(crate::support::root().join("docs/repositories.md")).unwrap();
+    let text = manual
+        .split("```")
+        .find_map(|block| block.strip_prefix("json"));
+    let mut policy: serde_json::Value = serde_json::from_str(text.unwrap()).unwrap();
+    policy["Statement"]
+        .as_array_mut()
+        .unwrap()
+        .truncate(statements);
+    let mut curl = Command::new("curl");
+    curl.args([
+        "-sS",
+        "--noproxy",
+        "*",
+        "--aws-sigv4",
+        "aws:amz:us-east-1:sts",
+    ]);
+    curl.args([
+        "--user",
+        &format!("{KEY}:{SECRET}"),
+        &format!("http://{}/", s3.address),
+    ]);
+    curl.args(["--data", "Action=AssumeRole&Version=2011-06-15"]);
+    curl.args(["--data-urlencode", &format!("Policy={policy}")]);
+    let response = String::from_utf8(curl.output().unwrap().stdout).unwrap();
+    for (name, tag) in [
+        ("AWS_ACCESS_KEY_ID", "AccessKeyId>"),
+        ("AWS_SECRET_ACCESS_KEY", "SecretAccessKey>"),
+        ("AWS_SESSION_TOKEN", "SessionToken>"),
+    ] {
+        let value = response.split('<').find_map(|part| part.strip_prefix(tag));
+        context
+            .environment
+            .push((name, value.expect(&response).into()));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_policy_in_the_manual_suffices() {
+    let (mut context, s3) = start().await;
+    context.location = String::from("s3://backups/nats");
+    context.create_stream("S", 1, &json!({})).await;
+    use_policy(&mut context, &s3, 3);
+    context.add_point();
+    context.publish_bulk("S", 10, 1_000_000).await;
+    context.add_point();
+    context.run("repo prune --keep 0s", 14);
+    assert_eq!(context.numbers(), [1, 2]);
+    use_policy(&mut context, &s3, 4);
+    assert_eq!(context.json("repo prune --keep 0s", 0)["parts"], 1);
+    use_policy(&mut context, &s3, 2);
+    context.run("backup account", 14);
+    context.run("repo verify", 0);
+    context.delete_stream("S").await;
+    context.run("restore account", 0);
+    context.wait_messages("S", 10).await;
 }
