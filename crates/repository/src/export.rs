@@ -2,8 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 
 use futures_util::future::BoxFuture;
+use futures_util::{FutureExt as _, StreamExt as _, stream};
+use tokio::sync::Mutex;
 
 use crate::chain::{StoredPart, find_chain};
 use crate::download::download_chain;
@@ -19,13 +22,17 @@ use lifeboat_archive::offline::{
 };
 use lifeboat_archive::{Archive, ArchiveError, Sequences};
 
+/// The number of streams that are exported at the same time. Only one of them has parts of more than [`SMALL_BYTES`].
+const PARALLEL_STREAMS: usize = 4;
+const SMALL_BYTES: u64 = 4 << 20;
+
 /// How to export.
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct ExportOptions {
     /// The private keys, if the repository is encrypted.
     pub identities: Identities,
-    /// Where the parts of one stream at a time are downloaded.
+    /// Where the parts of one large stream at a time are downloaded.
     pub work_directory: PathBuf,
 }
 
@@ -62,7 +69,10 @@ impl Repository {
         target: &Path,
         options: &ExportOptions,
     ) -> Result<StreamAtPoint> {
-        Ok(self.write_stream(point, stream, target, options).await?.0)
+        Ok(self
+            .write_stream(point, stream, target, options, &Mutex::new(()))
+            .await?
+            .0)
     }
 
     async fn write_stream(
@@ -71,6 +81,7 @@ impl Repository {
         stream: &str,
         target: &Path,
         options: &ExportOptions,
+        large_turn: &Mutex<()>,
     ) -> Result<(StreamAtPoint, Manifest)> {
         if !point.streams.contains_key(stream) {
             let hint = did_you_mean(stream, &point.streams().collect::<Vec<_>>());
@@ -83,6 +94,10 @@ impl Repository {
             options.identities.check(stream, recipients)?;
         }
         let parts = find_chain(&self.store, stream, &version).await?;
+        let _turn = match parts.iter().map(|part| part.bytes).sum() {
+            0..=SMALL_BYTES => None,
+            _ => Some(large_turn.lock().await),
+        };
         let scratch = Scratch::create_in(&options.work_directory)?;
         let (newest, identities) = (
             scratch.path().join("newest"),
@@ -144,11 +159,27 @@ impl Repository {
             }
             let (staging, mut record) = (Staging::create(target)?, begin_record(point, names));
             let (mut streams, mut damaged) = (BTreeMap::new(), BTreeMap::new());
-            for stream in all.into_iter().filter(|stream| names.matches(stream)) {
+            let (large_turn, failure) = (Mutex::new(()), OnceLock::new());
+            // After a failure, the running exports end first: their threads would create the directory again.
+            let export = async |stream| {
                 let directory = staging.path().join(stream);
-                let outcome = match unless_damaged(
-                    self.write_stream(point, stream, &directory, options).await,
-                )? {
+                failure.get().is_none().then_some(())?;
+                let written = self
+                    .write_stream(point, stream, &directory, options, &large_turn)
+                    .await;
+                let written =
+                    unless_damaged(written).map_err(|error| failure.get_or_init(|| error));
+                Some((stream, directory, written.ok()?))
+            };
+            let selected = all.into_iter().filter(|stream| names.matches(stream));
+            let exports = Vec::from_iter(selected.map(|stream| export(stream).boxed()));
+            let exports: Vec<_> = stream::iter(exports)
+                .buffer_unordered(PARALLEL_STREAMS)
+                .collect()
+                .await;
+            failure.into_inner().map_or(Ok(()), Err)?;
+            for (stream, directory, written) in exports.into_iter().flatten() {
+                let outcome = match written {
                     Ok((described, manifest)) => {
                         streams.insert(stream.to_owned(), described);
                         record.server = record.server.max(manifest.server.clone());

@@ -18,6 +18,7 @@ use super::retry::RetryState;
 use super::seal::{seal, summarize};
 use super::source_positions::fetch_source_positions;
 use crate::backup::Progress;
+use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result, check_name};
 use crate::backup::options::BackupOptions;
 use crate::backup::sizes::learn_from_archive;
@@ -197,15 +198,16 @@ pub(super) async fn finish(
         ..Manifest::default()
     };
     let notes = [manifest.describe(), remarks.notes].concat();
-    seal(
-        &staging,
-        &received,
-        gaps.saved,
-        (manifest, &before.origin, notes),
-    )
-    .await?;
+    let origin = before.origin.clone();
+    // The syncs of parallel streams then overlap.
+    let sealing = run_blocking(move || {
+        seal(&staging, &received, gaps.saved, (manifest, &origin, notes))
+            .map(|()| (staging, received.scan))
+    });
+    let (staging, scan) = sealing.await??;
+    // In a thread, it could give a backup its name after the caller has cancelled it.
     staging.commit(None)?;
-    Ok(received.scan)
+    Ok(scan)
 }
 
 /// Returns the current time in RFC 3339.

@@ -21,7 +21,7 @@ use lifeboat_archive::{Archive, ReadCallback, Scan};
 
 /// Maximum number of bytes that wait for the disk or the decoder. It is more than a server sends without an
 /// acknowledgement. At the limit chunks are no longer acknowledged, which slows down the server.
-const MAX_BUFFERED_BYTES: usize = 64 << 20;
+const MAX_BUFFERED_BYTES: usize = 16 << 20;
 
 /// Number of written bytes after which the file is synced.
 const SYNC_INTERVAL: usize = 32 << 20;

@@ -21,8 +21,8 @@ use lifeboat_archive::offline::{
 use lifeboat_archive::{Archive, BackupLayout, Level, MANIFEST_FILE, Scan};
 
 /// Gives the archive its name, and writes the consumers beside it, `backup.json` and the manifest. The fields and notes of
-/// the manifest that describe these files are set here.
-pub(super) async fn seal(
+/// the manifest that describe these files are set here. It waits for the disk.
+pub(super) fn seal(
     staging: &Staging,
     received: &ReceivedArchive,
     saved: Vec<SavedConsumer>,
@@ -33,10 +33,11 @@ pub(super) async fn seal(
     // The archive has the exact states of all other consumers.
     if !saved.is_empty() {
         saved_consumers_sha256 = Some(SavedConsumer::write_all(&saved, staging)?);
-        let (archive, scan) = (Archive::open(&received.path)?, received.scan.clone());
+        let (archive, scan) = (Archive::open(&received.path)?, &received.scan);
         let config = received.config.as_object().cloned().unwrap_or_default();
-        let describe = move || describe_repeated_deliveries(&archive, &scan, &config, &saved);
-        notes.extend(run_blocking(describe).await??);
+        notes.extend(describe_repeated_deliveries(
+            &archive, scan, &config, &saved,
+        )?);
     }
     let archive = BackupLayout::at(staging.path()).archive(received.scan.format);
     fs::rename(&received.path, &archive).map_err(BackupError::io("renaming", &archive))?;
@@ -122,7 +123,7 @@ impl SealedBackup {
     /// Replaces the backup by the result of a repair, unless that is the same. If the process is killed in between, the stream
     /// has no backup, and a resumed run saves it again.
     pub(super) async fn replace(&self, repair: Repair<'_>) -> Result<Option<BackupSummary>> {
-        let staging = &create_staging(&self.files.path)?;
+        let staging = create_staging(&self.files.path)?;
         let (Some(repaired), remarks) = repair.write(staging.path()).await? else {
             return Ok(None);
         };
@@ -135,15 +136,14 @@ impl SealedBackup {
                 notes.push(note);
             }
         }
-        self.files.source_positions()?.write(staging)?;
+        self.files.source_positions()?.write(&staging)?;
         let saved = self.files.saved_consumers.clone();
-        seal(
-            staging,
-            &repaired,
-            saved,
-            (manifest, &self.files.origin(), notes),
-        )
-        .await?;
+        let origin = self.files.origin();
+        let sealing = run_blocking(move || {
+            seal(&staging, &repaired, saved, (manifest, &origin, notes))
+                .map(|()| (staging, repaired))
+        });
+        let (staging, repaired) = sealing.await??;
         let removed = create_staging(directory)?;
         let moved = fs::rename(directory, removed.path().join("replaced"));
         moved.map_err(BackupError::io("replacing", directory))?;
