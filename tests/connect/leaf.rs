@@ -99,6 +99,44 @@ async fn small_messages_are_read_singly_and_a_large_one_in_a_snapshot() {
     assert_link_stayed_up(&leaf);
 }
 
+/// They would read the large message: the last one of the backup, which is at the position of a consumer and has a copy.
+#[tokio::test(flavor = "multi_thread")]
+async fn audits_configurations_and_plans_spare_the_link() {
+    let (_hub, leaf, client) = start(json!({ "name": "S", "subjects": ["s"] })).await;
+    let consumer =
+        json!({ "stream_name": "S", "config": { "durable_name": "c", "ack_policy": "none" } });
+    for (subject, body) in [
+        (
+            "$JS.API.STREAM.CREATE.COPY",
+            json!({ "name": "COPY", "sources": [{ "name": "S" }] }),
+        ),
+        ("s", json!("x".repeat(60_000))),
+        ("$JS.API.CONSUMER.CREATE.S.c", consumer),
+        ("$JS.API.CONSUMER.MSG.NEXT.S.c", json!(1)),
+    ] {
+        let request = async_nats::Request::new().payload(body.to_string().into());
+        client
+            .send_request(subject, request.inbox(client.new_inbox()))
+            .await
+            .unwrap();
+    }
+    for line in [
+        "backup account b",
+        "audit --backups b",
+        "config save c --positions",
+        "restore stream b/S --if-exists=replace --dry-run",
+    ] {
+        let line = format!("{line} --js-domain=hub -s {}", leaf.url);
+        let called = leaf.lifeboat.call(&shlex::split(&line).unwrap());
+        eprintln!(
+            "{line} {:?} {} {}",
+            called.code, called.stdout, called.stderr
+        );
+        let _done = called.expect_code(0);
+        assert_link_stayed_up(&leaf);
+    }
+}
+
 /// The list of its keys exceeds `max_payload`.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_busy_bucket_has_all_keys_or_says_what_it_lacks() {

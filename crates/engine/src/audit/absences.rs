@@ -19,8 +19,7 @@ use lifeboat_archive::model::{Identity, Life, count};
 const MAX_CONCURRENT: usize = 8;
 const UNKNOWN_ACCOUNT: &str =
     "whether these backups are of this account, because they or the servers do not name it";
-const UNREAD: &str =
-    "whether these streams were rolled back, because `STREAM.MSG.GET` is denied or has no response";
+const UNREAD: &str = "whether these streams were rolled back, because `STREAM.MSG.GET` is denied, has no response or could close a leaf connection";
 
 /// What an account lacks of its backups. These findings are beside those of [`Kind`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -275,7 +274,13 @@ async fn read_life(
         .max()
         .filter(|last| state.first_seq <= *last)
     {
-        Some(last) => connection.message_up_to(info.name(), last).await,
+        Some(last) => {
+            connection
+                .guarded(info)
+                .await
+                .message_up_to(info.name(), last)
+                .await
+        }
         None => Ok(None),
     };
     let witness = (last.iter().flatten()).map(|one| (one.sequence, one.time_ns));

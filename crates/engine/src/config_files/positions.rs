@@ -74,8 +74,9 @@ async fn find_renumbering(
         return Ok(None);
     };
     let earlier: Vec<_> = saved.into_iter().flat_map(upstreams).collect();
-    let sources = connection.leader_info(&step.stream).await?.config["sources"].take();
-    let names = sources
+    let info = connection.leader_info(&step.stream).await?;
+    let connection = connection.guarded(&info).await;
+    let names = info.config["sources"]
         .as_array()
         .into_iter()
         .flatten()

@@ -114,10 +114,10 @@ pub async fn save(
         let mut witnesses = Witnesses::new();
         for (info, consumers) in &streams {
             let (name, positions) = (info.name(), consumers.infos.iter().map(position));
-            witnesses.insert(
-                name.to_owned(),
-                Witness::fetch(connection, name, positions.collect()).await,
-            );
+            match Witness::fetch(connection, info, positions.collect()).await {
+Ok(found) => drop(witnesses.insert(name.to_owned(), found)),
+Err(error) => summary.notes.push(format!("`config apply` will not notice if the positions of stream {name} belong to other messages: {error}")),
+}
         }
         write_witnesses(staging.path(), witnesses)?;
     }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::error::Result;
 use super::file::{invalid, read_text, write};
 use crate::copies::SOURCE_HEADER;
-use crate::jetstream::{Connection, RequestError};
+use crate::jetstream::{Connection, RequestError, StreamInfo};
 use lifeboat_archive::model::{Identity, Life, StoredMessage};
 use lifeboat_archive::offline::sha256;
 
@@ -42,20 +42,18 @@ impl Witness {
         }
     }
 
-    /// Reads the first message from each position on. Without the permission, there are none.
+    /// Reads the first message from each position on.
     pub(super) async fn fetch(
         connection: &Connection,
-        stream: &str,
+        info: &StreamInfo,
         positions: BTreeSet<u64>,
-    ) -> Vec<Self> {
-        let mut all = Vec::new();
+    ) -> Result<Vec<Self>, RequestError> {
+        let (connection, mut all) = (connection.guarded(info).await, Vec::new());
         for position in positions.into_iter().filter(|position| *position > 0) {
-            match connection.next_message(stream, position).await {
-                Ok(message) => all.extend(message.as_ref().map(Self::of)),
-                Err(_) => break,
-            }
+            let message = connection.next_message(info.name(), position).await?;
+            all.extend(message.as_ref().map(Self::of));
         }
-        all
+        Ok(all)
     }
 }
 
@@ -100,6 +98,9 @@ pub(super) async fn has_other_messages(
         .iter()
         .map(|one| one.sequence)
         .filter(|sequence| *sequence >= position);
+    let connection = connection
+        .guarded(&connection.leader_info(stream).await?)
+        .await;
     let message = match connection
         .message_up_to(stream, after.min().unwrap_or(position))
         .await

@@ -1,4 +1,4 @@
-//! Withholds the requests of a backup whose response could close a leaf connection.
+//! Withholds the requests whose response could close a leaf connection.
 //!
 //! A leaf node closes the connection of all its clients on a message above `max_payload`. Responses can exceed it, because
 //! they have a message in Base64, or a list without a limit in bytes.
@@ -47,6 +47,13 @@ impl Connection {
                 report: None,
             });
         });
+    }
+
+    /// Returns a connection that withholds the same requests for a stream as that of a backup.
+    pub(crate) async fn guarded(&self, info: &StreamInfo) -> Self {
+        let connection = self.for_backup();
+        Box::pin(connection.watch_link(info)).await;
+        connection
     }
 
     pub(crate) fn is_behind_leaf(&self, stream: &str) -> bool {

@@ -229,8 +229,9 @@ impl RestoreJob<'_> {
                 difference: self.describe_mismatch(sequence).await,
             });
         }
+        let has_all = differences.missing.is_empty();
         let missing = MissingMessages::explain(self, differences.missing).await?;
-        if let Some(note) = self.compare_subjects().await? {
+        if let Some(note) = self.compare_subjects(has_all).await? {
             self.unchecked.get_or_init(|| note);
         }
         Ok(missing)
@@ -243,7 +244,10 @@ impl RestoreJob<'_> {
             expected = Some(message.to_stored().fingerprint());
             Err(VisitStop::EndedEarly)
         });
-        let stored = read_messages(self.connection, &self.plan.stream, [sequence]);
+        let Ok(connection) = self.guarded().await else {
+            return format!("message {sequence} is not {expected:?}");
+        };
+        let stored = read_messages(&connection, &self.plan.stream, [sequence]);
         let found = std::pin::pin!(stored).next().await;
         let found = found.map(|found| found.map(|message| message.fingerprint()));
         format!("it has {found:?}, but the backup has {expected:?} ({read:?})")

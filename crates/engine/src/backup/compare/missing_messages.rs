@@ -133,7 +133,14 @@ async fn check_stored(
     sequences: Vec<u64>,
     may_be_deleted: bool,
 ) -> Result<()> {
-    let (connection, stream, config) = (job.connection, job.plan.stream.as_str(), &job.plan.config);
+    if sequences.is_empty() {
+        return Ok(());
+    }
+    let (connection, stream, config) = (
+        &job.guarded().await?,
+        job.plan.stream.as_str(),
+        &job.plan.config,
+    );
     let has_ttls = config
         .get("allow_msg_ttl")
         .is_some_and(|allows| allows == true);
@@ -166,12 +173,9 @@ async fn check_stored(
             Err(error) => return Err(BackupError::comparison_incomplete(stream, &error)),
         }
     }
-    if total > 0 {
-        // The messages exist, but their content was not compared.
-        let reason = format!("the server's snapshot left out {total} messages");
-        return Err(BackupError::comparison_incomplete(stream, &reason));
-    }
-    Ok(())
+    // The messages exist, but their content was not compared.
+    let reason = format!("the server's snapshot left out {total} messages");
+    Err(BackupError::comparison_incomplete(stream, &reason))
 }
 
 /// The rules and the state by which the server may have removed messages.

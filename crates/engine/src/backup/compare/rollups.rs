@@ -29,7 +29,8 @@ pub(super) async fn find_rolled_up(job: &RestoreJob<'_>, missing: Sequences) -> 
     let lookups: Vec<_> = lookups.collect();
     let (mut rolled_up, mut read_ahead) = (Sequences::default(), ReadAhead::new(job.connection));
     let (stream, last) = (&job.plan.stream, job.backup.scan.last_sequence);
-    let reading = (job.connection).look_up(stream, &lookups, &mut read_ahead, |index, first| {
+    let connection = job.guarded().await?;
+    let reading = connection.look_up(stream, &lookups, &mut read_ahead, |index, first| {
         let (subject, _) = lookups[index];
         let first = first.filter(|first| first.sequence > last);
         let scope = first.as_ref().and_then(|first| first.header(ROLLUP_HEADER));

@@ -3,12 +3,13 @@
 
 use std::collections::BTreeMap;
 
-use futures_util::{StreamExt as _, future};
+use futures_util::StreamExt as _;
 
+use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::restore_job::RestoreJob;
-use crate::backup::sizes::learn_from_archive;
 use crate::jetstream::{Connection, Lookup, ReadAhead, RequestError, read_messages};
+use lifeboat_archive::Sequences;
 use lifeboat_archive::model::StoredMessage;
 
 /// The most subjects that are read of a replica. They find a defect in 2 % of them with a probability of 99 %.
@@ -26,21 +27,33 @@ fn is_literal(subject: &str) -> bool {
         .all(|token| !["", "*", ">"].contains(&token))
 }
 
+/// Returns the subjects of some messages, each with the highest of its sequences.
+async fn read_subjects(
+    connection: &Connection,
+    stream: &str,
+    sequences: Sequences,
+) -> Result<BTreeMap<String, u64>, RequestError> {
+    let mut messages = std::pin::pin!(read_messages(connection, stream, sequences));
+    let mut newest = BTreeMap::new();
+    while let Some(found) = messages.next().await {
+        match found {
+            Ok(message) => drop(newest.insert(message.subject, message.sequence)),
+            // The comparison explains the messages that the server has removed.
+            Err(error) if error.is_message_not_found() => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(newest)
+}
+
 impl RestoreJob<'_> {
     /// Checks that the leader finds the subjects of evenly spread messages. Returns a note if they can't be read.
-    pub(super) async fn compare_subjects(&self) -> Result<Option<String>> {
+    /// `has_all` says that it has every message of the archive.
+    pub(super) async fn compare_subjects(&self, has_all: bool) -> Result<Option<String>> {
         let stream = &self.plan.stream;
         let failed = |error| BackupError::comparison_incomplete(stream, &error);
-        let connection = &self.connection.for_backup();
-        let info = connection.leader_info(stream).await.map_err(failed)?;
-        connection.watch_link(&info).await;
-        learn_from_archive(
-            connection,
-            &info,
-            (self.backup.archive.clone(), &self.backup.scan),
-        )
-        .await?;
-        match self.find_hidden_message(connection).await {
+        let connection = &self.guarded().await?;
+        match self.find_hidden_message(connection, has_all).await {
             Ok(None) => Ok(None),
             Ok(Some((sequence, subject))) => Err(BackupError::ContentMismatch {
                 stream: stream.clone(),
@@ -56,31 +69,42 @@ impl RestoreJob<'_> {
         }
     }
 
+    /// Like [`read_subjects`], without requests. It reads the whole archive.
+    async fn archived_subjects(&self, sequences: Sequences) -> Option<BTreeMap<String, u64>> {
+        let (archive, mut newest) = (self.backup.archive.clone(), BTreeMap::new());
+        let reading = run_blocking(move || {
+            let read = archive.messages(Some(&sequences), &mut |message| {
+                newest.insert(message.subject_text().into_owned(), message.sequence);
+                Ok(())
+            });
+            read.ok().map(|()| newest)
+        });
+        reading.await.ok()?
+    }
+
     async fn find_hidden_message(
         &self,
         connection: &Connection,
+        has_all: bool,
     ) -> Result<Option<(u64, String)>, RequestError> {
         let (stream, live) = (&self.plan.stream, &self.backup.scan.live);
         let average = self.plan.bytes / live.len().max(1);
         let reads = (MAX_BYTES / average.max(1))
             .clamp(MIN_READS, MAX_READS)
             .min(live.len());
-        let sequences = (0..reads).filter_map(|read| live.select(read * live.len() / reads));
+        let sequences: Sequences = (0..reads)
+            .filter_map(|read| live.select(read * live.len() / reads))
+            .collect();
         let _link = connection.reserve_link(reads * average).await;
-        // The comparison explains the messages that the server has removed.
-        let messages = read_messages(connection, stream, sequences).filter(|found| {
-            future::ready(
-                !found
-                    .as_ref()
-                    .is_err_and(RequestError::is_message_not_found),
-            )
-        });
-        let (mut messages, mut newest) = (std::pin::pin!(messages), BTreeMap::new());
-        while let Some(message) = messages.next().await.transpose()? {
-            newest.extend(
-                is_literal(&message.subject).then_some((message.subject, message.sequence)),
-            );
-        }
+        let newest = match has_all && self.plan.bytes <= MAX_BYTES {
+            true => self.archived_subjects(sequences.clone()).await,
+            false => None,
+        };
+        let mut newest = match newest {
+            Some(newest) => newest,
+            None => read_subjects(connection, stream, sequences).await?,
+        };
+        newest.retain(|subject, _| is_literal(subject));
         let stored: Vec<_> = newest.into_iter().collect();
         let lookups = stored
             .iter()

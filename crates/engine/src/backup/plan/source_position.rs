@@ -28,6 +28,7 @@ pub(super) async fn find_position(
     source: &Value,
     subjects: &[&str],
 ) -> Result<Copied, RequestError> {
+    let connection = connection.guarded(copy).await;
     let key = source["name"].as_str().unwrap_or_default();
     let position =
         |message: &StoredMessage| SourcePosition::parse(message.header(SOURCE_HEADER)?, key);

@@ -1,0 +1,19 @@
+//! Keeps the single reads of a comparison from closing a leaf connection.
+
+use crate::backup::error::{BackupError, Result};
+use crate::backup::restore_job::RestoreJob;
+use crate::backup::sizes::learn_from_archive;
+use crate::jetstream::Connection;
+
+impl RestoreJob<'_> {
+    /// Returns a connection that reads only as long as the sizes in the backup show that the responses fit.
+    pub(super) async fn guarded(&self) -> Result<Connection> {
+        let stream = &self.plan.stream;
+        let info = self.connection.leader_info(stream).await;
+        let info = info.map_err(|error| BackupError::comparison_incomplete(stream, &error))?;
+        let connection = self.connection.guarded(&info).await;
+        let archive = (self.backup.archive.clone(), &self.backup.scan);
+        learn_from_archive(&connection, &info, archive).await?;
+        Ok(connection)
+    }
+}
