@@ -1,10 +1,12 @@
 //! Measures continuous backups, relative to full backups and to the same load without them.
 //!
-//! `cargo bench --bench repository -- [size MIB | rate | streams | soak MINUTES]` runs one measurement, or all but the last
+//! `cargo bench --bench repository -- [size MIB | rate [NUMBER [direct] [distant]] | streams | soak MINUTES]` runs one measurement, or all but the last
 //! one. Messages have 1 KiB, of which one half is random. The repository is a directory, or below the location in
 //! `BENCH_REPO`. Compare only results of the same run.
 
 #![expect(clippy::print_stdout, clippy::unwrap_used, reason = "a benchmark")]
+
+mod distance;
 
 use std::fs;
 use std::process::{Child, Command, Stdio};
@@ -24,6 +26,15 @@ const POINTS: u64 = 1000;
 const STREAMS: u64 = 200;
 /// How long each rate is measured.
 const SECONDS: u64 = 15;
+/// Messages per second, whether the stream has `allow_direct`, and whether the server is distant.
+const RATES: [(u64, bool, bool); 6] = [
+    (5000, false, false),
+    (10_000, false, false),
+    (25_000, false, false),
+    (25_000, true, false),
+    (5000, false, true),
+    (5000, true, true),
+];
 
 #[tokio::main]
 async fn main() {
@@ -37,8 +48,17 @@ async fn main() {
         Bench::start().await.measure_size(number(1024) << 10).await;
     }
     if selects("rate") {
-        for rate in [2000, 5000, 10_000, 15_000, 20_000] {
-            Bench::start().await.measure_rate(rate).await;
+        let has = |word: &str| words.iter().any(|own| own == word);
+        let chosen = words
+            .get(1)
+            .map(|_| vec![(number(0), has("direct"), has("distant"))]);
+        for (rate, is_direct, is_distant) in chosen.unwrap_or(RATES.into()) {
+            let mut bench = Bench::start().await;
+            println!("allow_direct: {is_direct}, round trip of 20 ms: {is_distant}");
+            if is_distant {
+                bench.server = distance::start_proxy(bench.server.replace("nats://", "")).await;
+            }
+            bench.measure_rate(rate, is_direct).await;
         }
     }
     if selects("streams") {
@@ -55,6 +75,8 @@ struct Bench {
     client: Client,
     directory: tempfile::TempDir,
     location: String,
+    /// The address that the program gets.
+    server: String,
 }
 
 impl Bench {
@@ -77,6 +99,7 @@ impl Bench {
             connection: Connection::open(&settings).await.unwrap(),
             client: client.connect(cluster.client_urls()).await.unwrap(),
             location: format!("{parent}/{:x}", fastrand::u64(..)),
+            server: cluster.client_urls().remove(0),
             directory,
             cluster,
         }
@@ -122,7 +145,7 @@ impl Bench {
         let mut command = Command::new(env!("CARGO_BIN_EXE_lifeboat"));
         command
             .args(line.split(' '))
-            .args(["--json", "--server", &self.cluster.client_urls()[0]]);
+            .args(["--json", "--server", &self.server]);
         command.args(["--user", &user.user, "--password", &user.password]);
         let output = fs::File::create(self.directory.path().join("output")).unwrap();
         command
@@ -205,8 +228,9 @@ impl Bench {
     }
 
     /// Publishes at a rate without and with a backup, and then wipes the server.
-    async fn measure_rate(&self, rate: u64) {
-        self.create("S").await;
+    async fn measure_rate(&self, rate: u64, is_direct: bool) {
+        let config = json!({ "name": "S", "subjects": ["S.>"], "allow_direct": is_direct });
+        self.connection.create_stream("S", &config).await.unwrap();
         // Otherwise the stream would be so small that snapshots are cheaper.
         self.publish("S", 20 * rate).await;
         let (before, began) = (server_cpu_seconds(), Instant::now());

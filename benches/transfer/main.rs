@@ -8,6 +8,9 @@
 #![expect(clippy::print_stdout, clippy::unwrap_used, reason = "a benchmark")]
 
 mod bucket;
+#[path = "../distance/mod.rs"]
+mod distance;
+mod program;
 
 use std::fs::{self, File};
 use std::future::pending;
@@ -17,29 +20,21 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use lifeboat_archive::model::NameFilter;
 use lifeboat_archive::offline::{BackupFiles, RewriteOptions, convert};
 use lifeboat_archive::{ArchiveFormat, BackupLayout};
 use lifeboat_engine::backup::{
-    AccountOptions, BackupOptions, BackupSummary, RestoreOptions, back_up_account, back_up_stream,
-    delete_stream, restore_stream,
+    BackupOptions, BackupSummary, RestoreOptions, back_up_stream, delete_stream, restore_stream,
 };
 use lifeboat_engine::jetstream::{
     ConnectSettings, Connection, Login, RestoreTuning, SnapshotOptions,
 };
 use lifeboat_harness::{Cluster, ClusterBuilder, parse_version};
-use lifeboat_wait::{Probe, pause_for, until};
+use lifeboat_wait::{Probe, until};
 use serde_json::{Value, json};
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
-use tokio::net::{TcpListener, TcpStream};
 
 const STREAM: &str = "BENCH";
 const PAYLOAD: usize = 1 << 10;
 const ROUNDS: usize = 3;
-const SMALL_STREAMS: usize = 200;
-/// The latency of each direction: half of the round-trip time.
-const LATENCY: Duration = Duration::from_millis(10);
 
 #[tokio::main]
 async fn main() {
@@ -86,7 +81,8 @@ async fn run(builder: ClusterBuilder, bytes: u64) {
     bench.measure_bucket().await;
     bench.fill(STREAM, bytes / PAYLOAD as u64).await;
     let backup = bench.directory.path().join("backup");
-    bench.measure_backups(&backup).await;
+    bench.back_up(&backup).await;
+    bench.measure_large_commands().await;
     bench.measure_restores(&backup).await;
     bench.measure_latency().await;
     bench.measure_small_streams().await;
@@ -161,21 +157,6 @@ impl Bench {
         );
     }
 
-    /// Measures backups. The last one remains in the target directory.
-    async fn measure_backups(&self, target: &Path) {
-        let (mut baseline, mut backup) = (Vec::new(), Vec::new());
-        for round in 0..ROUNDS {
-            baseline.push(measure(receive(&self.connection, STREAM)).await);
-            if round > 0 {
-                fs::remove_dir_all(target).unwrap();
-            }
-            backup.push(measure(self.back_up(target)).await);
-        }
-        let baseline = median(baseline);
-        self.print("receive (baseline)", baseline, baseline);
-        self.print("back up and verify", median(backup), baseline);
-    }
-
     async fn measure_restores(&self, backup: &Path) {
         let block_archive = to_block_archive(backup);
         let (mut baseline, mut block, mut restore) = (Vec::new(), Vec::new(), Vec::new());
@@ -209,7 +190,7 @@ impl Bench {
         self.back_up(&backup).await;
         let backup = to_block_archive(&backup);
         let address = self.cluster.client_urls()[0].replace("nats://", "");
-        let proxy = start_proxy(address).await;
+        let proxy = distance::start_proxy(address).await;
         let connection = connect(&self.cluster, vec![proxy]).await;
         let one_by_one = RestoreTuning {
             chunk_bytes: 64 << 10,
@@ -221,37 +202,6 @@ impl Bench {
         let pipelined = measure(send(&connection, &backup, None)).await;
         self.print("20 ms: send one by one (baseline)", baseline, baseline);
         self.print("20 ms: send like restores", pipelined, baseline);
-    }
-
-    async fn measure_small_streams(&self) {
-        self.delete(STREAM).await;
-        let names = (0..SMALL_STREAMS).map(|number| format!("SMALL-{number}"));
-        let names: Vec<String> = names.collect();
-        for name in &names {
-            self.fill(name, 100).await;
-        }
-        let baseline = measure(async {
-            for name in &names {
-                receive(&self.connection, name).await;
-            }
-        });
-        let baseline = baseline.await;
-        self.print("200 streams: receive (baseline)", baseline, baseline);
-        for jobs in [1, 4] {
-            let target = self.directory.path().join(format!("account-{jobs}"));
-            let options = AccountOptions {
-                names: NameFilter::default(),
-                jobs,
-                resume: false,
-                stream: BackupOptions::default(),
-            };
-            let backup = measure(async {
-                let summary = back_up_account(&self.connection, &target, &options, &()).await;
-                assert_eq!(summary.unwrap().streams.len(), SMALL_STREAMS);
-            });
-            let step = format!("200 streams: {jobs} in parallel");
-            self.print(&step, backup.await, baseline);
-        }
     }
 }
 
@@ -285,7 +235,12 @@ async fn send(connection: &Connection, backup: &Path, tuning: Option<RestoreTuni
     let mut archive = File::open(layout.archive(layout.formats()[0])).unwrap();
     let tuning = tuning.unwrap_or_else(|| RestoreTuning::for_connection(connection));
     let mut transfer = connection
-        .restore(STREAM, &metadata["config"], &metadata["state"], tuning)
+        .restore(
+            metadata["config"]["name"].as_str().unwrap(),
+            &metadata["config"],
+            &metadata["state"],
+            tuning,
+        )
         .await
         .unwrap();
     loop {
@@ -297,42 +252,6 @@ async fn send(connection: &Connection, backup: &Path, tuning: Option<RestoreTuni
         transfer.send(chunk.into()).await.unwrap();
     }
     transfer.finish().await.unwrap();
-}
-
-/// Starts a proxy that adds latency in both directions. Returns its URL.
-async fn start_proxy(server: String) -> String {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = listener.local_addr().unwrap();
-    tokio::spawn(async move {
-        while let Ok((client, _)) = listener.accept().await {
-            let server = TcpStream::connect(&server).await.unwrap();
-            let (client_read, client_write) = client.into_split();
-            let (server_read, server_write) = server.into_split();
-            tokio::spawn(forward(client_read, server_write));
-            tokio::spawn(forward(server_read, client_write));
-        }
-    });
-    format!("nats://{address}")
-}
-
-async fn forward(mut input: OwnedReadHalf, mut output: OwnedWriteHalf) {
-    let (sender, mut receiver) = tokio::sync::mpsc::channel::<(Instant, Vec<u8>)>(4096);
-    tokio::spawn(async move {
-        while let Some((due, bytes)) = receiver.recv().await {
-            pause_for(due.saturating_duration_since(Instant::now())).await;
-            if output.write_all(&bytes).await.is_err() {
-                break;
-            }
-        }
-    });
-    let mut buffer = vec![0; 64 << 10];
-    while let Ok(count) = input.read(&mut buffer).await {
-        let bytes = buffer[..count].to_vec();
-        let due = Instant::now() + LATENCY;
-        if count == 0 || sender.send((due, bytes)).await.is_err() {
-            break;
-        }
-    }
 }
 
 /// The time and memory that an operation needed.
@@ -351,7 +270,7 @@ async fn measure(operation: impl Future<Output = ()>) -> Cost {
     Cost {
         seconds: began.elapsed().as_secs_f64(),
         cpu_seconds: cpu_seconds() - cpu_seconds_before,
-        peak_mib: peak_mib(),
+        peak_mib: peak_mib("self").unwrap(),
     }
 }
 
@@ -360,19 +279,20 @@ fn median(mut costs: Vec<Cost>) -> Cost {
     costs[costs.len() / 2]
 }
 
-/// Returns the user and system time of this process.
+/// Returns the user and system time of this process and its finished children.
 fn cpu_seconds() -> f64 {
     let text = fs::read_to_string("/proc/self/stat").unwrap();
-    // The name in parentheses can contain spaces. Fields 12 and 13 after it are the times in ticks of 10 ms.
+    // The name in parentheses can contain spaces. Fields 12 to 15 after it are the times in ticks of 10 ms.
     let (_, fields) = text.rsplit_once(')').unwrap();
-    let ticks = fields.split_whitespace().skip(11).take(2);
+    let ticks = fields.split_whitespace().skip(11).take(4);
     let ticks = ticks.map(|field| field.parse::<f64>().unwrap());
     ticks.sum::<f64>() / 100.0
 }
 
-fn peak_mib() -> f64 {
-    let status = fs::read_to_string("/proc/self/status").unwrap();
-    let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));
-    let kib = peak.unwrap().split_whitespace().next().unwrap();
-    kib.parse::<f64>().unwrap() / 1024.0
+fn peak_mib(process: &str) -> Option<f64> {
+    let status = fs::read_to_string(format!("/proc/{process}/status")).ok()?;
+    let peak = status
+        .lines()
+        .find_map(|line| line.strip_prefix("VmHWM:"))?;
+    Some(peak.split_whitespace().next()?.parse::<f64>().ok()? / 1024.0)
 }
