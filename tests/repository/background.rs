@@ -13,10 +13,10 @@ use super::context::RepoContext;
 use crate::backup::bounded::start_editing_link;
 use crate::backup::context::TIMEOUT;
 
-/// A writer with a point of the empty streams LARGE and SMALL. LARGE has grown beyond the room of a round since.
-async fn start() -> (RepoContext, Writer) {
+/// A writer with a point of these empty streams.
+async fn start_empty(streams: &[&str]) -> (RepoContext, Writer) {
     let context = RepoContext::start(1).await;
-    for stream in ["LARGE", "SMALL"] {
+    for stream in streams {
         context.create_stream(stream, 1, &json!({})).await;
     }
     let repository = Repository::open_or_create(&context.location, &Recipients::default()).await;
@@ -28,6 +28,12 @@ async fn start() -> (RepoContext, Writer) {
     };
     let mut writer = Writer::new(repository.unwrap(), options, context.path(""));
     writer.add_point(&context.connection, &()).await.unwrap();
+    (context, writer)
+}
+
+/// A writer with a point of the empty streams LARGE and SMALL. LARGE has grown beyond the room of a round since.
+async fn start() -> (RepoContext, Writer) {
+    let (context, writer) = start_empty(&["LARGE", "SMALL"]).await;
     for _ in 0..102 {
         context.publish("LARGE.x", &"x".repeat(1_000_000)).await;
     }
@@ -161,4 +167,29 @@ async fn a_stream_that_needs_a_snapshot_in_every_round_still_gets_complete_point
     let round = tokio::time::timeout(6 * TIMEOUT, rounds).await.unwrap();
     assert_eq!(round.point.added_messages, 102);
     assert!(round.notes.concat().contains("a repository of its own"));
+}
+
+fn divert_reads(sent: &mut [u8]) {
+    for start in Vec::from_iter(memchr::memmem::find_iter(
+        sent,
+        b"$JS.API.STREAM.MSG.GET.HUNG",
+    )) {
+        sent[start] = b'_';
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn reads_without_a_response_hold_up_no_other_stream() {
+    let streams = ["HUNG1", "HUNG2", "HUNG3", "LIVE"];
+    let (context, mut writer) = start_empty(&streams).await;
+    for stream in streams {
+        context.publish_bulk(stream, 10, 10).await;
+    }
+    let _silent = context.client.subscribe("_JS.API.>").await.unwrap();
+    let server = context.cluster.client_urls().remove(0);
+    let link = start_editing_link(server, |_| Duration::ZERO, divert_reads).await;
+    let connection = context.connect_to(vec![link]).await;
+    let round = writer.follow(&connection, Duration::ZERO).await.unwrap();
+    assert_eq!(Vec::from_iter(round.point.changed_streams()), ["LIVE"]);
+    assert_eq!(round.missing.len(), 3);
 }

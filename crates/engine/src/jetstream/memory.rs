@@ -34,11 +34,11 @@ pub(super) struct KnownConsumer {
 }
 
 impl Memory {
-    /// Returns what also holds for a connection to another server.
-    pub(super) fn for_next_server(&self) -> Self {
+    /// Returns what also holds for a connection to another server. If the last one `is_lost`, so can any stream be.
+    pub(super) fn for_next_server(&self, is_lost: bool) -> Self {
         let streams = self.streams.iter().map(|(name, known)| {
             let known = KnownStream {
-                is_silent: known.is_silent,
+                is_silent: known.is_silent || is_lost,
                 consumers: known.consumers.clone(),
                 link: known.link.clone(),
                 confirmed: None,

@@ -33,8 +33,8 @@ pub(crate) struct ReadAhead<'a> {
     largest: usize,
     /// The shortest time of a request.
     round_trip: Option<Duration>,
-    /// Whether all responses together fit into the server's buffer.
-    all_fit: bool,
+    /// The size of all messages that will be read, if it is known.
+    total: Option<u64>,
 }
 
 impl<'a> ReadAhead<'a> {
@@ -44,14 +44,13 @@ impl<'a> ReadAhead<'a> {
             responses: 0,
             largest: 1,
             round_trip: None,
-            all_fit: false,
+            total: None,
         }
     }
 
     /// States the size of all messages that will be read. Otherwise each can have the maximum size.
     pub(crate) fn expect_total(&mut self, bytes: u64) {
-        self.all_fit =
-            usize::try_from(bytes).is_ok_and(|all| encoded_size(all) <= MAX_RESPONSE_BYTES);
+        self.total = Some(bytes);
     }
 
     pub(super) fn record_round_trip(&mut self, time: Duration) {
@@ -71,12 +70,19 @@ impl<'a> ReadAhead<'a> {
             0 => self.connection.max_payload(),
             _ => self.largest,
         };
-        messages.min(MAX_REQUESTS as u64) * each as u64
+        // A small read must not reserve the whole link, because its stream can fall silent.
+        let requests = messages.min(MAX_REQUESTS as u64);
+        let all = self.total.map_or(u64::MAX, |all| {
+            all.saturating_mul(2)
+                .max(requests * encoded_size(self.largest) as u64)
+        });
+        all.min(requests * each as u64)
     }
 
     pub(super) fn requests(&self) -> usize {
         let usual = usize::try_from(MIN_IN_FLIGHT).unwrap_or(usize::MAX) / self.largest;
-        let worst = match self.all_fit {
+        let total = self.total.and_then(|all| usize::try_from(all).ok());
+        let worst = match total.is_some_and(|all| encoded_size(all) <= MAX_RESPONSE_BYTES) {
             true => usize::MAX,
             false => MAX_RESPONSE_BYTES / encoded_size(self.connection.max_payload()),
         };

@@ -4,6 +4,7 @@
 //! or consumer responds for itself, so a backup asks them by the names that it remembers.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::time::{Duration, Instant};
 
 use futures_util::StreamExt as _;
@@ -31,6 +32,26 @@ pub(crate) struct StreamReports {
     pub(crate) reports: BTreeMap<String, Value>,
     /// The streams whose leader did not respond.
     pub(crate) silent: BTreeSet<String>,
+}
+
+/// A leader hears from its followers every second. One that was last seen within these times has just failed.
+const JUST_LOST: Range<Duration> = Duration::from_secs(3)..Duration::from_secs(60);
+
+impl StreamInfo {
+    fn just_lost_followers(&self) -> usize {
+        let followers = self.cluster.iter().flat_map(|group| &group.replicas);
+        followers
+            .filter(|one| {
+                one.last_seen()
+                    .is_some_and(|time| JUST_LOST.contains(&time))
+            })
+            .count()
+    }
+
+    /// Whether its leader is about to step down.
+    pub(crate) fn is_losing_quorum(&self) -> bool {
+        self.just_lost_followers() > self.followers().len() / 2
+    }
 }
 
 impl StreamReports {
@@ -178,7 +199,11 @@ impl Connection {
     /// Like [`Connection::list_consumers`]. Also returns the number of consumers whose names are unknown.
     pub(crate) async fn reach_consumers(&self, info: &StreamInfo) -> Result<(ConsumerList, usize)> {
         let (stream, count) = (info.name(), info.state.consumer_count);
-        let known = self.with_stream(stream, |known| known.consumers.clone());
+        let mut known = self.with_stream(stream, |known| known.consumers.clone());
+        if info.just_lost_followers() > 0 {
+            // It can have led any of them.
+            known.values_mut().for_each(|one| one.is_silent = true);
+        }
         let has_silent = self.is_continuous() && known.values().any(|one| one.is_silent);
         let mut listed = None;
         if !has_silent && self.fits_list(count, Some(info)).await {

@@ -123,7 +123,8 @@ async fn open_limited(
         let memories = earlier.cache().memories.lock();
         let memories = memories.unwrap_or_else(PoisonError::into_inner);
         for (prefix, memory) in memories.iter() {
-            (connection.with_api(prefix)).with_memory(|own| *own = memory.for_next_server());
+            (connection.with_api(prefix))
+                .with_memory(|own| *own = memory.for_next_server(!earlier.is_connected()));
         }
     }
     Ok(connection)

@@ -18,7 +18,7 @@ use crate::backup::save::changes::increments::{Attempt, Increments};
 use crate::backup::save::repair::{Additions, Repair, Tail};
 use crate::backup::save::seal::SealedBackup;
 use crate::backup::summary::BackupSummary;
-use crate::jetstream::{Connection, ConsumerInfo};
+use crate::jetstream::{Connection, ConsumerInfo, StreamInfo};
 use lifeboat_archive::offline::{AccountRecord, BackupFiles, Manifest, StreamRecord};
 
 /// The number of streams whose changes a continuous backup reads at the same time, so that slow ones leave room.
@@ -70,7 +70,7 @@ impl AccountRun<'_> {
     /// Backs up streams in parallel.
     pub(crate) async fn save(&mut self, mut names: Vec<String>) {
         let (connection, options, progress) = (self.connection, self.options, self.progress);
-        let (directory, is_new) = (&self.directory, self.is_new);
+        let (directory, is_new, infos) = (&self.directory, self.is_new, &self.selection.infos);
         let (consumers, increments) = (&self.selection.consumers, self.increments);
         let (silent, jobs) = (
             &self.selection.silent,
@@ -110,7 +110,15 @@ impl AccountRun<'_> {
                 progress,
             );
             let outcome = match increments.and_then(|own| own.limits) {
-                Some(limits) => limits.run(&name, Box::pin(outcome)).await,
+                Some(limits) => {
+                    limits
+                        .run(
+                            &name,
+                            infos.get(&name).is_some_and(StreamInfo::is_losing_quorum),
+                            Box::pin(outcome),
+                        )
+                        .await
+                }
                 None => outcome.await,
             };
             (name, outcome)

@@ -97,12 +97,17 @@ impl RoundLimits {
     pub(crate) async fn run<T>(
         &self,
         stream: &str,
+        is_losing_quorum: bool,
         backup: impl Future<Output = Result<T>>,
     ) -> Result<T> {
         if let Some(reason) = self.skipped.get(stream) {
             return Err(BackupError::InvalidInput(reason.clone()));
         }
         let deadline = async {
+            if is_losing_quorum {
+                pause_for(self.time / 3).await;
+                return Err(BackupError::NoLeader(stream.to_owned()));
+            }
             pause_for(self.time).await;
             self.exceed(stream, Excess::Time)
         };
