@@ -128,10 +128,6 @@ async fn audits_configurations_and_plans_spare_the_link() {
     ] {
         let line = format!("{line} --js-domain=hub -s {}", leaf.url);
         let called = leaf.lifeboat.call(&shlex::split(&line).unwrap());
-        eprintln!(
-            "{line} {:?} {} {}",
-            called.code, called.stdout, called.stderr
-        );
         let _done = called.expect_code(0);
         assert_link_stayed_up(&leaf);
     }

@@ -34,18 +34,25 @@ async fn start_empty(streams: &[&str]) -> (RepoContext, Writer) {
 /// A writer with a point of the empty streams LARGE and SMALL. LARGE has grown beyond the room of a round since.
 async fn start() -> (RepoContext, Writer) {
     let (context, writer) = start_empty(&["LARGE", "SMALL"]).await;
-    for _ in 0..102 {
-        context.publish("LARGE.x", &"x".repeat(1_000_000)).await;
-    }
+    fill(&context, "LARGE").await;
     (context, writer)
+}
+
+async fn fill(context: &RepoContext, stream: &str) {
+    for _ in 0..102 {
+        context
+            .publish(&format!("{stream}.x"), &"x".repeat(1_000_000))
+            .await;
+    }
 }
 
 async fn follow_until_complete(writer: &mut Writer, connection: &Connection) -> Round {
     let rounds = async {
         loop {
-            match writer.follow(connection, Duration::from_millis(200)).await {
-                Ok(round) if round.missing.is_empty() => return round,
-                other => eprintln!("{:?}", other.map(|round| round.missing)),
+            if let Ok(round) = writer.follow(connection, Duration::from_millis(200)).await
+                && round.missing.is_empty()
+            {
+                return round;
             }
         }
     };
@@ -192,4 +199,34 @@ async fn reads_without_a_response_hold_up_no_other_stream() {
     let round = writer.follow(&connection, Duration::ZERO).await.unwrap();
     assert_eq!(Vec::from_iter(round.point.changed_streams()), ["LIVE"]);
     assert_eq!(round.missing.len(), 3);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unsaved_stream_stays_missing_until_it_is_excluded_or_gone() {
+    let (context, mut writer) = start_empty(&["SMALL"]).await;
+    for stream in ["LARGE", "UNWANTED"] {
+        context.create_stream(stream, 1, &json!({})).await;
+        fill(&context, stream).await;
+    }
+    writer
+        .follow(&context.connection, Duration::ZERO)
+        .await
+        .unwrap();
+    drop(writer);
+    context.run("backup stream SMALL", 0);
+    context.run("repo verify", 12);
+    context.run("repo export out", 12);
+    assert!(
+        context
+            .run("restore stream LARGE", 2)
+            .stderr
+            .contains("background")
+    );
+    context.delete_stream("LARGE").await;
+    let log = context.run("backup account --exclude UNWANTED", 0).stderr;
+    assert!(
+        log.contains("LARGE was deleted before its first backup"),
+        "{log}"
+    );
+    context.run("repo verify", 0);
 }

@@ -84,7 +84,7 @@ impl BareClient {
 
     fn check_newest_point(&self, context: &RepoContext) {
         context.run("repo export out --at latest", 0);
-        let layout = BackupLayout::at(&context.lifeboat.home.path().join("out/S"));
+        let layout = BackupLayout::at(context.lifeboat.home.path().join("out/S"));
         let exported = layout.archive(layout.formats()[0]);
         let saved = read_archive(&exported).unwrap().messages;
         assert!(saved.keys().eq(self.acknowledged.keys()));

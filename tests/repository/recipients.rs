@@ -64,4 +64,9 @@ async fn each_point_opens_with_the_keys_of_its_time() {
     context.delete_stream("S").await;
     context.run("restore stream S --identity new", 0);
     assert_eq!(context.content("S").await, content);
+
+    // Nor does it if the newest keys were in use before.
+    context.run(&format!("backup account {old} --change-recipients"), 0);
+    fs::remove_file(context.objects("recipients/*").pop().unwrap()).unwrap();
+    context.run("backup account", 15);
 }

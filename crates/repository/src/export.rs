@@ -145,18 +145,7 @@ impl Repository {
     ) -> BoxFuture<'a, Result<Export>> {
         Box::pin(async move {
             let all: Vec<&str> = point.streams().collect();
-            if names.has_patterns() && !all.iter().any(|stream| names.matches(stream)) {
-                let wanted: Vec<String> = names.include.iter().map(ToString::to_string).collect();
-                let (wanted, hint) = (wanted.join(", "), names.did_you_mean(&all));
-                let reason = match wanted.is_empty() {
-                    true => format!("all streams of point {} are excluded", point.number),
-                    false => format!(
-                        "point {} has no selected stream {wanted}{hint}; `lifeboat repo list` shows its streams",
-                        point.number
-                    ),
-                };
-                return Err(RepositoryError::InvalidInput(reason));
-            }
+            check_selection(point, &all, names)?;
             let (staging, mut record) = (Staging::create(target)?, begin_record(point, names));
             let (mut streams, mut damaged) = (BTreeMap::new(), BTreeMap::new());
             let (large_turn, failure) = (Mutex::new(()), OnceLock::new());
@@ -208,6 +197,28 @@ impl Repository {
             })
         })
     }
+}
+
+/// Fails if patterns select none of `all` streams of a point, or if all selected ones have failed.
+fn check_selection(point: &Point, all: &[&str], names: &NameFilter) -> Result<()> {
+    let mut unsaved = point
+        .unconfirmed
+        .iter()
+        .filter(|(stream, _)| names.matches(stream));
+    let failed = unsaved.find_map(|(stream, one)| Some((stream, one.failure.as_ref()?)));
+    if all.iter().any(|stream| names.matches(stream)) || (failed.is_none() && !names.has_patterns())
+    {
+        return Ok(());
+    }
+    let wanted: Vec<String> = names.include.iter().map(ToString::to_string).collect();
+    let (number, wanted, hint) = (point.number, wanted.join(", "), names.did_you_mean(all));
+    Err(RepositoryError::InvalidInput(match failed {
+        Some((stream, reason)) => format!("point {number} lacks stream {stream}: {reason}"),
+        None if wanted.is_empty() => format!("all streams of point {number} are excluded"),
+        None => format!(
+            "point {number} has no selected stream {wanted}{hint}; `lifeboat repo list` shows its streams"
+        ),
+    }))
 }
 
 /// Returns the record of a point without its exported streams.

@@ -102,9 +102,9 @@ pub(crate) struct Version {
     /// The point with its last full backup, or 0 if that is unknown.
     #[serde(default)]
     pub(crate) since: u64,
-    /// The digest of the recipients of all its parts. Without one, they are the first of the repository.
+    /// The number and the digest of the recipients of all its parts. Without them, they are the first of the repository.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) recipients: Option<String>,
+    pub(crate) recipients: Option<(usize, String)>,
     pub(crate) is_incomplete: bool,
     pub(crate) stream: Baseline,
 }

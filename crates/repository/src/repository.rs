@@ -131,14 +131,21 @@ impl Repository {
     }
 
     /// Returns what a new version records about its recipients.
-    pub(crate) fn recipients_digest(&self) -> Option<String> {
-        (!self.earlier_recipients.is_empty()).then(|| self.recipients.digest())
+    pub(crate) fn recipients_digest(&self) -> Option<(usize, String)> {
+        let changes = self.earlier_recipients.len();
+        (changes > 0).then(|| (changes, self.recipients.digest()))
     }
 
     /// Returns the recipients of a version, unless their document is gone.
     pub(crate) fn recipients_of(&self, version: &Version) -> Option<&Recipients> {
-        let digest = version.recipients.as_ref();
-        (self.all_recipients()).find(|one| digest.is_none_or(|digest| *digest == one.digest()))
+        let Some((changes, digest)) = &version.recipients else {
+            return self.all_recipients().next();
+        };
+        // The same keys can have been used before others, which must not hide the loss of a later change.
+        let first = self.earlier_recipients.len().min(*changes);
+        self.all_recipients()
+            .skip(first)
+            .find(|one| *digest == one.digest())
     }
 
     /// Fails if another command has changed the recipients. A writer follows no such change, because any key that may write

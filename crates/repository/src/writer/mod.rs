@@ -8,17 +8,17 @@ mod owner;
 mod pace;
 mod round;
 mod state;
+mod upload;
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use futures_util::future::BoxFuture;
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use lifeboat_wait::pause_for;
 
 use crate::document::{self, POINTS};
 use crate::error::{RepositoryError, Result};
-use crate::part;
+use crate::incident::Incident;
 use crate::point::{Point, now};
 use crate::repository::Repository;
 use crate::scratch::Scratch;
@@ -30,12 +30,13 @@ use lifeboat_engine::backup::{
     AccountOptions, AccountProgress, BackupError, Changes, Loss, back_up_changes_within,
 };
 use lifeboat_engine::jetstream::Connection;
-use next_point::{differs, next_point, point_with_stream};
+use next_point::{differs, keep_failures, next_point, point_with_stream};
 use owner::check_owner;
 use pace::Pace;
 pub use round::Round;
-use round::{missing_of, notes_of, warnings_of};
+use round::{missing_of, notes_of, unsaved_losses, warnings_of};
 use state::State;
+use upload::upload;
 
 /// An account without changes gets a point this often, which shows that its writer is alive.
 const HEARTBEAT: Duration = Duration::from_secs(300);
@@ -43,8 +44,6 @@ const HEARTBEAT: Duration = Duration::from_secs(300);
 const LONG_ROUND: Duration = Duration::from_secs(20);
 /// How often a point is tried if other writers are faster.
 const MAX_ATTEMPTS: usize = 5;
-/// The number of parts that are uploaded at the same time.
-const PARALLEL_UPLOADS: usize = 4;
 
 /// Adds points to a repository. It needs no private key, deletes nothing, and can be dropped at any moment.
 pub struct Writer {
@@ -252,6 +251,17 @@ impl Writer {
             self.background.record_round(limits, &mut changes);
         }
         let mut point = next_point(state, (&changes, &ownership), (began_at, now(true)));
+        let missing = missing_of(&point, &changes);
+        let (mut notes, mut warnings) = (notes_of(&changes), warnings_of(&point, &changes));
+        if let Some(previous) = &state.newest {
+            notes.extend(keep_failures(
+                &mut point,
+                previous,
+                &changes,
+                &self.options.names,
+            ));
+            warnings.extend(unsaved_losses(previous, &changes));
+        }
         for stream in self.background.queued().filter(|_| !is_forced) {
             point.reserved.entry(stream.clone()).or_insert(point.number);
         }
@@ -261,33 +271,47 @@ impl Writer {
         let current = state.newest.as_ref().filter(is_current).cloned();
         let is_new = current.is_none();
         if is_new {
-            let repository = &repository.with_patience(is_forced || began.elapsed() > LONG_ROUND);
-            self.check_newest(repository).await?;
-            let state = State::get(&mut self.state, repository, &mut self.warnings).await?;
-            upload(repository, state, &changes, &mut point).await?;
-            self.commit(&repository.store, &point).await?;
+            let is_patient = is_forced || began.elapsed() > LONG_ROUND;
+            self.store(&changes, &mut point, is_patient).await?;
             self.warnings.extend(ownership.warning);
-            self.warnings.extend(warnings_of(&point, &changes));
+            self.warnings.extend(warnings);
         }
         (self.is_adopting, self.is_full) = (false, false);
         self.start_jobs(connection);
         self.notes.extend(self.state.iter().flat_map(State::notes));
         let snapshots = changes.streams.iter().filter(|(_, one)| one.is_snapshot);
         let point = current.unwrap_or(point);
-        let incidents = match &self.state {
-            Some(state) => state.pruned.open_incidents(&point),
-            None => self.repository.catalog().await?.incidents().await?,
-        };
+        let incidents = self.open_incidents(&point).await?;
         Ok(Round {
-            missing: missing_of(&point, &changes),
+            missing,
             incidents,
             warnings: std::mem::take(&mut self.warnings),
             point,
             is_new,
             began_at,
             snapshots: snapshots.map(|(stream, _)| stream.clone()).collect(),
-            notes: [std::mem::take(&mut self.notes), notes_of(&changes)].concat(),
+            notes: [std::mem::take(&mut self.notes), notes].concat(),
         })
+    }
+
+    async fn store(
+        &mut self,
+        changes: &Changes,
+        point: &mut Point,
+        is_patient: bool,
+    ) -> Result<()> {
+        let repository = &self.repository.with_patience(is_patient);
+        self.check_newest(repository).await?;
+        let state = State::get(&mut self.state, repository, &mut self.warnings).await?;
+        upload(repository, state, changes, point).await?;
+        self.commit(&repository.store, point).await
+    }
+
+    async fn open_incidents(&self, newest: &Point) -> Result<Vec<Incident>> {
+        match &self.state {
+            Some(state) => Ok(state.pruned.open_incidents(newest)),
+            None => self.repository.catalog().await?.incidents().await,
+        }
     }
 
     fn start_jobs(&mut self, connection: &Connection) {
@@ -346,31 +370,4 @@ fn adjust(changes: &mut Changes, repository: &Repository, allowed: Option<&NameF
             change.baseline.conceal_consumers();
         }
     }
-}
-
-/// Uploads the parts of a point, and adds their versions to it.
-async fn upload(
-    repository: &Repository,
-    state: &State,
-    changes: &Changes,
-    point: &mut Point,
-) -> Result<()> {
-    let number = point.number;
-    let uploads = changes.streams.iter().map(|(stream, change)| async move {
-        let backup = (&*change.directory, &change.added);
-        let (name, bytes) = part::upload(
-            &repository.store,
-            (stream, number),
-            backup,
-            &repository.recipients,
-        )
-        .await?;
-        Ok::<_, RepositoryError>((stream.clone(), state.version(stream, change, name), bytes))
-    });
-    let mut uploads = stream::iter(uploads.collect::<Vec<_>>()).buffer_unordered(PARALLEL_UPLOADS);
-    while let Some((stream, version, bytes)) = uploads.try_next().await? {
-        point.versions.insert(stream, version);
-        point.added_bytes += bytes;
-    }
-    Ok(())
 }

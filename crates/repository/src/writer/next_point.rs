@@ -9,7 +9,7 @@ use super::owner::Ownership;
 use super::state::State;
 use crate::incident::{Incident, IncidentKind};
 use crate::point::{ClockStep, Point, Unconfirmed, now};
-use lifeboat_archive::model::Identity;
+use lifeboat_archive::model::{Identity, NameFilter};
 use lifeboat_archive::offline::StreamRecord;
 use lifeboat_engine::backup::{Changes, Continuity, Loss, PLACEMENT_PROBE_PREFIX};
 
@@ -85,6 +85,33 @@ pub(super) fn next_point(
     );
     add_totals(&mut point, state, changes);
     point
+}
+
+/// Keeps the failures of the streams that a backup of others has not read, unless it excludes them on purpose. Returns the
+/// sentences that this adds to what the point lacks.
+pub(super) fn keep_failures(
+    point: &mut Point,
+    previous: &Point,
+    changes: &Changes,
+    names: &NameFilter,
+) -> Vec<String> {
+    let mut kept = Vec::new();
+    for (stream, earlier) in &previous.unconfirmed {
+        if let Some(reason) = &earlier.failure
+            && matches!(
+                changes.record.streams.get(stream),
+                Some(StreamRecord::Excluded)
+            )
+            && !names.exclude.iter().any(|pattern| pattern.matches(stream))
+        {
+            point.unconfirmed.insert(stream.clone(), earlier.clone());
+            kept.push(format!(
+                "stream {stream} needs a backup, or --exclude; at its last one: {reason}"
+            ));
+        }
+    }
+    point.missing.extend_from_slice(&kept);
+    kept
 }
 
 /// Returns the point that adds a stream from the background to the `previous` one, without its version. The stream was read

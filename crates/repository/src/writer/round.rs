@@ -4,6 +4,7 @@ use time::OffsetDateTime;
 
 use crate::incident::Incident;
 use crate::point::Point;
+use lifeboat_archive::offline::StreamRecord;
 use lifeboat_engine::backup::{Changes, Continuity};
 
 /// The result of reading an account once.
@@ -18,7 +19,7 @@ pub struct Round {
     pub began_at: OffsetDateTime,
     /// The incidents that are open, including those of this round.
     pub incidents: Vec<Incident>,
-    /// What the point lacks, with details, in sentences.
+    /// What the point lacks of the selected streams, with details, in sentences.
     pub missing: Vec<String>,
     /// The incidents of this round, and the chains that had to start again, in sentences.
     pub warnings: Vec<String>,
@@ -52,6 +53,16 @@ pub(super) fn warnings_of(point: &Point, changes: &Changes) -> Vec<String> {
     });
     let all = incidents.clone().map(ToString::to_string).chain(returned);
     all.chain(unrecorded).chain(clock).collect()
+}
+
+/// Names the streams that are gone before any point has had them. They can't be incidents, which have a point to return to.
+pub(super) fn unsaved_losses(previous: &Point, changes: &Changes) -> Vec<String> {
+    let gone = previous.unconfirmed.keys().filter(|stream| {
+        let record = changes.record.streams.get(*stream);
+        !previous.streams.contains_key(*stream)
+            && matches!(record, None | Some(StreamRecord::Deleted))
+    });
+    gone.map(|stream| format!("stream {stream} was deleted before its first backup had ended; no point has its messages")).collect()
 }
 
 pub(super) fn notes_of(changes: &Changes) -> Vec<String> {

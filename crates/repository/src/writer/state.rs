@@ -27,7 +27,7 @@ pub(super) struct State {
     /// The point that the next one continues.
     pub(super) newest: Option<Point>,
     read_at: Instant,
-    recipients: Option<String>,
+    recipients: Option<(usize, String)>,
     pub(super) pruned: Pruned,
     pub(super) baselines: BTreeMap<String, Baseline>,
     pub(super) chains: BTreeMap<String, Chain>,

@@ -201,7 +201,7 @@ pub(super) async fn finish(
     let origin = before.origin.clone();
     // The syncs of parallel streams then overlap.
     let sealing = run_blocking(move || {
-        seal(&staging, &received, gaps.saved, (manifest, &origin, notes))
+        seal(&staging, &received, &gaps.saved, (manifest, &origin, notes))
             .map(|()| (staging, received.scan))
     });
     let (staging, scan) = sealing.await??;

@@ -25,18 +25,18 @@ use lifeboat_archive::{Archive, BackupLayout, Level, MANIFEST_FILE, Scan};
 pub(super) fn seal(
     staging: &Staging,
     received: &ReceivedArchive,
-    saved: Vec<SavedConsumer>,
+    saved: &[SavedConsumer],
     (manifest, origin, mut notes): (Manifest, &Origin, Vec<String>),
 ) -> Result<()> {
     let mut saved_consumers_sha256 = None;
     notes.retain(|note| !note.starts_with(Resumption::NOTE_PREFIX));
     // The archive has the exact states of all other consumers.
     if !saved.is_empty() {
-        saved_consumers_sha256 = Some(SavedConsumer::write_all(&saved, staging)?);
+        saved_consumers_sha256 = Some(SavedConsumer::write_all(saved, staging)?);
         let (archive, scan) = (Archive::open(&received.path)?, &received.scan);
         let config = received.config.as_object().cloned().unwrap_or_default();
         notes.extend(describe_repeated_deliveries(
-            &archive, scan, &config, &saved,
+            &archive, scan, &config, saved,
         )?);
     }
     let archive = BackupLayout::at(staging.path()).archive(received.scan.format);
@@ -140,7 +140,7 @@ impl SealedBackup {
         let saved = self.files.saved_consumers.clone();
         let origin = self.files.origin();
         let sealing = run_blocking(move || {
-            seal(&staging, &repaired, saved, (manifest, &origin, notes))
+            seal(&staging, &repaired, &saved, (manifest, &origin, notes))
                 .map(|()| (staging, repaired))
         });
         let (staging, repaired) = sealing.await??;
