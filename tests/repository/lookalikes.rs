@@ -154,3 +154,33 @@ async fn a_queue_that_was_restored_to_the_same_state_is_no_incident_later() {
     }
     assert_eq!(context.add_point()["incidents"], json!([]));
 }
+
+/// After an update between two restarts, this server reports the first of them as the creation of the stream.
+#[tokio::test]
+async fn a_consumer_shows_that_a_stream_with_a_new_creation_time_is_the_same() {
+    let context = RepoContext::new(TestContext::start_version(1, "2.12.8").await);
+    context
+        .create_stream("S", 1, &json!({ "max_msgs": 3 }))
+        .await;
+    let (connection, node) = (&context.connection, context.cluster.node("n1"));
+    connection
+        .create_consumer("S", &json!({ "durable_name": "c" }))
+        .await
+        .unwrap();
+    context.publish_bulk("S", 3, 10).await;
+    context.add_point();
+    let mut before = connection.stream_info("S").await.unwrap();
+    context.publish_bulk("S", 3, 10).await;
+    node.restart().await.unwrap();
+    before.config["description"] = json!("edited");
+    context
+        .connect()
+        .await
+        .update_stream("S", &before.config)
+        .await
+        .unwrap();
+    node.restart().await.unwrap();
+    let after = context.connect().await.stream_info("S").await.unwrap();
+    assert_ne!(after.created, before.created);
+    assert_eq!(context.add_point()["incidents"], json!([]));
+}

@@ -79,6 +79,7 @@ pub(crate) use subjects::{Lookup, SUBJECTS_PER_PAGE};
 #[doc(hidden)]
 pub use successor::Succession;
 pub use system::{ReplicaState, ServerReport};
+pub(crate) use tenure::DATES_RESTORES_SINCE;
 pub use tls::Tls;
 pub(crate) use turn::Turn;
 pub(crate) use versions::{SERVER_PING, Server};

@@ -13,8 +13,8 @@ use super::error::{RequestError, Result};
 use super::stream::StreamInfo;
 use lifeboat_archive::offline::sha256;
 
-/// Older servers can give a restored stream the creation time of its backup.
-const DATES_RESTORES_SINCE: Version = Version::new(2, 15, 0);
+/// Older servers can give a restored stream the creation time of its backup, and an updated one that of a restart.
+pub(crate) const DATES_RESTORES_SINCE: Version = Version::new(2, 15, 0);
 
 impl Connection {
     /// Returns a text that changes with each tenure, if the servers tell enough.

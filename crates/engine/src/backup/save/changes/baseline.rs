@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::losses::{Holdings, Removal};
 use crate::backup::error::Result;
 use crate::backup::save::preflight::SourceState;
-use crate::jetstream::{ConsumerList, KnownSequences, StreamState};
+use crate::jetstream::{ConsumerList, DATES_RESTORES_SINCE, KnownSequences, StreamState};
 use lifeboat_archive::model::{Life, is_short_lived, parse_time_ns};
 use lifeboat_archive::offline::{BackupFiles, sha256};
 use lifeboat_archive::{Consumer, Expiry, Level, Message, Sequences, sequences_as_text};
@@ -41,6 +41,9 @@ pub struct Baseline {
     pub(super) totals: Option<(u64, u64, u64)>,
     #[serde(skip)]
     needs_full_backup: bool,
+    /// When its consumers were created, if its server can change the creation time of a stream.
+    #[serde(skip)]
+    consumers_created_ns: Vec<i64>,
 }
 
 /// How a backup relates to the earlier ones of its stream.
@@ -241,7 +244,11 @@ impl Baseline {
         let mut holdings = Holdings::new(&config, &before.state, consumers);
         holdings.read_at_ns = before.read_at_ns;
         let state = before.info.state;
+        let is_old = before.info.reported_version() < Some(DATES_RESTORES_SINCE);
+        let created = (before.consumers.infos.iter())
+            .filter_map(|one| parse_time_ns(one.created.as_deref().filter(|_| is_old)?));
         Self {
+            consumers_created_ns: created.collect(),
             last_sequence: state.last_seq,
             totals: Some((state.messages, state.last_seq, state.bytes)),
             latest_time_ns: parse_time_ns(last_time).unwrap_or(0),
@@ -317,7 +324,10 @@ impl Baseline {
         self.needs_full_backup = false;
         // Without a common message, only the creation time shows another stream.
         let is_unrelated = self.live.is_disjoint(&previous.live) && !previous.live.is_empty();
-        if is_unrelated && previous.precedes(self.created.as_deref()) {
+        if is_unrelated
+            && previous.precedes(self.created.as_deref())
+            && !self.has_consumer_of(previous)
+        {
             return Ok(Continuity::Replaced);
         }
         if continuity == Continuity::Continued {
@@ -325,6 +335,16 @@ impl Baseline {
             self.latest_time_ns = self.latest_time_ns.max(previous.latest_time_ns);
         }
         Ok(continuity)
+    }
+
+    /// Whether a consumer was created on the `previous` stream. A deletion of that would have removed it.
+    fn has_consumer_of(&self, previous: &Self) -> bool {
+        let created = previous.created.as_deref().and_then(parse_time_ns);
+        created
+            .zip(previous.holdings.read_at_ns)
+            .is_some_and(|(from, to)| {
+                (self.consumers_created_ns.iter()).any(|own| (from..=to).contains(own))
+            })
     }
 
     /// Compares a full backup with the earlier ones.
