@@ -230,3 +230,65 @@ async fn an_unsaved_stream_stays_missing_until_it_is_excluded_or_gone() {
     );
     context.run("repo verify", 0);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_state_before_a_wipe_is_not_dropped_unasked() {
+    let (context, mut writer) = start_empty(&["LARGE", "SMALL"]).await;
+    context.publish("LARGE.x", "old").await;
+    writer.add_point(&context.connection, &()).await.unwrap();
+    context.delete_stream("LARGE").await;
+    context.create_stream("LARGE", 1, &json!({})).await;
+    fill(&context, "LARGE").await;
+    follow_until_complete(&mut writer, &context.connection).await;
+    context.run("repo prune --drop-history LARGE", 15);
+    // The point before the incident was known to lack messages.
+    assert_eq!(exported_messages(&context, "last-good", 12), [1, 0]);
+    context.run("repo prune --drop-history LARGE --forget LARGE", 0);
+    assert_eq!(exported_messages(&context, "last-good", 0), [102, 0]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_point_gets_a_part_whose_number_was_dropped() {
+    let (context, mut writer) = start_empty(&["LARGE", "SMALL"]).await;
+    let connection = &context.connection;
+    context.delete_stream("LARGE").await;
+    writer.add_point(connection, &()).await.unwrap();
+    context.create_stream("LARGE", 1, &json!({})).await;
+    fill(&context, "LARGE").await;
+    writer.follow(connection, Duration::ZERO).await.unwrap();
+    context.run("repo prune --drop LARGE", 15);
+    context.run("backup account --exclude LARGE", 0);
+    context.run("repo prune --drop LARGE", 0);
+    follow_until_complete(&mut writer, connection).await;
+    context.run("repo prune --keep 30d", 0);
+    assert_eq!(exported_messages(&context, "latest", 0), [102, 0]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_repository_that_was_created_again_is_not_continued_blindly() {
+    let (context, mut writer) = start_empty(&["LARGE", "SMALL"]).await;
+    for _ in 0..2 {
+        context.publish("SMALL.x", "first").await;
+        writer.add_point(&context.connection, &()).await.unwrap();
+    }
+    let third = context.objects("**/000000000003*").into_iter();
+    let third = Vec::from_iter(third.map(|path| (std::fs::read(&path).unwrap(), path)));
+    std::fs::remove_dir_all(&context.location).unwrap();
+    for _ in 0..3 {
+        context.publish("SMALL.x", "second").await;
+        context.add_point();
+    }
+    follow_until_complete(&mut writer, &context.connection).await;
+    assert_eq!(exported_messages(&context, "latest", 0), [0, 5]);
+    context.run("repo verify", 0);
+    // All objects are intact, but this point continues the parts of the first repository.
+    for (content, path) in third {
+        std::fs::write(path, content).unwrap();
+    }
+    assert!(
+        context
+            .run("repo verify", 13)
+            .stdout
+            .contains("continues other parts")
+    );
+}

@@ -50,7 +50,7 @@ impl Catalog {
         let mut point = self.point(self.numbers().max().unwrap_or(0)).await?;
         let mut undone = Vec::new();
         for incident in self.incidents_to_undo(names).await? {
-            point.take_stream_of(&self.point(incident.point_before).await?, &incident.stream);
+            point.take_stream_of(&self.point(incident.point_before).await?, &incident.stream)?;
             undone.push((incident.stream, incident.point_before));
         }
         if !undone.is_empty() {
@@ -81,7 +81,7 @@ impl Catalog {
                 let before = describe_stream(&self.store, &earlier, name).await?;
                 if let Some(before) = before.filter(|one| one.last_sequence < mirror.last_sequence)
                 {
-                    point.take_stream_of(&earlier, name);
+                    point.take_stream_of(&earlier, name)?;
                     *mirror = before;
                     undone.push((name.clone(), number));
                 }

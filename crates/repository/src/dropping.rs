@@ -6,6 +6,7 @@ use futures_util::TryStreamExt as _;
 
 use crate::catalog::Catalog;
 use crate::error::{RepositoryError, Result};
+use crate::incident::Incident;
 use crate::part::{PartId, directory_of};
 use crate::point::Point;
 
@@ -26,12 +27,15 @@ pub(crate) async fn decide_drops(
                 "can't be dropped while the repository has {twin}"
             )));
         }
-        let is_selected = (newest.unconfirmed.get(stream)).is_none_or(|one| one.failure.is_some());
+        let is_selected = (newest.unconfirmed.get(stream))
+            .map_or(newest.streams.contains_key(stream), |one| {
+                one.failure.is_some()
+            });
         let last = match (
             newest.streams.contains_key(stream),
             streams.contains(stream),
         ) {
-            (true, true) if is_selected => {
+            (_, true) if is_selected => {
                 return Err(refused(
                     "is still backed up; delete it or add it to --exclude, and drop it after the next point",
                 ));
@@ -62,4 +66,28 @@ pub(crate) async fn decide_drops(
         dropped.insert(stream.clone(), last);
     }
     Ok(dropped)
+}
+
+/// Returns the stream and the point of each incident whose earlier state is dropped.
+pub(crate) async fn dropped_states<'a>(
+    catalog: &Catalog,
+    open: &'a [Incident],
+    dropped: &BTreeMap<String, u64>,
+) -> Result<BTreeSet<(&'a String, u64)>> {
+    let mut lost = BTreeSet::new();
+    for incident in open {
+        // A stream that was saved in the background has a full backup with a number before its incident.
+        if let Some(last) = dropped.get(&incident.stream)
+            && (incident.point_before <= *last
+                || catalog
+                    .point(incident.point_before)
+                    .await?
+                    .streams
+                    .get(&incident.stream)
+                    <= Some(last))
+        {
+            lost.insert((&incident.stream, incident.point));
+        }
+    }
+    Ok(lost)
 }

@@ -157,13 +157,15 @@ impl Point {
     }
 
     /// Gives a stream the state that it has in an earlier point.
-    pub(crate) fn take_stream_of(&mut self, earlier: &Self, stream: &str) {
-        let Some(version) = earlier.streams.get(stream) else {
-            return;
-        };
+    pub(crate) fn take_stream_of(&mut self, earlier: &Self, stream: &str) -> Result<()> {
+        let version = earlier
+            .streams
+            .get(stream)
+            .ok_or_else(|| lacks_stream(earlier.number, stream))?;
         self.streams.insert(stream.to_owned(), *version);
         self.versions.remove(stream);
-        let (last_read_at, failure) = (Some(earlier.time_of(stream)), None);
+        let last_read_at = Some(earlier.time_of(stream));
+        let failure = (earlier.unconfirmed.get(stream)).and_then(|one| one.failure.clone());
         (self.unconfirmed).insert(
             stream.to_owned(),
             Unconfirmed {
@@ -171,6 +173,7 @@ impl Point {
                 failure,
             },
         );
+        Ok(())
     }
 
     pub(crate) fn describe(&self, stream: &str, version: &Version) -> StreamAtPoint {

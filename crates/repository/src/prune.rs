@@ -11,7 +11,7 @@ use time::OffsetDateTime;
 use crate::catalog::{Catalog, Moment, Pruned};
 use crate::chain::find_chain;
 use crate::document::{self, POINTS, PRUNES};
-use crate::dropping::decide_drops;
+use crate::dropping::{decide_drops, dropped_states};
 use crate::error::{RepositoryError, Result};
 use crate::incident::Incident;
 use crate::part::{self, DATA, PartId, directory_of};
@@ -208,14 +208,13 @@ async fn decide(
     if let Some(number) = options.keep_from {
         first = first.max(catalog.point(number).await?.number);
     }
+    let open = earlier.open_incidents(newest);
+    let lost = dropped_states(catalog, &open, dropped).await?;
     let is_forgotten = |incident: &Incident| {
         (options.forget.as_ref()).is_some_and(|names| names.matches(&incident.stream))
-            || dropped.get(&incident.stream) >= Some(&incident.point_before)
+            || lost.contains(&(&incident.stream, incident.point))
     };
-    let (forgotten, incidents): (Vec<_>, Vec<_>) = earlier
-        .open_incidents(newest)
-        .into_iter()
-        .partition(is_forgotten);
+    let (forgotten, incidents): (Vec<_>, Vec<_>) = open.iter().cloned().partition(is_forgotten);
     let is_unasked = |one: &&Incident| {
         let is_named = options.drop_streams.contains(&one.stream)
             || (options.forget.as_ref()).is_some_and(|names| names.matches(&one.stream));

@@ -6,8 +6,8 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
 use crate::chain::find_chain;
 use crate::error::{RepositoryError, Result, unless_damaged};
-use crate::part;
-use crate::point::{Point, Version};
+use crate::part::{self, PartId};
+use crate::point::{Point, Version, marks_text};
 use crate::repository::Repository;
 use crate::store::{PARALLEL, Store};
 use lifeboat_archive::Sequences;
@@ -50,6 +50,9 @@ type Defect = (String, String);
 struct Checked {
     /// The points whose parts were read.
     points: Sequences,
+    marks: BTreeMap<u64, u64>,
+    /// The earlier parts of the last version, and their combined marks.
+    earlier: (Sequences, u64),
     defects: BTreeMap<u64, Defect>,
     /// The version that the previous point had, and its defects.
     current: (u64, Vec<Defect>),
@@ -174,7 +177,8 @@ impl Checked {
                     Some(name) => name.clone(),
                     None => version.part_name(store, stream, point).await?,
                 };
-                part::verify(store, &name).await
+                let mark = PartId::parse(&name).map_or(0, |id| id.mark);
+                Ok((part::verify(store, &name).await?, mark))
             };
             Ok::<_, RepositoryError>((point, unless_damaged(read.await)?))
         });
@@ -182,7 +186,10 @@ impl Checked {
         while let Some((point, read)) = reads.try_next().await? {
             self.points.insert(point);
             match read {
-                Ok(bytes) => (self.parts, self.bytes) = (self.parts + 1, self.bytes + bytes),
+                Ok((bytes, mark)) => {
+                    (self.parts, self.bytes) = (self.parts + 1, self.bytes + bytes);
+                    self.marks.insert(point, mark);
+                }
                 Err(error) => drop(self.defects.insert(point, defect_of(error))),
             }
         }
@@ -190,6 +197,22 @@ impl Checked {
             .defects
             .iter()
             .filter(|(point, _)| **point == number || version.earlier.contains(**point));
-        Ok(defects.map(|(_, defect)| defect.clone()).collect())
+        let mut defects: Vec<_> = defects.map(|(_, defect)| defect.clone()).collect();
+        let changed = (&version.earlier ^ &self.earlier.0)
+            .into_iter()
+            .filter_map(|point| self.marks.get(&point));
+        self.earlier = (
+            version.earlier.clone(),
+            changed.fold(self.earlier.1, |all, mark| all ^ mark),
+        );
+        // Intact parts can still be others than those that the version continues.
+        if defects.is_empty() && marks_text([self.earlier.1].into_iter()) != version.earlier_marks {
+            defects.extend(
+                unless_damaged(find_chain(store, stream, version).await)?
+                    .err()
+                    .map(defect_of),
+            );
+        }
+        Ok(defects)
     }
 }

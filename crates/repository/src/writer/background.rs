@@ -17,6 +17,8 @@ use lifeboat_engine::backup::{Changes, Excess, RoundLimits};
 
 /// The number of rounds within the limits after which a stream is no longer slow.
 const FORGET_AFTER: u32 = 20;
+/// The shortest pause after a job that is going to be repeated.
+const MIN_REST: Duration = Duration::from_secs(8);
 const IN_PROGRESS: &str = "it is being saved in the background";
 
 #[derive(Default)]
@@ -58,7 +60,7 @@ impl SlowStream {
         if result.is_ok() && *had_meta {
             self.is_awaited = (self.last_job.replace(took)).is_some_and(|last| took > last * 2 / 3);
         } else {
-            self.rests_until = Some(Instant::now() + took);
+            self.rests_until = Some(Instant::now() + took.max(MIN_REST));
         }
         self.failure = result.as_ref().err().map(ToString::to_string);
         self.phase = match result {

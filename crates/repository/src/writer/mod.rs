@@ -17,7 +17,7 @@ use futures_util::future::BoxFuture;
 use lifeboat_wait::pause_for;
 
 use crate::document::{self, POINTS};
-use crate::error::{RepositoryError, Result};
+use crate::error::{RepositoryError, Result, unless_damaged};
 use crate::incident::Incident;
 use crate::point::{Point, now};
 use crate::repository::Repository;
@@ -185,6 +185,9 @@ impl Writer {
     /// Reads the state if that is due, and gives the parts from the background their points.
     async fn prepare(&mut self, repository: &Repository) -> Result<()> {
         self.state.take_if(|state| state.is_outdated());
+        if self.state.as_ref().is_some_and(State::needs_confirmation) {
+            self.check_newest(repository).await?;
+        }
         // The account is not read for a store that does not respond.
         if let Some(state) = self.state.as_mut().filter(|_| self.failures > 0) {
             state.pruned.update(&repository.store).await?;
@@ -202,6 +205,12 @@ impl Writer {
             adjust(changes, repository, self.allowed_deletions.as_ref());
             let mut point =
                 point_with_stream((state, previous), (&stream, upload.read_at), changes);
+            let mut pruned = state.pruned.clone();
+            pruned.update(&repository.store).await?;
+            if pruned.dropped != state.pruned.dropped {
+                self.state = None;
+                continue;
+            }
             let exists = repository.store.size(&upload.part).await?.is_some();
             let change = changes.streams.get(&stream);
             let Some(change) = change.filter(|change| exists && state.can_take(&stream, change))
@@ -332,12 +341,11 @@ impl Writer {
 
     /// Checks that the point which the next one continues still exists, and that the recipients are the same.
     async fn check_newest(&mut self, repository: &Repository) -> Result<()> {
-        let newest = self.state.as_ref().and_then(|state| state.newest.as_ref());
-        if let Some(name) = newest.map(|point| POINTS.name(point.number))
-            && repository.store.size(&name).await?.is_none()
+        if let Some(state) = &mut self.state
+            && let Err(error) = unless_damaged(state.confirm(&repository.store).await)?
         {
-            self.state = None;
-            return Err(RepositoryError::missing(&name));
+            (self.state, self.background) = (None, Background::default());
+            return Err(error);
         }
         repository.check_recipients().await
     }
@@ -346,14 +354,15 @@ impl Writer {
         let name = POINTS.name(point.number);
         let state = self.state.take();
         let mut state = state.ok_or_else(|| RepositoryError::Conflict(name.clone()))?;
-        store.commit(&name, document::encode(&name, point)?).await?;
+        let document = document::encode(&name, point)?;
+        store.commit(&name, document.clone()).await?;
         // Another writer may have taken this number so long ago that its point is pruned. This one is then not listed.
         let dropped = state.pruned.dropped.clone();
         state.pruned.update(store).await?;
         if point.number < state.pruned.first {
             return Err(RepositoryError::Conflict(name));
         }
-        state.advance(point.clone());
+        state.advance(point.clone(), &document);
         // It must not continue a stream that was dropped meanwhile.
         self.state = Some(state).filter(|state| state.pruned.dropped == dropped);
         Ok(())

@@ -270,6 +270,10 @@ pub(super) fn differs(point: &Point, previous: &Point) -> bool {
     };
     point.streams != previous.streams
         || point.reserved != previous.reserved
+        || point
+            .reserved
+            .keys()
+            .any(|stream| point.unconfirmed.get(stream) != previous.unconfirmed.get(stream))
         || point.owner != previous.owner
         || point.origin.account != previous.origin.account
         || point.is_clock_step()

@@ -3,15 +3,17 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};
 
 use crate::catalog::Pruned;
 use crate::chain::find_chain;
+use crate::document::POINTS;
 use crate::error::{RepositoryError, Result, unless_damaged};
 use crate::part::PartId;
 use crate::point::{Point, Version, marks_text};
 use crate::repository::Repository;
-use crate::store::PARALLEL;
+use crate::store::{PARALLEL, Store};
 use lifeboat_archive::Sequences;
 use lifeboat_engine::backup::{Baseline, Continuity, StreamChange};
 
@@ -20,12 +22,32 @@ const MAX_PARTS: usize = 20_000;
 
 /// How often the state is read again, to notice parts that something has deleted.
 const READ_EVERY: Duration = Duration::from_secs(3600);
+/// How often a writer without new points checks that the repository still exists.
+const CONFIRM_EVERY: Duration = Duration::from_secs(60);
+const END_BYTES: usize = 64;
+
+async fn read_end(store: &Store, point: Option<&Point>) -> Result<Option<Bytes>> {
+    let Some(name) = point.map(|point| POINTS.name(point.number)) else {
+        return Ok(None);
+    };
+    let Some(size @ 1..) = store.size(&name).await? else {
+        return Ok(None);
+    };
+    (store
+        .read_range(&name, size.saturating_sub(END_BYTES as u64)..size)
+        .await)
+        .map(Some)
+}
 
 pub(super) struct State {
     /// The number of the next point.
     pub(super) next: u64,
     /// The point that the next one continues.
     pub(super) newest: Option<Point>,
+    /// The end of its document, which has its digest.
+    newest_end: Option<Bytes>,
+    /// When the store last had that document.
+    confirmed_at: Instant,
     read_at: Instant,
     recipients: Option<(usize, String)>,
     pub(super) pruned: Pruned,
@@ -108,10 +130,15 @@ impl State {
                 Some(version) => (Chain::of(repository, stream, &version)?, version.stream),
                 None => Default::default(),
             };
-            let parts = unless_damaged(parts)?.unwrap_or_else(|error| {
+            let mut parts = unless_damaged(parts)?.unwrap_or_else(|error| {
                 warnings.push(format!("stream {stream} gets a full backup: {error}"));
                 Vec::new()
             });
+            // A part with a reserved number can get its point while a prune drops that number.
+            let dropped = catalog.pruned.dropped.get(stream);
+            if parts.iter().any(|part| Some(&part.id.point) <= dropped) {
+                parts.clear();
+            }
             if parts.is_empty() || parts.len() >= MAX_PARTS || chain.has_old_keys {
                 baseline.request_full_backup();
             }
@@ -122,6 +149,8 @@ impl State {
         drop(reads);
         Ok(Self {
             next: catalog.numbers().max().unwrap_or(0) + 1,
+            newest_end: read_end(store, newest.as_ref()).await?,
+            confirmed_at: Instant::now(),
             read_at: Instant::now(),
             recipients: repository.recipients_digest(),
             pruned: catalog.pruned,
@@ -139,6 +168,24 @@ impl State {
         })
     }
 
+    /// Fails if the store no longer has the newest point, or has another one with its number.
+    pub(super) async fn confirm(&mut self, store: &Store) -> Result<()> {
+        if let Some(newest) = &self.newest
+            && read_end(store, Some(newest)).await? != self.newest_end
+        {
+            return Err(RepositoryError::damaged(
+                &POINTS.name(newest.number),
+                "is missing or was replaced",
+            ));
+        }
+        self.confirmed_at = Instant::now();
+        Ok(())
+    }
+
+    pub(super) fn needs_confirmation(&self) -> bool {
+        self.confirmed_at.elapsed() > CONFIRM_EVERY
+    }
+
     pub(super) fn is_outdated(&self) -> bool {
         self.read_at.elapsed() > READ_EVERY
     }
@@ -153,11 +200,11 @@ impl State {
 
     /// Whether the earlier parts that a change needs still exist.
     pub(super) fn can_take(&self, stream: &str, change: &StreamChange) -> bool {
-        change.continuity != Continuity::Continued
-            || self
-                .chains
-                .get(stream)
-                .is_some_and(|chain| !chain.parts.is_empty())
+        let has_chain = self
+            .chains
+            .get(stream)
+            .is_some_and(|chain| !chain.parts.is_empty());
+        has_chain || change.continuity != Continuity::Continued
     }
 
     /// Returns the version of a stream whose change was uploaded as `part`.
@@ -190,7 +237,10 @@ impl State {
     }
 
     /// Continues from a point that was committed.
-    pub(super) fn advance(&mut self, point: Point) {
+    pub(super) fn advance(&mut self, point: Point, document: &[u8]) {
+        self.newest_end = Some(Bytes::copy_from_slice(
+            &document[document.len().saturating_sub(END_BYTES)..],
+        ));
         self.baselines
             .retain(|stream, _| point.streams.contains_key(stream));
         self.chains
