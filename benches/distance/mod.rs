@@ -36,7 +36,10 @@ async fn forward(mut input: OwnedReadHalf, mut output: OwnedWriteHalf) {
     let (sender, mut receiver) = tokio::sync::mpsc::channel::<(Instant, Vec<u8>)>(4096);
     tokio::spawn(async move {
         while let Some((due, bytes)) = receiver.recv().await {
-            pause_for(due.saturating_duration_since(Instant::now())).await;
+            // Even a pause of zero lasts until the next millisecond, which would limit the number of chunks.
+            if let Some(rest) = due.checked_duration_since(Instant::now()) {
+                pause_for(rest).await;
+            }
             if output.write_all(&bytes).await.is_err() {
                 break;
             }
