@@ -11,6 +11,7 @@ import contextlib
 import json
 import os
 import random
+import re
 import signal
 import subprocess
 import sys
@@ -39,6 +40,12 @@ def connect(port: int) -> Client:
 def environment(port: int) -> dict[str, str]:
     endpoint = f"http://127.0.0.1:{port}"
     return {**KEYS, "AWS_REGION": "us-east-1", "AWS_ENDPOINT_URL": endpoint}
+
+
+def announced_removals(log: str, stream: str) -> int:
+    """A snapshot may lack the oldest messages if the limit evicts them meanwhile."""
+    note = re.search(rf"\b{stream}: during the backup, .* removed (\d+) message", log)
+    return int(note[1]) if note else 0
 
 
 class Run:
@@ -125,7 +132,8 @@ class Run:
                 continue
             ends[stream] = last = info["state"]["last_seq"]
             found = {one.sequence: one.payload for one in client.read_messages(info)}
-            due = range(last - MAX_MESSAGES + 1, last + 1)
+            evicted = announced_removals(restored.stderr.decode(), stream)
+            due = range(last - MAX_MESSAGES + 1 + evicted, last + 1)
             wrong = [n for n in due if n in payloads and found.get(n) != payloads[n]]
             if wrong:
                 self.problems.append(f"point {number}: {stream} differs at {wrong}")
