@@ -42,7 +42,7 @@ impl Memory {
                 consumers: known.consumers.clone(),
                 link: known.link.clone(),
                 confirmed: None,
-                unbatched_until: None,
+                unbatched_until: known.unbatched_until,
             };
             (name.clone(), known)
         });
@@ -51,5 +51,24 @@ impl Memory {
             streams: streams.collect(),
             has_leaves: None,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn batches_stay_paused_on_the_next_connection() {
+        let (mut memory, until) = (Memory::default(), Some(Instant::now()));
+        memory
+            .streams
+            .entry("S".into())
+            .or_default()
+            .unbatched_until = until;
+        assert_eq!(
+            memory.for_next_server(false).streams["S"].unbatched_until,
+            until
+        );
     }
 }
