@@ -19,8 +19,8 @@ use crate::jetstream::{Snapshot, StreamState};
 use lifeboat_archive::offline::{BackupMethod, DigestWriter};
 use lifeboat_archive::{Archive, ReadCallback, Scan};
 
-/// Maximum number of bytes that wait for the disk or the decoder. It is more than a server sends without an
-/// acknowledgement. At the limit chunks are no longer acknowledged, which slows down the server.
+/// Maximum number of bytes that wait for the disk or the decoder. It is more than the default window of any
+/// server. At the limit chunks are no longer acknowledged, which slows down the server.
 const MAX_BUFFERED_BYTES: usize = 16 << 20;
 
 /// Number of written bytes after which the file is synced.
