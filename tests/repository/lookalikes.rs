@@ -182,5 +182,7 @@ async fn a_consumer_shows_that_a_stream_with_a_new_creation_time_is_the_same() {
     node.restart().await.unwrap();
     let after = context.connect().await.stream_info("S").await.unwrap();
     assert_ne!(after.created, before.created);
+    let findings = context.json("audit", 0)["findings"].to_string();
+    assert!(!findings.contains("messages-gone"), "{findings}");
     assert_eq!(context.add_point()["incidents"], json!([]));
 }

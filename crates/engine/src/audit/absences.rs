@@ -233,8 +233,12 @@ impl Pair<'_> {
         }
         let what =
             "it was created again or restored since its backup, and has none of its messages";
-        (has_none && baseline.precedes(info.created.as_deref()))
-            .then(|| self.absence(kind, what, false))
+        if !has_none || !baseline.precedes(info.created.as_deref()) {
+            return None;
+        }
+        let consumers = self.connection.list_consumers(self.name).await;
+        let created_ns = Baseline::consumer_times(info, &consumers.unwrap_or_default());
+        (!baseline.had_consumer(&created_ns)).then(|| self.absence(kind, what, false))
     }
 
     async fn find_lost_consumers(self, stream: &StreamFacts) -> Vec<Absence> {

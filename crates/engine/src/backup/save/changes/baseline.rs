@@ -9,7 +9,9 @@ use serde_json::{Value, json};
 use super::losses::{Holdings, Removal};
 use crate::backup::error::Result;
 use crate::backup::save::preflight::SourceState;
-use crate::jetstream::{ConsumerList, DATES_RESTORES_SINCE, KnownSequences, StreamState};
+use crate::jetstream::{
+    ConsumerList, DATES_RESTORES_SINCE, KnownSequences, StreamInfo, StreamState,
+};
 use lifeboat_archive::model::{Life, is_short_lived, parse_time_ns};
 use lifeboat_archive::offline::{BackupFiles, sha256};
 use lifeboat_archive::{Consumer, Expiry, Level, Message, Sequences, sequences_as_text};
@@ -244,11 +246,8 @@ impl Baseline {
         let mut holdings = Holdings::new(&config, &before.state, consumers);
         holdings.read_at_ns = before.read_at_ns;
         let state = before.info.state;
-        let is_old = before.info.reported_version() < Some(DATES_RESTORES_SINCE);
-        let created = (before.consumers.infos.iter())
-            .filter_map(|one| parse_time_ns(one.created.as_deref().filter(|_| is_old)?));
         Self {
-            consumers_created_ns: created.collect(),
+            consumers_created_ns: Self::consumer_times(&before.info, &before.consumers),
             last_sequence: state.last_seq,
             totals: Some((state.messages, state.last_seq, state.bytes)),
             latest_time_ns: parse_time_ns(last_time).unwrap_or(0),
@@ -326,7 +325,7 @@ impl Baseline {
         let is_unrelated = self.live.is_disjoint(&previous.live) && !previous.live.is_empty();
         if is_unrelated
             && previous.precedes(self.created.as_deref())
-            && !self.has_consumer_of(previous)
+            && !previous.had_consumer(&self.consumers_created_ns)
         {
             return Ok(Continuity::Replaced);
         }
@@ -337,14 +336,19 @@ impl Baseline {
         Ok(continuity)
     }
 
-    /// Whether a consumer was created on the `previous` stream. A deletion of that would have removed it.
-    fn has_consumer_of(&self, previous: &Self) -> bool {
-        let created = previous.created.as_deref().and_then(parse_time_ns);
-        created
-            .zip(previous.holdings.read_at_ns)
-            .is_some_and(|(from, to)| {
-                (self.consumers_created_ns.iter()).any(|own| (from..=to).contains(own))
-            })
+    /// Returns when the consumers of a stream were created, if its server can change the creation time of the stream.
+    pub(crate) fn consumer_times(info: &StreamInfo, consumers: &ConsumerList) -> Vec<i64> {
+        let is_old = info.reported_version() < Some(DATES_RESTORES_SINCE);
+        let all = consumers.infos.iter().filter(|_| is_old);
+        all.filter_map(|one| parse_time_ns(one.created.as_deref()?))
+            .collect()
+    }
+
+    /// Whether one of these consumers was created on this stream. Its deletion would have removed that.
+    pub(crate) fn had_consumer(&self, created_ns: &[i64]) -> bool {
+        let created = self.created.as_deref().and_then(parse_time_ns);
+        (created.zip(self.holdings.read_at_ns))
+            .is_some_and(|(from, to)| created_ns.iter().any(|own| (from..=to).contains(own)))
     }
 
     /// Compares a full backup with the earlier ones.
