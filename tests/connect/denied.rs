@@ -233,3 +233,46 @@ async fn backup_is_incomplete_without_the_permission_to_repair_it() {
     let report = verified.expect_code(12).stdout;
     assert!(report.contains("$JS.API.STREAM.MSG.GET.JOBS"), "{report}");
 }
+
+/// The stream is created again, with new messages under the old sequences.
+#[rstest::rstest]
+#[case::save_cannot_read("snapshot", "admin", false)]
+#[case::apply_cannot_read("admin", "snapshot", false)]
+#[case::messages_were_gone("admin", "admin", true)]
+#[tokio::test]
+async fn positions_are_checked_without_their_messages(
+    #[case] saver: &str,
+    #[case] applier: &str,
+    #[case] is_purged: bool,
+) {
+    let server = Server::start(tempfile::tempdir().unwrap(), USERS).await;
+    let client = create_stream(&server).await;
+    let request = async |subject: &str, body: String| {
+        let response = client.request(subject.to_owned(), body.into()).await;
+        assert!(!String::from_utf8_lossy(&response.unwrap().payload).contains("error"));
+    };
+    let call = |line: &str, user: &str| {
+        let line = format!("{line} -s {} --user {user} --password p", server.url);
+        server.lifeboat.call(&shlex::split(&line).unwrap())
+    };
+    request("orders", "old".into()).await;
+    let config = json!({ "durable_name": "c", "deliver_policy": "new", "ack_policy": "explicit" });
+    let consumer = json!({ "stream_name": "ORDERS", "config": config });
+    request("$JS.API.CONSUMER.CREATE.ORDERS.c", consumer.to_string()).await;
+    if is_purged {
+        request("$JS.API.STREAM.PURGE.ORDERS", String::new()).await;
+    }
+    let _saved = call("config save c --positions", saver).expect_code(0);
+    request("$JS.API.CONSUMER.DELETE.ORDERS.c", String::new()).await;
+    let _same = call("config apply c --positions", applier).expect_code(0);
+
+    request("$JS.API.STREAM.DELETE.ORDERS", String::new()).await;
+    create_stream(&server).await;
+    request("orders", "new".into()).await;
+    let refused = call("config apply c --positions", applier).expect_code(15);
+    assert!(
+        refused.stderr.contains("has other messages"),
+        "{}",
+        refused.stderr
+    );
+}

@@ -14,7 +14,7 @@ use super::file::{
     self, ConfigFile, POSITIONS_FILE, Positions, consumer_file, invalid, read_positions,
 };
 use super::json::{self, Item};
-use super::witnesses::{Witness, Witnesses, read_witnesses};
+use super::witnesses::{Evidence, Witnesses, read_witnesses};
 use super::{from_backup, nack};
 use crate::backup::BackupError;
 use lifeboat_archive::model::config::{ConfigKind, config_to_create};
@@ -31,7 +31,7 @@ pub(super) struct SavedConsumer {
     /// The last sequence that it does not need any more, if it was saved.
     pub(super) position: Option<u64>,
     /// The messages that its stream had at the saved positions.
-    pub(super) witnesses: Vec<Witness>,
+    pub(super) witnesses: Evidence,
 }
 
 /// The configurations in a directory.
@@ -220,7 +220,7 @@ impl SavedConfigs {
                 let consumer = SavedConsumer {
                     config,
                     position: None,
-                    witnesses: Vec::new(),
+                    witnesses: Evidence::default(),
                 };
                 self.consumers.insert((stream, name), consumer).is_some()
             }

@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::data::{SavedData, save_data};
 use super::error::{ConfigFilesError, Result};
 use super::file::{POSITIONS_FILE, Positions, consumer_file, stream_file, write};
-use super::witnesses::{Witness, Witnesses, write_witnesses};
+use super::witnesses::{Evidence, Witnesses, write_witnesses};
 use crate::backup::{BackupError, Progress};
 use crate::jetstream::{
     AccountTotals, Connection, ConsumerInfo, ConsumerList, RequestError, StreamInfo,
@@ -114,10 +114,10 @@ pub async fn save(
         let mut witnesses = Witnesses::new();
         for (info, consumers) in &streams {
             let (name, positions) = (info.name(), consumers.infos.iter().map(position));
-            match Witness::fetch(connection, info, positions.collect()).await {
-Ok(found) => drop(witnesses.insert(name.to_owned(), found)),
-Err(error) => summary.notes.push(format!("`config apply` will not notice if the positions of stream {name} belong to other messages: {error}")),
-}
+            match Evidence::fetch(connection, info, positions.collect()).await {
+                Ok(found) => drop(witnesses.insert(name.to_owned(), found)),
+                Err(error) => summary.missing.push(unwitnessed(name, &error)),
+            }
         }
         write_witnesses(staging.path(), witnesses)?;
     }
@@ -128,6 +128,12 @@ Err(error) => summary.notes.push(format!("`config apply` will not notice if the 
     summary.check_stream_count(connection, totals, &all).await?;
     staging.commit(None)?;
     Ok(summary)
+}
+
+fn unwitnessed(stream: &str, error: &RequestError) -> String {
+    format!(
+        "`config apply` will not notice if the positions of stream {stream} belong to other messages: {error}"
+    )
 }
 
 async fn read_account(connection: &Connection) -> Result<(AccountTotals, Vec<String>)> {

@@ -4,12 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use super::error::Result;
 use super::file::{invalid, read_text, write};
 use crate::copies::SOURCE_HEADER;
 use crate::jetstream::{Connection, RequestError, StreamInfo};
-use lifeboat_archive::model::{Identity, Life, StoredMessage};
+use lifeboat_archive::model::{Identity, Life, StoredMessage, parse_time_ns};
 use lifeboat_archive::offline::sha256;
 
 /// Other tools skip hidden files.
@@ -17,15 +18,23 @@ const FILE: &str = ".lifeboat-witnesses.json";
 const VERSION: u32 = 1;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(super) struct Witness {
+struct Witness {
     sequence: u64,
     time_ns: i64,
     /// Of its subject and payload.
     sha256: String,
 }
 
-/// The witnesses of each stream.
-pub(super) type Witnesses = BTreeMap<String, Vec<Witness>>;
+/// What identifies one stream.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(super) struct Evidence {
+    messages: Vec<Witness>,
+    /// Its last sequence and the time of that. It stands in for messages that were gone or could not be read.
+    end: Option<(u64, i64)>,
+}
+
+/// The evidence of each stream.
+pub(super) type Witnesses = BTreeMap<String, Evidence>;
 
 #[derive(Serialize, Deserialize)]
 struct File {
@@ -41,19 +50,42 @@ impl Witness {
             sha256: sha256(&[message.subject.as_bytes(), b" ", &message.payload].concat()),
         }
     }
+}
 
-    /// Reads the first message from each position on.
+/// Returns a sequence and its time from a response to `STREAM.INFO`.
+fn stamp(response: &Value, end: &str) -> Option<(u64, i64)> {
+    let state = &response["state"];
+    let time_ns = parse_time_ns(state[format!("{end}_ts")].as_str()?)?;
+    Some((state[format!("{end}_seq")].as_u64()?, time_ns))
+}
+
+impl Evidence {
+    /// Reads the end of a stream, and the first message from each position on unless the user or the link forbids that.
     pub(super) async fn fetch(
         connection: &Connection,
         info: &StreamInfo,
-        positions: BTreeSet<u64>,
-    ) -> Result<Vec<Self>, RequestError> {
-        let (connection, mut all) = (connection.guarded(info).await, Vec::new());
-        for position in positions.into_iter().filter(|position| *position > 0) {
-            let message = connection.next_message(info.name(), position).await?;
-            all.extend(message.as_ref().map(Self::of));
+        mut positions: BTreeSet<u64>,
+    ) -> Result<Self, RequestError> {
+        let mut evidence = Self::default();
+        positions.remove(&0);
+        if positions.is_empty() {
+            return Ok(evidence);
         }
-        Ok(all)
+        let (connection, stream) = (connection.guarded(info).await, info.name());
+        evidence.end = stamp(&connection.ask_leader(stream, &json!({}), 0).await?, "last");
+        for position in positions {
+            match connection.next_message(stream, position).await {
+                Err(error) if error.remedy_of_barred_read().is_some() => break,
+                message => evidence.messages.extend(message?.as_ref().map(Witness::of)),
+            }
+        }
+        Ok(evidence)
+    }
+
+    fn life(&self) -> Life {
+        let (last, time_ns) = self.end.unzip();
+        let messages = self.messages.iter().map(|one| (one.sequence, one.time_ns));
+        Life::new(None, last.unwrap_or(0), time_ns).with_messages(messages)
     }
 }
 
@@ -88,35 +120,36 @@ pub(super) fn read_witnesses(directory: &Path) -> Result<Witnesses> {
 pub(super) async fn has_other_messages(
     connection: &Connection,
     (stream, position): (&str, u64),
-    saved: &[Witness],
+    saved: &Evidence,
 ) -> Result<bool, RequestError> {
-    if saved.is_empty() || position == 0 {
+    if (saved.messages.is_empty() && saved.end.is_none()) || position == 0 {
         return Ok(false);
     }
+    let is_another =
+        |own| Life::default().with_messages([own]).compare(&saved.life()) == Identity::Another;
     // A witness can be after its position.
-    let after = saved
-        .iter()
-        .map(|one| one.sequence)
-        .filter(|sequence| *sequence >= position);
-    let connection = connection
-        .guarded(&connection.leader_info(stream).await?)
-        .await;
+    let after = saved.messages.iter().map(|one| one.sequence);
+    let last = after.filter(|sequence| *sequence >= position).min();
+    let info = connection.leader_info(stream).await?;
+    let connection = connection.guarded(&info).await;
     let message = match connection
-        .message_up_to(stream, after.min().unwrap_or(position))
+        .message_up_to(stream, last.unwrap_or(position))
         .await
     {
-        Err(RequestError::PublishDenied(_)) => None,
+        // Only the state of a stream that copies nothing has the true time of its first message.
+        Err(RequestError::PublishDenied(_)) if info.mirror.is_none() && info.sources.is_empty() => {
+            let response = connection.ask_leader(stream, &json!({}), 0).await?;
+            let first = stamp(&response, "first").filter(|_| info.state.messages > 0);
+            return Ok(first.is_some_and(|first| first.0 <= position && is_another(first)));
+        }
         message => message?,
     };
     // The copies of sources get new times, and so do messages that were published again.
     let Some(own) = message.filter(|one| one.header(SOURCE_HEADER).is_none()) else {
         return Ok(false);
     };
-    let own = [Witness::of(&own)];
-    let is_republished =
-        (saved.iter()).any(|one| (one.sequence, &one.sha256) == (own[0].sequence, &own[0].sha256));
-    let life = |all: &[Witness]| {
-        Life::default().with_messages(all.iter().map(|one| (one.sequence, one.time_ns)))
-    };
-    Ok(!is_republished && life(&own).compare(&life(saved)) == Identity::Another)
+    let own = Witness::of(&own);
+    let is_republished = (saved.messages.iter())
+        .any(|one| (one.sequence, &one.sha256) == (own.sequence, &own.sha256));
+    Ok(!is_republished && is_another((own.sequence, own.time_ns)))
 }
