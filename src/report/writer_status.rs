@@ -13,6 +13,8 @@ pub(crate) struct WriterStatus {
     pub(crate) round: Option<Round>,
     /// The end of that round, or the start of the command.
     pub(crate) succeeded_at: Instant,
+    /// The same for the last round that has read a stream.
+    pub(crate) progressed_at: Instant,
     /// Why the last attempt has failed, unless a round has succeeded since.
     failure: Option<String>,
     pub(super) failures: u64,
@@ -25,6 +27,7 @@ impl WriterStatus {
             repository,
             round: None,
             succeeded_at: Instant::now(),
+            progressed_at: Instant::now(),
             failure: None,
             failures: 0,
             failed_prunes: 0,
@@ -32,6 +35,9 @@ impl WriterStatus {
     }
 
     pub(crate) fn record_round(&mut self, round: Round) {
+        if round.has_progress {
+            self.progressed_at = Instant::now();
+        }
         (self.round, self.succeeded_at, self.failure) = (Some(round), Instant::now(), None);
     }
 

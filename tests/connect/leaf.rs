@@ -133,6 +133,41 @@ async fn audits_configurations_and_plans_spare_the_link() {
     }
 }
 
+/// Eight streams, and eight consumers of S, have more metadata than fits into one message.
+#[tokio::test(flavor = "multi_thread")]
+async fn long_lists_spare_the_link() {
+    let (_hub, leaf, client) = start(json!({ "name": "S" })).await;
+    let metadata = json!({ "about": "x".repeat(10_000) });
+    for number in 0..8 {
+        let stream = json!({ "name": format!("T{number}"), "metadata": metadata });
+        let config = json!({ "durable_name": format!("c{number}"), "metadata": metadata });
+        for (call, body) in [
+            (format!("STREAM.CREATE.T{number}"), stream),
+            (
+                format!("CONSUMER.CREATE.S.c{number}"),
+                json!({ "stream_name": "S", "config": config }),
+            ),
+        ] {
+            let created = client.request(format!("$JS.API.{call}"), body.to_string().into());
+            created.await.unwrap();
+        }
+    }
+    for line in [
+        "backup account b",
+        "backup account --repo r",
+        "audit --backups b",
+        "config save c",
+        "restore account b --if-exists=replace --dry-run",
+    ] {
+        let line = format!("{line} --js-domain=hub -s {}", leaf.url);
+        let called = leaf.lifeboat.call(&shlex::split(&line).unwrap());
+        assert_link_stayed_up(&leaf);
+        let _done = called.expect_code(0);
+    }
+    let saved = fs::read_dir(leaf.lifeboat.home.path().join("c")).unwrap();
+    assert_eq!(saved.count(), 9 + 8);
+}
+
 /// The list of its keys exceeds `max_payload`.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_busy_bucket_has_all_keys_or_says_what_it_lacks() {

@@ -53,6 +53,8 @@ class Run:
         self.system, self.rng = system, random.Random(seed)
         self.is_running = True
         self.victims: set[int] = set()
+        # The nodes of the streams with one replica. They work behind a partition too.
+        self.homes: dict[str, int] = {}
         # By stream: the payloads, and the times at which the store was reachable too.
         self.payloads: dict[str, dict[int, bytes]] = {name: {} for name in REPLICAS}
         self.acks: dict[str, list[tuple[float, int]]] = {name: [] for name in REPLICAS}
@@ -65,20 +67,24 @@ class Run:
         for name, replicas in REPLICAS.items():
             config = {"name": name, "num_replicas": replicas, "max_msgs": MAX_MESSAGES}
             config["allow_direct"] = name.startswith("DIRECT")
-            client.request(f"STREAM.CREATE.{name}", config)
+            created = client.request(f"STREAM.CREATE.{name}", config)
+            if replicas == 1:
+                self.homes[name] = int(created["cluster"]["leader"][1:])
             consumer = {"stream_name": name, "config": {"durable_name": "idle"}}
             client.request(f"CONSUMER.CREATE.{name}.idle", consumer)
 
     def publish(self, stream: str) -> None:
         while self.is_running:
             time.sleep(0.1)
-            node = random.choice([one for one in NODES if one not in self.victims])
+            others = [one for one in NODES if one not in self.victims]
+            node = self.homes.get(stream, random.choice(others))
             with contextlib.suppress(OSError, ValueError, KeyError):
                 client = connect(self.system.clients[node])
                 client.inbox += stream
                 client.connect()
                 client.requests = time.time_ns()
-                while self.is_running and node not in self.victims:
+                is_home = stream in self.homes
+                while self.is_running and (is_home or node not in self.victims):
                     payload = random.randbytes(100)
                     reply = client.send(stream, payload, {})
                     subject, _, response = client.receive()
@@ -166,7 +172,7 @@ class Run:
             worst = max(worst, (min(saved_at, works_until) - at, at))
         return worst
 
-    async def execute(self, minutes: float) -> None:
+    async def execute(self, minutes: float, faults: list[str]) -> None:
         directory = self.system.directory
         await asyncio.sleep(5)
         await asyncio.to_thread(self.create_streams)
@@ -187,7 +193,7 @@ class Run:
             end = time.time() + 60 * minutes
             await asyncio.sleep(10)
             while time.time() < end:
-                await self.inject(self.rng.choice(FAULTS))
+                await self.inject(self.rng.choice(faults))
                 pages = Path(f"/proc/{writer.pid}/statm").read_text().split()[1]
                 memory = int(pages) * os.sysconf("SC_PAGESIZE") >> 20
                 wait = max(map(self.longest_wait, REPLICAS))[0]
@@ -203,6 +209,7 @@ async def main() -> int:
     parser.add_argument("out", type=Path, help="a new directory for stores and logs")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--minutes", type=float, default=60)
+    parser.add_argument("--faults", nargs="+", choices=FAULTS, default=FAULTS)
     arguments = parser.parse_args()
     arguments.out.mkdir()
     threads = ThreadPoolExecutor(len(REPLICAS) + 2)
@@ -212,7 +219,7 @@ async def main() -> int:
     with FaultySystem(arguments.out.resolve(), server) as system:
         await system.start(os.path.abspath(os.environ["LIFEBOAT_MINIO"]))
         run = Run(system, arguments.seed)
-        await run.execute(arguments.minutes)
+        await run.execute(arguments.minutes, arguments.faults)
     for stream, acks in run.acks.items():
         seconds, since = run.longest_wait(stream)
         start = time.strftime("%T", time.localtime(since))

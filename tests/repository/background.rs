@@ -12,6 +12,7 @@ use serde_json::json;
 use super::context::RepoContext;
 use crate::backup::bounded::start_editing_link;
 use crate::backup::context::TIMEOUT;
+use crate::support::Called;
 
 /// A writer with a point of these empty streams.
 async fn start_empty(streams: &[&str]) -> (RepoContext, Writer) {
@@ -199,6 +200,28 @@ async fn reads_without_a_response_hold_up_no_other_stream() {
     let round = writer.follow(&connection, Duration::ZERO).await.unwrap();
     assert_eq!(Vec::from_iter(round.point.changed_streams()), ["LIVE"]);
     assert_eq!(round.missing.len(), 3);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rounds_in_which_every_stream_is_late_count_for_giving_up() {
+    let streams = ["HUNG1", "HUNG2"];
+    let (context, _writer) = start_empty(&streams).await;
+    for stream in streams {
+        context.publish_bulk(stream, 10, 10).await;
+    }
+    let _silent = context.client.subscribe("_JS.API.>").await.unwrap();
+    let mut connect = context.connect_arguments();
+    connect[1] = start_editing_link(connect[1].clone(), |_| Duration::ZERO, divert_reads).await;
+    let line = "backup account --every 200ms --timeout 500ms --give-up-after 4s --repo";
+    let mut backup = context.lifeboat.command(&shlex::split(line).unwrap());
+    backup.arg(&context.location).args(connect);
+    let mut backup = tokio::process::Command::from(backup);
+    let ended = tokio::time::timeout(3 * TIMEOUT, backup.kill_on_drop(true).output()).await;
+    let stderr = Called::from(ended.unwrap().unwrap()).expect_code(14).stderr;
+    assert!(
+        stderr.contains("giving up after 4s without a point: stream HUNG1"),
+        "{stderr}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

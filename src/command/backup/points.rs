@@ -38,7 +38,7 @@ pub(crate) async fn run(
             let listener = OptionFuture::from(to.listen.map(Listener::bind))
                 .await
                 .transpose()?;
-            let link = Link::open(connect).await?;
+            let link = Link::open(connect, account.names.clone()).await?;
             let (writer, repository) =
                 open_writer(to, (&recipients, link.connection()), account).await?;
             let continuous = Continuous {

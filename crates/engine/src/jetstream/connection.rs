@@ -230,6 +230,11 @@ impl Connection {
         self.request_timeout
     }
 
+    /// Returns the timeout of a request that is cheap to repeat, and may have gone to a dead server.
+    pub(super) fn short_timeout(&self) -> Duration {
+        self.request_timeout / 5
+    }
+
     /// Returns the longer timeout that lists need.
     pub(super) fn list_timeout(&self) -> Duration {
         self.request_timeout.max(LIST_TIMEOUT)

@@ -108,7 +108,11 @@ impl Connection {
     /// # Errors
     /// [`super::RequestError::is_stream_not_found`] is true if the stream does not exist.
     pub async fn list_consumers(&self, stream: &str) -> Result<ConsumerList> {
-        Ok(self.survey_consumers(stream, None).await?.0)
+        if self.fits_list(None, None).await {
+            return Ok(self.survey_consumers(stream, None).await?.0);
+        }
+        let names = self.consumer_names(stream).await?;
+        Ok(self.ask_consumers(stream, names, &BTreeMap::new()).await.0)
     }
 
     /// Also returns the short-lived consumers that did not respond. `expected` is the number that the stream has reported.

@@ -39,7 +39,7 @@ impl Connection {
         let client = self.raw_client().await?;
         let mut responses = client.request(&subject, body.to_string(), count + 1);
         // The request can have gone to a dead replica, while the leader would respond.
-        let within = self.request_timeout() / 5;
+        let within = self.short_timeout();
         let (mut messages, mut bytes) = (Vec::new(), 0);
         for _ in 0..count {
             let Some(response) = (self.transfers())

@@ -13,17 +13,15 @@ use serde_json::{Value, json};
 
 use super::connection::Connection;
 use super::error::{RequestError, Result};
-use super::size_bounds::{KnownSizes, LeafLink, Report, digits};
+use super::size_bounds::{KnownSizes, LeafLink, ListSize, Report, digits};
 use super::stream::StreamInfo;
 use super::subjects::SUBJECTS_PER_PAGE;
 use super::versions::SERVER_PING;
 
 /// How long the state of a stream bounds its responses.
 const STATE_HOLDS_FOR: Duration = Duration::from_millis(200);
-/// The bytes of a response in addition to its message or its list, and those of one item of a list of streams or consumers.
+/// The bytes of a response in addition to its message or its list.
 const OVERHEAD: u64 = 4 << 10;
-/// The number of items in a list of streams or consumers.
-const ITEMS_PER_PAGE: usize = 256;
 
 /// Whether a leaf node of this version enforces `max_payload`.
 fn closes_links(version: &Version) -> bool {
@@ -82,10 +80,15 @@ impl Connection {
         }
     }
 
-    /// Whether a list of this many streams, or consumers of a stream, can be requested.
-    pub(super) async fn fits_list(&self, items: usize, stream: Option<&StreamInfo>) -> bool {
-        items.min(ITEMS_PER_PAGE) as u64 * OVERHEAD <= self.max_payload() as u64
-            || !self.may_cross_leaf(stream).await
+    /// Whether the list of streams, or that of a stream's consumers, can be requested. Behind a leaf connection, that needs the
+    /// size that it had earlier, and the number of its items now.
+    pub(super) async fn fits_list(
+        &self,
+        known: Option<(ListSize, usize)>,
+        stream: Option<&StreamInfo>,
+    ) -> bool {
+        known.is_some_and(|(size, items)| size.fits(items, self.max_payload()))
+            || !Box::pin(self.may_cross_leaf(stream)).await
     }
 
     /// Fails if a call asks for a message or for subjects, and its response could close a leaf connection.

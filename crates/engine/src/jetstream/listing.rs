@@ -47,9 +47,15 @@ impl Connection {
     /// # Errors
     /// [`super::RequestError`] when the meta leader does not respond.
     pub async fn stream_configs(&self) -> Result<BTreeMap<String, Map<String, Value>>> {
-        let pages = self.read_stream_list().await?;
-        let configs = pages.items.into_iter().filter_map(|mut info| {
-            let Value::Object(config) = info["config"].take() else {
+        let configs: Vec<Value> = if self.fits_list(None, None).await {
+            let items = self.read_stream_list().await?.items.into_iter();
+            items.map(|mut info| info["config"].take()).collect()
+        } else {
+            let infos = self.list_streams(|_| true).await?.infos.into_iter();
+            infos.map(|info| info.config).collect()
+        };
+        let configs = configs.into_iter().filter_map(|config| {
+            let Value::Object(config) = config else {
                 return None;
             };
             Some((config.get("name")?.as_str()?.to_owned(), config))
@@ -67,7 +73,10 @@ impl Connection {
     /// # Errors
     /// [`super::RequestError`] when the meta leader does not respond.
     pub async fn list_streams(&self, is_selected: impl Fn(&str) -> bool) -> Result<StreamListing> {
-        let Pages { items, mut missing } = self.read_stream_list().await?;
+        let (mut items, mut missing) = (Vec::new(), BTreeSet::new());
+        if self.fits_list(None, None).await {
+            Pages { items, missing } = self.read_stream_list().await?;
+        }
         let mut listing = StreamListing::default();
         let mut offline = Vec::new();
         let infos = items.iter().map(StreamInfo::deserialize);

@@ -3,13 +3,17 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
-use super::size_bounds::LeafLink;
+use super::size_bounds::{LeafLink, ListSize};
 
 #[derive(Debug, Default)]
 pub(super) struct Memory {
     /// When the meta leader first and last failed to respond, unless it has responded since.
     pub(super) meta_lost_at: Option<(Instant, Instant)>,
+    /// Until when it is not asked, because the server is on the side of a partition that lacks it.
+    pub(super) avoids_meta_until: Option<Instant>,
     pub(super) streams: BTreeMap<String, KnownStream>,
+    /// The size of the list of streams, when all of them last responded.
+    pub(super) list_size: Option<ListSize>,
     /// Whether the connected server has leaf connections of the account, at a connect count.
     pub(super) has_leaves: Option<(u64, bool)>,
 }
@@ -19,6 +23,8 @@ pub(super) struct KnownStream {
     /// Whether its leader did not respond to the last request.
     pub(super) is_silent: bool,
     pub(super) consumers: BTreeMap<String, KnownConsumer>,
+    /// The size of the list of those that responded.
+    pub(super) list_size: Option<ListSize>,
     /// Set if its responses can cross a leaf connection.
     pub(super) link: Option<LeafLink>,
     /// The state in which its gaps were compared, the connect count, and the time.
@@ -40,6 +46,7 @@ impl Memory {
             let known = KnownStream {
                 is_silent: known.is_silent || is_lost,
                 consumers: known.consumers.clone(),
+                list_size: known.list_size,
                 link: known.link.clone(),
                 confirmed: None,
                 unbatched_until: known.unbatched_until,
@@ -48,7 +55,9 @@ impl Memory {
         });
         Self {
             meta_lost_at: self.meta_lost_at,
+            avoids_meta_until: None,
             streams: streams.collect(),
+            list_size: self.list_size,
             has_leaves: None,
         }
     }

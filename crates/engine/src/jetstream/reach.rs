@@ -17,6 +17,7 @@ use super::consumer::{ConsumerInfo, ConsumerList};
 use super::error::{RequestError, Result};
 use super::memory::KnownConsumer;
 use super::pages::Pages;
+use super::size_bounds::ListSize;
 use super::stream::StreamInfo;
 use lifeboat_archive::model::is_short_lived;
 
@@ -95,7 +96,13 @@ impl Connection {
             true => self.without_retries(),
             false => self.clone(),
         };
-        let response = ask(connection).await;
+        let response = match self.with_memory(|memory| memory.avoids_meta_until) {
+            Some(until) if Instant::now() < until => Err(RequestError::timed_out(
+                &self.api_subject("INFO"),
+                self.short_timeout(),
+            )),
+            Some(_) | None => ask(connection).await,
+        };
         let is_lost = response.as_ref().is_err_and(|error| {
             error.is_interrupted() && self.is_connected() && !self.is_standalone()
         });
@@ -156,8 +163,9 @@ impl Connection {
             let silent = memory.streams.iter().filter(|(_, known)| known.is_silent);
             BTreeSet::from_iter(silent.map(|(name, _)| name.clone()))
         });
-        let mut list = None;
-        if (suspects.is_empty() || !is_continuous) && self.fits_list(names.len(), None).await {
+        let (size, all) = self.with_memory(|memory| (memory.list_size, memory.streams.len()));
+        let (mut list, known) = (None, size.map(|size| (size, all)));
+        if (suspects.is_empty() || !is_continuous) && self.fits_list(known, None).await {
             list = (self.try_meta(|meta| async move { meta.read_stream_list().await })).await?;
         }
         let (mut found, mut unasked) = (StreamReports::default(), names.to_vec());
@@ -188,6 +196,10 @@ impl Connection {
         for name in names {
             self.with_stream(name, |known| known.is_silent = found.silent.contains(name));
         }
+        if found.reports.len() >= all {
+            let size = ListSize::of(found.reports.values().map(|report| &report["config"]));
+            self.with_memory(|memory| memory.list_size = Some(size));
+        }
         Ok(found)
     }
 
@@ -205,8 +217,12 @@ impl Connection {
             known.values_mut().for_each(|one| one.is_silent = true);
         }
         let has_silent = self.is_continuous() && known.values().any(|one| one.is_silent);
-        let mut listed = None;
-        if !has_silent && self.fits_list(count, Some(info)).await {
+        let (mut listed, size) = (None, self.with_stream(stream, |known| known.list_size));
+        if !has_silent
+            && self
+                .fits_list(size.map(|size| (size, count)), Some(info))
+                .await
+        {
             let list = |meta: Self| async move { meta.survey_consumers(stream, Some(count)).await };
             listed = self.try_meta(list).await?;
         }
@@ -238,7 +254,10 @@ impl Connection {
         let consumers = (infos.map(|one| entry(&one.name, false, is_short_lived(&one.config))))
             .chain(list.unresponsive.iter().map(|one| entry(one, true, false)))
             .chain(gone.iter().map(|one| entry(one, true, true)));
-        self.with_stream(stream, |known| known.consumers = consumers.collect());
+        let size = ListSize::of(list.infos.iter().map(|one| &one.config));
+        self.with_stream(stream, |known| {
+            (known.consumers, known.list_size) = (consumers.collect(), Some(size));
+        });
         Ok((list, unnamed))
     }
 
@@ -275,7 +294,7 @@ impl Connection {
     /// A continuous backup does not wait long for what was silent before, because its next round asks again.
     fn timeout_for(&self, was_silent: bool) -> Duration {
         match was_silent && self.is_continuous() {
-            true => self.request_timeout() / 5,
+            true => self.short_timeout(),
             false => self.request_timeout(),
         }
     }

@@ -3,6 +3,13 @@
 
 use std::time::Instant;
 
+use serde::Serialize;
+
+/// The number of items in a page of a list of streams or consumers.
+pub(crate) const ITEMS_PER_PAGE: usize = 256;
+/// The bytes of an item in addition to its configuration: its state and its replicas.
+const ITEM_OVERHEAD: u64 = 1 << 10;
+
 /// The messages that a stream had at some time, all of which were read.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct KnownSizes {
@@ -56,6 +63,31 @@ impl Report {
         let each = known.longest_subject + r#""":,"#.len() as u64 + digits(self.messages);
         let listed = self.page_subjects.saturating_mul(each);
         listed.saturating_add(unknown).min(self.bytes)
+    }
+}
+
+/// The size of a list of streams or consumers, from the responses of its items.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct ListSize {
+    items: usize,
+    /// The bytes of its largest possible page.
+    page_bytes: u64,
+}
+
+impl ListSize {
+    pub(super) fn of<C: Serialize>(configs: impl Iterator<Item = C>) -> Self {
+        let bytes = |config| serde_json::to_vec(&config).map_or(0, |text| text.len() as u64);
+        let mut sizes = Vec::from_iter(configs.map(|config| bytes(config) + ITEM_OVERHEAD));
+        sizes.sort_unstable();
+        Self {
+            items: sizes.len(),
+            page_bytes: sizes.iter().rev().take(ITEMS_PER_PAGE).sum(),
+        }
+    }
+
+    /// Whether the list still fits with this many items. Updates may have doubled their size, but a new one can have any.
+    pub(super) fn fits(self, items: usize, max_payload: usize) -> bool {
+        items <= self.items && self.page_bytes.saturating_mul(2) <= max_payload as u64
     }
 }
 

@@ -83,10 +83,10 @@ impl Succession {
 }
 
 impl Connection {
-    /// Opens a connection for a long transfer, so that the responses on this one do not queue behind it. Returns this one if
-    /// the servers accept no other.
+    /// Opens a connection for the long transfer of a stream, so that the responses on this one do not queue behind it. Returns
+    /// this one if the servers accept no other, or if that leads to the wrong side of a partition.
     #[doc(hidden)]
-    pub async fn for_background(&self) -> Self {
+    pub async fn for_background(&self, stream: &str) -> Self {
         let opened = Succession::default()
             .open(self.settings(), Some(self))
             .await;
@@ -94,7 +94,11 @@ impl Connection {
             return self.clone();
         };
         other.transfers = self.cache().background_transfers.clone();
-        (other.with_api(self.api_prefix())).with_role(self.role(), self.retry_within())
+        let other = (other.with_api(self.api_prefix())).with_role(self.role(), self.retry_within());
+        match other.reaches(stream).await || !self.reaches(stream).await {
+            true => other,
+            false => self.clone(),
+        }
     }
 
     /// Takes over what another connection knows about the sizes in a stream behind a leaf connection.

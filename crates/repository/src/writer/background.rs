@@ -112,6 +112,13 @@ impl Background {
         })
     }
 
+    /// Whether a job is running whose stream has had no failed one just before.
+    pub(super) fn is_working(&self) -> bool {
+        self.0
+            .values()
+            .any(|one| one.has_job() && one.failure.is_none())
+    }
+
     pub(super) fn forget(&mut self, stream: &str) {
         self.0.remove(stream);
     }

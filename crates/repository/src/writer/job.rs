@@ -43,7 +43,7 @@ impl Job {
         let only = Pattern::new(&Pattern::escape(stream));
         self.options.names.include =
             vec![only.map_err(|error| RepositoryError::InvalidInput(error.to_string()))?];
-        let connection = self.connection.for_background().await;
+        let connection = self.connection.for_background(stream).await;
         // The file with the credentials can have changed since the round connected.
         check_owner(
             &connection,

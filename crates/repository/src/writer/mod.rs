@@ -34,7 +34,7 @@ use next_point::{differs, keep_failures, next_point, point_with_stream};
 use owner::check_owner;
 use pace::Pace;
 pub use round::Round;
-use round::{missing_of, notes_of, unsaved_losses, warnings_of};
+use round::{has_read_any, missing_of, notes_of, unsaved_losses, warnings_of};
 use state::State;
 use upload::upload;
 
@@ -153,6 +153,12 @@ impl Writer {
             !round.as_ref().is_ok_and(are_first),
         );
         round
+    }
+
+    /// Returns when [`Writer::follow`] begins its next round, unless a stream from the background is ready earlier.
+    #[doc(hidden)]
+    pub fn next_round(&self) -> Instant {
+        self.next_round
     }
 
     /// A continuous backup has a `limit` for the time of each stream.
@@ -292,6 +298,7 @@ impl Writer {
         let point = current.unwrap_or(point);
         let incidents = self.open_incidents(&point).await?;
         Ok(Round {
+            has_progress: has_read_any(&changes) || self.background.is_working(),
             missing,
             incidents,
             warnings: std::mem::take(&mut self.warnings),

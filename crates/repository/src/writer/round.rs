@@ -27,6 +27,16 @@ pub struct Round {
     pub snapshots: Vec<String>,
     /// Additional information about the changed streams, in sentences. It does not make the point incomplete.
     pub notes: Vec<String>,
+    /// Whether it has read a stream, or one is being saved in the background and has not failed there. It is also set if no
+    /// stream has failed.
+    pub has_progress: bool,
+}
+
+/// Whether a stream was read, or none has failed.
+pub(super) fn has_read_any(changes: &Changes) -> bool {
+    let mut records = changes.record.streams.values();
+    changes.record.saved().next().is_some()
+        || !records.any(|record| matches!(record, StreamRecord::Failed { .. }))
 }
 
 pub(super) fn warnings_of(point: &Point, changes: &Changes) -> Vec<String> {

@@ -2,10 +2,11 @@
 
 mod link;
 mod listener;
+mod scout;
 
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use lifeboat_repository::{PruneOptions, Repository, RepositoryError, Round, Writer};
 use lifeboat_wait::pause_for;
@@ -74,9 +75,11 @@ impl Continuous<'_> {
         loop {
             let connection = link.connection().clone();
             let failed = |failure| self.record_failure(&failure, status);
+            let interval = self.interval / (1 + u32::from(link.is_alternating()));
+            let round_at = writer.next_round().max(Instant::now());
             let round = tokio::select! {
-                round = writer.follow(&connection, self.interval) => round,
-                restored = link.wait_replaced(failed) => match restored {
+                round = writer.follow(&connection, interval) => round,
+                restored = link.wait_replaced(round_at, failed) => match restored {
                     Ok(()) => continue,
                     Err(failure) => return failure,
                 },
@@ -88,7 +91,13 @@ impl Continuous<'_> {
             match round.map_err(Failure::from) {
                 Ok(round) => {
                     self.report_round(&round, &mut noted);
+                    let stall = (!round.has_progress).then(|| round.missing.join("; "));
                     status.send_modify(|status| status.record_round(round));
+                    if let Some(Err(failure)) =
+                        stall.map(|reason| self.check_stall(&reason, status))
+                    {
+                        return failure;
+                    }
                 }
                 Err(failure) if failure.exit == Exit::Unsupported || is_misdirected => {
                     return failure;
@@ -101,8 +110,7 @@ impl Continuous<'_> {
                     }
                 }
             }
-            link.end_round(may_be_server || connection.is_meta_lost())
-                .await;
+            link.end_round(may_be_server);
         }
     }
 
@@ -112,15 +120,25 @@ impl Continuous<'_> {
         failure: &Failure,
         status: &watch::Sender<WriterStatus>,
     ) -> Result<(), Failure> {
-        let stalled = status.borrow().succeeded_at.elapsed();
-        if let Some(limit) = self.to.give_up_after.filter(|limit| stalled >= *limit) {
-            let limit = humantime::format_duration(limit);
-            let text = format!("giving up after {limit} without a point: {failure}");
-            return Err(Failure::new(Exit::NotReady, text));
-        }
+        self.check_stall(&failure.to_string(), status)?;
         ui::status(&format!("warning: no point was added: {failure}"));
         status.send_modify(|status| status.record_failure(failure.to_string()));
         Ok(())
+    }
+
+    /// Fails if no stream has been saved for too long.
+    fn check_stall(
+        &self,
+        reason: &str,
+        status: &watch::Sender<WriterStatus>,
+    ) -> Result<(), Failure> {
+        let stalled = status.borrow().progressed_at.elapsed();
+        let Some(limit) = self.to.give_up_after.filter(|limit| stalled >= *limit) else {
+            return Ok(());
+        };
+        let limit = humantime::format_duration(limit);
+        let text = format!("giving up after {limit} without a point: {reason}");
+        Err(Failure::new(Exit::NotReady, text))
     }
 
     fn report_round(&self, round: &Round, noted: &mut BTreeSet<String>) {

@@ -23,12 +23,10 @@ use crate::backup::save::repair::Additions;
 use crate::backup::save::retry::RetryState;
 use crate::backup::save::source_positions::fetch_source_positions;
 use crate::backup::summary::BackupSummary;
-use crate::jetstream::{Connection, ConsumerInfo, ConsumerList, StreamInfo};
+use crate::jetstream::{Connection, ConsumerInfo, ConsumerList, ITEMS_PER_PAGE, StreamInfo};
 use lifeboat_archive::Sequences;
 use lifeboat_archive::offline::{Manifest, Staging};
 
-/// The number of streams in one response to a list.
-const STREAMS_PER_PAGE: usize = 256;
 /// The time in which a new leader applies its log.
 const APPLY_TIME: Duration = Duration::from_secs(2);
 
@@ -89,7 +87,7 @@ impl<'a> Increments<'a> {
         names: &[String],
         (all, has_silent): (usize, bool),
     ) {
-        let is_cheaper = names.len() > 1 + all / STREAMS_PER_PAGE;
+        let is_cheaper = names.len() > 1 + all / ITEMS_PER_PAGE;
         // A single backup would wait for the silent streams again.
         let is_quick = !has_silent || connection.is_continuous();
         let mut listed = BTreeMap::new();
@@ -327,6 +325,11 @@ async fn fetch_state(
     if before.info.state.last_seq < cursor && !before.info.followers().is_empty() {
         pause_for(APPLY_TIME).await;
         before = SourceState::fetch(connection, stream).await?;
+    }
+    // Behind a partition, it can be older than what its successor has sent.
+    if previous.is_some() && before.info.state.last_seq <= cursor && before.info.is_losing_quorum()
+    {
+        return Err(BackupError::NoLeader(stream.to_owned()));
     }
     prepare_consumers(&mut before, earlier, has_consumers);
     if has_marker(&before.info.config) {
