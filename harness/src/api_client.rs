@@ -1,4 +1,6 @@
 //! Requests to the JetStream API and to the system services of a cluster.
+//!
+//! The harness needs few requests, and projects that embed it should not depend on the engine. So it has its own client.
 
 mod tls;
 

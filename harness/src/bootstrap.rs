@@ -1,4 +1,7 @@
 //! Starts a cluster: prepares its settings, starts all nodes, and waits until they have formed a cluster.
+//!
+//! Nodes start in order. Two servers that connect to each other at the same moment drop both connections, and retry a second
+//! later.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};

@@ -1,4 +1,6 @@
 //! Writes the `nats-server` configuration of a node.
+//!
+//! Clients and routes need a random password, because another local user could otherwise add a server and read every stream.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;

@@ -1,4 +1,8 @@
 //! The nodes of a cluster and the proxies between them.
+//!
+//! Each server advertises an address that leads nowhere, so that gossip cannot bypass a proxy. Faults of the network
+//! therefore work in the same way for processes and containers, and without root. A region is a property of nodes: those of
+//! one region connect by routes and all others by gateways, through the same proxies.
 
 mod launch;
 

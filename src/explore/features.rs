@@ -1,5 +1,7 @@
 //! The settings that distinguish defects with the same faults. A kill loses the messages of a compressed stream for another
 //! reason than those of an encrypted one.
+//!
+//! Two results are one defect if they have a finding in common, and need the same faults and settings.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,8 @@
 //! Searches for defects of servers with random drills: draws schedules from the steps, runs them, and reduces those that
 //! fail. Start with [`Session`].
+//!
+//! The seed alone decides which drills are drawn. Each step draws itself from the planned state of the cluster
+//! (`spec::cluster_plan`), which also knows the steps that depend on others. Steps that can't run are skipped.
 
 mod compare_versions;
 mod exploration;

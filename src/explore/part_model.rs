@@ -1,6 +1,9 @@
 //! Estimates which parts of a schedule a defect needs, and chooses those that the next run leaves out.
 //!
 //! The idea is that of probabilistic delta debugging (Wang et al., ESEC/FSE 2021). Here, a run can also pass by chance.
+//!
+//! The next run leaves out the parts that remove the most on average. A pass is only evidence, because many failures are
+//! races.
 
 use std::collections::BTreeMap;
 

@@ -1,6 +1,8 @@
 //! Reduces a schedule that shows a defect to the fewest parts that still show it.
 //!
-//! A [`Reduction`] only records results and plans the next runs. So it can be saved, and can wait for others.
+//! A [`Reduction`] only records results and plans the next runs. So it can be saved, and can wait for others. It ends as soon
+//! as another result explains it. If a schedule fails in less than half of its runs, the reduction tries a busy workload, and
+//! then returns to an earlier schedule.
 
 use serde::{Deserialize, Serialize};
 

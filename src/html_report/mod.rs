@@ -1,4 +1,7 @@
 //! Renders stored artifacts as one self-contained HTML file.
+//!
+//! A report reads only files. It runs the checkers again, and shows where they disagree with the recorded result. The page
+//! loads nothing, and its content security policy forbids scripts in server logs.
 
 mod app_progress;
 mod apps;

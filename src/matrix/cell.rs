@@ -1,4 +1,6 @@
 //! The cells of a matrix. Each summarizes the runs of one drill on one server version.
+//!
+//! A run that breaks a bound of its known failure expects `pass`, so stored runs are judged without their scenario.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;

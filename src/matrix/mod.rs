@@ -1,5 +1,8 @@
 //! Matrices: the results of many drills on many server versions. This module plans, stores and summarizes the
 //! runs; it does not start servers.
+//!
+//! All tables are computed from the lines of the results file. The track record, `scenarios/track-record.json`, keeps all
+//! runs of the built-in drills. It identifies them by a digest of what the drill does, and by that of the server binary.
 
 mod cell;
 mod comparison;

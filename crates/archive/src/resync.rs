@@ -1,4 +1,7 @@
 //! The policy by which readers continue after damage, and what they have in common then.
+//!
+//! Frames, tar headers, records and entries each continue at the next intact one. Damaged frames reach the readers of blocks,
+//! whose records have hashes, but never the reader of a message archive.
 
 use std::fs::File;
 use std::io::{self, Read};

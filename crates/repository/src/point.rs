@@ -1,4 +1,7 @@
 //! A restore point: the document that commits one backup of an account.
+//!
+//! A point covers the whole account. With a point for each stream, a kill could leave a consumer ahead of the results of its
+//! jobs. A point names the parts that it needs, by the numbers of their points or by reserved ones.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};

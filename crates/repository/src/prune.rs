@@ -2,6 +2,9 @@
 //!
 //! It needs no lock. A writer continues only the newest point, which is always kept, and names its parts after the next one
 //! or after a number that it reserves.
+//!
+//! A prune first records which points stay listed, and then deletes what these do not need. A writer checks that record after
+//! each commit, because its number may have been taken and pruned.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,6 +1,7 @@
 //! Finds points by their times, also if the clock of a writer has jumped.
 //!
-//! Between two steps back of the clock, the times of points ascend. Each point lists the earlier steps.
+//! Between two steps back of the clock, the times of points ascend. Each point lists the earlier steps. So a search stays
+//! logarithmic.
 
 use time::OffsetDateTime;
 

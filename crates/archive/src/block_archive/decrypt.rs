@@ -1,4 +1,5 @@
-//! Turns the files of an encrypted stream into those of a server without encryption.
+//! Turns the files of an encrypted stream into those of a server without encryption. So no other reader or writer knows about
+//! encryption.
 
 use std::path::{Path, PathBuf};
 

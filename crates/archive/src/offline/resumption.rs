@@ -3,6 +3,8 @@
 //!
 //! An ack floor does not prove an acknowledgement. It also moves past a message that reached `max_deliver`, and
 //! servers then keep that message only because of its entry in `redelivered`.
+//!
+//! Restores, extractions, salvages and the notes of backups all decide it here.
 
 use serde_json::{Map, Value};
 

@@ -1,5 +1,7 @@
 //! Creates a directory atomically: its content is written and synced under a hidden name, then it is renamed. The
 //! rename is the only commit point.
+//!
+//! The hidden directory is locked. A later run removes unfinished directories if their process is gone.
 
 use std::fs::{self, File, TryLockError};
 use std::io::{self, Write as _};

@@ -4,6 +4,8 @@
 //! replica stores it once, always with the same content, time and sequence, which no other message has. In a plain stream, no
 //! checker has anything to say about it. The rest of the history can only confirm a pass: after any other result, the whole
 //! history is checked.
+//!
+//! An event that this module does not list as harmless turns the thinning off.
 
 use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};

@@ -1,4 +1,6 @@
 //! Runs all checks on a history, and decides its result.
+//!
+//! A step that could not run makes the result inconclusive, unless a checker found lost or altered messages.
 
 use std::path::Path;
 

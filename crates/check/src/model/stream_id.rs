@@ -1,4 +1,6 @@
 //! Identifies a stream by its account and its name.
+//!
+//! Histories write `NAME` for the account of the drill, and `ACCOUNT/NAME` for another one.
 
 /// A stream in a history or in the rules of a drill. These write `NAME` for the account of the drill, and `ACCOUNT/NAME` for
 /// another one. Servers allow no slash in the name of a stream, so two streams never have the same text.

@@ -1,4 +1,7 @@
 //! Records the content of every replica, from the disks of the stopped servers.
+//!
+//! The API would not do: servers have reported `current: true` for replicas without a message. Replicas that nothing could
+//! read make the result inconclusive.
 
 use std::fs;
 use std::io;

@@ -1,6 +1,7 @@
 //! Decides how many drills run in parallel, by the servers and the memory that each needs.
 //!
-//! Drills spend much of their time waiting for timeouts of the servers, so the limit rises while the CPU is idle.
+//! Drills spend much of their time waiting for timeouts of the servers, so the limit rises while the CPU is idle. Where the
+//! idle time is unknown, a fixed limit applies.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};

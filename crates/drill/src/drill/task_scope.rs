@@ -1,5 +1,6 @@
 //! Ends everything that a drill has started. Clients of the NATS library reconnect in the background, also
-//! when no handle of them is left, and would do so for as long as the program runs.
+//! when no handle of them is left, and would do so for as long as the program runs. Each drill therefore has its own async
+//! runtime.
 
 use std::io;
 

@@ -1,4 +1,6 @@
 //! Drills and restore tests for the Rust tests of other projects. They run the same code as the commands.
+//!
+//! This API exposes no type of a client library, whose versions would break its callers.
 
 mod builder;
 mod client;

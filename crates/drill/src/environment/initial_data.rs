@@ -1,4 +1,6 @@
 //! Restores the backup with which a stream of a drill starts, and records its content.
+//!
+//! Its messages count as acknowledged before the first step.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

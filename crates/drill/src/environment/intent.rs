@@ -2,6 +2,8 @@
 //!
 //! A step announces a change before its request, and confirms it afterwards. In between, and if it never confirms, both
 //! values are correct.
+//!
+//! The intent is part of the history, and the checkers compare it with what clients find at the end.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,7 @@
 //! Restore tests: a backup is restored on a temporary cluster, compared message by message, and used by a
 //! publisher and a consumer.
+//!
+//! The test uses the engine like any other client. Each error belongs to one check, and the checks after it do not run.
 
 mod backup_checks;
 mod backup_input;

@@ -1,4 +1,7 @@
 //! Promotes a mirror.
+//!
+//! A standby is a mirror of the same name in the recovery cluster. Its promotion is recorded as a backup and its restore, so
+//! that the checkers need no other rules.
 
 use std::time::Duration;
 

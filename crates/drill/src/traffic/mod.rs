@@ -1,4 +1,6 @@
 //! Turns the bytes between an application and its servers into events. It does no input or output.
+//!
+//! Only the response shows that a request was a publish. It is therefore recorded then, with the time at which it was sent.
 
 mod frames;
 mod jetstream;

@@ -2,6 +2,9 @@
 //!
 //! A batch is only a source of bodies. Its replica can be behind, so what it lacks proves nothing. It can also have another
 //! history, so a batch counts only between two messages that the leader has too.
+//!
+//! The leader lists the sequences, and sends what batches lack with `STREAM.MSG.GET`. A consumer is no alternative, because
+//! it would change a queue.
 
 use std::time::{Duration, Instant};
 

@@ -2,6 +2,9 @@
 //!
 //! A leaf node closes the connection of all its clients on a message above `max_payload`. Responses can exceed it, because
 //! they have a message in Base64, or a list without a limit in bytes.
+//!
+//! A backup treats a withheld request like a denied permission or a missing meta leader: a snapshot replaces the reads, or
+//! the backup says what it lacks. Other commands use the same guard for their lists and single reads.
 
 use std::time::{Duration, Instant};
 

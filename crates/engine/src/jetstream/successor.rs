@@ -1,6 +1,8 @@
 //! Opens the connections of a program that runs for months, one after the other.
 //!
-//! The client library reconnects with the credentials that it read at first, and stays with a server that has lost its cluster.
+//! The client library reconnects with the credentials that it read at first, and never leaves a server that still responds.
+//! So a continuous backup replaces its connection. Each new one begins with another server; `reachability` compares what that
+//! reaches with the connected one, and the backup alternates if each side of a partition has streams.
 
 use std::sync::PoisonError;
 use std::time::Duration;

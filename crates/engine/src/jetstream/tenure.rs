@@ -1,6 +1,7 @@
 //! Identifies the time for which one process leads one stream without a break.
 //!
-//! Within such a tenure no removed message returns. That takes a crash, a replica with other content, or a restore.
+//! Within such a tenure no removed message returns. That takes a crash, a replica with other content, or a restore. Only
+//! there can counts replace a list of gaps.
 
 use std::time::UNIX_EPOCH;
 

@@ -1,7 +1,8 @@
 //! Lets only one restore at a time add and delete streams.
 //!
 //! A standalone server reads the list of the account's streams without a lock while it restores one, and crashes if a
-//! stream is added or deleted at that moment (`docs/findings/parallel-restores.md`).
+//! stream is added or deleted at that moment (`docs/findings/parallel-restores.md`). A replacement keeps its turn to the end,
+//! so that publishers wait for one stream only.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -2,6 +2,9 @@
 //!
 //! Only a round that reads all streams in their order meets the contract. A job therefore just brings a stream so close that
 //! a round can read the rest. If its jobs stop getting shorter, that never happens, and the rounds wait for the stream.
+//!
+//! Until a round has read it in its turn, such a stream counts as failed. Its part is uploaded before its point has a number,
+//! so an earlier point reserves one.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};

@@ -1,5 +1,7 @@
 //! Adds points to a repository: it uploads the parts, and then creates the point. Only that commits, and only one writer can
 //! create each point.
+//!
+//! A second writer fails to create the same number, and reads the repository again. There are no locks, and no clock decides.
 
 mod background;
 mod job;

@@ -3,6 +3,9 @@
 //! The image has no name, the device detaches itself after its last use, and the mount of the harness is only a file
 //! descriptor. So the kernel removes all three when the harness and the servers are gone, also after SIGKILL. Servers
 //! mount the device a second time, and share the file system.
+//!
+//! The harness shuts down only a file system whose device it has attached. A slow disk is a limit of the server's control
+//! group, because a frozen file system would outlive a SIGKILL.
 
 #[cfg_attr(not(target_os = "linux"), path = "unsupported.rs")]
 mod linux;

@@ -3,6 +3,8 @@
 //! The container engine can run on another machine. Files are transferred as archives through its API, and nodes
 //! are reached at the addresses that it reports. If the engine runs on this machine, servers connect through
 //! proxies, as local processes do, so that network faults can be injected. Otherwise, they connect directly.
+//!
+//! testcontainers creates the containers. Signals, networks, volumes and limits use its bollard client directly.
 
 mod archive;
 mod client;

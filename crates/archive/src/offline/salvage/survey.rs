@@ -1,4 +1,7 @@
 //! What one source has of a stream: which messages are intact, which it proves deleted, and where damage may hide others.
+//!
+//! A sequence is lost if in every source it is in such a range, or beyond the end. A gap between blocks proves no deletion:
+//! servers leave such gaps when they start on a damaged disk.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,4 +1,6 @@
 //! Checks the streams to which clients publish: each message is stored unchanged at its acknowledged sequence.
+//!
+//! A message that should be missing but is stored is a finding too.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,7 @@
 //! What a power failure may lose: whatever was written since the servers last had to sync.
+//!
+//! The history has the `sync_interval` that the servers report, and the syncs of steps. Without root, the steps `copy_disk`
+//! and `roll_back` emulate lost writes.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,6 @@
 //! What a history states about the settings of a stream and its consumers. It states nothing about a plain stream.
+//!
+//! `model::routing` and `model::consumer_rules` interpret these settings, for the workload and the checkers alike.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,6 +1,7 @@
 //! Finds the moment at which a stream had recovered, in what the nodes reported during the drill.
 //!
-//! These reports only date a recovery. Whether the replicas are really complete is decided from their disks.
+//! These reports only date a recovery. Whether the replicas are really complete is decided from their disks. So no step has
+//! to wait for a recovery in order to measure it.
 
 use crate::checker::index::{EventNumber, Fault, HistoryIndex, StreamIndex};
 use crate::history::{

@@ -1,6 +1,8 @@
 //! Gives the reason for each acknowledged message that a stream does not store.
 //!
-//! A reason needs evidence from a life that had the message. What a later life does without it explains nothing.
+//! A reason needs evidence from a life that had the message. What a later life does without it explains nothing. The evidence
+//! also has to be older than any moment at which the message was known to be gone (`moments`). Without a reason, the message
+//! is lost.
 
 use std::collections::BTreeMap;
 

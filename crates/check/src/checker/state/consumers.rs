@@ -1,4 +1,6 @@
 //! The model of a consumer: what it has to deliver, what its clients received and acknowledged, and where restores put it.
+//!
+//! A gap in the consumer sequences distinguishes a delivery that did not arrive from a message that the server skipped.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

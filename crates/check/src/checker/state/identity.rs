@@ -1,7 +1,8 @@
 //! Finds out which acknowledged message a stored or delivered one is.
 //!
 //! The workload gives its messages ids. Those of applications usually have none: they are known by their sequence and
-//! content, and equal ones by the time at which the server stored them.
+//! content, and equal ones by the time at which the server stored them. A sequence alone identifies nothing, because servers
+//! assign the same sequences again after a restore.
 
 use std::collections::{BTreeMap, BTreeSet};
 

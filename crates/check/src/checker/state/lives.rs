@@ -1,5 +1,7 @@
 //! The lives of a stream. A restore, a wipe, a rollback, a power failure or a new creation ends one, and begins the next with
 //! a part of its messages.
+//!
+//! Each of these states what it keeps of the previous life. A sequence that is assigned again proves that it kept less.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;

@@ -1,6 +1,7 @@
 //! The model of a drill's streams and consumers: what each has to contain, whichever client wrote or read it.
 //!
-//! It is computed once from the index. All checks and metrics read it, so they agree about every message.
+//! It is computed once from the index. All checks and metrics read it, so they agree about every message. The messages and
+//! deliveries of all clients have one kind of key, so no rule exists twice.
 
 mod absence;
 mod blind_spots;

@@ -1,4 +1,6 @@
 //! How an application logs in at its addresses, and why it could not.
+//!
+//! The proxies replace its login and end its TLS, so that the recording sees plain bytes.
 
 use std::path::Path;
 

@@ -1,4 +1,6 @@
 //! The process group of a command. No process of it survives the drill.
+//!
+//! The leader of the group waits on a pipe, and kills the group when that closes.
 
 use std::io;
 use std::path::Path;

@@ -1,5 +1,7 @@
 //! Detects servers that hang. Timeouts can't show that, because a busy machine causes them too. The goroutine stacks
 //! can: the server keeps serving `/stacksz`, while the same request for its JetStream state keeps waiting for a lock.
+//!
+//! The wait has to last a minute. A server that waits for its disk does not count.
 
 use std::collections::BTreeMap;
 use std::fs;

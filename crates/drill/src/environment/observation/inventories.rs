@@ -1,5 +1,7 @@
 //! Records which messages the streams have after another program has run or changed them. Later writes and limits can then
 //! hide nothing that it lost.
+//!
+//! In a lab, inventories also show what a stream had before it was purged.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,4 +1,7 @@
 //! Which disks lack acknowledged messages. In strict mode, a majority of the replicas always has all of them.
+//!
+//! A disk is therefore damaged only after the other nodes have acknowledged more messages. Before that, it may hold the
+//! second copy of a message, and a loss would be no defect.
 
 use super::{ClusterPlan, PlannedState, is_connected};
 

@@ -1,4 +1,7 @@
 //! Compares a restored stream with its backup.
+//!
+//! It compares snapshots, which is several times faster than reading single messages. A missing message needs a reason: it
+//! has expired, or was acknowledged or evicted.
 
 mod acknowledgements;
 mod compare_archives;

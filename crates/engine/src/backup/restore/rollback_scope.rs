@@ -1,4 +1,6 @@
 //! Decides what a failed restore may delete.
+//!
+//! It never deletes a stream that existed before, does not respond, or may have received new messages.
 
 use std::time::Duration;
 

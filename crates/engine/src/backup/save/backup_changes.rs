@@ -1,4 +1,6 @@
 //! Backs up what has changed in an account. The order and the repairs are those of a full backup, and so is the contract.
+//!
+//! The changes of a stream are an ordinary backup of its new messages. Whatever can't be read as one instant gets a snapshot.
 
 use std::collections::BTreeMap;
 use std::fs;

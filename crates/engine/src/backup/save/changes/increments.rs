@@ -1,4 +1,7 @@
 //! Decides for each stream whether it is unchanged, needs only its new messages, or needs a snapshot.
+//!
+//! A list stands in for the requests of idle streams, but only one that is read when their turn has come. An earlier one
+//! would miss the jobs that have arrived from a queue since.
 
 use std::collections::BTreeMap;
 use std::path::Path;

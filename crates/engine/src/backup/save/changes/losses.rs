@@ -1,4 +1,6 @@
 //! Finds what a stream has lost since its earlier backup, and its configuration does not explain.
+//!
+//! Points and audits both use it, so they agree.
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};

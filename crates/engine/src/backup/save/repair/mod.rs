@@ -2,6 +2,9 @@
 //!
 //! A snapshot ends at the last sequence that the stream had at its start. A key that is updated before the server has
 //! read it, or a job that a worker publishes again, is then in the archive neither with its old nor with its new message.
+//!
+//! Repeating the snapshot would not help, because the next one lacks other keys. Added messages wait in a `Supplement`, which
+//! an `Archive` reads together with its own. So one writer serves repairs, conversions and restores.
 
 mod additions;
 mod batches;
