@@ -48,3 +48,4 @@ mod structure;
 mod support;
 mod terminal;
 mod total_loss;
+mod version;

@@ -1,4 +1,4 @@
-# Publishes a release for every tag such as v0.1.0: binaries without dependencies, their checksums, the installer, and a
+# Publishes a release for every tag such as v0.1.1: binaries without dependencies, their checksums, the installer, and a
 # container image for `docker load`. The release stays a draft until all builds have ended.
 # A failed build fails the workflow, but the others are published.
 name: release
@@ -77,7 +77,7 @@ jobs:
         shell: bash
         run: |
           image=lifeboat:${GITHUB_REF_NAME#v}
-          docker build -f examples/Containerfile -t "$image" .
+          docker build -f examples/Containerfile --build-arg LIFEBOAT_BUILD_COMMIT="$GITHUB_SHA" -t "$image" .
           docker run --rm --user 65532 --cap-drop ALL --network none "$image" drill run r3-leader-replaced --offline
           docker save "$image" | gzip > "$FILE"
           sha256sum "$FILE" > "$FILE.sha256"

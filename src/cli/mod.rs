@@ -80,7 +80,7 @@ Back up an account, and test whether the backup can be restored:
 
 /// Test the recovery of NATS JetStream on real servers.
 #[derive(Debug, Parser)]
-#[command(name = "lifeboat", version, after_help = EXIT_CODES)]
+#[command(name = "lifeboat", version = env!("BUILT_VERSION"), after_help = EXIT_CODES)]
 pub struct Cli {
     /// The command. Without one, the program shows what to try first.
     #[command(subcommand)]

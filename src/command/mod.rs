@@ -48,6 +48,7 @@ const THREADS_END_WITHIN: Duration = Duration::from_millis(200);
 /// # Errors
 /// If the threads can't be started.
 pub fn run(cli: Cli) -> io::Result<Exit> {
+    lifeboat_archive::release::set_commit(env!("BUILT_COMMIT"));
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()?;

@@ -12,10 +12,10 @@ use crate::compat::drill_data::documents::{EXPLORATION, Layout, MATRIX, RESTORE_
 use crate::explore::{Exploration, FILE as EXPLORATION_FILE};
 use crate::history::{TimedEvent, read_partial_history};
 use crate::matrix::{Results, Table};
-use crate::restore_test::RestoreTest;
+use crate::restore_test::{self, RestoreTest};
 use crate::scenario::{Scenario, load_unfinished};
 use lifeboat_archive::files;
-use lifeboat_check::format::{NEWEST, check_format_up_to};
+use lifeboat_check::format::{NEWEST, NEWEST_RESULT, check_format_up_to};
 use lifeboat_drill::compat::words::stored_name;
 
 const HISTORY: &str = "history.jsonl";
@@ -54,7 +54,8 @@ impl Artifacts {
             return Ok(Self::Drill(Box::new(RunArtifacts::read(path)?)));
         }
         if let Some(name) = stored_name(path, "restore-test.json") {
-            let record = read_json(&path.join(name), "restore test", (&RESTORE_TEST, 1))?;
+            let layout = (&RESTORE_TEST, u64::from(restore_test::FORMAT));
+            let record = read_json(&path.join(name), "restore test", layout)?;
             return Ok(Self::RestoreTest(Box::new(record)));
         }
         if has(EXPLORATION_FILE) {
@@ -89,7 +90,7 @@ impl RunArtifacts {
                 read_json(
                     &resolve(directory, name)?,
                     "run result",
-                    (&RUN_RECORD, NEWEST),
+                    (&RUN_RECORD, NEWEST_RESULT),
                 )
             })
             .transpose()?;

@@ -15,7 +15,7 @@ use crate::compat::drill_data::documents::RUN_RECORD;
 use crate::scenario::{Catalog, Source};
 use lifeboat_archive::files;
 use lifeboat_archive::model::count;
-use lifeboat_check::format::{check_format, with_format};
+use lifeboat_check::format::{NEWEST_RESULT, as_result, check_format_up_to};
 
 /// Name of the file in the directory of a matrix.
 const FILE: &str = "results.jsonl";
@@ -217,7 +217,7 @@ impl Results {
         let about = about.to_owned();
         let line = Line { key, about, run };
         let write = || {
-            let mut text = serde_json::to_string(&with_format(&line))?;
+            let mut text = serde_json::to_string(&as_result(&line))?;
             text.push('\n');
             let mut file = OpenOptions::new()
                 .create(true)
@@ -276,7 +276,7 @@ fn read(path: &Path) -> Result<(Vec<Line>, u64), ResultsError> {
     let mut lines = Vec::new();
     for (index, line) in text[..complete_bytes].lines().enumerate() {
         // A later release may have resumed the matrix, so each line has its own format.
-        check_format(line.as_bytes()).map_err(io_error(path))?;
+        check_format_up_to(line.as_bytes(), NEWEST_RESULT).map_err(io_error(path))?;
         let line = RUN_RECORD.parse_inside("run", line.as_bytes());
         let line = line.map_err(|source| ResultsError::InvalidRun {
             path: path.to_owned(),

@@ -11,7 +11,7 @@ use crate::matrix::{Comparison, RetestedFailure, Table};
 use crate::model::TestResult;
 use crate::restore_test::RestoreTest;
 use crate::scenario;
-use lifeboat_check::format::NEWEST;
+use lifeboat_check::format::{NEWEST, NEWEST_RESULT};
 
 /// The document that `drill matrix --json` prints, and `matrix.json`. Track records have only `format`, `servers` and `rows`.
 #[derive(Debug, Serialize, JsonSchema)]
@@ -45,6 +45,12 @@ impl<'a> MatrixOutput<'a> {
 #[derive(Debug, Serialize, JsonSchema)]
 #[schemars(rename = "RunsDocument")]
 pub(crate) struct RunsOutput {
+    /// Version of the layout. It is stated from 3 on.
+    #[serde(default)]
+    format: u64,
+    /// Version of Lifeboat, with the commit of the program if it is known: `0.1.1+2bcdf49`. Absent before format 3.
+    #[serde(default)]
+    lifeboat: String,
     /// The runs, in the order of the arguments.
     runs: Vec<RunOutput>,
     /// Known failures on versions that are newer than the last measured one.
@@ -80,6 +86,8 @@ impl RunsOutput {
             }
         };
         Self {
+            format: NEWEST_RESULT,
+            lifeboat: lifeboat_archive::release::version(),
             runs: runs.iter().map(output).collect(),
             retested: RetestedFailure::in_runs(runs),
         }

@@ -221,6 +221,7 @@ fn drills_are_selected_and_listed_by_their_old_guarantee() {
 #[case(FIRST, "lab-step-failed", "fail", "step-failed")]
 #[case(FIRST, "lab-not-run", "inconclusive", "ORDERS has no follower")]
 #[case(SECOND, "rolled-back", "fail", "lost-suffix")]
+#[case("result-3", "rolled-back", "fail", "lost-suffix")]
 fn checkers_reach_the_stored_result_of_a_drill(
     #[case] release: &str,
     #[case] drill: &str,
@@ -291,8 +292,41 @@ fn a_scenario_and_a_matrix_of_format_2_keep_their_known_failure() {
     assert_eq!(cell["history"][0]["failed_by"][0], "misconfigured");
 }
 
+#[test]
+fn matrix_lines_of_formats_2_and_3_are_merged() {
+    let [older, newer] = ["format-2", "result-3"].map(|name| sample(name, "matrix"));
+    let (older, newer) = (older.to_str().unwrap(), newer.to_str().unwrap());
+    let merged = Lifeboat::new().call(&["maintain", "merge", older, newer, "--json"]);
+    let cells = json!({ "rows": [
+        { "scenario": "change-omitted", "cells": { "2.15.1": { "failed": 1 } } },
+        { "scenario": "rolled-back", "cells": { "2.15.1": { "failed": 1 } } },
+    ] });
+    let mut merged = merged.expect_code(10).json();
+    let rows = merged["rows"].as_array_mut().unwrap();
+    rows.sort_by_key(|row| row["scenario"].to_string());
+    expect_keys(&cells, &merged, &[], "merged");
+}
+
 #[rstest]
-fn a_restore_test_is_reported_with_its_checks(#[values(FIRST, SECOND)] release: &str) {
+#[case("runs", SECOND, "drill")]
+#[case("runs", "result-3", "drill")]
+#[case("restore-test", SECOND, "restore-test")]
+#[case("restore-test", "restore-test-2", "restore-test")]
+fn stored_output_fits_the_current_schema(
+    #[case] schema: &str,
+    #[case] release: &str,
+    #[case] directory: &str,
+) {
+    expect_valid(
+        schema,
+        &read_json(&sample(release, directory).join("output.json")),
+    );
+}
+
+#[rstest]
+fn a_restore_test_is_reported_with_its_checks(
+    #[values(FIRST, SECOND, "restore-test-2")] release: &str,
+) {
     let html = report(&Lifeboat::new(), &sample(release, "restore-test/run"));
     let stored = read_json(&sample(release, "restore-test/output.json"));
     let mut checks = stored["checks"].as_array().unwrap().iter();
@@ -311,7 +345,7 @@ fn a_restore_test_prints_the_keys_and_metrics_of_both_releases() {
     let called = lifeboat.call(&arguments.split(' ').collect::<Vec<_>>());
     let output = called.expect_code(10).json();
     expect_valid("restore-test", &output);
-    let varying = "backup server server_sha256 runtime began_at taken_at detail means explanation timing \
+    let varying = "format backup server server_sha256 runtime began_at taken_at detail means explanation timing \
                    recovery_seconds elapsed_seconds evidence artifacts";
     for release in [FIRST, SECOND] {
         let earlier = read_json(&sample(release, "restore-test/output.json"));
@@ -559,8 +593,8 @@ fn recorded_runs_are_not_repeated(#[case] release: &str, #[case] scenario: &str)
     "{\"format\":4,\"at_us\":1,\"event\":\"ready\"}\n",
     "report ."
 )]
-#[case::result("result.json", "{\"format\":3}", "report .")]
-#[case::restore_test("restore-test.json", "{\"format\":2}", "report .")]
+#[case::result("result.json", "{\"format\":4}", "report .")]
+#[case::restore_test("restore-test.json", "{\"format\":3}", "report .")]
 #[case::matrix("matrix.json", "{\"format\":3,\"servers\":[],\"rows\":[]}", "report .")]
 #[case::earlier_matrix("matrix.json", "{\"format\":3}", "maintain merge . --against .")]
 #[case::record(
@@ -568,8 +602,8 @@ fn recorded_runs_are_not_repeated(#[case] release: &str, #[case] scenario: &str)
     "{\"format\":3}",
     "maintain merge . --record record.json"
 )]
-#[case::runs("results.jsonl", "{\"format\":3}\n", "maintain merge .")]
-#[case::reported_runs("results.jsonl", "{\"format\":3}\n", "report .")]
+#[case::runs("results.jsonl", "{\"format\":4}\n", "maintain merge .")]
+#[case::reported_runs("results.jsonl", "{\"format\":4}\n", "report .")]
 #[case::exploration("exploration.json", "{\"format\":3}", "report .")]
 #[case::continued_exploration(
     "exploration.json",
@@ -582,8 +616,7 @@ fn a_newer_format_is_unsupported(#[case] file: &str, #[case] content: &str, #[ca
     let called = lifeboat.call(&command.split(' ').collect::<Vec<_>>());
     let error = called.expect_code(16).stderr;
     let format = match file {
-        "restore-test.json" => 2,
-        "history.jsonl" => 4,
+        "history.jsonl" | "result.json" | "results.jsonl" => 4,
         _ => 3,
     };
     let unsupported = format!("unsupported format {format}");

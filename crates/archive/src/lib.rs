@@ -37,6 +37,8 @@ mod message_archive;
 pub mod model;
 pub mod offline;
 mod read_callback;
+#[doc(hidden)]
+pub mod release;
 mod resync;
 mod scan;
 mod scanner;

@@ -8,9 +8,12 @@ use serde_json::Value;
 
 pub const KEY: &str = "format";
 
-/// The newest format of scenarios, results, matrices and explorations. Format 2 adds the comparison of the account,
+/// The newest format of scenarios, matrices and explorations. Format 2 adds the comparison of the account,
 /// with its events and findings, and the bounds of known failures.
 pub const NEWEST: u64 = 2;
+
+/// The newest format of the results of drills, also as lines of a matrix. Format 3 adds `lifeboat`.
+pub const NEWEST_RESULT: u64 = 3;
 
 const UNSUPPORTED: &str = "unsupported format";
 
@@ -43,6 +46,22 @@ pub fn with_format(content: impl Serialize) -> impl Serialize {
     }
     Document {
         format: NEWEST,
+        content,
+    }
+}
+
+/// Returns a result that begins with its format, and with the release that wrote it.
+pub fn as_result(content: impl Serialize) -> impl Serialize {
+    #[derive(Serialize)]
+    struct Document<T> {
+        format: u64,
+        lifeboat: String,
+        #[serde(flatten)]
+        content: T,
+    }
+    Document {
+        format: NEWEST_RESULT,
+        lifeboat: lifeboat_archive::release::version(),
         content,
     }
 }

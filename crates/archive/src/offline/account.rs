@@ -47,7 +47,7 @@ pub struct AccountRecord {
     pub ended_at: String,
     /// Version of the server that the backup was taken from.
     pub server: Option<semver::Version>,
-    /// Version of Lifeboat.
+    /// Version of Lifeboat, with the commit of the program if it is known: `0.1.1+2bcdf49`.
     pub lifeboat: String,
 }
 
@@ -110,7 +110,7 @@ impl AccountRecord {
             counts_after: counts,
             ended_at: began_at.clone(),
             began_at,
-            lifeboat: String::from(env!("CARGO_PKG_VERSION")),
+            lifeboat: crate::release::version(),
             ..Self::default()
         }
     }

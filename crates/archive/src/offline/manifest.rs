@@ -116,7 +116,7 @@ pub struct Manifest {
     pub server: Option<semver::Version>,
     /// Time at which the backup was complete, RFC 3339.
     pub taken_at: String,
-    /// Version of Lifeboat.
+    /// Version of Lifeboat, with the commit of the program if it is known: `0.1.1+2bcdf49`.
     pub lifeboat: String,
 }
 
@@ -138,7 +138,7 @@ impl Manifest {
             first_sequence: scan.first_sequence(),
             last_sequence: scan.last_sequence,
             consumers: scan.consumers.iter().map(Consumer::position).collect(),
-            lifeboat: String::from(env!("CARGO_PKG_VERSION")),
+            lifeboat: crate::release::version(),
             ..Self::default()
         }
     }

@@ -9,7 +9,7 @@ use serde::Serialize;
 use crate::artifacts::{create_run_directory, write_json};
 use crate::checker::{Details, RunRecord};
 use crate::spec::{DEFINITIONS_COPY, Setup};
-use lifeboat_check::format::with_format;
+use lifeboat_check::format::as_result;
 
 #[derive(Debug, thiserror::Error)]
 #[error("can't write {}: {source}", path.display())]
@@ -138,7 +138,7 @@ impl Artifacts {
             details: &'a Details,
         }
         let path = self.root.join("result.json");
-        let result = with_format(Stored { record, details });
+        let result = as_result(Stored { record, details });
         write_json(&path, &result).map_err(ArtifactsError::at(&path))?;
         if !record.is_as_expected() {
             return Ok(());

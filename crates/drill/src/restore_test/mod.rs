@@ -22,7 +22,7 @@ mod usability;
 pub use backup_input::BackupInput;
 pub use check::{Check, CheckResult};
 pub use live::{LiveBackup, recovery_points};
-pub use record::{RestoreTest, StreamTest};
+pub use record::{FORMAT, RestoreTest, StreamTest};
 pub use run::{RestoreTestListener, run_restore_test};
 pub use settings::{Policy, RestoreTestSettings};
 

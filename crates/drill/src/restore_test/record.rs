@@ -13,14 +13,17 @@ use super::live::LiveBackup;
 use crate::artifacts::write_json;
 use crate::model::{ConfigUsage, TestResult};
 
-/// Version of the record format.
-pub(super) const FORMAT: u32 = 1;
+/// Version of the record format. Format 2 adds `lifeboat`.
+pub const FORMAT: u32 = 2;
 
 /// A restore test with its result.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct RestoreTest {
     /// Version of this format.
     pub format: u32,
+    /// Version of Lifeboat, with the commit of the program if it is known: `0.1.1+2bcdf49`. Absent in format 1.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lifeboat: Option<String>,
     /// Path of the backup.
     pub backup: PathBuf,
     /// Whether this is an account backup, or else the backup of one stream.
@@ -139,6 +142,7 @@ impl RestoreTest {
         let now = OffsetDateTime::now_utc();
         Self {
             format: FORMAT,
+            lifeboat: Some(lifeboat_archive::release::version()),
             backup,
             is_account: false,
             taken_at: None,

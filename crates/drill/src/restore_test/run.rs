@@ -109,6 +109,7 @@ async fn execute(
     ));
     let mut restore_test = RestoreTest {
         format: FORMAT,
+        lifeboat: Some(lifeboat_archive::release::version()),
         backup: backup
             .path
             .canonicalize()

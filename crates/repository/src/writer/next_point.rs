@@ -49,7 +49,7 @@ pub(super) fn next_point(
         streams: BTreeMap::new(),
         versions: BTreeMap::new(),
         reserved: BTreeMap::new(),
-        lifeboat: String::from(env!("CARGO_PKG_VERSION")),
+        lifeboat: lifeboat_archive::release::version(),
         inherited: Arc::default(),
     };
     for (stream, record) in &changes.record.streams {
