@@ -26,8 +26,26 @@ pub(crate) fn documents() -> Vec<PathBuf> {
     let paths = patterns.map(|pattern| glob::glob(root().join(pattern).to_str().unwrap()).unwrap());
     let paths = paths.into_iter().flatten().map(Result::unwrap);
     paths
-        .filter(|path| path.is_file() && !path.ends_with("docs/commands.md"))
+        .filter(|path| path.is_file() && !path.ends_with("docs/reference/commands.md"))
         .collect()
+}
+
+/// Returns the content of all fenced blocks.
+pub(crate) fn code_blocks(text: &str) -> impl Iterator<Item = &str> {
+    let blocks = text.split("```").skip(1).step_by(2);
+    blocks.filter_map(|block| block.split_once('\n').map(|(_language, content)| content))
+}
+
+/// Returns the names and contents of the files in a document: scenarios, and blocks that begin with a comment such as `# shop.py`.
+pub(crate) fn shown_files(text: &str) -> impl Iterator<Item = (String, &str)> {
+    code_blocks(text).filter_map(|block| {
+        let first = block.lines().next()?;
+        if first.starts_with("name = ") {
+            return Some((format!("{}.toml", first.split('"').nth(1)?), block));
+        }
+        let name = first.strip_prefix("# ")?;
+        (!name.contains(' ')).then(|| (name.to_owned(), block))
+    })
 }
 
 /// Finds the commands in console blocks, inline code and scripts.
@@ -37,8 +55,10 @@ fn commands(text: &str) -> Vec<String> {
         let part = part.trim().trim_start_matches("- run: ");
         part.trim_start_matches("RUN ").trim_start_matches("$ ")
     });
+    // The output of `--version` also begins with the name of the program.
+    let is_version = |rest: &str| rest.starts_with(|c: char| c.is_ascii_digit());
     parts
-        .filter(|part| part.starts_with("lifeboat "))
+        .filter(|part| (part.strip_prefix("lifeboat ")).is_some_and(|rest| !is_version(rest)))
         .map(str::to_owned)
         .collect()
 }
@@ -66,6 +86,7 @@ fn documented_commands_are_valid() {
             let is_incomplete = matches!(
                 error.kind(),
                 ErrorKind::DisplayHelp
+                    | ErrorKind::DisplayVersion
                     | ErrorKind::MissingRequiredArgument
                     | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand
             );
@@ -81,12 +102,15 @@ fn documented_scenarios_are_valid() {
     let mut count = 0;
     for document in documents() {
         let text = fs::read_to_string(&document).unwrap();
-        let blocks = text.split("```toml\n").skip(1);
-        let blocks = blocks.filter_map(|block| block.split("```").next());
-        for scenario in blocks.filter(|block| block.starts_with("name = ")) {
+        for (name, content) in shown_files(&text) {
+            fs::write(lifeboat.home.path().join(name), content).unwrap();
+        }
+        // Definitions come from a server, so `guides` runs the scenarios that have some.
+        let scenarios = shown_files(&text)
+            .filter(|(name, content)| name.contains(".toml") && !content.contains("definitions ="));
+        for (name, _) in scenarios {
             count += 1;
-            let path = lifeboat.scenario("documented.toml", scenario);
-            let called = lifeboat.call(&["drill", "check", &path]);
+            let called = lifeboat.call(&["drill", "check", &name]);
             let error = called.stderr;
             assert_eq!(called.code, Some(0), "{}: {error}", document.display());
         }
@@ -96,7 +120,8 @@ fn documented_scenarios_are_valid() {
 
 /// Returns the anchors of a document's headings, as GitHub names them.
 fn anchors(text: &str) -> Vec<String> {
-    let headings = text.lines().filter(|line| line.starts_with('#'));
+    let prose = text.split("```").step_by(2).flat_map(str::lines);
+    let headings = prose.filter(|line| line.starts_with('#'));
     headings
         .map(|line| {
             let title = line.trim_start_matches('#').trim().to_lowercase();
@@ -108,8 +133,14 @@ fn anchors(text: &str) -> Vec<String> {
 
 #[test]
 fn links_between_documents_are_valid() {
-    for document in documents() {
+    let others = ["ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md"];
+    for document in [documents(), others.map(|name| root().join(name)).into()].concat() {
         let text = fs::read_to_string(&document).unwrap();
+        let name = document.display();
+        assert!(
+            !text.contains("![]("),
+            "{name}: an image has no description"
+        );
         let links = text
             .split("](")
             .skip(1)
@@ -120,11 +151,41 @@ fn links_between_documents_are_valid() {
                 "" => document.clone(),
                 path => document.parent().unwrap().join(path),
             };
-            assert!(target.exists(), "{}: {link}", document.display());
+            assert!(target.exists(), "{name}: {link}");
             let is_valid = anchor.is_empty()
                 || anchors(&fs::read_to_string(&target).unwrap()).contains(&anchor.to_owned());
-            assert!(is_valid, "{}: no heading for {link}", document.display());
+            assert!(is_valid, "{name}: no heading for {link}");
         }
+    }
+}
+
+#[test]
+fn table_of_contents_has_every_page_once() {
+    let docs = root().join("docs");
+    let summary = fs::read_to_string(docs.join("SUMMARY.md")).unwrap();
+    for page in glob::glob(docs.join("**/*.md").to_str().unwrap()).unwrap() {
+        let page = page.unwrap();
+        let name = page.strip_prefix(&docs).unwrap().to_str().unwrap();
+        let count = summary.matches(&format!("]({name})")).count();
+        assert_eq!(count, usize::from(name != "SUMMARY.md"), "{name}");
+    }
+}
+
+#[test]
+fn first_pages_stay_short() {
+    for (page, limit) in [("README.md", 120), ("docs/emergency/README.md", 24)] {
+        let text = fs::read_to_string(root().join(page)).unwrap();
+        assert!(text.lines().count() <= limit, "{page}");
+    }
+}
+
+#[test]
+fn rust_examples_are_those_that_rustdoc_compiles() {
+    let compiled = fs::read_to_string(root().join("crates/drill/README.md")).unwrap();
+    for page in ["README.md", "docs/start/rust-test.md"] {
+        let text = fs::read_to_string(root().join(page)).unwrap();
+        let example = code_blocks(&text).find(|block| block.starts_with("use "));
+        assert!(compiled.contains(example.unwrap()), "{page}");
     }
 }
 

@@ -9,7 +9,7 @@ use async_nats::ConnectOptions;
 use lifeboat_wait::{Probe, until};
 use serde_json::Value;
 
-use crate::docs::documents;
+use crate::docs::{code_blocks, documents, shown_files};
 use crate::support::{Called, Lifeboat, root};
 
 /// Text of documented commands that tests replace.
@@ -67,10 +67,12 @@ impl User {
         let program = Path::new(env!("CARGO_BIN_EXE_lifeboat"));
         let directory = program.parent().unwrap().display();
         let path = std::env::var("PATH").unwrap();
+        // The applications need nats-py.
+        let python = root().join("target/venv/bin");
         let mut shell = Command::new("bash");
         shell
             .args(["-c", command])
-            .env("PATH", format!("{directory}:{path}"))
+            .env("PATH", format!("{directory}:{}:{path}", python.display()))
             .env("GITHUB_STEP_SUMMARY", "summary.md");
         // The documents name their server versions.
         for name in ["SERVER", "SERVER_VERSION", "RUNTIME", "IMAGE"] {
@@ -95,17 +97,47 @@ impl User {
         );
     }
 
-    /// Runs all commands of a text, and saves its scenarios under their names.
+    /// Saves the files that a text shows, and runs all its commands.
     fn follow(&self, text: &str) {
-        for block in code_blocks(text) {
-            if block.starts_with("name = ") {
-                let name = block.split('"').nth(1).unwrap();
-                fs::write(self.path(&format!("{name}.toml")), block).unwrap();
-            }
-            // `containers` runs the others.
-            let commands = console_commands(block).filter(|command| !needs_containers(command));
-            commands.for_each(|command| self.follow_command(command));
+        for (name, content) in shown_files(text) {
+            fs::write(self.path(&name), content).unwrap();
         }
+        // `containers` runs the others.
+        let commands = code_blocks(text).flat_map(console_commands);
+        for command in commands.filter(|command| !needs_containers(command)) {
+            self.follow_command(command);
+        }
+    }
+
+    /// Follows pages of the manual, one after the other.
+    fn follow_pages(&self, pages: &[&str]) {
+        for page in pages {
+            self.follow(&read(&format!("docs/{page}.md")));
+        }
+    }
+
+    /// Checks that a file has all metrics with this prefix that the page about alerts names.
+    fn expect_alert_metrics(&self, file: &str, prefix: &str) {
+        let metrics = fs::read_to_string(self.path(file)).unwrap();
+        let page = read("docs/backup/alerts.md");
+        let words = page.split(|c: char| !c.is_ascii_lowercase() && c != '_');
+        let names: Vec<_> = words.filter(|word| word.starts_with(prefix)).collect();
+        assert!(!names.is_empty(), "{prefix}");
+        for name in names {
+            assert!(
+                metrics.contains(&format!("\n{name}{{")),
+                "{name}\n{metrics}"
+            );
+        }
+    }
+
+    /// Returns the number of messages that a stream of the production system has.
+    fn count_messages(&self, stream: &str) -> Value {
+        let backup = format!("lifeboat backup stream {stream} counted-{stream} >&2");
+        let info = self.run(&format!(
+            "{backup} && lifeboat info counted-{stream} --json"
+        ));
+        info.expect_code(0).json()["totals"]["messages"].clone()
     }
 
     /// Starts a lab that acts as production system, with the contexts `prod` and `system`.
@@ -152,14 +184,16 @@ fn read(document: &str) -> String {
     fs::read_to_string(root().join(document)).unwrap()
 }
 
-/// Returns the content of all fenced blocks.
-fn code_blocks(text: &str) -> impl Iterator<Item = &str> {
-    let blocks = text.split("```").skip(1).step_by(2);
-    blocks.filter_map(|block| block.split_once('\n').map(|(_language, content)| content))
-}
-
 fn console_commands(block: &str) -> impl Iterator<Item = &str> {
     block.lines().filter_map(|line| line.strip_prefix("$ "))
+}
+
+/// Returns the commands below a heading.
+fn section_commands<'a, const N: usize>(text: &'a str, heading: &str) -> [&'a str; N] {
+    let (_, rest) = text.split_once(&format!("\n## {heading}\n")).unwrap();
+    let (section, _) = rest.split_once("\n## ").unwrap();
+    let commands: Vec<_> = code_blocks(section).flat_map(console_commands).collect();
+    commands.try_into().expect("the procedure has other steps")
 }
 
 fn needs_containers(command: &str) -> bool {
@@ -170,42 +204,49 @@ fn needs_containers(command: &str) -> bool {
 fn operators_guide_works() {
     let user = User::new();
     user.start_production();
-    let guide = read("docs/guides/operators.md");
-    let (routine, disaster) = guide.split_once("\n## Recover from a disaster").unwrap();
-    user.follow(routine);
-    let metrics = fs::read_to_string(user.path("lifeboat.prom")).unwrap();
-    for alert in code_blocks(routine).filter(|block| block.contains("lifeboat_restore_test_")) {
-        let names = alert.split(|c: char| !c.is_ascii_lowercase() && c != '_');
-        for name in names.filter(|name| name.starts_with("lifeboat_")) {
-            assert!(
-                metrics.contains(&format!("\n{name}{{")),
-                "{name}\n{metrics}"
-            );
-        }
+    user.follow_pages(&[
+        "backup/nightly",
+        "backup/restore-test",
+        "backup/audit",
+        "backup/alerts",
+        "backup/configuration",
+    ]);
+    user.expect_alert_metrics("lifeboat.prom", "lifeboat_restore_test_");
+
+    for stream in ["ORDERS", "AUDIT"] {
+        user.follow_command(&format!(
+            "lifeboat lab delete-stream {stream} --name production"
+        ));
     }
+    user.follow_pages(&["emergency/restore"]);
+    assert_eq!(user.count_messages("ORDERS"), 300);
 
     user.follow_command("lifeboat lab kill 'leader of AUDIT' --wipe --as lost --name production");
-    user.follow(disaster);
-    let restored =
-        user.run("lifeboat backup stream AUDIT restored >&2 && lifeboat info restored --json");
-    assert_eq!(restored.expect_code(0).json()["totals"]["messages"], 300);
+    user.follow_command("lifeboat lab wait-ready --name production");
+    user.follow_pages(&["emergency/lost-node"]);
+    assert_eq!(user.count_messages("AUDIT"), 300);
 }
 
 #[test]
 fn repositories_guide_works() {
     let user = User::new();
-    user.start_lab("--nodes 1 --stream ORDERS:1 --rate 50");
-    let guide = read("docs/repositories.md");
-    user.follow(&guide);
+    user.start_lab("--nodes 1 --stream ORDERS:1 --rate 0");
+    user.follow_command("lifeboat lab publish ORDERS --messages 300 --name production");
+    user.follow_pages(&["backup/continuous"]);
+    user.follow_command("lifeboat lab purge ORDERS --name production");
     user.follow_command("lifeboat backup account --repo /backups/repo --metrics repo.prom");
-    let metrics = fs::read_to_string(user.path("repo.prom")).unwrap();
-    let names = guide.split(|c: char| !c.is_ascii_lowercase() && c != '_');
-    for name in names.filter(|name| name.starts_with("lifeboat_repository_")) {
-        assert!(
-            metrics.contains(&format!("\n{name}{{")),
-            "{name}\n{metrics}"
-        );
-    }
+    user.expect_alert_metrics("repo.prom", "lifeboat_repository_");
+    user.follow_pages(&["emergency/point-in-time", "backup/prune"]);
+    assert_eq!(user.count_messages("ORDERS"), 300);
+}
+
+#[test]
+fn drill_guides_work() {
+    let user = User::new();
+    user.follow_pages(&["start/install", "start/first-drill", "start/report"]);
+    user.follow_pages(&["drill/server-config", "drill/runbook", "drill/application"]);
+    user.start_production();
+    user.follow_pages(&["drill/streams"]);
 }
 
 #[test]
@@ -247,7 +288,7 @@ fn kubernetes_example_works() {
 fn ci_guide_and_github_example_work() {
     let user = User::new();
     user.start_production();
-    user.follow(&read("docs/guides/ci.md"));
+    user.follow_pages(&["drill/first-drills", "drill/ci"]);
     let example = read("examples/github-recovery.yml");
     let (_, command) = example.split_once("command: ").unwrap();
     user.follow_command(&format!("lifeboat {command}"));
@@ -257,15 +298,12 @@ fn ci_guide_and_github_example_work() {
 fn shop_example_works() {
     let user = User::new();
     std::os::unix::fs::symlink(root().join("examples"), user.path("examples")).unwrap();
-    let python = root().join("target/venv/bin");
-    for command in code_blocks(&read("examples/shop/README.md")).flat_map(console_commands) {
-        user.follow_command(&format!("PATH='{}':$PATH {command}", python.display()));
-    }
+    user.follow(&read("examples/shop/README.md"));
 }
 
 #[test]
 fn developers_guide_works() {
-    User::new().follow(&read("docs/guides/developers.md"));
+    User::new().follow_pages(&["investigate/labs"]);
 }
 
 #[test]
@@ -274,7 +312,7 @@ fn releases_guide_works() {
     user.build_server();
     user.start_production();
     user.follow_command("lifeboat backup account nightly");
-    user.follow(&read("docs/guides/releases.md"));
+    user.follow_pages(&["investigate/releases", "investigate/matrices"]);
 }
 
 /// Two regions and an arbiter. The mirror in `west` replaces the stream in `east`.
@@ -356,22 +394,11 @@ async fn regions_guide_works() {
     user.start_lab("--scenario regions.toml --server-version 2.15.1");
     let nats = NatsCli::connect(&user).await;
     let lab = |step: &str| user.follow_command(&format!("lifeboat lab {step} --name production"));
-    let guide = read("docs/regions.md");
-    let section = |from: &str, to: &str| {
-        let (_, rest) = guide.split_once(from).unwrap();
-        let (section, _) = rest.split_once(to).unwrap();
-        code_blocks(section)
-            .flat_map(console_commands)
-            .collect::<Vec<_>>()
-    };
-    let [create, release, info, promote, save, apply] =
-        section("\n## Fail over to a mirror", "\n### Between clusters")[..]
-    else {
-        panic!("the procedure has other steps");
-    };
-    let [copy_tail, delete, mirror] = section("\n## When the region returns", "\n## ")[..] else {
-        panic!("the procedure has other steps");
-    };
+    let failover = read("docs/emergency/failover.md");
+    let failback = read("docs/emergency/failback.md");
+    let [create, save] = section_commands(&failover, "Prepare");
+    let [release, info, promote, apply] = section_commands(&failover, "Fail over");
+    let [copy_tail, delete, mirror] = section_commands(&failback, "Regions that gateways connect");
 
     let _exists = nats.run_until(&[create], |_| true).await;
     lab("publish ORDERS --messages 300");
@@ -423,15 +450,14 @@ async fn regions_guide_works() {
 }
 
 #[test]
-fn readme_works() {
+fn readme_and_salvage_guide_work() {
     let user = User::new();
     user.build_server();
     user.start_production();
     // The core drills have tests of their own.
     let quick = "$ lifeboat drill run nats-6778-purged-then-killed\n";
     let readme = read("README.md").replace("$ lifeboat drill run\n", quick);
-    let (healthy, damaged) = readme.split_once("\n## Salvage").unwrap();
-    user.follow(healthy);
+    user.follow(&readme);
     for (role, node) in [("follower", "n1"), ("leader", "n2")] {
         let kill = format!("lifeboat lab kill '{role} of ORDERS' --as {role}-disk");
         user.follow_command(&format!("{kill} --name production"));
@@ -443,7 +469,8 @@ fn readme_works() {
             "lifeboat lab exec '{copy}' --store {role}-disk --name production"
         ));
     }
-    user.follow(damaged);
+    // The page about salvages uses the backup of the README.
+    user.follow(&read("docs/emergency/salvage.md").replace("/backups/nightly", "nightly"));
     let saved = user.run("lifeboat info saved/*/ORDERS --json");
     assert_eq!(saved.expect_code(0).json()["totals"]["messages"], 300);
 }

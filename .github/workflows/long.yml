@@ -1,5 +1,5 @@
 # The catalog, the long property tests and the fuzz targets, spread over many jobs. `.ci/long` has all commands. Other
-# repositories can call this workflow for their own server: see docs/guides/ci.md.
+# repositories can call this workflow for their own server: see docs/reference/github.md.
 name: long
 on:
   schedule:

@@ -127,7 +127,9 @@ async fn points_follow_a_mirror_without_the_permission_to_read_messages() {
 
 #[tokio::test]
 async fn the_permissions_in_the_manual_suffice() {
-    let manual = std::fs::read_to_string(crate::support::root().join("docs/transfers.md")).unwrap();
+    let manual =
+        std::fs::read_to_string(crate::support::root().join("docs/reference/connections.md"))
+            .unwrap();
     let permissions = manual
         .split("```text\n")
         .nth(1)

@@ -313,7 +313,8 @@ async fn single_commands_outlast_conflicts_errors_stalls_and_an_object_lock() {
 /// Gives the program keys that are limited to the first statements of the policy in the manual.
 fn use_policy(context: &mut RepoContext, s3: &S3, statements: usize) {
     let manual =
-        std::fs::read_to_string(crate::support::root().join("docs/repositories.md")).unwrap();
+        std::fs::read_to_string(crate::support::root().join("docs/backup/object-storage.md"))
+            .unwrap();
     let text = manual
         .split("```")
         .find_map(|block| block.strip_prefix("json"));

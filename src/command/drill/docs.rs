@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-use clap::{Command, CommandFactory as _};
+use clap::builder::{Resettable, StyledStr};
+use clap::{Arg, Args as _, Command, CommandFactory as _};
 
 use super::matrix_files::read_table;
-use crate::cli::{Cli, Docs};
+use crate::cli::{Cli, Connect, Docs};
 use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
 use crate::report::{
@@ -22,14 +23,30 @@ pub(crate) fn run(options: &Docs) -> Outcome {
     let catalog = catalogue(Catalog::built_in()?.all(), &record);
     let sections = [
         ("scenarios/README.md", "catalog", catalog),
-        ("docs/concepts.md", "guarantees", guarantees_reference()),
-        ("docs/results.md", "findings", findings_reference()),
-        ("docs/results.md", "audit findings", audit_reference()),
-        ("docs/scenarios.md", "reference", scenario_reference()),
+        (
+            "docs/understand/concepts.md",
+            "guarantees",
+            guarantees_reference(),
+        ),
+        (
+            "docs/reference/findings.md",
+            "findings",
+            findings_reference(),
+        ),
+        (
+            "docs/reference/findings.md",
+            "audit findings",
+            audit_reference(),
+        ),
+        (
+            "docs/reference/scenarios.md",
+            "reference",
+            scenario_reference(),
+        ),
     ];
     let mut files = BTreeMap::from([(
-        options.root.join("docs/commands.md"),
-        clap_markdown::help_markdown_command(&documented_commands()),
+        options.root.join("docs/reference/commands.md"),
+        commands_reference(),
     )]);
     for (file, name, text) in sections {
         let path = options.root.join(file);
@@ -60,6 +77,54 @@ pub(crate) fn run(options: &Docs) -> Outcome {
         }
     }
     Ok(exit)
+}
+
+/// The page of all commands, with the exit codes and the connection options only once.
+fn commands_reference() -> String {
+    let connection = Connect::augment_args(Command::new("connection"));
+    let commands = documented_commands();
+    let exit_codes = after_help(&commands);
+    let commands = without_repeats(commands, &connection, &exit_codes);
+    let commands = clap_markdown::help_markdown_command(&commands);
+    let options = clap_markdown::help_markdown_command(&connection);
+    // clap-markdown puts a title before each list, and a footer after it.
+    let list = |text: &str| {
+        let begin = text.find("\n* ").unwrap_or(0);
+        let end = text.find("<hr/>").unwrap_or(text.len());
+        text[begin..end].trim().to_owned()
+    };
+    let (_, options) = options.split_once("**Options:**").unwrap_or_default();
+    format!(
+        "# Commands\n\nThis page is generated from `--help`. All commands have the same [exit codes](exit-codes.md).\n\n\
+         {}\n\n## Connection options\n\nSee also [connections and permissions](connections.md).\n\n{}\n",
+        list(&commands),
+        list(options)
+    )
+}
+
+/// Replaces the options of `connection` by a link, and removes the exit codes, in a command and all below it.
+fn without_repeats(command: Command, connection: &Command, exit_codes: &str) -> Command {
+    let is_shared = |argument: &Arg| {
+        argument.get_help_heading() == Some("Connection")
+            && (connection.get_arguments()).any(|shared| shared.get_id() == argument.get_id())
+    };
+    let mut help = after_help(&command).replace(exit_codes, "");
+    if command.get_arguments().any(is_shared) {
+        help += "\n\nIt also takes the [connection options](#connection-options).";
+    }
+    let help = Some(help.trim().to_owned()).filter(|help| !help.is_empty());
+    command
+        .after_help(Resettable::from(help.map(StyledStr::from)))
+        .mut_args(|argument| match is_shared(&argument) {
+            true => argument.hide(true),
+            false => argument,
+        })
+        .mut_subcommands(|below| without_repeats(below, connection, exit_codes))
+}
+
+fn after_help(command: &Command) -> String {
+    let help = command.get_after_help().map(ToString::to_string);
+    help.unwrap_or_default()
 }
 
 /// All commands except the steps of labs, which the scenario reference describes.

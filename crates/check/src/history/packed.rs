@@ -1,4 +1,4 @@
-//! The compact form of the events of messages, for long histories. `docs/formats.md` describes it.
+//! The compact form of the events of messages, for long histories. `docs/reference/formats.md` describes it.
 //!
 //! An event refers to the publish of its message instead of repeating the digests, and has its numbers as differences to the
 //! previous event of its series. An event that does not fit is written as JSON, so nothing is lost.
