@@ -50,9 +50,13 @@ impl Connection {
             self.api_subject(&call),
             Instant::now() + self.retry_within(),
         );
+        // Without a body, the response lists nothing.
+        let within = match self.is_continuous() && *body == json!({}) {
+            true => self.request_timeout(),
+            false => self.list_timeout(),
+        };
         loop {
-            let response: Value =
-                (self.read_until(&call, body, self.list_timeout(), deadline)).await?;
+            let response: Value = self.read_until(&call, body, within, deadline).await?;
             let Sender { cluster, state } =
                 Sender::deserialize(&response).map_err(RequestError::unreadable(&subject))?;
             let reason = match cluster {

@@ -20,6 +20,7 @@ mod restored;
 mod run;
 mod search;
 mod servers;
+mod silent_leader;
 mod violation;
 mod workload;
 

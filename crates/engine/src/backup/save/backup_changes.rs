@@ -8,7 +8,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use futures_util::{StreamExt as _, stream};
 use time::OffsetDateTime;
+use tokio::sync::Semaphore;
 
 use super::account::order::StreamSelection;
 use super::account::run::{AccountRun, AccountSummary};
@@ -22,9 +24,13 @@ use crate::backup::account_progress::AccountProgress;
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::options::AccountOptions;
+use crate::backup::summary::BackupSummary;
 use crate::jetstream::Connection;
 use lifeboat_archive::Sequences;
 use lifeboat_archive::offline::{AccountRecord, BackupFiles, replace_messages, sha256};
+
+/// The number of streams whose leaders are asked about removed messages at the same time.
+const MAX_CONCURRENT: usize = 128;
 
 /// What has changed in an account.
 #[derive(Debug)]
@@ -121,29 +127,50 @@ pub fn back_up_changes_within<'a>(
         let mut summary = run.finish()?;
         complete_record(connection, options, &selection, &mut summary.record).await?;
         summary.record.ended_at = now();
-        let mut streams = BTreeMap::new();
-        for (name, saved) in summary.streams {
-            let Some(capture) = increments.take(&name) else {
-                continue;
-            };
-            let (previous, info) = (baselines.get(&name).cloned(), capture.info.clone());
-            let compare = move || compare(saved.directory, capture, previous.as_ref());
-            let mut change = run_blocking(compare).await??;
-            change.notes = saved.notes;
-            if let Some(previous) = baselines.get(&name)
-                && change.continuity != Continuity::Replaced
-                && !previous.live().is_subset(change.baseline.live())
-            {
-                let removal = previous.removal(previous.live() - change.baseline.live());
-                change.loss.messages = removal
-                    .count_unexplained(connection, &info, Some(change.baseline.holdings()))
-                    .await;
+        let saved = summary.streams.into_iter();
+        let saved = saved.filter_map(|(name, saved)| Some((increments.take(&name)?, name, saved)));
+        let comparing = Semaphore::new(options.jobs.clamp(1, MAX_CONCURRENT));
+        let changes = saved.map(|(capture, name, saved)| {
+            let (previous, comparing) = (baselines.get(&name), &comparing);
+            async move {
+                let change = find_change(connection, (saved, capture), previous, comparing);
+                Ok::<_, BackupError>((name, change.await?))
             }
-            streams.insert(name, change);
-        }
+        });
+        // After an error too, no thread may still write to the directory.
+        let changes = stream::iter(Vec::from_iter(changes)).buffer_unordered(MAX_CONCURRENT);
+        let changes: Vec<_> = changes.collect().await;
+        let streams = changes.into_iter().collect::<Result<_>>()?;
         let record = summary.record;
         Ok(Changes { record, streams })
     })
+}
+
+/// Finds out what the backup of a stream adds to the earlier ones, and what the stream has lost. Only the work on the archive
+/// needs a permit: a leader that has just died must not hold up the other streams.
+async fn find_change(
+    connection: &Connection,
+    (saved, capture): (BackupSummary, Capture),
+    previous: Option<&Baseline>,
+    comparing: &Semaphore,
+) -> Result<StreamChange> {
+    let (mut info, permit) = (capture.info.clone(), comparing.acquire().await);
+    let earlier = previous.cloned();
+    let compare = move || compare(saved.directory, capture, earlier.as_ref());
+    let mut change = run_blocking(compare).await??;
+    drop(permit);
+    change.notes = saved.notes;
+    if let Some(previous) = previous
+        && change.continuity != Continuity::Replaced
+        && !previous.live().is_subset(change.baseline.live())
+    {
+        // The messages that arrived during the backup explain evictions, even if the leader no longer responds.
+        info.state.last_seq = info.state.last_seq.max(change.baseline.cursor());
+        let removal = previous.removal(previous.live() - change.baseline.live());
+        let later = Some(change.baseline.holdings());
+        change.loss.messages = removal.count_unexplained(connection, &info, later).await;
+    }
+    Ok(change)
 }
 
 /// Compares a backup with the earlier ones, and removes the messages that they have.
