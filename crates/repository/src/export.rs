@@ -23,7 +23,7 @@ use lifeboat_archive::offline::{
 use lifeboat_archive::{Archive, ArchiveError, Sequences};
 
 /// The number of streams that are exported at the same time. Only one of them has parts of more than [`SMALL_BYTES`].
-const PARALLEL_STREAMS: usize = 4;
+const PARALLEL_STREAMS: usize = 8;
 const SMALL_BYTES: u64 = 4 << 20;
 
 /// How to export.

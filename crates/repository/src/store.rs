@@ -184,15 +184,18 @@ impl Store {
         (file, path): (&mut tokio::fs::File, &Path),
         size: u64,
     ) -> Result<()> {
+        let mut chunk = read_chunk((file, path), size).await?;
         loop {
-            let (chunk, failed) = (
-                read_chunk((file, path), size).await?,
-                self.begin("writing", name),
-            );
+            let failed = self.begin("writing", name);
             if chunk.is_empty() {
                 return upload.complete().await.map(drop).map_err(failed);
             }
-            upload.put_part(chunk.into()).await.map_err(failed)?;
+            let (sent, next) = tokio::join!(
+                upload.put_part(chunk.into()),
+                read_chunk((file, path), size)
+            );
+            sent.map_err(failed)?;
+            chunk = next?;
         }
     }
 

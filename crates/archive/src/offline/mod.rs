@@ -52,8 +52,8 @@ pub use salvage::{
 pub use source_positions::{SourcePositions, short_hash};
 pub use source_resumption::SourceResumption;
 pub use staging::{
-    PARTIAL_PREFIX, Staging, commit_directory, lock_directory, remove_abandoned, remove_unfinished,
-    resumable_path,
+    PARTIAL_PREFIX, RenamedStaging, Staging, SyncedStaging, commit_directory, lock_directory,
+    remove_abandoned, remove_unfinished, resumable_path,
 };
 pub use verify::{ArchiveSummary, VerifyReport, VerifyResult, verify};
 pub use verify_account::{

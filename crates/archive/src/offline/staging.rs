@@ -75,7 +75,11 @@ impl Staging {
 
     /// Creates an unfinished directory for `target` inside `parent`, which must be on the same file system.
     pub(super) fn create_in(parent: &Path, target: &Path) -> Result<Self> {
-        remove_abandoned(parent);
+        // The owner of an unfinished parent has done that. Each of an account's streams would list all others.
+        let name = parent.file_name().unwrap_or_default();
+        if !name.to_string_lossy().starts_with(PARTIAL_PREFIX) {
+            remove_abandoned(parent);
+        }
         loop {
             let directory = tempfile::Builder::new()
                 .prefix(&format!("{TEMPORARY_PREFIX}{}.", boot_id()))
@@ -127,14 +131,46 @@ impl Staging {
         if let Some(on_read) = on_read {
             on_read(0).map_err(OfflineError::io("creating", &self.target))?;
         }
-        if !forget_unfinished(self.path()) {
+        self.sync()?.rename()?.sync()
+    }
+
+    /// Begins a commit in steps, for callers that wait for the disk in other threads.
+    #[doc(hidden)]
+    pub fn sync(self) -> Result<SyncedStaging> {
+        sync(self.path()).map(|()| SyncedStaging(self))
+    }
+}
+
+/// An unfinished directory whose entries are on the disk.
+#[derive(Debug)]
+#[doc(hidden)]
+pub struct SyncedStaging(Staging);
+
+impl SyncedStaging {
+    pub fn rename(self) -> Result<RenamedStaging> {
+        let Self(staging) = self;
+        if !forget_unfinished(staging.path()) {
             let interrupted = io::ErrorKind::Interrupted.into();
-            return Err(OfflineError::io("creating", &self.target)(interrupted));
+            return Err(OfflineError::io("creating", &staging.target)(interrupted));
         }
-        commit_directory(self.path(), &self.target)?;
+        let parent = rename_directory(staging.path(), &staging.target)?;
         // The directory was renamed, so dropping it must not remove anything.
-        let _renamed = self.directory.keep();
-        Ok(())
+        let _renamed = staging.directory.keep();
+        Ok(RenamedStaging { parent })
+    }
+}
+
+/// A directory whose name can still be lost in a power failure.
+#[derive(Debug)]
+#[doc(hidden)]
+#[must_use]
+pub struct RenamedStaging {
+    parent: PathBuf,
+}
+
+impl RenamedStaging {
+    pub fn sync(self) -> Result<()> {
+        sync(&self.parent)
     }
 }
 
@@ -217,6 +253,11 @@ fn is_empty_directory(path: &Path) -> bool {
 /// leaves a complete backup or none.
 pub fn commit_directory(unfinished: &Path, target: &Path) -> Result<()> {
     sync(unfinished)?;
+    sync(&rename_directory(unfinished, target)?)
+}
+
+/// Returns the directory that has to be synced afterwards.
+fn rename_directory(unfinished: &Path, target: &Path) -> Result<PathBuf> {
     let parent = staging_parent(target);
     if parent == target {
         move_entries(unfinished, target)?;
@@ -229,7 +270,7 @@ pub fn commit_directory(unfinished: &Path, target: &Path) -> Result<()> {
         // Replaces the empty directory. Fails if another process has created files in it.
         fs::rename(unfinished, target).map_err(OfflineError::io("creating", target))?;
     }
-    sync(&parent)
+    Ok(parent)
 }
 
 /// Moves all files into a directory that a rename can't replace: a mount point, or one with entries such as

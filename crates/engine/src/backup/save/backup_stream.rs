@@ -15,7 +15,7 @@ use super::preflight::{ConsumerGaps, SourceState, check_completeness, find_consu
 use super::receive::{ReceivedArchive, receive};
 use super::repair::{Remarks, repair, repair_consumers};
 use super::retry::RetryState;
-use super::seal::{seal, summarize};
+use super::seal::{NamedBackup, seal};
 use super::source_positions::fetch_source_positions;
 use crate::backup::Progress;
 use crate::backup::blocking::run_blocking;
@@ -26,7 +26,7 @@ use crate::backup::summary::BackupSummary;
 use crate::jetstream::{Connection, ConsumerInfo, SnapshotOptions};
 use lifeboat_archive::model::count;
 use lifeboat_archive::offline::{Manifest, Staging};
-use lifeboat_archive::{Archive, ArchiveError, Scan};
+use lifeboat_archive::{Archive, ArchiveError};
 
 /// Backs up a stream to a new directory.
 ///
@@ -56,19 +56,41 @@ fn back_up_stream_boxed<'a>(
 ) -> BoxFuture<'a, Result<BackupSummary>> {
     Box::pin(async move {
         let connection = &connection.for_backup();
-        back_up_from(connection, (stream, &[]), target, options, progress).await
+        let began = Instant::now();
+        let (named, attempts) =
+            name_backup(connection, (stream, &[]), target, options, progress).await?;
+        // Without another await, a caller that cancels it finds no backup.
+        Ok(with_effort(named.conclude(target)?, attempts, began))
     })
 }
 
 /// Like [`back_up_stream`]. The `earlier` consumers are restored at these positions, if they have advanced since.
 pub(super) async fn back_up_from(
     connection: &Connection,
-    (stream, earlier): (&str, &[ConsumerInfo]),
+    stream: (&str, &[ConsumerInfo]),
     target: &Path,
     options: BackupOptions,
     progress: Arc<dyn Progress>,
 ) -> Result<BackupSummary> {
     let began = Instant::now();
+    let (named, attempts) = name_backup(connection, stream, target, options, progress).await?;
+    let summary = named.conclude_in_thread(target).await?;
+    Ok(with_effort(summary, attempts, began))
+}
+
+fn with_effort(mut summary: BackupSummary, attempts: u32, began: Instant) -> BackupSummary {
+    (summary.attempts, summary.elapsed) = (attempts, began.elapsed());
+    summary
+}
+
+/// Repeats the attempts until one has given the backup its name. Also returns their number.
+async fn name_backup(
+    connection: &Connection,
+    (stream, earlier): (&str, &[ConsumerInfo]),
+    target: &Path,
+    options: BackupOptions,
+    progress: Arc<dyn Progress>,
+) -> Result<(NamedBackup, u32)> {
     check_name(stream)?;
     Staging::check_target(target)?;
     let mut retry = RetryState::new(options);
@@ -85,12 +107,7 @@ pub(super) async fn back_up_from(
         .await
         {
             Ok(None) => {}
-            Ok(Some(scan)) => {
-                let mut summary = summarize(target, scan)?;
-                summary.attempts = retry.attempts;
-                summary.elapsed = began.elapsed();
-                return Ok(summary);
-            }
+            Ok(Some(named)) => return Ok((named, retry.attempts)),
             // A repair found another stream of the same name.
             Err(error @ BackupError::StreamDeleted(_)) => {
                 pause_for(retry.pause_after(error, connection, stream, &*progress)?).await;
@@ -115,7 +132,7 @@ async fn attempt(
     staging: Staging,
     retry: &mut RetryState,
     progress: &Arc<dyn Progress>,
-) -> Result<Option<Scan>> {
+) -> Result<Option<NamedBackup>> {
     // A cluster does not respond to snapshot requests for streams that do not exist or have no leader, so this is
     // checked first.
     let mut before = SourceState::fetch(connection, stream).await?;
@@ -166,7 +183,7 @@ pub(super) async fn finish(
     (mut received, removed_meanwhile, mut remarks): (ReceivedArchive, u64, Remarks),
     has_consumers: bool,
     staging: Staging,
-) -> Result<Scan> {
+) -> Result<NamedBackup> {
     let stream = &before.info.name().to_owned();
     let gaps = if !has_consumers {
         ConsumerGaps::default()
@@ -201,13 +218,13 @@ pub(super) async fn finish(
     let origin = before.origin.clone();
     // The syncs of parallel streams then overlap.
     let sealing = run_blocking(move || {
-        seal(&staging, &received, &gaps.saved, (manifest, &origin, notes))
-            .map(|()| (staging, received.scan))
+        seal(&staging, &received, &gaps.saved, (manifest, &origin, notes))?;
+        Ok::<_, BackupError>((staging.sync()?, received.scan))
     });
     let (staging, scan) = sealing.await??;
     // In a thread, it could give a backup its name after the caller has cancelled it.
-    staging.commit(None)?;
-    Ok(scan)
+    let renamed = staging.rename()?;
+    Ok(NamedBackup { renamed, scan })
 }
 
 /// Returns the current time in RFC 3339.

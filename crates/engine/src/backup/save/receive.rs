@@ -63,7 +63,7 @@ pub(super) async fn receive(
     let file = File::create_new(&path).map_err(BackupError::io("creating", &path))?;
     let capacity = (MAX_BUFFERED_BYTES / chunk_bytes.max(1)).clamp(4, 4096);
     let (to_disk, chunks) = mpsc::channel(capacity);
-    let writing = tokio::task::spawn_blocking(move || write_chunks(file, chunks));
+    let writing = tokio::task::spawn_blocking(move || write_chunks(&file, chunks));
     let (to_scan, chunks) = mpsc::channel(capacity);
     let on_decoded = report_decoded(Arc::clone(progress));
     let scanning = tokio::task::spawn_blocking(move || {
@@ -110,33 +110,30 @@ pub(super) async fn receive(
 
 /// Writes chunks to a file and syncs it. A separate thread syncs the file repeatedly while more chunks arrive, so
 /// the last sync is short. Returns the SHA-256 and the size.
-fn write_chunks(file: File, mut chunks: Receiver<Bytes>) -> io::Result<(String, u64)> {
-    let to_sync = file.try_clone()?;
+fn write_chunks(file: &File, mut chunks: Receiver<Bytes>) -> io::Result<(String, u64)> {
     thread::scope(|scope| {
-        let (request_sync, requests) = std::sync::mpsc::sync_channel(1);
-        let syncing = scope.spawn(move || {
-            while requests.recv().is_ok() {
-                to_sync.sync_data()?;
-            }
-            Ok(())
-        });
-        let mut output = DigestWriter::new(file);
-        let mut unsynced = 0;
+        let (mut output, mut unsynced, mut syncing) = (DigestWriter::new(file), 0, None);
         while let Some(chunk) = chunks.blocking_recv() {
             output.write_all(&chunk)?;
             unsynced += chunk.len();
             // If the previous sync is still running, the next one covers more.
-            if unsynced >= SYNC_INTERVAL && request_sync.try_send(()).is_ok() {
-                unsynced = 0;
+            if unsynced >= SYNC_INTERVAL && syncing.as_ref().is_none_or(Syncing::is_finished) {
+                end_sync(syncing.take())?;
+                (syncing, unsynced) = (Some(scope.spawn(|| file.sync_data())), 0);
             }
         }
-        drop(request_sync);
-        let synced = syncing.join();
-        synced.unwrap_or_else(|_| Err(io::Error::other("the sync thread panicked")))?;
-        let (file, sha256, bytes) = output.finish();
+        end_sync(syncing)?;
+        let (_, sha256, bytes) = output.finish();
         file.sync_all()?;
         Ok((sha256, bytes))
     })
+}
+
+type Syncing<'a> = thread::ScopedJoinHandle<'a, io::Result<()>>;
+
+fn end_sync(syncing: Option<Syncing<'_>>) -> io::Result<()> {
+    let ended = syncing.map_or(Ok(Ok(())), Syncing::join);
+    ended.unwrap_or_else(|_| Err(io::Error::other("the sync thread panicked")))
 }
 
 /// Returns a callback that reports the total number of decoded bytes.

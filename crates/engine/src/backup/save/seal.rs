@@ -15,8 +15,8 @@ use crate::backup::summary::BackupSummary;
 use crate::jetstream::StreamState;
 use lifeboat_archive::model::Origin;
 use lifeboat_archive::offline::{
-    BackupFiles, Manifest, Resumption, SavedConsumer, Staging, assess_scan, commit_directory,
-    describe_repeated_deliveries,
+    BackupFiles, Manifest, RenamedStaging, Resumption, SavedConsumer, Staging, assess_scan,
+    commit_directory, describe_repeated_deliveries,
 };
 use lifeboat_archive::{Archive, BackupLayout, Level, MANIFEST_FILE, Scan};
 
@@ -59,8 +59,28 @@ pub(super) fn seal(
     Ok(manifest.write_from(origin, staging, notes)?)
 }
 
+/// A backup that has just got its name.
+pub(super) struct NamedBackup {
+    pub(super) renamed: RenamedStaging,
+    pub(super) scan: Scan,
+}
+
+impl NamedBackup {
+    /// Makes the name durable. It waits for the disk.
+    pub(super) fn conclude(self, directory: &Path) -> Result<BackupSummary> {
+        self.renamed.sync()?;
+        summarize(directory, self.scan)
+    }
+
+    /// Like [`NamedBackup::conclude`], so that other streams continue. If it is cancelled, the backup keeps its name.
+    pub(super) async fn conclude_in_thread(self, directory: &Path) -> Result<BackupSummary> {
+        let directory = directory.to_owned();
+        run_blocking(move || self.conclude(&directory)).await?
+    }
+}
+
 /// Summarizes a sealed backup with the same assessment that all other commands use.
-pub(super) fn summarize(directory: &Path, scan: Scan) -> Result<BackupSummary> {
+fn summarize(directory: &Path, scan: Scan) -> Result<BackupSummary> {
     let files = BackupFiles::open(directory)?;
     let assessment = assess_scan(&files, Some(scan), Level::Content);
     assessment.defects.check()?;

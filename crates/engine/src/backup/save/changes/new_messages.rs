@@ -9,7 +9,6 @@ use crate::backup::error::Result;
 use crate::backup::save::backup_stream::finish;
 use crate::backup::save::preflight::SourceState;
 use crate::backup::save::repair::{Additions, Remarks, read_increment, write_increment};
-use crate::backup::save::seal::summarize;
 use crate::backup::sizes::learn_from_reads;
 use crate::backup::summary::BackupSummary;
 use crate::jetstream::Connection;
@@ -105,5 +104,5 @@ pub(super) async fn seal_increment(
         source.has_consumers,
         staging,
     );
-    summarize(target, Box::pin(finished).await?)
+    Box::pin(finished).await?.conclude_in_thread(target).await
 }
