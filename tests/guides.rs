@@ -38,10 +38,6 @@ const REPLACEMENTS: &[(&str, &str)] = &[
         "nats server cluster peer-remove NODE --force --context system",
         "lifeboat lab peer-remove lost --name production",
     ),
-    (
-        "nats stream rm AUDIT --force --context prod",
-        "lifeboat lab delete-stream AUDIT --name production",
-    ),
     // Variables of GitHub.
     ("${{ matrix.server }}", "2.15.1"),
 ];
@@ -184,8 +180,17 @@ fn read(document: &str) -> String {
     fs::read_to_string(root().join(document)).unwrap()
 }
 
+/// Returns the commands after the prompts. Like in a shell, an open quote, `\` or `&&` continues a line.
 fn console_commands(block: &str) -> impl Iterator<Item = &str> {
-    block.lines().filter_map(|line| line.strip_prefix("$ "))
+    let prompts = block.match_indices("$ ").map(|(at, _)| at);
+    let prompts = prompts.filter(|&at| at == 0 || block[..at].ends_with('\n'));
+    prompts.map(|at| {
+        let rest = &block[at + 2..];
+        let mut candidates = rest.match_indices('\n').map(|(end, _)| &rest[..end]);
+        let is_complete =
+            |command: &&str| !command.ends_with("&&") && shlex::split(command).is_some();
+        candidates.find(is_complete).expect("a command has no end")
+    })
 }
 
 /// Returns the commands below a heading.
@@ -357,10 +362,15 @@ impl NatsCli {
     /// Returns the response, or nothing if no server responds.
     async fn run(&self, command: &str) -> Option<Value> {
         let words = shlex::split(command).unwrap();
-        let words: Vec<_> = words.iter().map(String::as_str).collect();
+        let mut words: Vec<_> = words.iter().map(String::as_str).collect();
+        let context = words
+            .windows(2)
+            .position(|pair| pair == ["--context", "prod"]);
+        let context = context.unwrap_or_else(|| panic!("no context: {command}"));
+        words.drain(context..context + 2);
         let (subject, body) = match words[..] {
             ["nats", "request", subject, body] => (subject.to_owned(), body.to_owned()),
-            ["nats", "stream", "info", stream] => {
+            ["nats", "stream", "info", stream, "--json"] => {
                 (format!("$JS.API.STREAM.INFO.{stream}"), String::new())
             }
             _ => panic!("{command}"),
@@ -398,7 +408,8 @@ async fn regions_guide_works() {
     let failback = read("docs/emergency/failback.md");
     let [create, save] = section_commands(&failover, "Prepare");
     let [release, info, promote, apply] = section_commands(&failover, "Fail over");
-    let [copy_tail, delete, mirror] = section_commands(&failback, "Regions that gateways connect");
+    let [copy_tail, back_up, delete, mirror] =
+        section_commands(&failback, "Regions that gateways connect");
 
     let _exists = nats.run_until(&[create], |_| true).await;
     lab("publish ORDERS --messages 300");
@@ -420,7 +431,7 @@ async fn regions_guide_works() {
 
     lab("start-all --region east");
     let is_released = |info: &Value| info["config"]["subjects"][0] == "replaced.orders";
-    let old = "nats stream info ORDERS";
+    let old = "nats stream info ORDERS --json --context prod";
     let _released = nats.run_until(&[old], is_released).await;
     let _copying = nats
         .run_until(&[&copy_tail.replace("1411", "301")], |_| true)
@@ -429,6 +440,7 @@ async fn regions_guide_works() {
     let _copied = nats.run_until(&[info], has_all).await;
     // Removes the source.
     let _updated = nats.run_until(&[promote], |_| true).await;
+    user.follow_command(back_up);
     let _deleted = nats.run(delete).await;
     let _created = nats.run_until(&[mirror], |_| true).await;
     let _mirrored = nats.run_until(&[old], has_all).await;
