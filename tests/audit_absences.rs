@@ -69,3 +69,39 @@ async fn what_only_the_backups_have_is_a_finding_until_it_is_dismissed() {
     let dismissed = ["--dismiss", "DEL*", "--dismiss", "UNREAD/billing"];
     assert_eq!(audit(&context, &dismissed), expected[1..3]);
 }
+
+#[tokio::test]
+async fn a_backup_after_a_loss_does_not_hide_it() {
+    let context = TestContext::start(1).await;
+    let back_up = |night: &str| {
+        let path = context.path("nightly").join(night);
+        let called = context.call(&["backup", "account", path.to_str().unwrap()]);
+        let _saved = called.expect_code(0);
+        path
+    };
+    let full = json!({ "max_msgs": 10 });
+    context.create_stream("FULL", 1, &full).await;
+    context.publish_bulk("FULL", 10, 10).await;
+    for stream in ["EMPTY", "LONGER"] {
+        context.create_stream(stream, 1, &json!({})).await;
+        context.publish_bulk(stream, 10, 10).await;
+    }
+    let before = back_up("1");
+    for stream in ["EMPTY", "LONGER"] {
+        context.delete_stream(stream).await;
+        context.create_stream(stream, 1, &json!({})).await;
+    }
+    for night in ["2", "3"] {
+        context.publish_bulk("LONGER", 15, 10).await;
+        context.publish_bulk("FULL", 15, 10).await;
+        back_up(night);
+    }
+    let expected = [
+        "critical messages-gone EMPTY",
+        "critical messages-gone LONGER",
+    ];
+    assert_eq!(audit(&context, &[]), expected);
+    context.delete_stream("EMPTY").await;
+    context.restore(&before.join("EMPTY"), None).await;
+    assert_eq!(audit(&context, &["--dismiss", "LONGER"]), [""; 0]);
+}

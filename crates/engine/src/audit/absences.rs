@@ -6,7 +6,7 @@ use std::fmt;
 use futures_util::StreamExt as _;
 use serde::Serialize;
 
-use super::backups::{Backup, BackupContent, RejectedBackup};
+use super::backups::{Backup, BackupContent, Ends, RejectedBackup};
 use super::coverage::contradicts;
 use super::facts::{Facts, StreamFacts};
 use super::finding::{Kind, Severity};
@@ -196,7 +196,13 @@ impl Pair<'_> {
             return result;
         };
         let (life, read) = read_life(self.connection, info, baseline).await;
-        let life = baseline.life().compare(&life);
+        let (own, last_sequence) = (baseline.life(), info.state.last_seq);
+        let ends = Ends {
+            life,
+            last_sequence,
+        };
+        result.absences.extend(self.find_orphan(&ends));
+        let life = own.compare(&ends.life);
         if read.is_err() {
             result.unchecked = Some(UNREAD);
         } else if life == Identity::Same {
@@ -215,6 +221,17 @@ impl Pair<'_> {
             .absences
             .extend(self.find_lost_consumers(stream).await);
         result
+    }
+
+    /// A backup after a loss must not hide it.
+    fn find_orphan(self, stream: &Ends) -> Option<Absence> {
+        let (backup, ends) = self.content.orphan.as_ref()?;
+        let what = format!(
+            "the stream lost {} before its newest backup: it was wiped, created again or restored",
+            count(backup.messages, "message")
+        );
+        let absence = Self { backup, ..self }.absence(AbsenceKind::MessagesGone, &what, true);
+        ends.is_lost_in(stream).then_some(absence)
     }
 
     async fn find_lost_messages(self, info: &StreamInfo) -> Option<Absence> {

@@ -11,7 +11,7 @@ use time::format_description::well_known::Rfc3339;
 
 use super::finding::Kind;
 use crate::backup::Baseline;
-use lifeboat_archive::model::{Identity, NameFilter, Origin};
+use lifeboat_archive::model::{Identity, Life, NameFilter, Origin, parse_time_ns};
 use lifeboat_archive::offline::{
     AccountFiles, BackupFiles, Manifest, OfflineError, PARTIAL_PREFIX, assess,
 };
@@ -38,12 +38,56 @@ pub struct BackupContent {
     pub(super) baseline: Baseline,
     /// Whether it is of the audited account.
     pub(super) account: Identity,
+    /// The newest older backup whose messages the stream had lost before this one, because it began again.
+    pub(super) orphan: Option<(Backup, Ends)>,
+}
+
+/// The first message and the end of a stream.
+#[derive(Debug, Clone)]
+pub(super) struct Ends {
+    pub(super) life: Life,
+    pub(super) last_sequence: u64,
+}
+
+impl Ends {
+    fn of(files: &BackupFiles) -> Option<Self> {
+        let (state, manifest) = (files.state()?, files.manifest.as_ref()?);
+        let first = parse_time_ns(&state.first_ts).filter(|_| state.messages > 0);
+        let created = manifest.stream_created.as_deref();
+        let life = Life::new(created, state.last_seq, parse_time_ns(&state.last_ts));
+        Some(Self {
+            life: life.with_messages(first.map(|time_ns| (state.first_seq, time_ns))),
+            last_sequence: state.last_seq,
+        })
+    }
+
+    /// Whether a later state of the stream has another history.
+    pub(super) fn is_lost_in(&self, later: &Self) -> bool {
+        later.last_sequence < self.last_sequence
+            || self.life.compare(&later.life) == Identity::Another
+    }
+}
+
+/// Finds the orphan of a backup among the `older` ones. It reads no archives.
+fn find_orphan(newest: &BackupFiles, older: &[Backup], account: &Origin) -> Option<(Backup, Ends)> {
+    let newest = Ends::of(newest)?;
+    let mut older = older.iter().rev().filter(|one| one.messages > 0);
+    older.find_map(|backup| {
+        let files = BackupFiles::open(&backup.path).ok()?;
+        let is_own = files.origin().compare(account) != Identity::Another;
+        let ends = Ends::of(&files).filter(|ends| is_own && ends.is_lost_in(&newest))?;
+        Some((backup.clone(), ends))
+    })
 }
 
 impl BackupContent {
     /// Describes a backup. `account` is the result of comparing its account with the audited one.
     pub fn new(baseline: Baseline, account: Identity) -> Self {
-        Self { baseline, account }
+        Self {
+            baseline,
+            account,
+            orphan: None,
+        }
     }
 }
 
@@ -159,7 +203,10 @@ pub fn find_backups_of(
             backup.missing = assessment.missing();
             let live = assessment.scan.map(|scan| scan.live).unwrap_or_default();
             let baseline = Baseline::of_backup(&files, live, &assessment.consumers);
-            let content = BackupContent::new(baseline, origin.compare(account));
+            let content = BackupContent {
+                orphan: find_orphan(&files, &backups, account),
+                ..BackupContent::new(baseline, origin.compare(account))
+            };
             found.contents.insert(stream.clone(), content);
             search.found.newest.insert(stream, backup);
             break;
