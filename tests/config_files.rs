@@ -751,6 +751,24 @@ async fn a_position_applies_to_a_source_only_with_the_same_sequences(
 }
 
 #[tokio::test]
+async fn a_mirror_that_will_not_reach_a_position_gets_no_consumer() {
+    let context = TestContext::start(1).await;
+    create_events_and_jobs(&context).await;
+    let config = json!({ "durable_name": "billing", "ack_policy": "explicit" });
+    let created = context.connection.create_consumer("EVENTS", &config);
+    created.await.unwrap();
+    assert_eq!(consume(&context, "EVENTS", "billing", 5).await.len(), 5);
+    let saved = context.path("saved");
+    let _called = save(&context, &saved, &["--positions"]).expect_code(0);
+    context.delete_stream("EVENTS").await;
+    let mirror = json!({ "name": "DR", "mirror": { "name": "EVENTS" } });
+    context.api("STREAM.CREATE.DR", &mirror).await.unwrap();
+    let options = ["--positions", "--mirror", "EVENTS=DR"];
+    let refused = apply(&context, &saved, &options).expect_code(15).stderr;
+    assert!(refused.contains("promote the mirror first"), "{refused}");
+}
+
+#[tokio::test]
 async fn consumers_without_acknowledgements_keep_their_start() {
     let context = TestContext::start(1).await;
     create_events_and_jobs(&context).await;

@@ -88,11 +88,14 @@ pub(crate) fn account_backup_text(summary: &AccountSummary) -> String {
 }
 
 pub(crate) fn saved_configs_text(summary: &SaveSummary) -> String {
+    let messages = match summary.data.len() as u64 {
+        0 => String::new(),
+        streams => format!(", and the messages of {}", count(streams, "stream")),
+    };
     format!(
-        "{} and {}, and the messages of {}: {}",
+        "{} and {}{messages}: {}",
         count(summary.streams.len() as u64, "stream"),
         count(summary.consumers.len() as u64, "consumer"),
-        count(summary.data.len() as u64, "stream"),
         summary.directory.display()
     )
 }

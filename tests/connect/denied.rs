@@ -236,6 +236,29 @@ async fn backup_is_incomplete_without_the_permission_to_repair_it() {
     assert!(report.contains("$JS.API.STREAM.MSG.GET.JOBS"), "{report}");
 }
 
+/// The stream is restored from a backup that ends before the position, and gets other messages from there on.
+#[tokio::test]
+async fn a_position_that_cannot_be_checked_is_refused() {
+    let server = Server::start(tempfile::tempdir().unwrap(), USERS).await;
+    let client = create_stream(&server).await;
+    let call = |line: &str, user: &str| {
+        let line = format!("{line} -s {} --user {user} --password p", server.url);
+        server.lifeboat.call(&shlex::split(&line).unwrap())
+    };
+    client.request("orders", "first".into()).await.unwrap();
+    let _saved = call("backup stream ORDERS b", "admin").expect_code(0);
+    client.request("orders", "old".into()).await.unwrap();
+    let config = json!({ "durable_name": "c", "deliver_policy": "new", "ack_policy": "explicit" });
+    let consumer = json!({ "stream_name": "ORDERS", "config": config }).to_string();
+    let created = client.request("$JS.API.CONSUMER.CREATE.ORDERS.c", consumer.into());
+    created.await.unwrap();
+    let _saved = call("config save c --positions", "admin").expect_code(0);
+    let _restored = call("restore stream b --if-exists replace", "admin").expect_code(0);
+    client.request("orders", "new".into()).await.unwrap();
+    let refused = call("config apply c --positions", "snapshot").expect_code(15);
+    assert!(refused.stderr.contains("MSG.GET"), "{}", refused.stderr);
+}
+
 /// The stream is created again, with new messages under the old sequences.
 #[rstest::rstest]
 #[case::save_cannot_read("snapshot", "admin", false)]

@@ -1,6 +1,9 @@
 //! Plans to create consumers at their saved positions, in streams that already have their messages: mirrors do not copy
 //! the consumers of their upstream.
 
+use std::time::Duration;
+
+use lifeboat_wait::{Probe, until};
 use serde_json::{Map, json};
 
 use super::error::{ConfigFilesError, Result};
@@ -12,6 +15,11 @@ use crate::copies::SOURCE_HEADER;
 use crate::jetstream::{Connection, RequestError};
 use lifeboat_archive::model::config::config_to_create;
 use lifeboat_archive::model::upstreams;
+
+/// A mirror hears from its upstream every second.
+const MAX_SILENCE: Duration = Duration::from_secs(3);
+/// How long a new mirror may take to reach its upstream.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl Plan {
     /// Plans to create the consumers that do not exist, each after its saved position. Streams and existing
@@ -35,19 +43,30 @@ impl Plan {
                 let source = find_renumbering(connection, &step, saved.streams.get(stream)).await?;
                 let place = (stream.as_str(), step.after.unwrap_or(0));
                 let is_foreign = has_other_messages(connection, place, &consumer.witnesses).await?;
-                Ok((step, source, is_foreign))
+                let obstacle = if let Some(source) = source {
+                    format!(
+                        "the stream copies its source {source} with other sequences, so position {position} is that of \
+                         another message; use a mirror, or create the consumer after the message whose header \
+                         {SOURCE_HEADER} has that sequence"
+                    )
+                } else if is_foreign {
+                    format!(
+                        "the stream has other messages up to position {position} than the saved one, so the consumer would \
+                         skip them; restore the stream first, or apply without --positions"
+                    )
+                } else if is_stranded(connection, place).await? {
+                    format!(
+                        "the mirror ends before position {position} and does not hear from its upstream, so the consumer \
+                         would skip new messages after a promotion; promote the mirror first"
+                    )
+                } else {
+                    return Ok(Ok(step));
+                };
+                Ok(Err(obstacle))
             };
             match planned.await {
-                Ok((step, None, false)) => steps.push(step),
-                Ok((_, None, true)) => missing.push(format!(
-                    "{target} is not created: the stream has other messages up to position {position} than the saved one, \
-                     so the consumer would skip them; restore the stream first, or apply without --positions"
-                )),
-                Ok((_, Some(source), _)) => missing.push(format!(
-                    "{target} is not created: the stream copies its source {source} with other sequences, so position \
-                     {position} is that of another message; use a mirror, or create the consumer after the message whose \
-                     header {SOURCE_HEADER} has that sequence"
-                )),
+                Ok(Ok(step)) => steps.push(step),
+                Ok(Err(obstacle)) => missing.push(format!("{target} is not created: {obstacle}")),
                 Err(error @ RequestError::Disconnected { .. }) => {
                     return Err(BackupError::request(format!("reading {target}"))(error).into());
                 }
@@ -62,6 +81,28 @@ impl Plan {
         }
         Ok(Self { steps, missing })
     }
+}
+
+/// Whether a stream is a mirror that will not reach a position.
+async fn is_stranded(
+    connection: &Connection,
+    (stream, position): (&str, u64),
+) -> Result<bool, RequestError> {
+    if position == 0 {
+        return Ok(false);
+    }
+    let follows = until(CONNECT_TIMEOUT, || async {
+        let info = match connection.leader_info(stream).await {
+            Ok(info) => info,
+            Err(error) => return Probe::Ready(Err(error)),
+        };
+        let behind = info.mirror.filter(|_| info.state.last_seq < position);
+        match behind.is_none_or(|one| one.last_seen().is_some_and(|time| time < MAX_SILENCE)) {
+            true => Probe::Ready(Ok(())),
+            false => Probe::Pending(String::new()),
+        }
+    });
+    follows.await.map_or(Ok(true), |read| read.map(|()| false))
 }
 
 /// Returns a source that the saved stream did not have, and whose copies have changed the sequences up to a position.

@@ -136,11 +136,21 @@ pub(super) async fn has_other_messages(
         .message_up_to(stream, last.unwrap_or(position))
         .await
     {
-        // Only the state of a stream that copies nothing has the true time of its first message.
-        Err(RequestError::PublishDenied(_)) if info.mirror.is_none() && info.sources.is_empty() => {
+        // Only the state of a stream that copies nothing has the true times of its first and last message.
+        Err(denied @ RequestError::PublishDenied(_))
+            if info.mirror.is_none() && info.sources.is_empty() =>
+        {
             let response = connection.ask_leader(stream, &json!({}), 0).await?;
             let first = stamp(&response, "first").filter(|_| info.state.messages > 0);
-            return Ok(first.is_some_and(|first| first.0 <= position && is_another(first)));
+            let Some(first) = first.filter(|first| first.0 <= position) else {
+                return Ok(false);
+            };
+            // With another end, it can have grown from a backup that ended before the position.
+            let has_same_end = saved.end.is_some() && saved.end == stamp(&response, "last");
+            return match is_another(first) {
+                false if !has_same_end => Err(denied),
+                is_another => Ok(is_another),
+            };
         }
         message => message?,
     };
