@@ -26,6 +26,8 @@ const MIN_STAY: Duration = Duration::from_secs(5);
 const SLOW_ROUND: Duration = Duration::from_secs(2);
 /// The pause between two scouts. Each can cost a login.
 const SCOUT_PAUSE: Duration = Duration::from_secs(2);
+/// The least time between the starts of two scouts, if the second one is urgent.
+const URGENT_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(crate) struct Link<'a> {
     connect: &'a Connect,
@@ -161,6 +163,7 @@ impl<'a> Link<'a> {
         let is_due = self.search.rests_until < Some(now) && self.search.better.is_none();
         if self.search.scout.is_none() && is_due && (is_troubled || now > round_at + SLOW_ROUND) {
             self.search.scout = Some(self.next_scout().run().boxed());
+            self.search.rests_until = Some(now + URGENT_INTERVAL);
         }
         match &mut self.search.scout {
             Some(scout) => {
@@ -226,6 +229,8 @@ impl Search {
             Finding::Nothing => false,
         };
         (self.scout, self.other_side) = (None, None);
-        self.rests_until = (!is_urgent).then(|| Instant::now() + SCOUT_PAUSE);
+        if !is_urgent {
+            self.rests_until = Some(Instant::now() + SCOUT_PAUSE);
+        }
     }
 }
