@@ -7,6 +7,7 @@ mod faults;
 mod incidents;
 mod lookalikes;
 mod outages;
+mod partitions;
 mod points;
 mod recipients;
 mod s3;

@@ -168,6 +168,37 @@ async fn long_lists_spare_the_link() {
     assert_eq!(saved.count(), 9 + 8);
 }
 
+/// The first names fit into one message, although the longest possible ones would not. All names do not.
+#[tokio::test(flavor = "multi_thread")]
+async fn long_lists_of_names_spare_the_link() {
+    let (_hub, leaf, client) = start(json!({ "name": "S" })).await;
+    let create = async |numbers: std::ops::Range<usize>| {
+        for number in numbers {
+            let name = format!("{number:0>200}");
+            let config = json!({ "durable_name": name, "mem_storage": true });
+            let body = json!({ "stream_name": "S", "config": config }).to_string();
+            let created = client.request(format!("$JS.API.CONSUMER.CREATE.S.{name}"), body.into());
+            created.await.unwrap();
+        }
+    };
+    let call = |line: &str| {
+        let line = format!("{line} --js-domain=hub -s {}", leaf.url);
+        let called = leaf.lifeboat.call(&shlex::split(&line).unwrap());
+        assert_link_stayed_up(&leaf);
+        called
+    };
+    create(0..280).await;
+    let saved = call("config save c").expect_code(0);
+    assert!(saved.stdout.contains("280 consumers"), "{}", saved.stdout);
+    create(280..340).await;
+    let refused = call("config save d");
+    assert_ne!(refused.code, Some(0));
+    assert!(refused.stderr.contains("max_payload"), "{}", refused.stderr);
+    let _saved = call("backup stream S b").expect_code(0);
+    let saved = read_archive(&leaf.lifeboat.home.path().join("b/stream.arc.s2"));
+    assert_eq!(saved.unwrap().consumers.len(), 340);
+}
+
 /// The list of its keys exceeds `max_payload`.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_busy_bucket_has_all_keys_or_says_what_it_lacks() {

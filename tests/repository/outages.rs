@@ -2,7 +2,6 @@
 
 use std::fs;
 
-use async_nats::ConnectOptions;
 use futures_util::StreamExt as _;
 use lifeboat_harness::{Cluster, parse_version};
 use lifeboat_wait::{Probe, until};
@@ -129,50 +128,6 @@ async fn what_responds_is_saved_without_nodes_and_without_a_meta_leader(#[case] 
         .await
         .unwrap();
     assert_eq!(consumer["num_pending"], 8);
-}
-
-/// Whichever server the backup begins with, one of the streams is behind the partition.
-#[tokio::test(flavor = "multi_thread")]
-async fn both_sides_of_a_partition_get_points() {
-    let builder = Cluster::builder().nodes(3);
-    let builder = builder.tags(["n1"]).tags(["n2"]).tags(["n3"]);
-    let context = RepoContext::new(TestContext::launch(builder).await);
-    let (user, mut sides) = (context.cluster.credentials(), Vec::new());
-    for (stream, node, url) in [("ALONE", "n1", 0), ("MOST", "n2", 1)] {
-        let placement = json!({ "placement": { "tags": [node] } });
-        context.create_stream(stream, 1, &placement).await;
-        let login =
-            ConnectOptions::with_user_and_password(user.user.clone(), user.password.clone());
-        let client = login.connect(&context.cluster.client_urls()[url]).await;
-        sides.push((stream, client.unwrap()));
-    }
-    let writer = context.follow("500ms");
-    context.wait_current().await;
-    let network = context.cluster.between(&["n1"], &["n2", "n3"]).unwrap();
-    network.partition().await.unwrap();
-    for messages in 1..=2 {
-        for (stream, client) in &sides {
-            client
-                .request(format!("{stream}.x"), "x".into())
-                .await
-                .unwrap();
-        }
-        let saved = until(TIMEOUT * 2, || async {
-            let streams = context.json("repo list", 0)["streams"].take();
-            match sides
-                .iter()
-                .all(|(stream, _)| streams[stream]["messages"] == messages)
-            {
-                true => Probe::Ready(()),
-                false => Probe::Pending(fs::read_to_string(context.path("writer.log")).unwrap()),
-            }
-        });
-        saved.await.unwrap();
-    }
-    drop(writer);
-    assert_eq!(context.json("repo list", 0)["incidents"], json!([]));
-    // No point has both streams as they were at one time.
-    context.run("repo export out", 12);
 }
 
 #[tokio::test(flavor = "multi_thread")]

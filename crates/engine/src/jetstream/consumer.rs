@@ -154,8 +154,8 @@ impl Connection {
     /// [`super::RequestError::is_stream_not_found`] is true if the stream does not exist.
     pub async fn consumer_names(&self, stream: &str) -> Result<Vec<String>> {
         let call = format!("CONSUMER.NAMES.{stream}");
-        let error = match self.read_pages(&call, self.request_timeout()).await {
-            Ok(pages) => return Ok(pages.items),
+        let error = match self.read_names(&call).await {
+            Ok(names) => return Ok(names),
             Err(error) => error,
         };
         // For a stream that an abandoned restore left behind, the meta leader of a 2.15 cluster reports that it

@@ -139,6 +139,16 @@ impl RequestError {
         Some(description.clone())
     }
 
+    pub(super) fn is_withheld(&self) -> bool {
+        matches!(
+            self,
+            Self::Rejected {
+                err_code: WITHHELD,
+                ..
+            }
+        )
+    }
+
     pub(super) fn withheld(subject: &str, reason: String) -> Self {
         Self::Rejected {
             subject: subject.to_owned(),

@@ -24,7 +24,7 @@ use super::versions::SERVER_PING;
 /// How long the state of a stream bounds its responses.
 const STATE_HOLDS_FOR: Duration = Duration::from_millis(200);
 /// The bytes of a response in addition to its message or its list.
-const OVERHEAD: u64 = 4 << 10;
+pub(super) const OVERHEAD: u64 = 4 << 10;
 
 /// Whether a leaf node of this version enforces `max_payload`.
 fn closes_links(version: &Version) -> bool {

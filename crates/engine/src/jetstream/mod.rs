@@ -23,6 +23,7 @@ mod login;
 mod memory;
 mod messages;
 mod name_lock;
+mod names;
 mod origin;
 mod pages;
 mod publish;

@@ -13,6 +13,17 @@ use super::error::Result;
 /// How often a list is read again from its start because items were deleted meanwhile.
 const MAX_RESTARTS: usize = 5;
 
+#[derive(Deserialize)]
+pub(super) struct Page<T> {
+    #[serde(default)]
+    pub(super) total: usize,
+    #[serde(default)]
+    limit: usize,
+    #[serde(alias = "streams", alias = "consumers")]
+    pub(super) items: Option<Vec<T>>,
+    missing: Option<Vec<String>>,
+}
+
 pub(super) struct Pages<T> {
     pub(super) items: Vec<T>,
     /// The names of the streams whose leader did not respond.
@@ -26,16 +37,6 @@ impl Connection {
         call: &str,
         within: Duration,
     ) -> Result<Pages<T>> {
-        #[derive(Deserialize)]
-        struct Page<T> {
-            #[serde(default)]
-            total: usize,
-            #[serde(default)]
-            limit: usize,
-            #[serde(alias = "streams", alias = "consumers")]
-            items: Option<Vec<T>>,
-            missing: Option<Vec<String>>,
-        }
         let (mut items, mut missing) = (Vec::new(), BTreeSet::new());
         let (mut offset, mut total, mut restarts) = (0, 0, 0);
         loop {

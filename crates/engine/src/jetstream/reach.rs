@@ -39,7 +39,7 @@ pub(crate) struct StreamReports {
 const JUST_LOST: Range<Duration> = Duration::from_secs(3)..Duration::from_secs(60);
 
 impl StreamInfo {
-    fn just_lost_followers(&self) -> usize {
+    pub(crate) fn just_lost_followers(&self) -> usize {
         let followers = self.cluster.iter().flat_map(|group| &group.replicas);
         followers
             .filter(|one| {
@@ -94,6 +94,8 @@ impl Connection {
     ) -> Result<Result<T>> {
         let connection = match self.is_meta_lost() {
             true => self.without_retries(),
+            // Elections take longer than a round can wait. This is enough for a leader that hands over.
+            false if self.is_continuous() => self.with_role(self.role(), self.retry_within() / 2),
             false => self.clone(),
         };
         let response = match self.with_memory(|memory| memory.avoids_meta_until) {
@@ -156,6 +158,11 @@ impl Connection {
         self.with_memory(|memory| memory.streams.keys().cloned().collect())
     }
 
+    /// Keeps the next round from requesting a list, which would wait for the leader of this stream if it has died.
+    pub(crate) fn suspect(&self, stream: &str) {
+        self.with_stream(stream, |known| known.is_silent = true);
+    }
+
     /// Asks streams for their state. The result can have others too, and lacks those that do not exist.
     pub(crate) async fn reach_streams(&self, names: &[String]) -> Result<StreamReports> {
         let is_continuous = self.is_continuous();
@@ -203,9 +210,12 @@ impl Connection {
         Ok(found)
     }
 
-    /// Like [`Connection::consumer_names`]. Returns nothing if there is no meta leader.
+    /// Like [`Connection::consumer_names`]. Returns nothing if there is no meta leader, or a leaf connection can't carry them.
     pub(crate) async fn reach_consumer_names(&self, stream: &str) -> Result<Option<Vec<String>>> {
-        (self.try_meta(|meta| async move { meta.consumer_names(stream).await })).await
+        match (self.try_meta(|meta| async move { meta.consumer_names(stream).await })).await {
+            Err(error) if error.is_withheld() => Ok(None),
+            names => names,
+        }
     }
 
     /// Like [`Connection::list_consumers`]. Also returns the number of consumers whose names are unknown.

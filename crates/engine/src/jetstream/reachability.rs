@@ -98,9 +98,20 @@ impl Connection {
 
     /// Whether a leader with a quorum responds for a stream at once.
     pub(super) async fn reaches(&self, stream: &str) -> bool {
+        self.ask_quickly(stream).await.is_some()
+    }
+
+    async fn ask_quickly(&self, stream: &str) -> Option<StreamInfo> {
         let (call, body) = (format!("STREAM.INFO.{stream}"), json!({}));
         let info = self.call_within::<StreamInfo>(&call, &body, self.short_timeout());
-        (info.await).is_ok_and(|info| info.is_from_leader() && !info.is_losing_quorum())
+        (info.await.ok()).filter(|info| info.is_from_leader() && !info.is_losing_quorum())
+    }
+
+    /// Whether the leader that sent a report can have been deposed: it had lost most of its followers, and still has.
+    pub(crate) async fn may_be_deposed(&self, report: &StreamInfo) -> bool {
+        report.is_losing_quorum()
+            && (self.ask_quickly(report.name()).await)
+                .is_none_or(|now| now.leader() != report.leader())
     }
 
     /// Returns random selected streams that were silent in the last backup, or that were not.

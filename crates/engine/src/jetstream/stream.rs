@@ -252,8 +252,7 @@ impl Connection {
     /// # Errors
     /// [`super::RequestError`] when the meta leader does not respond.
     pub async fn stream_names(&self) -> Result<Vec<String>> {
-        let pages = self.read_pages("STREAM.NAMES", self.request_timeout());
-        Ok(pages.await?.items)
+        self.read_names("STREAM.NAMES").await
     }
 
     /// Removes all messages of a stream except the newest ones.

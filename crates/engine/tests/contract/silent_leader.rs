@@ -1,6 +1,7 @@
 //! A leader that dies directly after its stream was read causes no false alarm.
 
-use lifeboat_engine::backup::AccountOptions;
+use lifeboat_archive::model::NameFilter;
+use lifeboat_engine::backup::{AccountOptions, BackupOptions};
 use serde_json::json;
 
 use crate::case::Body;
@@ -21,7 +22,13 @@ async fn evictions_during_a_point_are_explained_without_the_leader() {
             servers.client.publish(&message).await.unwrap().unwrap();
         }
     };
-    let points = Points::create(directory.path(), AccountOptions::default()).await;
+    let options = AccountOptions {
+        names: NameFilter::default(),
+        jobs: 1,
+        resume: false,
+        stream: BackupOptions::default(),
+    };
+    let points = Points::create(directory.path(), options).await;
     publish(0..10).await;
     let direct = servers.connect_engine(servers.url()).await.unwrap();
     points.add(&direct).await.unwrap();

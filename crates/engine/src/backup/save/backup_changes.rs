@@ -27,10 +27,18 @@ use crate::backup::options::AccountOptions;
 use crate::backup::summary::BackupSummary;
 use crate::jetstream::Connection;
 use lifeboat_archive::Sequences;
-use lifeboat_archive::offline::{AccountRecord, BackupFiles, replace_messages, sha256};
+use lifeboat_archive::offline::{
+    AccountRecord, BackupFiles, StreamRecord, replace_messages, sha256,
+};
 
 /// The number of streams whose leaders are asked about removed messages at the same time.
 const MAX_CONCURRENT: usize = 128;
+/// How long a meta leader without a quorum can respond as the leader.
+const DEPOSED_WITHIN: Duration = Duration::from_secs(30);
+const UNLISTED_STREAM: &str =
+    "it is not listed, but it is new, and the server can be cut off from its cluster";
+const STALE_STREAM: &str =
+    "a server without a meta leader has an older stream of this name than the saved one";
 
 /// What has changed in an account.
 #[derive(Debug)]
@@ -96,6 +104,7 @@ pub fn back_up_changes_within<'a>(
         let connection = &connection.for_backup();
         let earlier = Vec::from_iter(baselines.keys());
         let selection = StreamSelection::fetch(connection, options, &earlier).await?;
+        let lacks_meta = connection.is_meta_lost();
         let selected = selection.groups.iter().map(Vec::len).sum();
         progress.begin(selected);
         // A single stream delays no other.
@@ -140,10 +149,35 @@ pub fn back_up_changes_within<'a>(
         // After an error too, no thread may still write to the directory.
         let changes = stream::iter(Vec::from_iter(changes)).buffer_unordered(MAX_CONCURRENT);
         let changes: Vec<_> = changes.collect().await;
-        let streams = changes.into_iter().collect::<Result<_>>()?;
-        let record = summary.record;
+        let mut streams: BTreeMap<_, _> = changes.into_iter().collect::<Result<_>>()?;
+        let mut record = summary.record;
+        // With a meta leader, an older stream is one that was restored.
+        streams.retain(|name, change| {
+            let has_replaced =
+                |one: &Baseline| one.has_replaced(&change.baseline, change.continuity);
+            let is_stale = lacks_meta && baselines.get(name).is_some_and(has_replaced);
+            if is_stale {
+                let reason = String::from(STALE_STREAM);
+                (record.streams).insert(name.clone(), StreamRecord::Failed { reason });
+            }
+            !is_stale
+        });
+        if selection.has_lost_nodes() {
+            keep_young_streams(&mut record, baselines);
+        }
         Ok(Changes { record, streams })
     })
+}
+
+/// A meta leader that is cut off still lists the streams for some seconds, without those that its successor has created.
+fn keep_young_streams(record: &mut AccountRecord, baselines: &BTreeMap<String, Baseline>) {
+    for (name, baseline) in baselines {
+        let is_absent = matches!(record.streams.get(name), None | Some(StreamRecord::Deleted));
+        if is_absent && baseline.is_younger_than(DEPOSED_WITHIN) {
+            let reason = String::from(UNLISTED_STREAM);
+            (record.streams).insert(name.clone(), StreamRecord::Failed { reason });
+        }
+    }
 }
 
 /// Finds out what the backup of a stream adds to the earlier ones, and what the stream has lost. Only the work on the archive

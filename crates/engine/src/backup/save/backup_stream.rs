@@ -185,6 +185,11 @@ pub(super) async fn finish(
     staging: Staging,
 ) -> Result<NamedBackup> {
     let stream = &before.info.name().to_owned();
+    if connection.may_be_deposed(&before.info).await {
+        remarks.missing.push(String::from(
+            "its leader had lost most of its followers, so another one may have acknowledged later messages",
+        ));
+    }
     let gaps = if !has_consumers {
         ConsumerGaps::default()
     } else {
@@ -195,7 +200,7 @@ pub(super) async fn finish(
         let names = names.unwrap_or_else(|| before.consumer_names());
         if before.unnamed_consumers > 0 {
             remarks.missing.push(format!(
-                "it has {} that could not be listed, because the cluster has no meta leader",
+                "it has {} that could not be listed, because the cluster has no meta leader, or a leaf connection is too small for their names",
                 count(before.unnamed_consumers as u64, "consumer")
             ));
         }

@@ -112,6 +112,11 @@ impl StreamSelection {
         consumers
     }
 
+    /// Whether the server has lost contact with a replica of any stream of the account.
+    pub(crate) fn has_lost_nodes(&self) -> bool {
+        !self.silent.is_empty() || self.infos.values().any(|one| one.just_lost_followers() > 0)
+    }
+
     pub(crate) fn is_queue(&self, name: &str) -> bool {
         let config = self
             .infos

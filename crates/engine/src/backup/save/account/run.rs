@@ -121,6 +121,10 @@ impl AccountRun<'_> {
                 }
                 None => outcome.await,
             };
+            let limits = increments.and_then(|own| own.limits);
+            if outcome.is_err() && limits.is_some_and(|limits| limits.is_late(&name)) {
+                connection.suspect(&name);
+            }
             (name, outcome)
         });
         let mut backups = futures_util::stream::iter(backups).buffer_unordered(parallel);

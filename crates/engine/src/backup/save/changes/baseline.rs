@@ -3,8 +3,11 @@
 //! The creation time of a stream is no identity: a wiped replica keeps it, and a restart can change it. The times of
 //! messages are.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use time::OffsetDateTime;
 
 use super::losses::{Holdings, Removal};
 use crate::backup::error::Result;
@@ -15,6 +18,9 @@ use crate::jetstream::{
 use lifeboat_archive::model::{Life, is_short_lived, parse_time_ns};
 use lifeboat_archive::offline::{BackupFiles, sha256};
 use lifeboat_archive::{Consumer, Expiry, Level, Message, Sequences, sequences_as_text};
+
+/// How much the creation times differ that the servers of a cluster report for one stream.
+const CREATION_JITTER_NS: i64 = 1_000_000_000;
 
 /// What the backups of a stream contain. It has no subjects, headers or payloads. Repositories store its serialized form.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -163,6 +169,21 @@ impl Baseline {
                 .is_none_or(|own| own > read_ns)
     }
 
+    /// Whether a backup is of a stream that this one has replaced. Such a stream lives on behind a partition.
+    pub(crate) fn has_replaced(&self, other: &Self, continuity: Continuity) -> bool {
+        let created = |one: &Self| parse_time_ns(one.created.as_deref()?);
+        let is_another = continuity == Continuity::Replaced || self.cursor() == 0;
+        let times = created(self).zip(created(other));
+        is_another
+            && times.is_some_and(|(own, other)| other.saturating_add(CREATION_JITTER_NS) < own)
+    }
+
+    pub(crate) fn is_younger_than(&self, age: Duration) -> bool {
+        let created_ns = self.created.as_deref().and_then(parse_time_ns);
+        let now_ns = OffsetDateTime::now_utc().unix_timestamp_nanos();
+        created_ns.is_some_and(|own| now_ns.abs_diff(own.into()) < age.as_nanos())
+    }
+
     pub(crate) fn holdings(&self) -> &Holdings {
         &self.holdings
     }
@@ -239,6 +260,10 @@ impl Baseline {
         let mut described = described.to_string();
         if before.unnamed_consumers > 0 {
             described += &before.unnamed_consumers.to_string();
+        }
+        // Its backup can be incomplete, so it gets another one when it has its followers again.
+        if before.info.is_losing_quorum() {
+            described += "no quorum";
         }
         let last_time = before.state["last_ts"].as_str().unwrap_or_default();
         let config = before.info.config.as_object().cloned().unwrap_or_default();

@@ -118,7 +118,7 @@ impl<'a> Increments<'a> {
             return None;
         }
         let before = SourceState::of(connection, (stream, &report), Some(earlier));
-        let mut before = before.await.ok()?;
+        let mut before = (before.await.ok()).filter(|one| !one.info.is_losing_quorum())?;
         prepare_consumers(&mut before, earlier, has_consumers);
         Baseline::of(&before, !has_consumers)
             .has_same_state(previous)

@@ -66,6 +66,10 @@ impl RoundLimits {
         !self.skipped.is_empty() || usage.excesses.keys().any(|one| !self.awaited.contains(one))
     }
 
+    pub(crate) fn is_late(&self, stream: &str) -> bool {
+        self.usage().excesses.get(stream) == Some(&Excess::Time)
+    }
+
     fn exceed(&self, stream: &str, excess: Excess) -> Result<()> {
         self.usage().excesses.insert(stream.to_owned(), excess);
         if self.awaited.contains(stream) {
