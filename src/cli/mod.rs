@@ -55,7 +55,7 @@ Exit codes:
    10  a drill had an unexpected result, a restored stream differs from
        the backup, or an audit found problems
    11  inconclusive: a check could not run, or no drill ran
-   12  a backup is incomplete
+   12  a backup is incomplete, or only some streams were restored
    13  a backup is damaged, or was interrupted while it was written
    14  server unreachable, or nats-server binary not found
    15  a precondition is not met, such as a stream that exists
