@@ -149,9 +149,20 @@ async fn the_backup_from_a_deposed_leader_is_not_complete() {
     let context = start().await;
     context.create_stream("S", 3, &json!({})).await;
     context.publish_bulk("S", 5, 10).await;
-    let info = context.connection.stream_info("S").await.unwrap();
-    let leader = NODES.iter().position(|one| Some(*one) == info.leader());
-    let leader = leader.unwrap();
+    // Without a meta leader on its side, the backup would take so long that it has stepped down.
+    let meta = &context.cluster.meta_leader().await.unwrap();
+    let leads_both = until(TIMEOUT, || async {
+        let info = context.connection.stream_info("S").await;
+        if info.is_ok_and(|info| info.leader() == Some(meta)) {
+            return Probe::Ready(());
+        }
+        Probe::Pending(format!(
+            "{:?}",
+            context.connection.step_down("S", meta).await
+        ))
+    });
+    leads_both.await.unwrap();
+    let leader = NODES.iter().position(|one| one == meta).unwrap();
     let minority = connect(&context, leader).await;
     isolate(&context, leader).await;
     // No election ends earlier.
