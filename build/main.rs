@@ -1,5 +1,7 @@
 //! Passes the version and the commit to the program.
 
+#![expect(clippy::print_stdout, reason = "Cargo reads the output")]
+
 mod commit;
 
 use std::env;
