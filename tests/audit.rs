@@ -491,6 +491,41 @@ async fn accepts_a_context_for_the_system_account() {
     let _exit = audit(&context, &missing).expect_code(2);
 }
 
+/// One server shuts down, and one is killed. Neither has a replica.
+#[rstest]
+#[case::oldest("2.10.26")]
+#[case::newest("2.15.1")]
+#[tokio::test(flavor = "multi_thread")]
+async fn names_the_members_of_the_meta_group_that_are_gone(#[case] version: &str) {
+    let context = TestContext::start_version(5, version).await;
+    let options = ["--json", "--fail-on", "warning"];
+    let _healthy = audit_with_system_account(&context, &options).expect_code(0);
+    context.cluster.node("n4").stop().await.unwrap();
+    context.cluster.node("n5").kill().await.unwrap();
+    let named = until(TIMEOUT * 2, || async {
+        let called = audit_with_system_account(&context, &options);
+        let report: Value = serde_json::from_str(&called.stdout).unwrap_or_default();
+        let findings = report["findings"].as_array().into_iter().flatten();
+        let gone = Vec::from_iter(
+            findings
+                .filter(|one| one["kind"] == "meta-member-gone")
+                .cloned(),
+        );
+        match gone.len() {
+            2 => Probe::Ready((called.code, gone)),
+            _ => Probe::Pending(called.stdout + &called.stderr),
+        }
+    });
+    let (code, mut gone) = named.await.unwrap();
+    gone.sort_by_key(|one| one["node"].to_string());
+    assert_eq!(
+        (code, &gone[0]["node"], &gone[1]["node"]),
+        (Some(10), &json!("n4"), &json!("n5"))
+    );
+    let margin = "5 members of the meta group, which needs 3 and survives no further failure";
+    assert!(detail(&gone[0]).contains(margin), "{gone:?}");
+}
+
 #[tokio::test]
 async fn is_inconclusive_without_access_to_the_system_account() {
     let context = TestContext::start(1).await;

@@ -5,7 +5,8 @@ use serde_json::{Value, json};
 
 use lifeboat_archive::model::count;
 use lifeboat_engine::audit::{
-    Absence, Facts, Finding, Rules, Severity, StreamFacts, age, coverage, messages_since,
+    Absence, Facts, Finding, Rules, Severity, StreamFacts, SystemFinding, age, coverage,
+    messages_since,
 };
 
 /// A finished audit.
@@ -69,6 +70,19 @@ impl<'a> AuditReport<'a> {
         let mut rows: Vec<_> = findings.chain(absences).collect();
         rows.sort_by_key(|row| std::cmp::Reverse(row.severity));
         Self { view, rows }
+    }
+
+    pub(crate) fn with_system(mut self, findings: &'a [SystemFinding]) -> Self {
+        self.rows.extend(findings.iter().map(|one| Row {
+            severity: one.severity,
+            kind: one.kind.to_string(),
+            stream: None,
+            consumer: None,
+            node: Some(&one.node),
+            detail: &one.detail,
+        }));
+        self.rows.sort_by_key(|row| std::cmp::Reverse(row.severity));
+        self
     }
 
     pub(crate) fn worst(&self) -> Option<Severity> {

@@ -49,7 +49,9 @@ pub fn audit_reference() -> String {
     let kinds = (audit::Kind::ALL.iter()).map(|(kind, meaning)| (kind.to_string(), meaning));
     let absences =
         (audit::AbsenceKind::ALL.iter()).map(|(kind, meaning)| (kind.to_string(), meaning));
-    let rows = (kinds.chain(absences)).map(|(kind, meaning)| [code(&kind), (*meaning).to_owned()]);
+    let system = (audit::SystemKind::ALL.iter()).map(|(kind, meaning)| (kind.to_string(), meaning));
+    let rows = (kinds.chain(absences).chain(system))
+        .map(|(kind, meaning)| [code(&kind), (*meaning).to_owned()]);
     table(["finding", "meaning"], rows)
 }
 

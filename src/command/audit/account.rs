@@ -12,7 +12,7 @@ use crate::exit::Exit;
 use crate::report::{AuditReport, AuditView};
 use crate::ui::TransferProgress;
 use lifeboat_archive::model::NameFilter;
-use lifeboat_engine::audit::{Rules, Severity, check, observe};
+use lifeboat_engine::audit::{Rules, Severity, check, check_system, observe};
 use lifeboat_engine::backup::Progress as _;
 use lifeboat_engine::jetstream::Connection;
 
@@ -38,6 +38,10 @@ pub(crate) async fn run(options: Audit) -> Outcome {
     };
     progress.clear();
     let mut facts = facts?;
+    let of_system = match system_connection {
+        Some(system) => Box::pin(check_system(&connection, system, &mut facts)).await,
+        None => Vec::new(),
+    };
     if let Some(Err(error)) = system {
         facts.check_unanswered(format!("replica states of each server: {error}"));
     }
@@ -68,7 +72,7 @@ pub(crate) async fn run(options: Audit) -> Outcome {
         findings: &findings,
         rules: &rules,
     };
-    let report = AuditReport::new(&view, &absences);
+    let report = AuditReport::new(&view, &absences).with_system(&of_system);
     print_result(
         options.output.json,
         || AUDIT.add_to(report.json()),

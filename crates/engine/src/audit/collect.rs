@@ -20,8 +20,8 @@ const MAX_CONCURRENT: usize = 8;
 /// The number of unsettled streams whose state is requested concurrently.
 const MAX_UNSETTLED: usize = 64;
 /// How long to repeat requests whose results may only be temporary.
-const SETTLE_TIMEOUT: Duration = Duration::from_secs(5);
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
+pub(super) const SETTLE_TIMEOUT: Duration = Duration::from_secs(5);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Collects the state of an account and, through the system account, of each server's replicas.
 ///

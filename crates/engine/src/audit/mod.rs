@@ -15,6 +15,7 @@ mod facts;
 mod finding;
 mod replica_counts;
 mod rules;
+mod system;
 #[cfg(test)]
 mod tests;
 mod text;
@@ -32,4 +33,5 @@ pub use facts::{Facts, StreamFacts, Unchecked};
 pub use finding::{Finding, Kind, Severity};
 pub use replica_counts::Agreement;
 pub use rules::Rules;
+pub use system::{SystemFinding, SystemKind, check_system};
 pub use upstreams::{MirrorProgress, Upstream};

@@ -17,7 +17,7 @@ use super::response::decode;
 /// Returns the account of a connection as `{"data":{"account":…}}`.
 const USER_INFO: &str = "$SYS.REQ.USER.INFO";
 /// Every server responds with its JetStream configuration and state.
-const SERVER_PING_JSZ: &str = "$SYS.REQ.SERVER.PING.JSZ";
+pub(super) const SERVER_PING_JSZ: &str = "$SYS.REQ.SERVER.PING.JSZ";
 
 /// The wait for further responses ends after this time without one, since all servers get the request at the
 /// same time.

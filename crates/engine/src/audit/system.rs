@@ -1,0 +1,117 @@
+//! Checks the servers as a whole: the members of the meta group that are gone. They still count for its quorum, without which
+//! no stream can be listed, created or restored.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::time::{Duration, Instant};
+
+use lifeboat_wait::pause_for;
+use serde::Serialize;
+
+use super::collect::{POLL_INTERVAL, SETTLE_TIMEOUT};
+use super::facts::{Facts, StreamFacts};
+use super::finding::Severity;
+use crate::jetstream::{Connection, MetaGroup, PeerInfo};
+use lifeboat_archive::model::count;
+
+/// A leader hears from its followers every second. Servers mark a killed one as offline only after minutes.
+const MAX_SILENCE: Duration = Duration::from_secs(10);
+
+/// What is wrong with the servers as a whole. These findings are beside those of [`Kind`](super::Kind).
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum SystemKind {
+    /// A member of the meta group does not respond.
+    MetaMemberGone,
+}
+
+impl SystemKind {
+    /// All kinds with their descriptions.
+    pub const ALL: &[(Self, &str)] = &[(
+        Self::MetaMemberGone,
+        "A server that does not respond, but still counts for the quorum of the meta group.",
+    )];
+}
+
+impl fmt::Display for SystemKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
+    }
+}
+
+/// A finding about a server.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct SystemFinding {
+    /// The severity.
+    pub severity: Severity,
+    /// The kind.
+    pub kind: SystemKind,
+    /// The server.
+    pub node: String,
+    /// A description for users.
+    pub detail: String,
+}
+
+/// Checks the meta group of an account's servers through the `system` account. If it can't, the `facts` say so.
+pub async fn check_system(
+    connection: &Connection,
+    system: &Connection,
+    facts: &mut Facts,
+) -> Vec<SystemFinding> {
+    // The facts already say that the system account has not responded.
+    if facts.sync_delays.is_none() {
+        return Vec::new();
+    }
+    let holders = facts.streams.iter().flat_map(StreamFacts::holders);
+    let mut servers: BTreeSet<_> = holders.map(str::to_owned).collect();
+    servers.extend(connection.connected_server());
+    if servers.is_empty() {
+        facts.skip_check(
+            "the meta group, because none of its servers is known; connect to one of them",
+        );
+        return Vec::new();
+    }
+    let began = Instant::now();
+    // A leader that was just elected has not yet heard from its followers.
+    let is_unsettled = |group: &MetaGroup| {
+        (group.followers.iter()).any(|one| !one.offline && one.last_seen().is_none())
+    };
+    loop {
+        match system.meta_group(&servers).await {
+            Ok(Some(group)) if is_unsettled(&group) && began.elapsed() < SETTLE_TIMEOUT => {
+                pause_for(POLL_INTERVAL).await
+            }
+            Ok(group) => return group.iter().flat_map(find_gone).collect(),
+            Err(error) => {
+                facts.check_unanswered(format!("the members of the meta group: {error}"));
+                return Vec::new();
+            }
+        }
+    }
+}
+
+fn is_gone(member: &PeerInfo) -> bool {
+    member.offline || member.last_seen().is_none_or(|time| time > MAX_SILENCE)
+}
+
+fn find_gone(group: &MetaGroup) -> Vec<SystemFinding> {
+    let (gone, responding): (Vec<_>, Vec<_>) = group.followers.iter().partition(|one| is_gone(one));
+    let (size, quorum) = (group.size, group.size / 2 + 1);
+    let margin = match (responding.len() + 1).saturating_sub(quorum) {
+        0 => String::from("no further failure"),
+        failures => count(failures as u64, "further failure"),
+    };
+    let findings = gone.into_iter().map(|member| SystemFinding {
+        severity: Severity::Warning,
+        kind: SystemKind::MetaMemberGone,
+        node: member.name.clone(),
+        detail: format!(
+            "{} does not respond, but is one of the {size} members of the meta group, which needs {quorum} and survives \
+             {margin}; start it, or remove it if it will not return",
+            member.name
+        ),
+    });
+    findings.collect()
+}
