@@ -100,7 +100,11 @@ delete_messages = { stream = "ORDERS", every = 2 }
 lost = "nothing"
 "#;
     let scenario = lifeboat.scenario("consumed-and-deleted.toml", text);
-    let run = run(&lifeboat, &scenario, 0);
+    let arguments = ["drill", "run", &scenario, "--json", "--no-progress"];
+    let mut attempts = std::iter::repeat_with(|| lifeboat.call(&arguments)).take(5);
+    // A consumer that has caught up leaves nothing to delete, and the step rightly does not run.
+    let called = attempts.find(|one| !one.stdout.contains("ORDERS has fewer than 2 messages"));
+    let run = &called.unwrap().expect_code(0).json()["runs"][0];
     assert_eq!(run["lost"], 0, "{run}");
 }
 
