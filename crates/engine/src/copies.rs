@@ -1,10 +1,10 @@
 //! How far a copy, which is a mirror or a stream with sources, has read its upstream. The audit and the plan of a
 //! restore use it to find copies that are ahead.
 
-use serde_json::Value;
+use serde_json::{Map, Value};
 
-use crate::jetstream::{Connection, RequestError};
-use lifeboat_archive::model::count;
+use crate::jetstream::{Connection, Exporter, RequestError};
+use lifeboat_archive::model::{copy_configs, count};
 pub(crate) use lifeboat_archive::offline::short_hash;
 
 /// The header in which a stream with sources records where a message came from.
@@ -27,7 +27,46 @@ pub(crate) struct SourcePosition {
     pub(crate) identity: Option<String>,
 }
 
+/// A stream among those of several accounts. The id of an account that is handled alone is empty.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct StreamKey {
+    pub(crate) account: String,
+    pub(crate) name: String,
+}
+
+impl StreamKey {
+    pub(crate) fn new(account: &str, name: &str) -> Self {
+        Self {
+            account: account.to_owned(),
+            name: name.to_owned(),
+        }
+    }
+
+    pub(crate) fn of(connection: &Connection, name: &str) -> Self {
+        Self::new(connection.membership().map_or("", |own| &own.id), name)
+    }
+}
+
 impl<'a> UpstreamName<'a> {
+    /// Reads the configuration of a stream.
+    pub(crate) fn all_of(config: &'a Map<String, Value>) -> impl Iterator<Item = Self> {
+        copy_configs(config).filter_map(Self::of)
+    }
+
+    /// Returns the account of an external upstream, if it belongs to the same system.
+    pub(crate) fn exporter(self, connection: &Connection) -> Option<&Exporter> {
+        let exporters = &connection.membership()?.exporters;
+        exporters.get(&(self.api?.to_owned(), self.name.to_owned()))
+    }
+
+    /// Returns the stream, unless it is outside of the accounts that are handled together.
+    pub(crate) fn key(self, connection: &Connection) -> Option<StreamKey> {
+        match self.api {
+            None => Some(StreamKey::of(connection, self.name)),
+            Some(_) => Some(StreamKey::new(&self.exporter(connection)?.id, self.name)),
+        }
+    }
+
     /// Reads the configuration of a mirror or of one source.
     pub(crate) fn of(config: &'a Value) -> Option<Self> {
         Some(Self {

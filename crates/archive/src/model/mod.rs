@@ -30,4 +30,6 @@ pub use retention::{Retention, RetentionPolicy};
 pub use size::{SizeUnits, parse_size};
 pub use subject::SubjectPattern;
 pub use text::{count, did_you_mean};
-pub use upstreams::{group_upstreams_first, upstream_configs, upstreams};
+pub use upstreams::{
+    copy_configs, group_by_upstreams, group_upstreams_first, upstream_configs, upstreams,
+};

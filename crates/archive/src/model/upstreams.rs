@@ -11,11 +11,17 @@ pub fn upstreams(config: &Map<String, Value>) -> impl Iterator<Item = &str> {
 
 /// Returns the upstreams of a stream, each with its part of the configuration: filters and transforms.
 pub fn upstream_configs(config: &Map<String, Value>) -> impl Iterator<Item = (&str, &Value)> {
-    let sources = config.get("sources").and_then(Value::as_array);
-    let all = sources.into_iter().flatten().chain(config.get("mirror"));
+    let all = copy_configs(config);
     // An external upstream is in another account or domain, where the same name means another stream.
     let local = all.filter(|upstream| upstream.get("external").is_none_or(Value::is_null));
     local.filter_map(|upstream| Some((upstream.get("name")?.as_str()?, upstream)))
+}
+
+/// Returns the configuration of a stream's mirror and of each of its sources, wherever their upstreams are.
+#[doc(hidden)]
+pub fn copy_configs(config: &Map<String, Value>) -> impl Iterator<Item = &Value> {
+    let sources = config.get("sources").and_then(Value::as_array);
+    sources.into_iter().flatten().chain(config.get("mirror"))
 }
 
 /// Groups streams so that each group only depends on the groups before it. Within a group, the given order is
@@ -26,22 +32,35 @@ pub fn group_upstreams_first<T>(
     streams: Vec<T>,
     describe: impl Fn(&T) -> (&str, &Map<String, Value>),
 ) -> Vec<Vec<T>> {
-    let mut remaining = streams;
+    let streams = streams.into_iter().map(|stream| {
+        let (name, config) = describe(&stream);
+        (
+            name.to_owned(),
+            upstreams(config).map(str::to_owned).collect(),
+            stream,
+        )
+    });
+    group_by_upstreams(streams.collect())
+}
+
+/// Like [`group_upstreams_first`], for streams of several accounts. Each comes after its key and those of its upstreams.
+#[doc(hidden)]
+pub fn group_by_upstreams<K: Ord + Clone, T>(mut remaining: Vec<(K, Vec<K>, T)>) -> Vec<Vec<T>> {
+    let streams = |group: Vec<(K, Vec<K>, T)>| group.into_iter().map(|one| one.2).collect();
     let mut groups = Vec::new();
     while !remaining.is_empty() {
-        let names: BTreeSet<String> = remaining
-            .iter()
-            .map(|stream| describe(stream).0.to_owned())
-            .collect();
-        let (ready, blocked): (Vec<T>, Vec<T>) = remaining.into_iter().partition(|stream| {
-            let (name, config) = describe(stream);
-            !upstreams(config).any(|upstream| upstream != name && names.contains(upstream))
-        });
+        let keys: BTreeSet<K> = remaining.iter().map(|one| one.0.clone()).collect();
+        let (ready, blocked): (Vec<_>, Vec<_>) =
+            remaining.into_iter().partition(|(key, upstreams, _)| {
+                !upstreams
+                    .iter()
+                    .any(|upstream| upstream != key && keys.contains(upstream))
+            });
         if ready.is_empty() {
-            groups.push(blocked);
+            groups.push(streams(blocked));
             return groups;
         }
-        groups.push(ready);
+        groups.push(streams(ready));
         remaining = blocked;
     }
     groups

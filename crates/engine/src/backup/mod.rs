@@ -44,10 +44,12 @@ pub use restore::restore_account::{
 };
 pub use restore::restore_stream::{restore_as_planned, restore_stream};
 pub use save::account::run::AccountSummary;
-pub use save::backup_account::back_up_account;
 #[doc(hidden)]
-pub use save::backup_changes::back_up_changes_within;
+pub use save::backup_account::AccountJob;
+pub use save::backup_account::back_up_account;
 pub use save::backup_changes::{Changes, StreamChange, back_up_changes};
+#[doc(hidden)]
+pub use save::backup_changes::{back_up_changes_together, back_up_changes_within};
 pub use save::backup_stream::back_up_stream;
 pub use save::changes::baseline::{Baseline, Continuity};
 #[doc(hidden)]

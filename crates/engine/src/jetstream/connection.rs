@@ -1,6 +1,6 @@
 //! A connection to an account, with requests, API calls and the messages of transfers.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::pin::pin;
 use std::sync::Arc;
@@ -63,6 +63,25 @@ pub struct Connection {
     cache: Arc<Cache>,
     options: Arc<ConnectOptions>,
     settings: Arc<ConnectSettings>,
+    membership: Option<Arc<Membership>>,
+}
+
+/// The place of an account among others that are saved or restored with it.
+#[derive(Debug)]
+pub(crate) struct Membership {
+    pub(crate) id: String,
+    pub(crate) name: String,
+    /// The streams that the system account has seen.
+    pub(crate) streams: Vec<String>,
+    /// The accounts of its external upstreams, by the prefix of the API and the name of the stream.
+    pub(crate) exporters: BTreeMap<(String, String), Exporter>,
+}
+
+/// An account whose stream another one copies.
+#[derive(Debug)]
+pub(crate) struct Exporter {
+    pub(crate) id: String,
+    pub(crate) connection: Option<Connection>,
 }
 
 impl Connection {
@@ -108,6 +127,7 @@ impl Connection {
             cache: Arc::default(),
             options: Arc::new(ConnectOptions::of(settings, None)),
             settings: Arc::new(settings.clone()),
+            membership: None,
             violations,
             client,
             prefix: settings.prefix(),
@@ -255,6 +275,17 @@ impl Connection {
             retry_within,
             ..self.clone()
         }
+    }
+
+    pub(crate) fn with_membership(&self, membership: Membership) -> Self {
+        Self {
+            membership: Some(Arc::new(membership)),
+            ..self.clone()
+        }
+    }
+
+    pub(crate) fn membership(&self) -> Option<&Membership> {
+        self.membership.as_deref()
     }
 
     pub(super) fn client(&self) -> &Client {

@@ -58,6 +58,7 @@ pub use buckets::BucketEntry;
 #[doc(hidden)]
 pub use command_line::quote;
 pub use connection::Connection;
+pub(crate) use connection::{Exporter, Membership};
 pub use consumer::{ConsumerInfo, ConsumerList};
 pub use context::{ContextError, read_context, read_key_file, read_secret, selected_context};
 pub use error::{RequestError, Result};

@@ -1,13 +1,13 @@
 //! Backs up the streams of an account in parallel, each to its own directory. A record lists every stream of
 //! the account and its outcome.
 
-use std::collections::BTreeMap;
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use futures_util::future::BoxFuture;
 use glob::Pattern;
 
+use super::account::joint::{JointRun, for_each_account};
 use super::account::order::{StreamSelection, fetch_overview};
 use super::account::resume::FirstRun;
 use super::account::run::{AccountRun, AccountSummary};
@@ -39,75 +39,147 @@ pub async fn back_up_account(
     options: &AccountOptions,
     progress: &dyn AccountProgress,
 ) -> Result<AccountSummary> {
-    back_up_account_boxed(connection, target, options, progress).await
+    let job = AccountJob::new(connection, target, options, progress);
+    back_up_accounts(&[job]).await?.remove(0)
 }
 
-fn back_up_account_boxed<'a>(
-    connection: &'a Connection,
-    target: &'a Path,
-    options: &'a AccountOptions,
-    progress: &'a dyn AccountProgress,
-) -> BoxFuture<'a, Result<AccountSummary>> {
-    Box::pin(async move {
-        let began = Instant::now();
-        let connection = &connection.for_backup();
-        let mut staging = AccountStaging::open(target, options.resume)?;
-        let options = &staging.resume_options(options)?;
-        let mut selection = StreamSelection::fetch(connection, options, &[]).await?;
-        check_same_account(connection, &staging.path, &selection).await?;
-        progress.begin(selection.groups.iter().map(Vec::len).sum());
-        let record = begin_record(&staging, &selection, options)?;
-        let records = (&record, staging.earlier.as_ref());
-        let first_run = FirstRun::begin(&staging.path, records, &mut selection)?;
-        let summary = AccountSummary {
-            directory: target.to_owned(),
-            record,
-            streams: BTreeMap::new(),
-            kept: Vec::new(),
-            elapsed: Duration::ZERO,
-        };
-        let mut run = AccountRun {
-            connection,
+/// An account to back up.
+#[doc(hidden)]
+pub struct AccountJob<'a> {
+    pub(super) connection: Connection,
+    pub(super) directory: &'a Path,
+    pub(super) options: &'a AccountOptions,
+    pub(super) progress: &'a dyn AccountProgress,
+}
+
+impl<'a> AccountJob<'a> {
+    pub fn new(
+        connection: &Connection,
+        directory: &'a Path,
+        options: &'a AccountOptions,
+        progress: &'a dyn AccountProgress,
+    ) -> Self {
+        Self {
+            connection: connection.for_backup(),
+            directory,
             options,
             progress,
-            selection: &selection,
-            directory: staging.path.clone(),
-            is_new: staging.earlier.is_none(),
+        }
+    }
+}
+
+/// Backs up accounts under one contract. Returns a result for each job.
+pub(crate) fn back_up_accounts<'a>(
+    jobs: &'a [AccountJob<'a>],
+) -> BoxFuture<'a, Result<Vec<Result<AccountSummary>>>> {
+    Box::pin(async move {
+        let starts = for_each_account(jobs.iter().map(Start::read)).await;
+        let mut runs = Vec::from_iter(starts.iter().flatten().map(Start::run));
+        save_all(&mut runs).await?;
+        let mut summaries = Vec::new();
+        for (mut run, start) in runs.into_iter().zip(starts.iter().flatten()) {
+            run.report_moved_jobs(&start.first_run);
+            summaries.push(run.finish());
+        }
+        let ends = with_summaries(starts, summaries)
+            .into_iter()
+            .map(|saved| async {
+                let (start, summary) = saved?;
+                start.commit(summary).await
+            });
+        Ok(for_each_account(ends).await)
+    })
+}
+
+/// Gives each account that has started the result of its run.
+pub(super) fn with_summaries<T>(
+    starts: Vec<Result<T>>,
+    summaries: Vec<Result<AccountSummary>>,
+) -> Vec<Result<(T, AccountSummary)>> {
+    let mut summaries = summaries.into_iter();
+    let pair = |start: Result<T>| Ok((start?, summaries.next().expect("each start has a run")?));
+    starts.into_iter().map(pair).collect()
+}
+
+/// Backs up the selected streams, and makes their backups fit together.
+pub(super) async fn save_all(runs: &mut [AccountRun<'_>]) -> Result<()> {
+    let mut joint = JointRun::new(runs);
+    joint.save_all_of(true).await;
+    joint.complete_queues().await?;
+    joint.save_all_of(false).await;
+    joint.align_copies().await;
+    Ok(())
+}
+
+/// An account before the first stream of any account is saved.
+struct Start<'a> {
+    job: &'a AccountJob<'a>,
+    began: Instant,
+    staging: AccountStaging,
+    options: AccountOptions,
+    selection: StreamSelection,
+    record: AccountRecord,
+    first_run: FirstRun,
+}
+
+impl<'a> Start<'a> {
+    async fn read(job: &'a AccountJob<'a>) -> Result<Self> {
+        let began = Instant::now();
+        let staging = AccountStaging::open(job.directory, job.options.resume)?;
+        let options = staging.resume_options(job.options)?;
+        let mut selection = StreamSelection::fetch(&job.connection, &options, &[]).await?;
+        check_same_account(&job.connection, &staging.path, &selection).await?;
+        job.progress.begin(selection.selected.len());
+        let record = begin_record(&staging, &selection, &options)?;
+        let records = (&record, staging.earlier.as_ref());
+        let first_run = FirstRun::begin(&staging.path, records, &mut selection)?;
+        Ok(Self {
+            job,
+            began,
+            staging,
+            options,
+            selection,
+            record,
+            first_run,
+        })
+    }
+
+    fn run(&self) -> AccountRun<'_> {
+        AccountRun {
+            connection: &self.job.connection,
+            options: &self.options,
+            progress: self.job.progress,
+            selection: &self.selection,
+            directory: self.staging.path.clone(),
+            is_new: self.staging.earlier.is_none(),
             increments: None,
-            summary,
+            summary: AccountSummary::begin(self.job.directory, self.record.clone()),
             first_failure: None,
-        };
-        run.save_all().await?;
-        run.report_moved_jobs(&first_run);
-        let mut summary = run.finish()?;
-        complete_record(connection, options, &selection, &mut summary.record).await?;
+        }
+    }
+
+    async fn commit(mut self, mut summary: AccountSummary) -> Result<AccountSummary> {
+        let connection = &self.job.connection;
+        complete_record(
+            connection,
+            &self.options,
+            &self.selection,
+            &mut summary.record,
+        )
+        .await?;
         if summary.record.server.is_none() && connection.is_standalone() {
             summary.record.server = connection.server_version();
         }
         summary.record.ended_at = now();
-        summary.record.write(&staging.path)?;
-        FirstRun::end(&staging.path)?;
-        staging.finish(target)?;
-        summary.elapsed = began.elapsed();
+        summary.record.write(&self.staging.path)?;
+        FirstRun::end(&self.staging.path)?;
+        self.staging.finish(self.job.directory)?;
+        summary.elapsed = self.began.elapsed();
         Ok(summary)
-    })
+    }
 }
 
 impl AccountRun<'_> {
-    /// Backs up the selected streams, and makes their backups fit together.
-    pub(super) async fn save_all(&mut self) -> Result<()> {
-        let selection = self.selection;
-        for group in selection.groups_of(true) {
-            self.save(group).await;
-        }
-        self.complete_queues().await?;
-        for group in selection.groups_of(false) {
-            self.save(group).await;
-        }
-        self.align_copies().await;
-        Ok(())
-    }
-
     /// Fails if all streams have failed.
     pub(super) fn finish(mut self) -> Result<AccountSummary> {
         self.summary.kept.sort_unstable();

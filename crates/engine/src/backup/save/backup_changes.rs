@@ -12,9 +12,10 @@ use futures_util::{StreamExt as _, stream};
 use time::OffsetDateTime;
 use tokio::sync::Semaphore;
 
+use super::account::joint::for_each_account;
 use super::account::order::StreamSelection;
 use super::account::run::{AccountRun, AccountSummary};
-use super::backup_account::complete_record;
+use super::backup_account::{AccountJob, complete_record, save_all, with_summaries};
 use super::backup_stream::now;
 use super::changes::baseline::{Baseline, Continuity};
 use super::changes::increments::{Capture, Increments};
@@ -101,39 +102,106 @@ pub fn back_up_changes_within<'a>(
     progress: &'a dyn AccountProgress,
 ) -> BoxFuture<'a, Result<Changes>> {
     Box::pin(async move {
-        let connection = &connection.for_backup();
-        let earlier = Vec::from_iter(baselines.keys());
-        let selection = StreamSelection::fetch(connection, options, &earlier).await?;
-        let lacks_meta = connection.is_meta_lost();
-        let selected = selection.groups.iter().map(Vec::len).sum();
-        progress.begin(selected);
+        let job = AccountJob::new(connection, directory, options, progress);
+        back_up_changes_together(&[(job, baselines)], limits)
+            .await?
+            .remove(0)
+    })
+}
+
+/// Backs up the changes of accounts under one contract. Returns a result for each job.
+#[doc(hidden)]
+pub fn back_up_changes_together<'a>(
+    jobs: &'a [(AccountJob<'a>, &'a BTreeMap<String, Baseline>)],
+    limits: Option<&'a RoundLimits>,
+) -> BoxFuture<'a, Result<Vec<Result<Changes>>>> {
+    Box::pin(async move {
+        let starts =
+            for_each_account(jobs.iter().map(|(job, earlier)| Start::read(job, earlier))).await;
+        let (mut selected, mut queues, mut has_copies) = (0, 0, false);
+        for Start { job, selection, .. } in starts.iter().flatten() {
+            selected += selection.selected.len();
+            queues += selection.selected_of(true).len();
+            has_copies |= selection.has_copies(&job.connection);
+        }
         // A single stream delays no other.
         let limits = limits.filter(|limits| selected > 1 || !limits.skipped.is_empty());
-        let amends_queues =
-            selection.groups_of(true).flatten().count() > 1 || selection.groups.len() > 1;
-        let increments = Increments::new(baselines, amends_queues, limits);
-        let mut run = AccountRun {
-            connection,
-            options,
-            progress,
-            selection: &selection,
-            directory: directory.to_owned(),
-            is_new: true,
-            increments: Some(&increments),
-            summary: AccountSummary {
-                directory: directory.to_owned(),
-                record: AccountRecord::new(selection.counts, now()),
-                streams: BTreeMap::new(),
-                kept: Vec::new(),
-                elapsed: Duration::ZERO,
-            },
-            first_failure: None,
+        let add = |start: Start<'a>| {
+            (
+                Increments::new(start.baselines, queues > 1 || has_copies, limits),
+                start,
+            )
         };
-        Box::pin(run.save_all()).await?;
-        // A stream is saved in the background only after a point has announced that.
-        run.first_failure
-            .take_if(|_| limits.is_some_and(RoundLimits::has_left_out));
-        let mut summary = run.finish()?;
+        let starts = Vec::from_iter(starts.into_iter().map(|start| start.map(add)));
+        let mut runs = Vec::from_iter(starts.iter().flatten().map(|(own, start)| start.run(own)));
+        Box::pin(save_all(&mut runs)).await?;
+        let summaries = Vec::from_iter(runs.into_iter().map(|mut run| {
+            // A stream is saved in the background only after a point has announced that.
+            run.first_failure
+                .take_if(|_| limits.is_some_and(RoundLimits::has_left_out));
+            run.finish()
+        }));
+        let ends = with_summaries(starts, summaries)
+            .into_iter()
+            .map(|saved| async {
+                let ((increments, start), summary) = saved?;
+                start.find_changes(&increments, summary).await
+            });
+        Ok(for_each_account(ends).await)
+    })
+}
+
+/// An account before the first stream of any account is saved.
+struct Start<'a> {
+    job: &'a AccountJob<'a>,
+    baselines: &'a BTreeMap<String, Baseline>,
+    selection: StreamSelection,
+    lacks_meta: bool,
+}
+
+impl<'a> Start<'a> {
+    async fn read(
+        job: &'a AccountJob<'a>,
+        baselines: &'a BTreeMap<String, Baseline>,
+    ) -> Result<Self> {
+        let earlier = Vec::from_iter(baselines.keys());
+        let selection = StreamSelection::fetch(&job.connection, job.options, &earlier).await?;
+        job.progress.begin(selection.selected.len());
+        Ok(Self {
+            job,
+            baselines,
+            selection,
+            lacks_meta: job.connection.is_meta_lost(),
+        })
+    }
+
+    fn run<'r>(&'r self, increments: &'r Increments<'r>) -> AccountRun<'r> {
+        let record = AccountRecord::new(self.selection.counts, now());
+        AccountRun {
+            connection: &self.job.connection,
+            options: self.job.options,
+            progress: self.job.progress,
+            selection: &self.selection,
+            directory: self.job.directory.to_owned(),
+            is_new: true,
+            increments: Some(increments),
+            summary: AccountSummary::begin(self.job.directory, record),
+            first_failure: None,
+        }
+    }
+
+    async fn find_changes(
+        self,
+        increments: &Increments<'_>,
+        mut summary: AccountSummary,
+    ) -> Result<Changes> {
+        let Self {
+            job,
+            baselines,
+            selection,
+            lacks_meta,
+        } = self;
+        let (connection, options) = (&job.connection, job.options);
         complete_record(connection, options, &selection, &mut summary.record).await?;
         summary.record.ended_at = now();
         let saved = summary.streams.into_iter();
@@ -166,7 +234,7 @@ pub fn back_up_changes_within<'a>(
             keep_young_streams(&mut record, baselines);
         }
         Ok(Changes { record, streams })
-    })
+    }
 }
 
 /// A meta leader that is cut off still lists the streams for some seconds, without those that its successor has created.

@@ -11,6 +11,7 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use crate::backup::error::{BackupError, Result};
+use crate::copies::UpstreamName;
 use crate::jetstream::{Connection, StreamInfo};
 use lifeboat_archive::offline::SourcePositions;
 
@@ -65,11 +66,12 @@ pub(super) async fn fetch_source_positions(
 /// Returns the last sequence of the upstream as soon as the stream has copied it, or zero if it stays behind.
 /// Returns `None` if the upstream can't be asked or sends nothing.
 async fn wait_until_copied(connection: &Connection, stream: &str, source: &Value) -> Option<u64> {
-    let name = source["name"].as_str()?;
-    if !source["external"].is_null() {
-        return None;
-    }
-    let upstream = Report::fetch(connection, name).await.ok()?;
+    let upstream = UpstreamName::of(source)?;
+    let owner = match upstream.api {
+        Some(_) => upstream.exporter(connection)?.connection.as_ref()?,
+        None => connection,
+    };
+    let upstream = Report::fetch(owner, upstream.name).await.ok()?;
     let first_contact = OnceLock::new();
     let copied = until(CATCH_UP_TIMEOUT, || async {
         let report = match Report::fetch(connection, stream).await {

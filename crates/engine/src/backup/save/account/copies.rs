@@ -10,25 +10,27 @@ use futures_util::StreamExt as _;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-use super::run::{AccountRun, Amendment};
+use super::joint::{JointRun, Selected};
+use super::run::Amendment;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::save::preflight::fetch_info;
-use crate::copies::{SOURCE_HEADER, SourcePosition};
+use crate::copies::{SOURCE_HEADER, SourcePosition, UpstreamName};
 use crate::jetstream::read_messages;
-use lifeboat_archive::model::upstreams;
 use lifeboat_archive::offline::{Manifest, is_mirror};
 
 /// The number of messages of a copy that are searched for the next one from an upstream.
 const MAX_SEARCHED: u64 = 1000;
 
-/// A stream that copies another one of the account.
+/// A stream that copies another one.
 struct Link {
-    copy: String,
-    upstream: String,
+    copy: Selected,
+    upstream: Selected,
+    /// How the messages of the copy name the upstream.
+    header_key: String,
     is_mirror: bool,
 }
 
-impl AccountRun<'_> {
+impl JointRun<'_, '_> {
     /// Saves copies again that lack messages, and extends the upstreams of copies that are ahead.
     pub(crate) async fn align_copies(&mut self) {
         let links = self.links();
@@ -55,24 +57,33 @@ impl AccountRun<'_> {
     /// Returns the links between the selected streams. Those of a copy come before those of its upstream.
     fn links(&self) -> Vec<Link> {
         let mut links = Vec::new();
-        for name in self.selection.groups.iter().flatten() {
-            let info = self.selection.infos.get(name);
-            let Some(config) = info.and_then(|info| info.config.as_object()) else {
+        for copy in self.groups.iter().flatten() {
+            let run = &self.runs[copy.0];
+            let Some(config) = run.selection.config(&copy.1) else {
                 continue;
             };
-            let names: BTreeSet<&str> = upstreams(config).collect();
-            links.extend(names.into_iter().map(|upstream| Link {
-                copy: name.clone(),
-                upstream: upstream.to_owned(),
-                is_mirror: is_mirror(config),
-            }));
+            let upstreams = UpstreamName::all_of(config).filter_map(|one| {
+                Some((
+                    one.header_key(),
+                    self.by_key.get(&one.key(run.connection)?)?,
+                ))
+            });
+            links.extend(BTreeSet::from_iter(upstreams).into_iter().map(
+                |(header_key, upstream)| Link {
+                    copy: copy.clone(),
+                    upstream: upstream.clone(),
+                    header_key,
+                    is_mirror: is_mirror(config),
+                },
+            ));
         }
         links
     }
 
-    fn report_failure(&mut self, Link { copy, upstream, .. }: &Link, error: &BackupError) {
+    fn report_failure(&mut self, link: &Link, error: &BackupError) {
+        let (copy, upstream) = (self.label(&link.copy), self.label(&link.upstream));
         if !error.is_stream_not_found() {
-            self.report(format!(
+            self.runs[link.copy.0].report(format!(
                 "it is unknown whether the backups of {copy} and its upstream {upstream} fit together: {error}"
             ));
         }
@@ -84,19 +95,18 @@ impl AccountRun<'_> {
 
     /// Whether a copy has received a message since its backup that the later backup of its upstream may lack.
     async fn has_gap(&self, link: &Link) -> Result<bool> {
-        let start = self.selection.infos.get(&link.upstream);
+        let start = self.start_of(&link.upstream);
         let (Some((copy, upstream)), Some(start)) = (self.manifests(link), start) else {
             return Ok(false);
         };
         let start = start.state;
-        let is_resumed = self.summary.kept.contains(&link.copy);
-        let is_queue = self.selection.is_queue(&link.upstream);
-        let is_followed =
-            is_queue && self.selection.is_queue(&link.copy) && self.may_change(&link.copy);
+        let is_resumed = self.runs[link.copy.0].summary.kept.contains(&link.copy.1);
+        let is_queue = self.is_queue(&link.upstream);
+        let is_followed = is_queue && self.is_queue(&link.copy) && self.may_change(&link.copy);
         let has_removed = upstream.last_sequence.saturating_sub(upstream.messages)
             > start.last_seq.saturating_sub(start.messages);
         if !is_later(&upstream, &copy)
-            || !self.summary.streams.contains_key(&link.upstream)
+            || !self.is_saved_now(&link.upstream)
             || is_followed
             || !(has_removed || is_resumed)
         {
@@ -116,53 +126,53 @@ impl AccountRun<'_> {
         if !self.has_gap(link).await? {
             return Ok(false);
         }
-        let (name, path) = (&link.copy, self.directory.join(&link.copy));
-        if !self.may_change(name) {
-            self.report(format!(
+        let run = &mut self.runs[link.copy.0];
+        let (name, path) = (&link.copy.1, run.directory.join(&link.copy.1));
+        if !run.may_change(name) {
+            run.report(format!(
                 "messages moved from {} to {name} between their backups, and are in neither. Back up both to a new directory",
-                link.upstream
+                link.upstream.1
             ));
             return Ok(false);
         }
         // A later backup of a queue would lack the jobs that have left it.
-        if self.selection.is_queue(name) {
-            self.amend(name, Amendment::NewMessages).await?;
+        if run.selection.is_queue(name) {
+            run.amend(name, Amendment::NewMessages).await?;
             return Ok(true);
         }
         if path.exists() {
             fs::remove_dir_all(&path).map_err(BackupError::io("removing", &path))?;
         }
-        self.summary.kept.retain(|kept| kept != name);
-        self.summary.streams.remove(name);
-        self.save(vec![name.clone()]).await;
+        run.summary.kept.retain(|kept| kept != name);
+        run.summary.streams.remove(name);
+        self.save(vec![link.copy.clone()]).await;
         Ok(true)
     }
 
     /// Returns the upstream's sequence of the first message that a copy has received from it since its backup. It is 0 if
     /// there are too many others to find it.
     async fn next_copied(&self, link: &Link, copy: &Manifest) -> Result<Option<u64>> {
-        let now = fetch_info(self.connection, &link.copy).await?.state;
+        let (connection, name) = (self.runs[link.copy.0].connection, &link.copy.1);
+        let now = fetch_info(connection, name).await?.state;
         let first = copy.last_sequence + 1;
         if link.is_mirror {
             return Ok((first <= now.last_seq).then_some(first));
         }
         let first = first.max(now.first_seq);
         let last = now.last_seq.min(first + MAX_SEARCHED);
-        let _link = self.connection.reserve_link(now.bytes).await;
-        let mut messages = std::pin::pin!(read_messages(self.connection, &link.copy, first..=last));
+        let _link = connection.reserve_link(now.bytes).await;
+        let mut messages = std::pin::pin!(read_messages(connection, name, first..=last));
         while let Some(message) = messages.next().await {
             match message {
                 Ok(message) => {
                     let header = message.header(SOURCE_HEADER).unwrap_or_default();
-                    if let Some(position) = SourcePosition::parse(header, &link.upstream) {
+                    if let Some(position) = SourcePosition::parse(header, &link.header_key) {
                         return Ok(Some(position.sequence));
                     }
                 }
                 Err(error) if error.is_message_not_found() => {}
                 Err(error) => {
-                    return Err(BackupError::request(format!("reading {}", link.copy))(
-                        error,
-                    ));
+                    return Err(BackupError::request(format!("reading {name}"))(error));
                 }
             }
         }
@@ -175,34 +185,35 @@ impl AccountRun<'_> {
             return Ok(false);
         };
         // Queues are completed after their backups.
-        let are_queues = [&link.copy, &link.upstream].map(|name| self.selection.is_queue(name));
+        let are_queues = [&link.copy, &link.upstream].map(|name| self.is_queue(name));
         if !is_moved && !is_later(&copy, &upstream) && are_queues != [true; 2] {
             return Ok(false);
         }
+        let (index, name) = &link.upstream;
         let last = match link.is_mirror {
             true => copy.last_sequence,
             // A finished backup was checked when its copy was saved.
             false if !self.may_change(&link.copy) => return Ok(false),
-            false => (fetch_info(self.connection, &link.upstream).await?.state).last_seq,
+            false => (fetch_info(self.runs[*index].connection, name).await?.state).last_seq,
         };
         let ahead = last.saturating_sub(upstream.last_sequence);
         if ahead == 0 {
             return Ok(false);
         }
-        let (name, copy) = (&link.upstream, &link.copy);
-        if !self.may_change(name) {
+        let (run, copy) = (&mut self.runs[*index], &link.copy.1);
+        if !run.may_change(name) {
             let (kind, bound) = if link.is_mirror {
                 ("mirror", "")
             } else {
                 ("stream", "up to ")
             };
-            self.report(format!(
+            run.report(format!(
                 "{kind} {copy} was saved later than its upstream {name}, and has {bound}{ahead} more messages: after a \
                  restore, it would skip as many new ones. Back up both to a new directory"
             ));
             return Ok(false);
         }
-        self.amend(name, Amendment::LastSequence(last)).await?;
+        run.amend(name, Amendment::LastSequence(last)).await?;
         Ok(true)
     }
 }

@@ -1,6 +1,7 @@
 //! The parts of an account's backup: the order of its streams, and what keeps them consistent with each other.
 
 mod copies;
+pub(crate) mod joint;
 pub(super) mod order;
 mod queues;
 pub(super) mod resume;

@@ -9,14 +9,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::StreamExt as _;
 use glob::Pattern;
-use serde_json::Map;
+use serde_json::{Map, Value};
 
 use crate::backup::error::{BackupError, Result};
 use crate::backup::options::AccountOptions;
 use crate::backup::save::repair::is_queue;
+use crate::copies::UpstreamName;
 use crate::jetstream::{Connection, ConsumerInfo, StreamInfo};
 use lifeboat_archive::is_valid_name;
-use lifeboat_archive::model::{NameFilter, group_upstreams_first};
+use lifeboat_archive::model::NameFilter;
 use lifeboat_archive::offline::AccountCounts;
 
 /// The number of streams whose consumers are listed at the same time.
@@ -34,24 +35,25 @@ pub(crate) struct StreamSelection {
     pub(crate) infos: BTreeMap<String, StreamInfo>,
     /// The consumers of the selected streams at the start of the backup, except those of queues.
     pub(crate) consumers: BTreeMap<String, Vec<ConsumerInfo>>,
-    /// The selected streams in groups. Copies are in earlier groups than their upstreams.
-    pub(crate) groups: Vec<Vec<String>>,
+    pub(crate) selected: Vec<String>,
 }
 
 impl StreamSelection {
-    /// Fails if the patterns select none of the streams, unless they select one of the `earlier` backups.
+    /// Fails if the patterns select none of the streams, unless they select one of the `earlier` backups, or can select
+    /// those of other accounts.
     pub(crate) async fn fetch(
         connection: &Connection,
         options: &AccountOptions,
         earlier: &[&String],
     ) -> Result<Self> {
-        let may_be_empty = earlier.iter().any(|name| options.names.matches(name));
+        let may_be_empty = connection.membership().is_some()
+            || earlier.iter().any(|name| options.names.matches(name));
         let ((counts, all), may_lack_names) = match fetch_overview(connection).await? {
             Ok(overview) => (overview, false),
             Err(error) => recall_overview(connection, &options.names, earlier).ok_or(error)?,
         };
         let selected = all.iter().filter(|name| options.names.matches(name));
-        let selected: Vec<&String> = selected.collect();
+        let selected: Vec<String> = selected.cloned().collect();
         if selected.is_empty() && options.names.has_patterns() && !all.is_empty() && !may_be_empty {
             return Err(BackupError::InvalidInput(
                 options.names.no_match_message(&all),
@@ -60,19 +62,10 @@ impl StreamSelection {
         let reports = connection.reach_streams(&all).await;
         let reports = reports.map_err(BackupError::request("listing the streams"))?;
         let infos = reports.infos();
-        let unknown = Map::new();
-        let streams = selected.into_iter().map(|name| {
-            let config = infos.get(name).and_then(|info| info.config.as_object());
-            (name.clone(), config.unwrap_or(&unknown))
-        });
-        let groups =
-            group_upstreams_first(streams.collect(), |(name, config)| (name.as_str(), config));
-        let groups = groups.into_iter().rev();
-        let groups = groups.map(|group| group.into_iter().map(|(name, _)| name).collect());
         let mut selection = Self {
             counts,
             consumers: BTreeMap::new(),
-            groups: groups.collect(),
+            selected,
             all,
             may_lack_names,
             silent: reports.silent,
@@ -89,7 +82,7 @@ impl StreamSelection {
         connection: &Connection,
     ) -> BTreeMap<String, Vec<ConsumerInfo>> {
         let (mut requests, mut consumers) = (Vec::new(), BTreeMap::new());
-        for name in self.groups_of(false).flatten() {
+        for name in self.selected_of(false) {
             match self
                 .infos
                 .get(&name)
@@ -117,20 +110,32 @@ impl StreamSelection {
         !self.silent.is_empty() || self.infos.values().any(|one| one.just_lost_followers() > 0)
     }
 
-    pub(crate) fn is_queue(&self, name: &str) -> bool {
-        let config = self
-            .infos
-            .get(name)
-            .and_then(|info| info.config.as_object());
-        config.is_some_and(is_queue)
+    pub(crate) fn config(&self, name: &str) -> Option<&Map<String, Value>> {
+        self.infos.get(name)?.config.as_object()
     }
 
-    /// Returns the groups with only the queues, or only the other streams.
-    pub(crate) fn groups_of(&self, queues: bool) -> impl Iterator<Item = Vec<String>> {
-        self.groups.iter().map(move |group| {
-            let names = group.iter().filter(|name| self.is_queue(name) == queues);
-            names.cloned().collect()
-        })
+    pub(crate) fn is_queue(&self, name: &str) -> bool {
+        self.config(name).is_some_and(is_queue)
+    }
+
+    /// Returns only the queues, or only the other streams.
+    pub(crate) fn selected_of(&self, queues: bool) -> Vec<String> {
+        let names = self
+            .selected
+            .iter()
+            .filter(|name| self.is_queue(name) == queues);
+        names.cloned().collect()
+    }
+
+    /// Whether a selected stream copies another one, or a stream of another account of the system.
+    pub(crate) fn has_copies(&self, connection: &Connection) -> bool {
+        let configs = self.selected.iter().filter_map(|name| self.config(name));
+        configs
+            .flat_map(UpstreamName::all_of)
+            .any(|upstream| match upstream.api {
+                Some(_) => upstream.exporter(connection).is_some(),
+                None => self.selected.iter().any(|name| name == upstream.name),
+            })
     }
 }
 
@@ -163,6 +168,12 @@ fn recall_overview(
     let mut names: BTreeSet<String> = named.clone().map(str::to_owned).collect();
     let may_lack_names = filter.include.is_empty() || named.count() < filter.include.len();
     names.extend(connection.known_streams());
+    names.extend(
+        connection
+            .membership()
+            .into_iter()
+            .flat_map(|own| own.streams.clone()),
+    );
     names.extend(earlier.iter().copied().cloned());
     let counts = AccountCounts {
         streams: names.len() as u64,

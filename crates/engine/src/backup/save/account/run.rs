@@ -41,6 +41,18 @@ pub struct AccountSummary {
     pub elapsed: Duration,
 }
 
+impl AccountSummary {
+    pub(crate) fn begin(directory: &Path, record: AccountRecord) -> Self {
+        Self {
+            directory: directory.to_owned(),
+            record,
+            streams: BTreeMap::new(),
+            kept: Vec::new(),
+            elapsed: Duration::ZERO,
+        }
+    }
+}
+
 /// What is added to the backup of a stream after it was saved.
 pub(crate) enum Amendment<'a> {
     /// What a queue had while it was followed together with others.
@@ -68,7 +80,7 @@ pub(crate) struct AccountRun<'a> {
 
 impl AccountRun<'_> {
     /// Backs up streams in parallel.
-    pub(crate) async fn save(&mut self, mut names: Vec<String>) {
+    pub(crate) async fn save(&mut self, mut names: Vec<String>, snapshots: &Semaphore) {
         let (connection, options, progress) = (self.connection, self.options, self.progress);
         let (directory, is_new, infos) = (&self.directory, self.is_new, &self.selection.infos);
         let (consumers, increments) = (&self.selection.consumers, self.increments);
@@ -89,7 +101,7 @@ impl AccountRun<'_> {
             jobs
         };
         let parallel = reads + waits.len().min(PARALLEL_WAITS);
-        let (reads, snapshots) = (&Semaphore::new(reads), &Semaphore::new(jobs));
+        let reads = &Semaphore::new(reads);
         let backups = names.into_iter().map(|name| async move {
             // A silent stream waits for its leader without a slot, or for the next round.
             let (mut _slot, mut snapshots) = (None, Some(snapshots));

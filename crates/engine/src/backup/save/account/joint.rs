@@ -1,0 +1,126 @@
+//! The runs of one or more accounts, whose streams are saved in one order.
+//!
+//! Messages move between accounts as they do inside of one: through mirrors, sources and workers. So the order and the repairs
+//! apply to all streams together.
+
+use std::collections::BTreeMap;
+
+use futures_util::future::BoxFuture;
+use futures_util::{FutureExt as _, StreamExt as _, stream};
+use tokio::sync::Semaphore;
+
+use super::run::AccountRun;
+use crate::copies::{StreamKey, UpstreamName};
+use crate::jetstream::StreamInfo;
+use lifeboat_archive::model::group_by_upstreams;
+use lifeboat_archive::offline::Manifest;
+
+/// The number of accounts that send requests at the same time.
+const PARALLEL_ACCOUNTS: usize = 16;
+
+/// Runs something for many accounts. The results keep their order, but a slow account does not hold up the later ones.
+pub(crate) fn for_each_account<'a, T: Send + 'a>(
+    work: impl IntoIterator<Item = impl Future<Output = T> + Send + 'a>,
+) -> BoxFuture<'a, Vec<T>> {
+    let work = work.into_iter().enumerate();
+    let work = Vec::from_iter(work.map(|(index, one)| async move { (index, one.await) }.boxed()));
+    let results = stream::iter(work)
+        .buffer_unordered(PARALLEL_ACCOUNTS)
+        .collect::<BTreeMap<_, _>>();
+    results
+        .map(|results| results.into_values().collect())
+        .boxed()
+}
+
+/// A selected stream, after the index of its run.
+pub(super) type Selected = (usize, String);
+
+pub(crate) struct JointRun<'r, 'a> {
+    pub(super) runs: &'r mut [AccountRun<'a>],
+    /// Copies are in earlier groups than their upstreams.
+    pub(super) groups: Vec<Vec<Selected>>,
+    pub(super) by_key: BTreeMap<StreamKey, Selected>,
+}
+
+impl<'r, 'a> JointRun<'r, 'a> {
+    pub(crate) fn new(runs: &'r mut [AccountRun<'a>]) -> Self {
+        let (mut streams, mut by_key) = (Vec::new(), BTreeMap::new());
+        for (index, run) in runs.iter().enumerate() {
+            for name in &run.selection.all {
+                by_key.insert(StreamKey::of(run.connection, name), (index, name.clone()));
+            }
+            for name in &run.selection.selected {
+                let config = run.selection.config(name);
+                let upstreams = config.into_iter().flat_map(UpstreamName::all_of);
+                let upstreams = upstreams
+                    .filter_map(|one| one.key(run.connection))
+                    .collect();
+                streams.push((
+                    StreamKey::of(run.connection, name),
+                    upstreams,
+                    (index, name.clone()),
+                ));
+            }
+        }
+        let mut groups = group_by_upstreams(streams);
+        groups.reverse();
+        Self {
+            runs,
+            groups,
+            by_key,
+        }
+    }
+
+    /// Backs up the queues, or the other streams.
+    pub(crate) async fn save_all_of(&mut self, queues: bool) {
+        for index in 0..self.groups.len() {
+            let group = self.groups[index]
+                .iter()
+                .filter(|one| self.is_queue(one) == queues);
+            self.save(group.cloned().collect()).await;
+        }
+    }
+
+    pub(super) async fn save(&mut self, streams: Vec<Selected>) {
+        let jobs = self.runs.first().map_or(1, |run| run.options.jobs);
+        let snapshots = Semaphore::new(jobs.clamp(1, Semaphore::MAX_PERMITS));
+        let mut names = vec![Vec::new(); self.runs.len()];
+        for (index, name) in streams {
+            names[index].push(name);
+        }
+        let runs = self
+            .runs
+            .iter_mut()
+            .zip(names)
+            .filter(|(_, names)| !names.is_empty());
+        for_each_account(runs.map(|(run, names)| run.save(names, &snapshots))).await;
+    }
+
+    /// Returns the state of a stream at the start of the backup.
+    pub(super) fn start_of(&self, (index, name): &Selected) -> Option<&'a StreamInfo> {
+        self.runs[*index].selection.infos.get(name)
+    }
+
+    pub(super) fn manifest(&self, (index, name): &Selected) -> Option<Manifest> {
+        self.runs[*index].manifest(name)
+    }
+
+    pub(super) fn is_queue(&self, (index, name): &Selected) -> bool {
+        self.runs[*index].selection.is_queue(name)
+    }
+
+    pub(super) fn may_change(&self, (index, name): &Selected) -> bool {
+        self.runs[*index].may_change(name)
+    }
+
+    pub(super) fn is_saved_now(&self, (index, name): &Selected) -> bool {
+        self.runs[*index].summary.streams.contains_key(name)
+    }
+
+    pub(super) fn label(&self, (index, name): &Selected) -> String {
+        match self.runs[*index].connection.membership() {
+            Some(account) => format!("{}/{name}", account.name),
+            None => name.clone(),
+        }
+    }
+}
