@@ -115,6 +115,7 @@ async fn prepare(builder: ClusterBuilder) -> Result<Cluster> {
         standalone: builder.nodes == 1,
         system: system.clone(),
         accounts,
+        imports: builder.imports.with_flow_control(),
         route_password: new_password(),
         sync_interval: builder.sync_interval,
         domain: builder.domain,

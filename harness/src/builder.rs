@@ -10,6 +10,7 @@ use crate::binary::{ServerBinary, ServerRequest};
 use crate::capability::Capability;
 use crate::config::{Credentials, Hub, SYSTEM_ACCOUNT};
 use crate::error::{Error, Result};
+use crate::imports::Imports;
 use crate::runtime::Runtime;
 use crate::runtime::block_disk::DiskSettings;
 use crate::server_config::ServerConfig;
@@ -29,6 +30,7 @@ pub struct ClusterBuilder {
     pub(crate) node_servers: BTreeMap<usize, ServerBinary>,
     pub(crate) name: Option<String>,
     pub(crate) accounts: Vec<String>,
+    pub(crate) imports: Imports,
     pub(crate) server: Option<ServerRequest>,
     pub(crate) server_binary: Option<ServerBinary>,
     pub(crate) tags: Vec<Vec<String>>,
@@ -62,6 +64,7 @@ impl Default for ClusterBuilder {
             node_servers: BTreeMap::new(),
             name: None,
             accounts: vec![String::from("APP")],
+            imports: Imports::default(),
             server: None,
             server_binary: None,
             tags: Vec::new(),
@@ -330,6 +333,11 @@ impl ClusterBuilder {
             return Err(Error::BadCluster(format!(
                 "accounts {:?}; expected one or more different names, without `{SYSTEM_ACCOUNT}`",
                 self.accounts
+            )));
+        }
+        if let Some(name) = self.imports.find_unknown(&self.accounts) {
+            return Err(Error::BadCluster(format!(
+                "`import_streams` names the unknown account `{name}`; add it to `accounts`"
             )));
         }
         let names: BTreeSet<_> = self.regions.iter().map(|(name, _)| name).collect();

@@ -7,6 +7,7 @@ use std::fmt::Display;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
+use crate::imports::Imports;
 use crate::server_config::{FileSettings, quote};
 
 /// The system account. Servers store the Raft state of the meta group under its name.
@@ -51,6 +52,7 @@ pub(crate) struct ClusterSettings {
     pub(crate) standalone: bool,
     pub(crate) system: Credentials,
     pub(crate) accounts: Vec<Credentials>,
+    pub(crate) imports: Imports,
     /// The password for routes and gateways. Without one, any local process could join the cluster and read every
     /// stream.
     pub(crate) route_password: String,
@@ -303,10 +305,27 @@ fn accounts(cluster: &ClusterSettings) -> Vec<String> {
         // A `jetstream` block with limits replaces the first line.
         let limits = cluster.file.lines(&["accounts", &user.account]).into_iter();
         let limits: String = limits.flat_map(|line| [line, "\n".into()]).collect();
-        lines.push(account(user, &format!("jetstream: enabled, {limits}")));
+        let shared = exports_and_imports(&cluster.imports, &user.account);
+        let settings = format!("jetstream: enabled, {limits}{shared}");
+        lines.push(account(user, &settings));
     }
     lines.push(String::from("}"));
     lines
+}
+
+fn exports_and_imports(imports: &Imports, account: &str) -> String {
+    let exports = imports.exports_of(account).into_iter();
+    let exports = list(exports.map(|(kind, subject)| format!("{{ {kind}: {} }}", quote(subject))));
+    let imports = list(imports.of(account).map(|import| {
+        let [from, subject, to] =
+            [&import.exporter, &import.subject, &import.local].map(|text| quote(text));
+        let kind = import.kind;
+        format!("{{ {kind}: {{ account: {from}, subject: {subject} }}, to: {to} }}")
+    }));
+    match exports.is_empty() && imports.is_empty() {
+        true => String::new(),
+        false => format!("exports: [{exports}], imports: [{imports}], "),
+    }
 }
 
 fn account(user: &Credentials, settings: &str) -> String {
@@ -323,69 +342,4 @@ fn list(items: impl Iterator<Item = String>) -> String {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn render_writes_all_settings_and_escapes_quotes() {
-        let user = |account: &str| Credentials {
-            account: account.to_owned(),
-            user: String::from("u"),
-            password: String::from("p\"w"),
-        };
-        let cluster = ClusterSettings {
-            name: String::from("C"),
-            node_prefix: String::from("n"),
-            standalone: false,
-            system: user("SYS"),
-            accounts: vec![user("APP")],
-            route_password: String::from("r"),
-            sync_interval: Some(String::from("always")),
-            domain: Some(String::from("d")),
-            accepts_leaf_nodes: true,
-            hub: vec![String::from("nats-leaf://a:b@127.0.0.1:6")],
-            unique_tag: None,
-            encryption_key: Some(String::from("k")),
-            storage_limits: Some((1 << 40, 7)),
-            file: FileSettings::default(),
-        };
-        let node = NodeSettings {
-            name: String::from("n1"),
-            tags: vec![String::from("az:1")],
-            region: String::from("east"),
-            gateways: BTreeMap::from([(String::from("west"), vec![String::from("127.0.0.1:5")])]),
-            routes: vec![String::from("127.0.0.1:7"), String::from("127.0.0.1:8")],
-            advertise: String::from("127.0.0.1:9"),
-            binary: None,
-            encryption_key: None,
-            extra_config: String::from("max_payload: 1MB"),
-        };
-        let text = render(
-            &cluster,
-            &node,
-            Placement {
-                listen: "127.0.0.1",
-                store: Path::new("/s"),
-                ports: Ports::Random(Path::new("/p")),
-            },
-        );
-        for expected in [
-            "server_name: \"n1\"",
-            "routes: [\"nats://route:r@127.0.0.1:7\", \"nats://route:r@127.0.0.1:8\"]",
-            "authorization { user: route, password: \"r\", timeout: 180 }",
-            "gateways: [{ name: \"west\", urls: [\"nats://route:r@127.0.0.1:5\"] }]",
-            "  authorization { user: \"u\", password: \"p\\\"w\", account: \"APP\", timeout: 180 }",
-            "remotes: [{ account: \"APP\", urls: [\"nats-leaf://a:b@127.0.0.1:6\"] }]",
-            "sync_interval: \"always\"",
-            "cipher: chachapoly\n  key: \"k\"",
-            "server_tags: [\"az:1\"]",
-            "max_file_store: 1099511627776\n  max_memory_store: 7",
-            r#""APP": { jetstream: enabled, users: [{ user: "u", password: "p\"w" }] }"#,
-            "authorization { timeout: 180 }",
-            "system_account: \"SYS\"",
-            "max_payload: 1MB",
-        ] {
-            assert!(text.contains(expected), "{expected} is missing in\n{text}");
-        }
-    }
-}
+mod tests;

@@ -50,6 +50,7 @@
 //! With `Runtime::Container`, the harness starts your test program a second time, as a watchdog that removes the
 //! containers if the first process dies. This second process exits before it reaches `main`.
 
+mod accounts;
 mod api_client;
 mod binary;
 mod bootstrap;
@@ -62,6 +63,7 @@ mod config_usage;
 mod deprecated;
 mod disk_faults;
 mod error;
+mod imports;
 mod leaf_nodes;
 mod login;
 mod meta_group;

@@ -5,6 +5,7 @@
     reason = "test helpers may panic; clippy only allows it in test functions"
 )]
 
+mod accounts;
 mod compat;
 // These tests find the watchdog of containers in `/proc`.
 #[cfg(all(feature = "containers", target_os = "linux"))]

@@ -1,0 +1,76 @@
+//! Several accounts, and copies of streams between them.
+
+use async_nats::Client;
+use lifeboat_harness::wait::{Probe, until};
+use lifeboat_harness::{Cluster, ClusterBuilder};
+use serde_json::{Value, json};
+
+use crate::support::{TIMEOUT, connect_as, create_stream, request, start};
+
+/// Importer, exporter and prefix of the deliveries. A and B import from each other, and C from both.
+const LINKS: [(&str, &str, &str); 4] = [
+    ("A", "B", "to.a"),
+    ("B", "A", ""),
+    ("C", "A", ""),
+    ("C", "B", ""),
+];
+/// With half a megabyte each, they exceed what servers deliver without flow control.
+const MESSAGES: u64 = 12;
+
+async fn login(cluster: &Cluster, account: &str) -> Client {
+    connect_as(cluster, cluster.credentials_of(account).unwrap()).await
+}
+
+async fn wait_response(client: &Client, subject: &str, body: &Value, fits: fn(&Value) -> bool) {
+    let response = until(TIMEOUT, || async {
+        match request(client, subject, body).await {
+            Ok(response) if fits(&response) => Probe::Ready(()),
+            other => Probe::Pending(format!("{subject}: {other:?}")),
+        }
+    });
+    response.await.unwrap();
+}
+
+async fn check_copies(builder: ClusterBuilder) {
+    let mut builder = builder.accounts(["A", "B", "C"]);
+    for (importer, exporter, deliver) in LINKS.into_iter().chain(LINKS) {
+        builder = builder.import_streams(importer, exporter, format!("from.{exporter}"), deliver);
+    }
+    let cluster = start(builder).await;
+    let payload = json!("x".repeat(500_000));
+    for account in ["A", "B"] {
+        let client = login(&cluster, account).await;
+        create_stream(&client, account, 1).await;
+        for _ in 0..MESSAGES {
+            wait_response(&client, &format!("{account}.a"), &payload, |_| true).await;
+        }
+    }
+    for (importer, exporter, deliver) in LINKS {
+        let client = login(&cluster, importer).await;
+        let external = json!({"api": format!("from.{exporter}"), "deliver": deliver});
+        let upstream = json!({"name": exporter, "external": external});
+        for (key, value) in [("sources", json!([upstream])), ("mirror", upstream)] {
+            let name = format!("{key}-{exporter}");
+            let (create, config) = (
+                format!("$JS.API.STREAM.CREATE.{name}"),
+                json!({"name": name, key: value}),
+            );
+            wait_response(&client, &create, &config, |_| true).await;
+            let is_complete = |info: &Value| info["state"]["messages"].as_u64() >= Some(MESSAGES);
+            let info = format!("$JS.API.STREAM.INFO.{name}");
+            wait_response(&client, &info, &json!({}), is_complete).await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn accounts_copy_the_streams_that_they_import() {
+    check_copies(Cluster::builder()).await;
+}
+
+#[tokio::test]
+async fn import_from_an_unknown_account_is_rejected() {
+    let builder = Cluster::builder().import_streams("APP", "OTHER", "api", "");
+    let error = builder.start().await.unwrap_err().to_string();
+    assert!(error.contains("unknown account `OTHER`"), "{error}");
+}
