@@ -137,6 +137,16 @@ pub fn is_repository(path: &Path) -> bool {
     path.join("repository.json").is_file() && !has_stream(path)
 }
 
+/// Whether a directory is a repository of all accounts of a system.
+pub fn is_system_repository(path: &Path) -> bool {
+    is_repository(&path.join("system"))
+}
+
+/// Whether a directory is the backup of all accounts of a system.
+pub fn is_system_backup(path: &Path) -> bool {
+    path.join(crate::layout::SYSTEM_FILE).exists()
+}
+
 /// Whether a file system, a storage appliance or a desktop created a file or directory, such as `lost+found` or
 /// `@eaDir`. Streams and consumers can have some of these names, so the content counts too.
 pub fn is_system_entry(path: &Path) -> bool {

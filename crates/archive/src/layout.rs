@@ -14,6 +14,8 @@ pub const CONSUMERS_FILE: &str = "lifeboat-consumers.json";
 /// The manifest of an account's backup. It is stored in the directory of one stream, because the `nats` CLI
 /// rejects account backups that contain anything but streams.
 pub const ACCOUNT_FILE: &str = "lifeboat-account.json";
+/// The record of a backup of all accounts.
+pub(crate) const SYSTEM_FILE: &str = "lifeboat-system.json";
 
 /// What an account had when its backup began. Only an unfinished backup has this file.
 pub const START_FILE: &str = "lifeboat-start.json";

@@ -4,6 +4,8 @@
 //! - [`backup`]: backs up and restores streams and accounts.
 //! - [`config_files`]: saves and applies the configurations of streams and consumers as files.
 //! - [`audit`]: reports what an account would lose if a node failed now.
+//! - [`system`]: backs up and restores all accounts of a cluster, with their JWTs.
+//! - [`triage`]: says what to do after a failure.
 
 pub mod audit;
 pub mod backup;
@@ -11,6 +13,9 @@ pub mod config_files;
 mod copies;
 mod deprecated;
 pub mod jetstream;
+mod survey;
+pub mod system;
+pub mod triage;
 
 /// Compiles the code in the README.
 #[cfg(doctest)]

@@ -11,6 +11,7 @@ mod name_filter;
 mod retention;
 mod size;
 mod subject;
+mod system_filter;
 mod text;
 mod upstreams;
 
@@ -29,6 +30,7 @@ pub use name_filter::{NameFilter, PLACEHOLDER_PREFIX};
 pub use retention::{Retention, RetentionPolicy};
 pub use size::{SizeUnits, parse_size};
 pub use subject::SubjectPattern;
+pub use system_filter::SystemFilter;
 pub use text::{count, did_you_mean};
 pub use upstreams::{
     copy_configs, group_by_upstreams, group_upstreams_first, upstream_configs, upstreams,

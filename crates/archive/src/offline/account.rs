@@ -215,7 +215,7 @@ impl AccountFiles {
             let path = path.to_owned();
             return Err(OfflineError::NotFound { path });
         }
-        OfflineError::check_no_repository(path)?;
+        OfflineError::check_no_collection(path)?;
         if BackupLayout::at(path).metadata().is_file() {
             let reason = "it is the backup of one stream, not of an account";
             return Err(OfflineError::invalid(path.display(), reason));

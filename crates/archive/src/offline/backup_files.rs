@@ -72,7 +72,7 @@ impl BackupFiles {
             }
             Err(error) => return Err(OfflineError::io("opening", path)(error)),
         };
-        OfflineError::check_no_repository(path)?;
+        OfflineError::check_no_collection(path)?;
         let mut backup = Self {
             path: path.to_owned(),
             archive_path: path.to_owned(),

@@ -27,6 +27,8 @@ mod source_resumption;
 mod staging;
 mod store_check;
 mod store_in_use;
+mod system;
+mod system_files;
 mod verify;
 mod verify_account;
 
@@ -55,6 +57,8 @@ pub use staging::{
     PARTIAL_PREFIX, RenamedStaging, Staging, SyncedStaging, commit_directory, lock_directory,
     remove_abandoned, remove_unfinished, resumable_path,
 };
+pub use system::{AccountEntry, ImportedStream, LoginSource, SystemRecord};
+pub use system_files::{SystemFiles, SystemReport, verify_system};
 pub use verify::{ArchiveSummary, VerifyReport, VerifyResult, verify};
 pub use verify_account::{
     AccountInfo, AccountReport, StreamSummary, inspect_account, verify_account,

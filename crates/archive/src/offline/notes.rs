@@ -8,6 +8,7 @@ use super::account_streams::open_streams;
 use super::backup_files::BackupFiles;
 use super::consumers::SaveReason;
 use super::manifest::{BackupMethod, Manifest, ManifestFile};
+use super::system_files::SystemFiles;
 use crate::BackupLayout;
 use crate::model::{Origin, Retention, count};
 
@@ -80,9 +81,25 @@ impl Manifest {
     }
 }
 
-/// Returns the notes of the backup of a stream, or those of all streams of an account, each after the name of its
+/// Returns the notes of the backup of a stream, or those of all streams of an account or a system, each after the name of its
 /// stream. What can't be opened has no notes: [`verify`](super::verify()) reports why.
 pub fn read_notes(path: &Path) -> Vec<String> {
+    if let Ok(SystemFiles { mut record, .. }) = SystemFiles::open(path) {
+        for entry in record.accounts.values() {
+            let notes = entry
+                .directory
+                .iter()
+                .flat_map(|name| read_own_notes(&path.join(name)));
+            record
+                .notes
+                .extend(notes.map(|note| format!("{}/{note}", entry.name)));
+        }
+        return record.notes;
+    }
+    read_own_notes(path)
+}
+
+fn read_own_notes(path: &Path) -> Vec<String> {
     if !AccountFiles::is_account(path) {
         return BackupFiles::open(path).map_or_else(|_| Vec::new(), |backup| backup.notes());
     }

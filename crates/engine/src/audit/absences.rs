@@ -11,8 +11,8 @@ use super::coverage::contradicts;
 use super::facts::{Facts, StreamFacts};
 use super::finding::{Kind, Severity};
 use super::text::names;
-use crate::backup::{Baseline, PLACEMENT_PROBE_PREFIX};
-use crate::jetstream::{Connection, RequestError, StreamInfo};
+use crate::backup::{Baseline, Observation, PLACEMENT_PROBE_PREFIX};
+use crate::jetstream::{Connection, ConsumerList, RequestError, StreamInfo};
 use lifeboat_archive::model::{Identity, Life, count};
 
 /// The number of streams that are compared at the same time.
@@ -73,6 +73,9 @@ pub struct Absence {
     pub consumer: Option<String>,
     /// A description for users.
     pub detail: String,
+    /// The backup that has it, and a description without advice.
+    #[serde(skip)]
+    pub(crate) evidence: Option<(Backup, String)>,
 }
 
 impl Absence {
@@ -87,14 +90,58 @@ impl Absence {
             stream: stream.to_owned(),
             consumer: None,
             detail,
+            evidence: None,
         }
     }
+
+    /// Whether a pattern names its stream, or its consumer as `STREAM/CONSUMER`. Both can follow `ACCOUNT/`.
+    pub fn is_dismissed(&self, account: Option<&str>, patterns: &[glob::Pattern]) -> bool {
+        let consumer = self
+            .consumer
+            .as_ref()
+            .map(|name| format!("{}/{name}", self.stream));
+        let mut paths = consumer.iter().chain([&self.stream]);
+        paths.any(|path| is_dismissed(account, path, patterns))
+    }
+
+    pub(crate) fn summary(&self) -> String {
+        let what = self
+            .evidence
+            .as_ref()
+            .map_or(&self.detail, |(_, what)| what);
+        self.consumer
+            .as_ref()
+            .map_or_else(|| what.clone(), |name| format!("it lacks consumer {name}"))
+    }
+}
+
+pub(crate) fn is_dismissed(account: Option<&str>, path: &str, patterns: &[glob::Pattern]) -> bool {
+    let full = account.map(|account| format!("{account}/{path}"));
+    patterns
+        .iter()
+        .any(|one| one.matches(path) || full.as_ref().is_some_and(|full| one.matches(full)))
+}
+
+/// How streams are read.
+#[derive(Clone, Copy)]
+pub(super) enum Reader<'a> {
+    Account(&'a Connection),
+    /// The system account reads no messages.
+    System(&'a (dyn Fn(&str) -> Observation + Sync)),
 }
 
 /// Compares the newest backups with their streams. Those of another life of their stream no longer count as its backups.
 /// It reads a few messages of each stream.
 pub async fn find_absences(
     connection: &Connection,
+    facts: &mut Facts,
+    contents: &BTreeMap<String, BackupContent>,
+) -> Vec<Absence> {
+    find_absences_through(Reader::Account(connection), facts, contents).await
+}
+
+pub(super) async fn find_absences_through(
+    reader: Reader<'_>,
     facts: &mut Facts,
     contents: &BTreeMap<String, BackupContent>,
 ) -> Vec<Absence> {
@@ -106,7 +153,7 @@ pub async fn find_absences(
         (backups.newest.iter()).filter(|(name, _)| !name.starts_with(PLACEMENT_PROBE_PREFIX));
     let comparisons = saved.filter_map(|(name, backup)| {
         let pair = Pair {
-            connection,
+            reader,
             name,
             backup,
             content: contents.get(name)?,
@@ -144,7 +191,7 @@ pub async fn find_absences(
 /// A stream and its newest backup.
 #[derive(Clone, Copy)]
 struct Pair<'a> {
-    connection: &'a Connection,
+    reader: Reader<'a>,
     name: &'a str,
     backup: &'a Backup,
     content: &'a BackupContent,
@@ -171,6 +218,7 @@ impl Pair<'_> {
             } else {
                 Severity::Warning
             },
+            evidence: Some((self.backup.clone(), what.to_owned())),
             ..Absence::new(kind, self.name, detail)
         }
     }
@@ -195,7 +243,7 @@ impl Pair<'_> {
         let Some(info) = stream.info.as_ref().filter(|info| info.is_from_leader()) else {
             return result;
         };
-        let (life, read) = read_life(self.connection, info, baseline).await;
+        let (life, read) = read_life(self.reader, info, baseline).await;
         let (own, last_sequence) = (baseline.life(), info.state.last_seq);
         let ends = Ends {
             life,
@@ -215,7 +263,9 @@ impl Pair<'_> {
             );
             result.is_void = !contradicts(self.backup, stream);
         } else {
-            result.absences.extend(self.find_lost_messages(info).await);
+            result
+                .absences
+                .extend(self.find_lost_messages(stream, info).await);
         }
         result
             .absences
@@ -234,13 +284,16 @@ impl Pair<'_> {
         ends.is_lost_in(stream).then_some(absence)
     }
 
-    async fn find_lost_messages(self, info: &StreamInfo) -> Option<Absence> {
+    async fn find_lost_messages(self, stream: &StreamFacts, info: &StreamInfo) -> Option<Absence> {
         let (baseline, kind) = (&self.content.baseline, AbsenceKind::MessagesGone);
         let mut removed = baseline.live().clone();
         removed.remove_range(info.state.first_seq..);
         let has_none = !removed.is_empty() && removed.len() == baseline.live().len();
         let removal = baseline.removal(removed);
-        let lost = removal.count_unexplained(self.connection, info, None).await;
+        let lost = match self.reader {
+            Reader::Account(connection) => removal.count_unexplained(connection, info, None).await,
+            Reader::System(observe) => removal.count_observed(info, observe(self.name)),
+        };
         if lost > 0 {
             let what = format!(
                 "it has lost {} that its limits do not remove",
@@ -253,23 +306,37 @@ impl Pair<'_> {
         if !has_none || !baseline.precedes(info.created.as_deref()) {
             return None;
         }
-        let consumers = self.connection.list_consumers(self.name).await;
-        let created_ns = Baseline::consumer_times(info, &consumers.unwrap_or_default());
+        let consumers = match self.reader {
+            Reader::Account(connection) => connection
+                .list_consumers(self.name)
+                .await
+                .unwrap_or_default(),
+            Reader::System(_) => ConsumerList {
+                infos: stream.consumers.clone(),
+                unresponsive: stream.unresponsive_consumers.clone(),
+            },
+        };
+        let created_ns = Baseline::consumer_times(info, &consumers);
         (!baseline.had_consumer(&created_ns)).then(|| self.absence(kind, what, false))
     }
 
     async fn find_lost_consumers(self, stream: &StreamFacts) -> Vec<Absence> {
         let (baseline, listed) = (&self.content.baseline, stream.consumers.iter());
-        if baseline
-            .lacking_consumers(listed.map(|one| &one.name))
-            .is_empty()
+        let mut lacking = baseline.lacking_consumers(
+            listed
+                .map(|one| &one.name)
+                .chain(&stream.unresponsive_consumers),
+        );
+        if let Reader::Account(connection) = self.reader
+            && !lacking.is_empty()
         {
-            return Vec::new();
+            // The audit reports a list without a response by itself.
+            let names = connection.consumer_names(self.name).await;
+            lacking = names
+                .map(|names| baseline.lacking_consumers(names.iter()))
+                .unwrap_or_default();
         }
-        // The audit reports a list without a response by itself.
-        let names = self.connection.consumer_names(self.name).await;
-        let lacking = names.map(|names| baseline.lacking_consumers(names.iter()));
-        let absences = lacking.into_iter().flatten().map(|consumer| Absence {
+        let absences = lacking.into_iter().map(|consumer| Absence {
             consumer: Some(consumer),
             ..self.absence(
                 AbsenceKind::ConsumerGone,
@@ -283,26 +350,26 @@ impl Pair<'_> {
 
 /// Describes a stream by its first message, and by its last one that the backup can have. Also returns whether that was read.
 async fn read_life(
-    connection: &Connection,
+    reader: Reader<'_>,
     info: &StreamInfo,
     baseline: &Baseline,
 ) -> (Life, Result<(), RequestError>) {
     let state = info.state;
     let first_ns = (state.first_ts).and_then(|time| time.unix_timestamp_nanos().try_into().ok());
     let first = (first_ns.filter(|_| state.messages > 0)).map(|time_ns| (state.first_seq, time_ns));
-    let last = match baseline
+    let last = baseline
         .live()
         .max()
-        .filter(|last| state.first_seq <= *last)
-    {
-        Some(last) => {
+        .filter(|last| state.first_seq <= *last);
+    let last = match (last, reader) {
+        (Some(last), Reader::Account(connection)) => {
             connection
                 .guarded(info)
                 .await
                 .message_up_to(info.name(), last)
                 .await
         }
-        None => Ok(None),
+        (None, _) | (_, Reader::System(_)) => Ok(None),
     };
     let witness = (last.iter().flatten()).map(|one| (one.sequence, one.time_ns));
     let life = Life::new(info.created.as_deref(), state.last_seq, None);

@@ -78,17 +78,21 @@ fn observe_boxed<'a>(
         },
     }
         settle(connection, poller.as_ref(), &mut facts.streams).await;
-        // The replicas of these streams changed between all requests.
-        let busy = facts.streams.iter();
-        let busy = busy.filter(|stream| stream.comparison.nodes(Agreement::Busy).next().is_some());
-        let busy = names(busy.map(|stream| stream.name.as_str()), "");
-        if !busy.is_empty() {
-            facts.skip_check(format!(
-                "replicas of streams that are too busy to compare: {busy}"
-            ));
-        }
+        skip_busy(&mut facts);
         Ok(facts)
     })
+}
+
+/// Names the streams whose replicas changed between all requests.
+pub(super) fn skip_busy(facts: &mut Facts) {
+    let busy = facts.streams.iter();
+    let busy = busy.filter(|stream| stream.comparison.nodes(Agreement::Busy).next().is_some());
+    let busy = names(busy.map(|stream| stream.name.as_str()), "");
+    if !busy.is_empty() {
+        facts.skip_check(format!(
+            "replicas of streams that are too busy to compare: {busy}"
+        ));
+    }
 }
 
 fn convert_listing(listing: StreamListing) -> Facts {

@@ -140,7 +140,7 @@ impl StreamFacts {
     }
 
     /// Returns the consumers whose position is beyond the end of the stream, with that position.
-    pub(super) fn consumers_ahead(&self) -> impl Iterator<Item = (&ConsumerInfo, u64)> {
+    pub(crate) fn consumers_ahead(&self) -> impl Iterator<Item = (&ConsumerInfo, u64)> {
         let info = self.info.as_ref().filter(|info| info.is_from_leader());
         let last = info.map_or(u64::MAX, |info| info.state.last_seq);
         self.consumers.iter().filter_map(move |consumer| {

@@ -2,8 +2,10 @@
 //! and backups, then checks it. Nothing on a server is changed.
 
 mod absences;
+mod all_accounts;
 mod backups;
 mod check;
+mod check_cluster;
 mod check_consumers;
 mod check_regions;
 mod check_servers;
@@ -15,23 +17,32 @@ mod facts;
 mod finding;
 mod replica_counts;
 mod rules;
+mod search;
 mod system;
+mod system_backups;
 #[cfg(test)]
 mod tests;
 mod text;
 mod upstreams;
 
+pub(crate) use absences::is_dismissed;
 pub use absences::{Absence, AbsenceKind, find_absences};
-pub use backups::{
-    AccountBackups, Backup, BackupContent, Backups, RejectedBackup, find_backups, find_backups_of,
-    newest_backup,
-};
+pub use all_accounts::{AccountAudit, SystemAudit, audit_system};
+pub(crate) use all_accounts::{account_names, compare_with_backups, facts_of};
+pub use backups::{AccountBackups, Backup, BackupContent, Backups, RejectedBackup};
 pub use check::check;
+pub use check_cluster::Resilience;
+pub(crate) use check_cluster::find_full_storage;
 pub use collect::observe;
 pub use coverage::{BackupCoverage, age, coverage, messages_since};
 pub use facts::{Facts, StreamFacts, Unchecked};
 pub use finding::{Finding, Kind, Severity};
 pub use replica_counts::Agreement;
+pub(crate) use replica_counts::ReplicaComparison;
 pub use rules::Rules;
+pub use search::{find_backups, find_backups_of, newest_backup};
 pub use system::{SystemFinding, SystemKind, check_system};
+pub(crate) use system_backups::SavedSystem;
+pub use system_backups::{SavedAccount, SystemBackups};
+pub(crate) use text::span_text;
 pub use upstreams::{MirrorProgress, Upstream};

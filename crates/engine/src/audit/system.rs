@@ -12,7 +12,7 @@ use super::collect::{POLL_INTERVAL, SETTLE_TIMEOUT};
 use super::facts::{Facts, StreamFacts};
 use super::finding::Severity;
 use crate::jetstream::{Connection, MetaGroup, PeerInfo};
-use lifeboat_archive::model::count;
+use crate::survey::Quorum;
 
 /// A leader hears from its followers every second. Servers mark a killed one as offline only after minutes.
 const MAX_SILENCE: Duration = Duration::from_secs(10);
@@ -24,14 +24,58 @@ const MAX_SILENCE: Duration = Duration::from_secs(10);
 pub enum SystemKind {
     /// A member of the meta group does not respond.
     MetaMemberGone,
+    /// The meta group has no leader.
+    NoMetaLeader,
+    /// A member of the meta group has turned JetStream off.
+    JetstreamOff,
+    /// The storage of a server is almost used up.
+    StorageFull,
+    /// Servers lack an account that has streams.
+    AccountMissing,
+    /// A server has not started its replica of a stream.
+    ReplicaStopped,
+    /// A replicated stream survives no further failure.
+    QuorumAtRisk,
+    /// No server can replace a replica.
+    NoSpare,
 }
 
 impl SystemKind {
     /// All kinds with their descriptions.
-    pub const ALL: &[(Self, &str)] = &[(
-        Self::MetaMemberGone,
-        "A server that does not respond, but still counts for the quorum of the meta group.",
-    )];
+    pub const ALL: &[(Self, &str)] = &[
+        (
+            Self::MetaMemberGone,
+            "A server that does not respond, but still counts for the quorum of the meta group.",
+        ),
+        (
+            Self::NoMetaLeader,
+            "A meta group without a leader, or without a quorum.",
+        ),
+        (
+            Self::JetstreamOff,
+            "A member of the meta group that has turned JetStream off, as servers do when a disk is full.",
+        ),
+        (
+            Self::StorageFull,
+            "A server that uses 90% of its limit for file or memory storage.",
+        ),
+        (
+            Self::AccountMissing,
+            "An account that has streams, but whose JWT or configuration the servers lack.",
+        ),
+        (
+            Self::ReplicaStopped,
+            "A replica that its server has not started, or that is in no Raft group.",
+        ),
+        (
+            Self::QuorumAtRisk,
+            "A stream with three or more replicas that survives no further failure, or has lost its quorum.",
+        ),
+        (
+            Self::NoSpare,
+            "Replicated streams for which no further server meets the placement.",
+        ),
+    ];
 }
 
 impl fmt::Display for SystemKind {
@@ -48,8 +92,14 @@ pub struct SystemFinding {
     pub severity: Severity,
     /// The kind.
     pub kind: SystemKind,
-    /// The server.
+    /// The server. It is empty if the finding concerns none.
     pub node: String,
+    /// The name of the account, if the finding concerns one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub account: Option<String>,
+    /// The stream, if the finding concerns one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stream: Option<String>,
     /// A description for users.
     pub detail: String,
 }
@@ -98,20 +148,30 @@ fn is_gone(member: &PeerInfo) -> bool {
 
 fn find_gone(group: &MetaGroup) -> Vec<SystemFinding> {
     let (gone, responding): (Vec<_>, Vec<_>) = group.followers.iter().partition(|one| is_gone(one));
-    let (size, quorum) = (group.size, group.size / 2 + 1);
-    let margin = match (responding.len() + 1).saturating_sub(quorum) {
-        0 => String::from("no further failure"),
-        failures => count(failures as u64, "further failure"),
-    };
-    let findings = gone.into_iter().map(|member| SystemFinding {
-        severity: Severity::Warning,
-        kind: SystemKind::MetaMemberGone,
-        node: member.name.clone(),
-        detail: format!(
-            "{} does not respond, but is one of the {size} members of the meta group, which needs {quorum} and survives \
-             {margin}; start it, or remove it if it will not return",
-            member.name
-        ),
-    });
-    findings.collect()
+    let quorum = Quorum::new(group.size, responding.len() + 1);
+    gone.into_iter()
+        .map(|member| SystemFinding::member_gone(&member.name, quorum))
+        .collect()
+}
+
+impl SystemFinding {
+    pub(super) fn new(severity: Severity, kind: SystemKind, node: &str, detail: String) -> Self {
+        Self {
+            severity,
+            kind,
+            node: node.to_owned(),
+            account: None,
+            stream: None,
+            detail,
+        }
+    }
+
+    pub(super) fn member_gone(node: &str, group: Quorum) -> Self {
+        let (members, needed, margin) = (group.members, group.needed, group.margin());
+        let detail = format!(
+            "{node} does not respond, but is one of the {members} members of the meta group, which needs {needed} and \
+             {margin}; start it, or remove it if it will not return"
+        );
+        Self::new(Severity::Warning, SystemKind::MetaMemberGone, node, detail)
+    }
 }

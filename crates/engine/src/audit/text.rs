@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 /// Formats a duration by its two largest units.
-pub(super) fn span_text(span: Duration) -> String {
+pub(crate) fn span_text(span: Duration) -> String {
     let mut seconds = span.as_secs();
     let mut parts = Vec::new();
     for (size, unit) in [(86400, "d"), (3600, "h"), (60, "m"), (1, "s")] {

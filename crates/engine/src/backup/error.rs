@@ -95,9 +95,8 @@ pub enum BackupError {
     NoLeader(String),
     /// No server responds for a stream, so it is unknown whether the stream exists.
     #[error(
-        "no server responds for stream {stream}: it may exist without a leader. Start its nodes. If they are \
-         lost, remove them with `nats server cluster peer-remove`, delete the stream, and restore it again \
-         ({source})"
+        "no server responds for stream {stream}: it may exist without a leader. Do not delete it yet: its \
+         nodes can be down, or lack only the JWT of its account. `lifeboat triage` says what to do ({source})"
     )]
     StreamUnavailable {
         /// The stream.

@@ -33,26 +33,36 @@ pub use error::{BackupError, Result};
 pub use options::{AccountOptions, AccountRestoreOptions, BackupOptions, IfExists, RestoreOptions};
 pub use overrides::{Overrides, parse_setting};
 pub use plan::placement::PLACEMENT_PROBE_PREFIX;
+pub(crate) use plan::plan_account::plan_account_offline;
+pub use plan::plan_account::{AccountPlan, plan_account};
 pub use plan::plan_archive::MESSAGE_ARCHIVES_SINCE;
 pub use plan::plan_stream::{plan_restore, plan_restore_into};
 pub use plan::restore_plan::{Action, ExistingStream, RestorePlan};
 pub use plan::stream_backup::StreamBackup;
+pub(crate) use plan::surviving_copies::check_foreign_copy;
+pub(crate) use plan::surviving_upstreams::check_linked_upstreams;
 pub use plan::target_account::TargetAccount;
 pub use progress::Progress;
-pub use restore::restore_account::{
-    AccountPlan, AccountRestoreSummary, plan_account, restore_account,
-};
+pub(crate) use restore::replace::path_next_to;
+pub use restore::restore_account::{AccountRestoreSummary, restore_account};
 pub use restore::restore_stream::{restore_as_planned, restore_stream};
+pub(crate) use restore_job::{Stop, run_until};
+pub(crate) use restore_marker::has_marker;
+#[doc(hidden)]
+pub use save::account::joint::for_each_account;
 pub use save::account::run::AccountSummary;
 #[doc(hidden)]
 pub use save::backup_account::AccountJob;
 pub use save::backup_account::back_up_account;
+pub(crate) use save::backup_account::back_up_accounts;
 pub use save::backup_changes::{Changes, StreamChange, back_up_changes};
 #[doc(hidden)]
 pub use save::backup_changes::{back_up_changes_together, back_up_changes_within};
 pub use save::backup_stream::back_up_stream;
+pub(crate) use save::backup_stream::now;
 pub use save::changes::baseline::{Baseline, Continuity};
 #[doc(hidden)]
 pub use save::changes::limits::{Excess, RoundLimits};
 pub use save::changes::losses::Loss;
+pub(crate) use save::changes::losses::Observation;
 pub use summary::{BackupSummary, RestoreSummary};

@@ -11,7 +11,7 @@ use super::plan::stream_backup::StreamBackup;
 use crate::jetstream::{Connection, Turn};
 
 /// Is ready when the user stops a restore.
-pub(super) type Stop<'a> = Shared<BoxFuture<'a, ()>>;
+pub(crate) type Stop<'a> = Shared<BoxFuture<'a, ()>>;
 
 /// A stream to restore.
 pub(super) struct RestoreJob<'a> {
@@ -97,7 +97,7 @@ impl RestoreJob<'_> {
 }
 
 /// Runs an operation until it ends or `stop` is ready.
-pub(super) async fn run_until<T>(
+pub(crate) async fn run_until<T>(
     stop: &Stop<'_>,
     operation: impl Future<Output = Result<T>>,
 ) -> Result<T> {

@@ -88,6 +88,14 @@ impl ConnectOptions {
         }
     }
 
+    pub(super) fn words(&self) -> Vec<String> {
+        let words = self.options.iter().map(|(name, value)| match value {
+            Some(value) => option_words(name, value),
+            None => vec![(*name).to_owned()],
+        });
+        words.flatten().collect()
+    }
+
     /// Returns a command for a backup, between backticks, and the variable that it needs.
     pub(super) fn command(&self, command: &str, backup: &Path) -> String {
         // The variable would take precedence over the context.
@@ -97,12 +105,8 @@ impl ConnectOptions {
             "NATS_URL= "
         };
         let mut line = format!("`{unset}lifeboat {command} {}", quote(&absolute(backup)));
-        for (name, value) in &self.options {
-            line.extend([" ", name]);
-            if let Some(value) = value {
-                let separator = if value.starts_with('-') { "=" } else { " " };
-                line.extend([separator, &quote(value)]);
-            }
+        for word in self.words() {
+            line.extend([" ", &quote(&word)]);
         }
         match self.secret_variable {
             Some(variable) => format!("{line}` (with the secret in {variable})"),
@@ -111,8 +115,17 @@ impl ConnectOptions {
     }
 }
 
+/// Returns an option with its value, which must not look like another option.
+#[doc(hidden)]
+pub fn option_words(name: &str, value: &str) -> Vec<String> {
+    match value.starts_with('-') {
+        true => vec![format!("{name}={value}")],
+        false => vec![name.to_owned(), value.to_owned()],
+    }
+}
+
 /// The command may be run in another directory.
-fn absolute(path: impl AsRef<Path>) -> String {
+pub(crate) fn absolute(path: impl AsRef<Path>) -> String {
     let path = path.as_ref();
     let absolute = std::path::absolute(path);
     absolute.as_deref().unwrap_or(path).display().to_string()

@@ -1,6 +1,6 @@
 //! A connection to an account, with requests, API calls and the messages of transfers.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::pin::pin;
 use std::sync::Arc;
@@ -13,7 +13,6 @@ use bytes::Bytes;
 use futures_util::StreamExt as _;
 use lifeboat_wait::pause_for;
 use semver::Version;
-use serde_json::Value;
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 use tracing::debug;
@@ -24,7 +23,7 @@ use super::error::{RequestError, Result};
 use super::settings::ConnectSettings;
 use super::tls_first::wait_tls_first;
 use super::transfers::Transfers;
-use super::violations::{self, Violations};
+use super::violations::Violations;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// The minimum timeout of a list request: servers wait four seconds for leaders that do not respond.
@@ -35,8 +34,6 @@ pub(super) const RETRY_WITHIN: Duration = Duration::from_secs(20);
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A server counts as unreachable after this time without a connection.
 const UNREACHABLE_AFTER: Duration = Duration::from_secs(30);
-/// The client library delivers violations that it has received within this time.
-const VIOLATION_DELAY: Duration = Duration::from_millis(20);
 
 /// What a connection is used for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -143,10 +140,14 @@ impl Connection {
     /// # Errors
     /// See [`Self::open`].
     pub async fn open_with_context(settings: &ConnectSettings, context: &str) -> Result<Self> {
-        Ok(Self {
-            options: Arc::new(ConnectOptions::of(settings, Some(context))),
-            ..Self::open(settings).await?
-        })
+        Ok(Self::open(settings).await?.with_context(Some(context)))
+    }
+
+    pub(crate) fn with_context(self, context: Option<&str>) -> Self {
+        Self {
+            options: Arc::new(ConnectOptions::of(&self.settings, context)),
+            ..self
+        }
     }
 
     /// Returns the `lifeboat` command that restores a backup through a connection like this one, between backticks. It is
@@ -288,6 +289,15 @@ impl Connection {
         self.membership.as_deref()
     }
 
+    /// Returns the options with which `lifeboat` and the `nats` CLI connect like this. They have no secrets.
+    pub(crate) fn option_words(&self) -> Vec<String> {
+        self.options.words()
+    }
+
+    pub(super) fn violations(&self) -> &Violations {
+        &self.violations
+    }
+
     pub(super) fn client(&self) -> &Client {
         &self.client
     }
@@ -325,34 +335,12 @@ impl Connection {
         format!("{}.{call}", self.prefix)
     }
 
-    /// Returns the subjects to which the user may not publish. The probes are invalid JSON, so the server
-    /// rejects them without any effect.
-    ///
-    /// # Errors
-    /// When the server does not respond.
-    pub async fn denied_subjects(
-        &self,
-        subjects: impl IntoIterator<Item = &String>,
-    ) -> Result<BTreeSet<String>> {
-        let subjects: Vec<_> = subjects.into_iter().collect();
-        let mut denied = BTreeSet::new();
-        for batch in subjects.chunks(violations::CAPACITY) {
-            let mut violations = self.violations.denied_publishes();
-            for subject in batch {
-                let probe = Bytes::from_static(b"{");
-                let sent = self.client.publish(subject.to_string(), probe).await;
-                sent.map_err(RequestError::disconnected(subject))?;
-            }
-            // The server reports violations before it responds to a later request.
-            self.account_totals().await?;
-            pause_for(VIOLATION_DELAY).await;
-            denied.extend(std::iter::from_fn(|| violations.try_recv().ok()));
-        }
-        Ok(denied)
-    }
-
     /// Sends a request that gets several responses.
-    pub(super) async fn request_many(&self, subject: &str, body: &Value) -> Result<Subscriber> {
+    pub(super) async fn request_many(
+        &self,
+        subject: &str,
+        body: &(impl ToString + Sync),
+    ) -> Result<Subscriber> {
         let inbox = self.client.new_inbox();
         let responses = self.client.subscribe(inbox.clone()).await;
         let responses = responses.map_err(RequestError::disconnected(subject))?;

@@ -220,7 +220,7 @@ impl RequestError {
         }
     }
 
-    pub(super) fn timed_out(subject: &str, within: Duration) -> Self {
+    pub(crate) fn timed_out(subject: &str, within: Duration) -> Self {
         let subject = subject.to_owned();
         Self::TimedOut { subject, within }
     }
@@ -234,7 +234,7 @@ impl RequestError {
     }
 
     /// Returns a constructor for [`Self::Unreadable`].
-    pub(super) fn unreadable<E: Display>(subject: &str) -> impl Fn(E) -> Self {
+    pub(crate) fn unreadable<E: Display>(subject: &str) -> impl Fn(E) -> Self {
         move |reason| Self::Unreadable {
             subject: subject.to_owned(),
             reason: reason.to_string(),

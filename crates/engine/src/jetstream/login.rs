@@ -10,6 +10,8 @@ use lifeboat_archive::model::decode_text;
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use serde_json::{Value, json};
 
+use super::jwt::Jwt;
+
 /// How a client authenticates.
 #[derive(Clone, Default)]
 pub enum Login {
@@ -93,6 +95,15 @@ impl Login {
             "-----BEGIN NATS USER JWT-----\n{jwt}\n------END NATS USER JWT------\n\n\
              -----BEGIN USER NKEY SEED-----\n{seed}\n------END USER NKEY SEED------\n"
         )))
+    }
+
+    /// Returns the JWT of the user, if it has one that can be read.
+    pub(crate) async fn user_jwt(&self) -> Option<Jwt> {
+        match self {
+            Self::Credentials(file) => file.read().await.ok()?.lines().find_map(Jwt::of_user),
+            Self::BearerJwt(text) => Jwt::of_user(text),
+            Self::None | Self::Password { .. } | Self::Token(_) | Self::Nkey(_) => None,
+        }
     }
 
     /// Whether the login uses an nkey or a JWT, so that a token can be sent in addition.

@@ -3,25 +3,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use async_nats::StatusCode;
 use bytes::Bytes;
-use futures_util::StreamExt as _;
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use tokio::time::{Instant, timeout_at};
 
 use super::connection::Connection;
 use super::error::{RequestError, Result};
+use super::gather::Broadcast;
 use super::response::decode;
+use super::settings::ConnectSettings;
 
 /// Returns the account of a connection as `{"data":{"account":…}}`.
 const USER_INFO: &str = "$SYS.REQ.USER.INFO";
 /// Every server responds with its JetStream configuration and state.
-pub(super) const SERVER_PING_JSZ: &str = "$SYS.REQ.SERVER.PING.JSZ";
-
-/// The wait for further responses ends after this time without one, since all servers get the request at the
-/// same time.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
+pub(crate) const SERVER_PING_JSZ: &str = "$SYS.REQ.SERVER.PING.JSZ";
 
 /// The configuration and replicas of a server, as it reports them.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -84,26 +81,48 @@ impl Connection {
         within: Duration,
     ) -> Result<Vec<ServerReport>> {
         let body = json!({ "account": account, "streams": true });
-        let mut responses = self.request_many(SERVER_PING_JSZ, &body).await?;
-        let deadline = Instant::now() + within;
-        let mut idle_deadline = deadline;
-        let mut reports: Vec<ServerReport> = Vec::new();
         let is_complete = |reports: &[ServerReport]| {
             let has_responded = |name: &String| reports.iter().any(|report| report.name == *name);
             !reports.is_empty() && expected.is_some_and(|names| names.iter().all(has_responded))
         };
-        while !is_complete(&reports) {
-            let Ok(Some(message)) = timeout_at(idle_deadline, responses.next()).await else {
-                break;
-            };
-            if message.status == Some(StatusCode::NO_RESPONDERS) {
-                return Err(RequestError::NoResponders(SERVER_PING_JSZ.to_owned()));
-            }
-            reports.extend(parse_report(&message.payload, account));
-            idle_deadline = deadline.min(Instant::now() + IDLE_TIMEOUT);
-        }
-        Ok(reports)
+        let request = Broadcast::new(SERVER_PING_JSZ, &body, within);
+        self.gather(
+            request,
+            |payload| parse_report(payload, account),
+            is_complete,
+        )
+        .await
     }
+
+    /// Returns the id of the connected server, and that of this client on it.
+    pub(crate) fn ids(&self) -> (String, u64) {
+        let server = self.client().server_info();
+        (server.server_id, server.client_id)
+    }
+
+    /// Returns the domain of the connected server, if the API calls go to it. It is empty if the server has none.
+    pub(crate) fn own_domain(&self) -> Option<String> {
+        let domain = self.client().server_info().domain.unwrap_or_default();
+        let prefix = self.api_prefix();
+        (prefix == "$JS.API" || prefix == format!("$JS.{domain}.API")).then_some(domain)
+    }
+
+    /// Returns an attempt to connect for each address.
+    pub(crate) fn open_each(
+        settings: &ConnectSettings,
+    ) -> Result<Vec<BoxFuture<'_, Result<Self>>>> {
+        let attempts = settings.addresses()?.into_iter().map(|address| {
+            async move { Self::open_at(settings, &[address], settings.options().await?).await }
+                .boxed()
+        });
+        Ok(attempts.collect())
+    }
+}
+
+/// Returns the longest time until a server with this configuration has acknowledged messages on disk.
+pub(crate) fn sync_delay(config: &Value) -> Option<Duration> {
+    let interval = config["sync_interval"].as_u64().unwrap_or(0);
+    (interval > 0 && config["sync_always"] != true).then_some(Duration::from_nanos(interval))
 }
 
 /// Parses the response of a server. Returns `None` if JetStream is disabled or the response is invalid.
@@ -123,11 +142,9 @@ fn parse_report(payload: &[u8], account: &str) -> Option<ServerReport> {
             let state = ReplicaState::deserialize(&replica["state"]).unwrap_or_default();
             Some((replica["name"].as_str()?.to_owned(), state))
         });
-    let sync_interval = data["config"]["sync_interval"].as_u64().unwrap_or(0);
-    let syncs_later = sync_interval > 0 && data["config"]["sync_always"] != true;
     Some(ServerReport {
         name: response["server"]["name"].as_str()?.to_owned(),
-        sync_delay: syncs_later.then_some(Duration::from_nanos(sync_interval)),
+        sync_delay: sync_delay(&data["config"]),
         replicas: replicas.collect(),
     })
 }

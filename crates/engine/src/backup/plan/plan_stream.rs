@@ -98,32 +98,10 @@ pub async fn plan_restore_into(
     backup: &StreamBackup,
     options: &RestoreOptions,
 ) -> Result<RestorePlan> {
-    let original = backup.config()?;
-    let overrides = &options.overrides;
-    let config = overrides.apply(original)?;
-    let stream = overrides
-        .rename
-        .as_deref()
-        .unwrap_or(backup.stream())
-        .to_owned();
-    check_name(&stream)?;
-    let (messages, bytes) = (backup.scan.live.len(), backup.bytes());
-    let stored = StoredAmount {
-        messages,
-        bytes,
-        age_ns: if messages > 0 { backup.age_ns() } else { 0 },
-    };
-    let mut plan = RestorePlan {
-        obstacles: eviction_obstacles(original, &config, stored),
-        missing: backup.missing.clone(),
-        notes: notes_of(backup),
-        messages,
-        last_sequence: backup.scan.last_sequence,
-        bytes,
-        ..RestorePlan::new(stream, config)
-    };
+    let (original, overrides) = (backup.config()?, &options.overrides);
+    let mut plan = plan_offline(backup, options)?;
     let has_first_sequence =
-        messages > 0 && plan.config.get("first_seq").is_some_and(|first| first != 0);
+        plan.messages > 0 && plan.config.get("first_seq").is_some_and(|first| first != 0);
     let version = match has_first_sequence || plan.depends_on_version(backup) {
         true => target.version(&plan.config).await,
         false => None,
@@ -160,6 +138,34 @@ pub async fn plan_restore_into(
         "planned the restore"
     );
     Ok(plan)
+}
+
+/// Begins a plan with what does not depend on the target.
+pub(super) fn plan_offline(backup: &StreamBackup, options: &RestoreOptions) -> Result<RestorePlan> {
+    let original = backup.config()?;
+    let overrides = &options.overrides;
+    let config = overrides.apply(original)?;
+    let stream = overrides
+        .rename
+        .as_deref()
+        .unwrap_or(backup.stream())
+        .to_owned();
+    check_name(&stream)?;
+    let (messages, bytes) = (backup.scan.live.len(), backup.bytes());
+    let stored = StoredAmount {
+        messages,
+        bytes,
+        age_ns: if messages > 0 { backup.age_ns() } else { 0 },
+    };
+    Ok(RestorePlan {
+        obstacles: eviction_obstacles(original, &config, stored),
+        missing: backup.missing.clone(),
+        notes: notes_of(backup),
+        messages,
+        last_sequence: backup.scan.last_sequence,
+        bytes,
+        ..RestorePlan::new(stream, config)
+    })
 }
 
 /// Returns the notes of a backup. The plan counts repeated deliveries itself, because they also depend on the target.

@@ -45,6 +45,8 @@ pub struct RestorePlan {
     pub obstacles: Vec<String>,
     /// Additional information, in sentences.
     pub notes: Vec<String>,
+    /// Those notes that say that a copy will skip or repeat messages.
+    pub(super) harms: Vec<String>,
     /// What happens to clients that publish during the restore.
     pub warning: Option<String>,
 }
@@ -103,6 +105,7 @@ impl RestorePlan {
             missing: Vec::new(),
             obstacles: Vec::new(),
             notes: Vec::new(),
+            harms: Vec::new(),
             warning: None,
         }
     }
@@ -136,6 +139,17 @@ impl RestorePlan {
     /// Returns the number of replicas.
     pub fn replicas(&self) -> u64 {
         replicas_of(self.config.get("num_replicas"))
+    }
+
+    pub(super) fn add_harm(&mut self, harm: Option<String>) {
+        self.harms.extend(harm.clone());
+        self.notes.extend(harm);
+    }
+
+    /// A restore of a system is complete only if all copies follow their upstreams again.
+    pub(crate) fn count_harms_as_missing(&mut self) {
+        self.notes.retain(|note| !self.harms.contains(note));
+        self.missing.append(&mut self.harms);
     }
 
     /// Returns a text field of the configuration.

@@ -3,7 +3,7 @@
 
 use serde_json::Value;
 
-use crate::copies::{SOURCE_HEADER, SourcePosition};
+use crate::copies::{SOURCE_HEADER, SourcePosition, UpstreamName};
 use crate::jetstream::{Connection, RequestError, StreamInfo};
 use lifeboat_archive::model::StoredMessage;
 
@@ -21,7 +21,7 @@ pub(super) enum Copied {
     Unknown,
 }
 
-/// Searches `copy` for its newest message from `source`, a stream of the same account with these subjects.
+/// Searches `copy` for its newest message from `source`, a stream with these subjects.
 pub(super) async fn find_position(
     connection: &Connection,
     copy: &StreamInfo,
@@ -29,7 +29,9 @@ pub(super) async fn find_position(
     subjects: &[&str],
 ) -> Result<Copied, RequestError> {
     let connection = connection.guarded(copy).await;
-    let key = source["name"].as_str().unwrap_or_default();
+    let key = &UpstreamName::of(source)
+        .map(UpstreamName::header_key)
+        .unwrap_or_default();
     let position =
         |message: &StoredMessage| SourcePosition::parse(message.header(SOURCE_HEADER)?, key);
     let state = copy.state;

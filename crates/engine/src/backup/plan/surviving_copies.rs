@@ -13,7 +13,7 @@ use super::stream_backup::StreamBackup;
 use super::surviving_upstreams::{CHECK_TIMEOUT, MAX_CONCURRENT, RECREATE_MIRROR, restart_source};
 use super::target_account::TargetAccount;
 use crate::copies::{short_hash, skipped_messages};
-use crate::jetstream::StreamInfo;
+use crate::jetstream::{Connection, StreamInfo};
 use lifeboat_archive::model::{count, upstream_configs};
 use lifeboat_archive::offline::is_mirror;
 
@@ -28,6 +28,9 @@ struct Survivor<'a> {
     /// The last sequence that the restored stream reaches without new messages.
     end: u64,
     copy: &'a StreamInfo,
+    label: &'a str,
+    /// A connection to the account of the copy.
+    reader: Option<&'a Connection>,
     /// The configuration of the mirror or the source.
     config: &'a Value,
 }
@@ -61,6 +64,8 @@ pub(super) async fn check_copies(
                 plan,
                 end,
                 copy,
+                label: copy.name(),
+                reader: Some(&target.connection),
                 config,
             };
             checks.push(async move { (index, survivor.harm(deadline).await) });
@@ -69,7 +74,7 @@ pub(super) async fn check_copies(
     let checks = futures_util::stream::iter(checks).buffer_unordered(MAX_CONCURRENT);
     let notes: BTreeSet<(usize, Option<String>)> = checks.collect().await;
     for (index, note) in notes {
-        streams[index].1.notes.extend(note);
+        streams[index].1.add_harm(note);
     }
     let unresponsive = target.streams.unresponsive.iter();
     let unresponsive: Vec<&str> = unresponsive.map(|stream| stream.name.as_str()).collect();
@@ -81,10 +86,32 @@ pub(super) async fn check_copies(
     })
 }
 
+/// Like [`check_copies`], for one copy in another account.
+pub(crate) async fn check_foreign_copy(
+    target: &TargetAccount,
+    (backup, plan): (&StreamBackup, &mut RestorePlan),
+    (label, copy, config): (&str, &StreamInfo, &Value),
+    reader: Option<&Connection>,
+) {
+    let end = plan.last_sequence.max(backup.last_sequence());
+    let survivor = Survivor {
+        target,
+        backup,
+        plan,
+        end,
+        copy,
+        label,
+        reader,
+        config,
+    };
+    let harm = survivor.harm(Instant::now() + CHECK_TIMEOUT).await;
+    plan.add_harm(harm);
+}
+
 impl Survivor<'_> {
     /// Describes the harm and its remedy. Returns `None` if there is no harm.
     async fn harm(&self, deadline: Instant) -> Option<String> {
-        let (copy, end) = (self.copy.name(), self.end);
+        let (copy, end) = (self.label, self.end);
         let last = self.copy.state.last_seq;
         if self.copy.config["mirror"].is_object() {
             let harm = skipped_messages(last, end)?;
@@ -98,7 +125,12 @@ impl Survivor<'_> {
         if self.plan.config.contains_key("sources") {
             subjects.clear();
         }
-        let search = find_position(&self.target.connection, self.copy, self.config, &subjects);
+        let search = async {
+            match self.reader {
+                Some(reader) => find_position(reader, self.copy, self.config, &subjects).await,
+                None => Ok(Copied::Unknown),
+            }
+        };
         let found = match timeout_at(deadline, search).await {
             Ok(Ok(Copied::UpTo(position))) => Some(position),
             Ok(Ok(Copied::Nothing)) => return None,
@@ -155,7 +187,7 @@ impl Survivor<'_> {
                 "stream {} sources it, and will copy up to {} a second time, because servers from 2.15 on treat a \
                  restored stream as a new one; set opt_start_seq of that source to {start} before the restore. \
                  Afterwards, back up that stream, delete it and create it again",
-                self.copy.name(),
+                self.label,
                 count(again, "message")
             )
         })
@@ -163,7 +195,7 @@ impl Survivor<'_> {
 
     /// Describes the messages that a source skips.
     fn gap(&self, position: Option<u64>) -> Option<String> {
-        let (copy, end) = (self.copy.name(), self.end);
+        let (copy, end) = (self.label, self.end);
         let remedy = restart_source(end);
         if let Some(position) = position {
             let harm = skipped_messages(position, end)?;

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
-use serde_json::Value;
 use tokio::time::{Instant, timeout_at};
 
 use super::restore_plan::RestorePlan;
@@ -12,7 +11,8 @@ use super::stream_backup::StreamBackup;
 use super::target_account::TargetAccount;
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::Result;
-use crate::copies::{SOURCE_HEADER, SourcePosition, UpstreamName, skipped_messages};
+use crate::copies::{SOURCE_HEADER, SourcePosition, StreamKey, UpstreamName, skipped_messages};
+use crate::jetstream::Connection;
 use lifeboat_archive::offline::is_mirror;
 
 pub(super) const MAX_CONCURRENT: usize = 16;
@@ -45,38 +45,69 @@ pub(super) async fn check_upstreams(
     let mut ends = BTreeMap::new();
     for (index, upstreams) in find_upstreams(target, streams).await {
         let (backup, plan) = &mut streams[index];
-        let is_mirror = is_mirror(&plan.config);
-        let positions = match is_mirror {
-            true => vec![plan.last_sequence],
-            false => source_positions(backup, &upstreams).await?,
-        };
-        for (Upstream { label, last, .. }, position) in upstreams.into_iter().zip(positions) {
-            let last = match last {
-                Ok(last) => last,
-                Err(_) if position == 0 => continue,
-                Err(reason) => {
-                    plan.notes.push(format!(
-                        "it is unknown whether it is ahead of its upstream {label} ({reason}); it skips messages if \
-                         that stream ends before sequence {position}"
-                    ));
-                    continue;
-                }
-            };
-            let remedy = if is_mirror {
-                ends.insert(plan.stream.clone(), last);
-                String::from(RECREATE_MIRROR)
-            } else {
-                restart_source(last)
-            };
-            plan.notes.extend(skipped_messages(position, last).map(|harm| {
-                format!(
-                    "it has copied {label} up to sequence {position}, but that stream ends at {last}, so {harm}; \
-                     restore a newer backup of {label}, or {remedy}"
-                )
-            }));
-        }
+        let end = compare(backup, plan, upstreams).await?;
+        ends.extend(end.map(|end| (plan.stream.clone(), end)));
     }
     Ok(ends)
+}
+
+/// Like [`check_upstreams`], for the upstreams in other accounts of a system. They will have these last sequences.
+pub(crate) async fn check_linked_upstreams(
+    connection: &Connection,
+    backup: &StreamBackup,
+    plan: &mut RestorePlan,
+    ends: &BTreeMap<StreamKey, u64>,
+) -> Result<()> {
+    let upstreams = Vec::from_iter(UpstreamName::all_of(&plan.config).filter_map(|name| {
+        let last = ends.get(&name.api.and(name.key(connection))?).copied();
+        let last = last.ok_or_else(|| String::from("it is not restored, and no server has it"));
+        Some(Upstream {
+            label: name.label(),
+            key: name.header_key(),
+            last,
+        })
+    }));
+    compare(backup, plan, upstreams).await.map(drop)
+}
+
+/// Returns the last sequence of the upstream if the stream is a mirror.
+async fn compare(
+    backup: &StreamBackup,
+    plan: &mut RestorePlan,
+    upstreams: Vec<Upstream>,
+) -> Result<Option<u64>> {
+    let mut end = None;
+    let is_mirror = is_mirror(&plan.config);
+    let positions = match is_mirror {
+        true => vec![plan.last_sequence],
+        false => source_positions(backup, &upstreams).await?,
+    };
+    for (Upstream { label, last, .. }, position) in upstreams.into_iter().zip(positions) {
+        let last = match last {
+            Ok(last) => last,
+            Err(_) if position == 0 => continue,
+            Err(reason) => {
+                plan.notes.push(format!(
+                    "it is unknown whether it is ahead of its upstream {label} ({reason}); it skips messages if \
+                     that stream ends before sequence {position}"
+                ));
+                continue;
+            }
+        };
+        let remedy = if is_mirror {
+            end = Some(last);
+            String::from(RECREATE_MIRROR)
+        } else {
+            restart_source(last)
+        };
+        plan.add_harm(skipped_messages(position, last).map(|harm| {
+            format!(
+                "it has copied {label} up to sequence {position}, but that stream ends at {last}, so {harm}; \
+                 restore a newer backup of {label}, or {remedy}"
+            )
+        }));
+    }
+    Ok(end)
 }
 
 /// Returns the upstreams that are restored or may exist, by the index of their copy.
@@ -94,16 +125,13 @@ async fn find_upstreams(
     let deadline = Instant::now() + CHECK_TIMEOUT;
     let mut requests = Vec::new();
     for (index, (_, plan)) in streams.iter().enumerate() {
-        let sources = plan.config.get("sources").and_then(Value::as_array);
-        let configs = sources.into_iter().flatten();
-        let configs = configs.chain(plan.config.get("mirror"));
         let mut keys = BTreeSet::new();
-        for name in configs.filter_map(UpstreamName::of) {
+        for name in UpstreamName::all_of(&plan.config) {
             let end = restored
                 .get(name.name)
                 .filter(|_| name.api.is_none())
                 .copied();
-            if keys.insert(name.header_key()) {
+            if name.exporter(&target.connection).is_none() && keys.insert(name.header_key()) {
                 requests.push(async move { (index, request(target, name, end, deadline).await) });
             }
         }

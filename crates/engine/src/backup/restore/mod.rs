@@ -1,6 +1,6 @@
 //! Executes the plans of restores, and undoes those that fail.
 
-mod replace;
+pub(super) mod replace;
 pub(super) mod restore_account;
 pub(super) mod restore_stream;
 mod rollback;

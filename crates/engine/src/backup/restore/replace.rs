@@ -205,7 +205,7 @@ fn is_recorded_account(directory: &Path) -> bool {
 
 /// Returns an unused path next to a backup, named after the stream and the current time. The path is never inside
 /// the backup of an account, where it would count as one of its streams.
-pub(super) fn path_next_to(backup: &Path, stream: &str) -> PathBuf {
+pub(crate) fn path_next_to(backup: &Path, stream: &str) -> PathBuf {
     let format = format_description!("[year][month][day]-[hour][minute][second]");
     let now = OffsetDateTime::now_utc().format(format).unwrap_or_default();
     let name = format!("{stream}-replaced-{now}");

@@ -19,7 +19,7 @@ use lifeboat_archive::offline::Manifest;
 const PARALLEL_ACCOUNTS: usize = 16;
 
 /// Runs something for many accounts. The results keep their order, but a slow account does not hold up the later ones.
-pub(crate) fn for_each_account<'a, T: Send + 'a>(
+pub fn for_each_account<'a, T: Send + 'a>(
     work: impl IntoIterator<Item = impl Future<Output = T> + Send + 'a>,
 ) -> BoxFuture<'a, Vec<T>> {
     let work = work.into_iter().enumerate();

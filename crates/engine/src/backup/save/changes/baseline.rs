@@ -121,13 +121,18 @@ impl Baseline {
     }
 
     /// Describes a full backup with these messages and consumers.
-    pub(crate) fn of_backup(files: &BackupFiles, live: Sequences, consumers: &[Consumer]) -> Self {
+    pub(crate) fn of_backup(
+        files: &BackupFiles,
+        live: Sequences,
+        consumers: &[Consumer],
+        reads: bool,
+    ) -> Self {
         let (state, config) = (files.state().unwrap_or_default(), files.config().cloned());
         let consumers = consumers.iter().map(Into::into);
         let mut holdings = Holdings::new(&config.unwrap_or_default(), &json!(state), consumers);
         holdings.read_at_ns =
             (files.manifest.as_ref()).and_then(|one| parse_time_ns(&one.taken_at));
-        holdings.has_ttls = find_ttls(files);
+        holdings.has_ttls = reads.then(|| find_ttls(files)).flatten();
         let last_ns = parse_time_ns(&state.last_ts);
         let ends = [
             (state.first_seq, parse_time_ns(&state.first_ts)),

@@ -176,7 +176,38 @@ struct Now<'a> {
     max_payload: u64,
 }
 
+/// What the system account sees of a stream beyond its state.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Observation {
+    pub(crate) subjects: u64,
+    pub(crate) time_ns: i64,
+    pub(crate) max_payload: u64,
+}
+
 impl Removal<'_> {
+    /// Like [`Self::count_unexplained`], without a login. What workers or a rollup can have removed does not count.
+    pub(crate) fn count_observed(&self, info: &StreamInfo, seen: Observation) -> u64 {
+        let Observation {
+            subjects,
+            time_ns,
+            max_payload,
+        } = seen;
+        let has_ttls = self.earlier.has_ttls != Some(false);
+        let may_be_rollup = info.config["allow_rollup_hdrs"] == true
+            && info.state.messages > 0
+            && info.state.first_seq > self.last_sequence;
+        if self.earlier.worker.is_some() || may_be_rollup {
+            return 0;
+        }
+        self.unexplained(Now {
+            info,
+            subjects,
+            has_ttls,
+            time_ns,
+            max_payload,
+        })
+    }
+
     /// Counts the messages that the configuration does not explain. `info` and a `later` backup can be older than the removal.
     pub(crate) async fn count_unexplained(
         &self,

@@ -1,0 +1,167 @@
+//! The record of a system's backup (`lifeboat-system.json`): its accounts, their JWTs, and the streams that they import.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+
+use super::digest::sha256;
+use super::document::read_document;
+use super::error::{OfflineError, Result};
+use super::staging::replace_json;
+use crate::layout::SYSTEM_FILE;
+use crate::model::Origin;
+
+const VERSION: u32 = 1;
+/// The most characters of an account's name in that of its directory.
+const MAX_NAME: usize = 64;
+
+/// What a system had, and what was saved of it.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct SystemRecord {
+    /// The domain and the clusters.
+    pub origin: Origin,
+    /// Time at which the backup began, RFC 3339.
+    pub began_at: String,
+    /// Version of Lifeboat.
+    pub lifeboat: String,
+    /// The selected accounts, by id: the public key with an operator, and the name without one.
+    pub accounts: BTreeMap<String, AccountEntry>,
+    /// What the backup lacks beyond that which its accounts record, in sentences.
+    pub missing: Vec<String>,
+    /// Additional information, in sentences.
+    pub notes: Vec<String>,
+}
+
+/// An account in the backup of a system.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct AccountEntry {
+    /// Its name. No other account of the backup has it.
+    pub name: String,
+    /// The name of the directory with its streams, if they were saved.
+    pub directory: Option<String>,
+    /// When the backup in that directory began. One of another time does not fit the other accounts.
+    pub began_at: Option<String>,
+    /// Its JWT, which has public keys only.
+    pub jwt: Option<String>,
+    /// Where its login came from.
+    pub login: Option<LoginSource>,
+    /// The streams of other accounts that it copies.
+    pub imports: Vec<ImportedStream>,
+}
+
+/// Where a login is kept. It has no secret.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum LoginSource {
+    /// A context of the `nats` CLI.
+    Context(String),
+    /// A directory with credentials files.
+    CredsDir(PathBuf),
+}
+
+/// The upstream of a mirror or a source with an external API.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ImportedStream {
+    /// The prefix of the API.
+    pub api: String,
+    /// The name of the stream.
+    pub stream: String,
+    /// The id of its account.
+    pub account: String,
+}
+
+#[derive(Serialize, Deserialize)]
+struct RecordFile {
+    version: u32,
+    #[serde(flatten)]
+    record: SystemRecord,
+    sha256: String,
+}
+
+fn is_portable(letter: char) -> bool {
+    letter.is_ascii_alphanumeric() || letter == '_' || letter == '-'
+}
+
+impl SystemRecord {
+    /// Gives an account a directory that no other has, also on a file system that ignores case. Returns its name.
+    pub fn assign_directory(&mut self, id: &str) -> String {
+        let entry = self.accounts.entry(id.to_owned()).or_default();
+        if let Some(directory) = &entry.directory {
+            return directory.clone();
+        }
+        let letters = entry.name.chars().take(MAX_NAME);
+        let mut name: String = letters
+            .map(|one| if is_portable(one) { one } else { '_' })
+            .collect();
+        let mut others = self.accounts.values().flat_map(|other| &other.directory);
+        if name.is_empty() || others.any(|other| other.eq_ignore_ascii_case(&name)) {
+            name = format!("{name}_{}", &sha256(id.as_bytes())[..12]);
+        }
+        self.accounts.entry(id.to_owned()).or_default().directory = Some(name.clone());
+        name
+    }
+
+    /// Whether no directory of an account leads out of the backup.
+    pub fn has_valid_directories(&self) -> bool {
+        let mut directories = self.accounts.values().flat_map(|one| &one.directory);
+        directories.all(|name| !name.is_empty() && name.chars().all(is_portable))
+    }
+
+    fn digest(&self) -> String {
+        sha256(&serde_json::to_vec(self).unwrap_or_default())
+    }
+
+    /// Writes the record into the directory of a backup.
+    pub fn write(&self, directory: &Path) -> Result<()> {
+        let file = RecordFile {
+            version: VERSION,
+            record: self.clone(),
+            sha256: self.digest(),
+        };
+        replace_json(&directory.join(SYSTEM_FILE), &file).map(drop)
+    }
+
+    pub(super) fn read(directory: &Path) -> Result<Self> {
+        let path = directory.join(SYSTEM_FILE);
+        let read = read_document::<RecordFile>(&path, VERSION, |_| {}).map(|(file, _)| file);
+        let damage = match read {
+            Ok(file) if file.sha256 != file.record.digest() => {
+                String::from("it differs from its SHA-256")
+            }
+            Ok(file) if !file.record.has_valid_directories() => {
+                String::from("it has an invalid `directory`")
+            }
+            Ok(file) => return Ok(file.record),
+            Err(error) => error.into_damage()?,
+        };
+        let reason = format!(
+            "{damage}; `lifeboat restore account` still restores the directory of each account"
+        );
+        Err(OfflineError::not_a_backup(&path, reason))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn any_names_get_different_directories_inside_the_backup() {
+        let (mut record, long) = (SystemRecord::default(), "x".repeat(300));
+        let names = ["shop", "SHOP", "..", "__", "a/b", "$G", "", &long];
+        let directories = names.map(|name| {
+            record.accounts.entry(name.into()).or_default().name = name.into();
+            record.assign_directory(name).to_lowercase()
+        });
+        assert_eq!(directories[0], "shop");
+        assert_eq!(BTreeSet::from(directories).len(), names.len());
+        assert!(record.has_valid_directories());
+    }
+}

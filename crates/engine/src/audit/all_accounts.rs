@@ -1,0 +1,342 @@
+//! Audits all accounts through the system account alone. The facts come from surveys, and the checks are those of one account.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+use futures_util::future::BoxFuture;
+use lifeboat_wait::pause_for;
+
+use super::absences::{Absence, AbsenceKind, Reader};
+use super::check_cluster::{Resilience, check_cluster};
+use super::collect::{POLL_INTERVAL, SETTLE_TIMEOUT, skip_busy};
+use super::facts::{Facts, StreamFacts};
+use super::system::SystemFinding;
+use super::system_backups::{SavedAccount, SystemBackups};
+use super::upstreams::{MirrorProgress, Upstream, name_of};
+use crate::backup::Observation;
+use crate::copies::StreamKey;
+use crate::jetstream::{Connection, RequestError, ServerReport};
+use crate::survey::{Health, Imports, Quorum, SeenStream, Survey, SystemConnection, unique_names};
+use lifeboat_archive::model::{NameFilter, SystemFilter};
+
+const SURVEY_WITHIN: Duration = Duration::from_secs(300);
+/// A mirror is counted before and after its upstream.
+const MIN_SURVEYS: usize = 3;
+const UNREAD: &str = "streams that were rolled back and have grown again, and purged queues, because the system account reads no \
+    messages; audit an account with its own login for these";
+
+/// The state of a system.
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
+pub struct SystemAudit {
+    /// The selected accounts, by name.
+    pub accounts: BTreeMap<String, AccountAudit>,
+    /// The facts that belong to no account. They have no streams.
+    pub facts: Facts,
+    /// The findings about servers, quorums and spares.
+    pub findings: Vec<SystemFinding>,
+    /// The meta group. A standalone server has none.
+    pub meta_group: Option<Quorum>,
+}
+
+/// The state of one account of a system. [`check`](super::check()) returns its further findings.
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
+pub struct AccountAudit {
+    /// Its streams and their backups.
+    pub facts: Facts,
+    /// What it lacks of its backups.
+    pub absences: Vec<Absence>,
+    /// The quorum and the spares of each stream.
+    pub resilience: BTreeMap<String, Resilience>,
+}
+
+/// Collects the state of all accounts. The `backups` have to be read before.
+///
+/// # Errors
+/// When no server responds.
+pub async fn audit_system(
+    system: &SystemConnection,
+    filter: &SystemFilter,
+    backups: Option<&SystemBackups>,
+) -> Result<SystemAudit, RequestError> {
+    audit_system_boxed(system, filter, backups).await
+}
+
+fn audit_system_boxed<'a>(
+    system: &'a SystemConnection,
+    filter: &'a SystemFilter,
+    backups: Option<&'a SystemBackups>,
+) -> BoxFuture<'a, Result<SystemAudit, RequestError>> {
+    Box::pin(async move {
+        let connection = &system.connection;
+        let mut health =
+            Health::check(connection, &system.roll_call, connection.request_timeout()).await;
+        let (survey, mut streams) = observe(system).await?;
+        // A stream that was just deleted can have been unhealthy.
+        if !health.streams.is_empty() {
+            health.confirm(
+                &Health::check(connection, &survey.roll_call, connection.request_timeout()).await,
+            );
+        }
+        let (call, names) = (&survey.roll_call, account_names(&survey, &health, backups));
+        let mut audit = SystemAudit {
+            facts: system_facts(&survey, &health, backups),
+            meta_group: call.meta_quorum(),
+            ..SystemAudit::default()
+        };
+        for (id, name) in &names {
+            let Some(selected) = filter.streams_of(id, name) else {
+                continue;
+            };
+            let mut account = AccountAudit::default();
+            for seen in survey.streams_of(id) {
+                let name = seen.info.name();
+                if selected.matches(name) {
+                    account
+                        .facts
+                        .streams
+                        .extend(streams.remove(&StreamKey::new(id, name)));
+                    account
+                        .resilience
+                        .insert(name.to_owned(), Resilience::of(seen, call));
+                }
+            }
+            skip_busy(&mut account.facts);
+            if let Some(backups) = backups {
+                let absences = compare_with_backups(
+                    (connection, &survey),
+                    (id, &selected),
+                    backups,
+                    &mut account.facts,
+                );
+                account.absences = absences.await;
+                account.withhold_absences(id, &survey, &health);
+            }
+            audit.accounts.insert(name.clone(), account);
+        }
+        audit.findings = check_cluster(&survey, &health, &names, filter);
+        Ok(audit)
+    })
+}
+
+impl AccountAudit {
+    /// What no server lists is gone only if all of them have listed and started their streams.
+    fn withhold_absences(&mut self, id: &str, survey: &Survey, health: &Health) {
+        let unseen = survey.unseen().map(|names| format!("it can be on {names}"));
+        self.absences.retain(|absence| {
+            let name = absence.stream.clone();
+            let is_stopped = health.unknown_accounts.contains(id)
+                || health.streams.contains_key(&StreamKey::new(id, &name));
+            let stopped = is_stopped.then(|| String::from("its servers have not started it"));
+            let reason = stopped
+                .or_else(|| unseen.clone())
+                .filter(|_| absence.evidence.is_some());
+            let known = self.facts.streams.iter_mut().find(|one| one.name == name);
+            match (reason, absence.kind, known) {
+                (Some(no_response_reason), AbsenceKind::StreamGone, None) => {
+                    self.facts.streams.push(StreamFacts {
+                        name,
+                        no_response_reason,
+                        ..StreamFacts::default()
+                    });
+                }
+                (Some(_), AbsenceKind::ConsumerGone, Some(stream)) => stream
+                    .unresponsive_consumers
+                    .extend(absence.consumer.clone()),
+                _ => return true,
+            }
+            false
+        });
+    }
+}
+
+fn system_facts(survey: &Survey, health: &Health, backups: Option<&SystemBackups>) -> Facts {
+    let delays = survey
+        .roll_call
+        .servers
+        .values()
+        .map(|one| (one.name.clone(), one.sync_delay()));
+    let mut facts = Facts {
+        sync_delays: Some(delays.collect()),
+        ..Facts::default()
+    };
+    let unseen = survey
+        .unseen()
+        .map(|names| format!("the streams and consumers that are only on {names}"));
+    unseen
+        .iter()
+        .chain(&health.unanswered)
+        .for_each(|what| facts.check_unanswered(what));
+    survey
+        .roll_call
+        .describe_other_domains()
+        .for_each(|what| facts.skip_check(what));
+    facts.skip_check(backups.map_or("backups; use --backups to check them", |_| UNREAD));
+    backups
+        .iter()
+        .flat_map(|one| &one.ignored)
+        .for_each(|what| facts.check_unanswered(what));
+    facts
+}
+
+/// Returns the names of the accounts that servers or backups have, by id.
+pub(crate) fn account_names(
+    survey: &Survey,
+    health: &Health,
+    backups: Option<&SystemBackups>,
+) -> BTreeMap<String, String> {
+    let ids = health
+        .accounts()
+        .chain(backups.iter().flat_map(|one| one.accounts.keys()));
+    let mut names = BTreeMap::from_iter(ids.map(|id| (id.clone(), id.clone())));
+    let systems = backups.iter().flat_map(|one| &one.systems);
+    for (id, entry) in systems.flat_map(|one| &one.record.accounts) {
+        names
+            .entry(id.clone())
+            .and_modify(|name| name.clone_from(&entry.name));
+    }
+    unique_names(names.into_iter().chain(survey.accounts.clone()))
+}
+
+/// Returns what the selected streams of an account lack of their backups.
+pub(crate) async fn compare_with_backups(
+    (system, survey): (&Connection, &Survey),
+    (id, names): (&str, &NameFilter),
+    backups: &SystemBackups,
+    facts: &mut Facts,
+) -> Vec<Absence> {
+    let observe = |name: &str| Observation {
+        subjects: survey
+            .streams
+            .get(&StreamKey::new(id, name))
+            .map_or(u64::MAX, |one| one.subjects),
+        time_ns: survey.time_ns,
+        max_payload: system.max_payload() as u64,
+    };
+    let none = SavedAccount::default();
+    backups
+        .accounts
+        .get(id)
+        .unwrap_or(&none)
+        .compare_through(Reader::System(&observe), facts, names)
+        .await
+}
+
+pub(crate) fn facts_of(seen: &SeenStream) -> StreamFacts {
+    let leaderless = seen.consumers.iter().filter(|(_, info)| info.is_none());
+    StreamFacts {
+        name: seen.info.name().to_owned(),
+        info: Some(seen.info.clone()),
+        consumers: seen.consumers.values().flatten().cloned().collect(),
+        unresponsive_consumers: leaderless.map(|(name, _)| name.clone()).collect(),
+        ..StreamFacts::default()
+    }
+}
+
+/// Repeats the survey until the streams are settled or the time is up.
+async fn observe(
+    system: &SystemConnection,
+) -> Result<(Survey, BTreeMap<StreamKey, StreamFacts>), RequestError> {
+    let (began, connection) = (Instant::now(), &system.connection);
+    let (mut earlier, mut ends) = (BTreeMap::<StreamKey, StreamFacts>::new(), Vec::new());
+    loop {
+        let survey = Survey::take(connection, &system.roll_call, true, SURVEY_WITHIN).await?;
+        let responding = survey
+            .roll_call
+            .servers
+            .keys()
+            .filter(|name| !survey.slow.contains(*name));
+        let responding = BTreeSet::from_iter(responding.cloned());
+        let mut streams = BTreeMap::new();
+        for (key, seen) in &survey.streams {
+            streams.insert(
+                key.clone(),
+                next_facts(seen, earlier.remove(key).unwrap_or_default(), &responding),
+            );
+        }
+        let led = survey
+            .streams
+            .iter()
+            .filter(|(_, one)| one.info.is_from_leader());
+        ends.push(BTreeMap::from_iter(
+            led.map(|(key, one)| (key.clone(), one.info.state.last_seq)),
+        ));
+        ends.drain(..ends.len().saturating_sub(MIN_SURVEYS));
+        let is_unsettled = |one: &StreamFacts| {
+            one.is_unsettled(Some(&responding))
+                || one.leader().is_none()
+                || !one.unresponsive_consumers.is_empty()
+        };
+        if let [before, between, _] = &ends[..]
+            && (began.elapsed() >= SETTLE_TIMEOUT || !streams.values().any(is_unsettled))
+        {
+            let imports = Imports::read(connection, &survey, connection.request_timeout()).await;
+            for (key, stream) in &mut streams {
+                let copy = &survey.streams[key].info;
+                for info in copy.upstreams() {
+                    let upstream = imports.resolve(&key.account, name_of(info));
+                    let end = upstream
+                        .as_ref()
+                        .and_then(|one| between.get(one))
+                        .filter(|_| copy.is_full_mirror());
+                    let progress =
+                        end.zip(before.get(key))
+                            .map(|(&upstream, &before)| MirrorProgress {
+                                upstream,
+                                before,
+                                after: copy.state.last_seq,
+                            });
+                    // The copy of a deleted stream is an archive.
+                    if upstream.is_none_or(|one| survey.streams.contains_key(&one)) {
+                        stream.upstreams.push(Upstream {
+                            info: info.clone(),
+                            progress,
+                        });
+                    }
+                }
+            }
+            return Ok((survey, streams));
+        }
+        earlier = streams;
+        pause_for(POLL_INTERVAL).await;
+    }
+}
+
+fn next_facts(
+    seen: &SeenStream,
+    earlier: StreamFacts,
+    responding: &BTreeSet<String>,
+) -> StreamFacts {
+    let mut facts = StreamFacts {
+        comparison: earlier.comparison,
+        ..facts_of(seen)
+    };
+    // A server reads a consumer after its stream, so only an earlier position can show that it is ahead.
+    for consumer in facts
+        .consumers
+        .iter_mut()
+        .filter(|one| one.delivered.stream > seen.info.state.last_seq)
+    {
+        if let Some(before) = earlier
+            .consumers
+            .iter()
+            .find(|one| one.name == consumer.name)
+        {
+            consumer.clone_from(before);
+        }
+    }
+    let reports = Vec::from_iter(responding.iter().map(|node| {
+        ServerReport {
+            name: node.clone(),
+            sync_delay: None,
+            replicas: BTreeMap::from_iter(
+                seen.replicas
+                    .get(node)
+                    .map(|one| (facts.name.clone(), one.state)),
+            ),
+        }
+    }));
+    facts.record_replicas(&reports);
+    facts
+}

@@ -1,0 +1,162 @@
+//! The backups of all accounts of a system. Each belongs to the account that its manifest names, wherever it is stored.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use super::absences::{Absence, Reader, find_absences_through};
+use super::backups::AccountBackups;
+use super::facts::Facts;
+use super::search::{Reading, Search};
+use crate::jetstream::Connection;
+use lifeboat_archive::ReadCallback;
+use lifeboat_archive::model::{Identity, NameFilter, Origin, count, parse_time_ns};
+use lifeboat_archive::offline::{OfflineError, SystemFiles, SystemRecord};
+
+/// What the backups and repositories of an account contain.
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
+pub struct SavedAccount {
+    /// The backups.
+    pub found: AccountBackups,
+    /// The open incidents of its repositories.
+    pub incidents: Vec<Absence>,
+}
+
+impl SavedAccount {
+    /// Adds the backups to the facts, and returns what the account lacks of them.
+    pub async fn compare(&self, connection: &Connection, facts: &mut Facts) -> Vec<Absence> {
+        self.compare_through(Reader::Account(connection), facts, &NameFilter::default())
+            .await
+    }
+
+    pub(super) async fn compare_through(
+        &self,
+        reader: Reader<'_>,
+        facts: &mut Facts,
+        names: &NameFilter,
+    ) -> Vec<Absence> {
+        for other in &self.found.other_accounts {
+            facts.skip_check(format!(
+                "the backups of {other}, because this is another account"
+            ));
+        }
+        let backups = facts.backups.insert(self.found.backups.clone());
+        backups.newest.retain(|name, _| names.matches(name));
+        let mut absences = find_absences_through(reader, facts, &self.found.contents).await;
+        absences.extend(
+            self.incidents
+                .iter()
+                .filter(|one| names.matches(&one.stream))
+                .cloned(),
+        );
+        // Metrics have one series for each.
+        let key = |one: &Absence| {
+            (
+                one.kind,
+                one.stream.clone(),
+                one.consumer.clone(),
+                one.severity,
+            )
+        };
+        let unique = BTreeMap::from_iter(absences.into_iter().rev().map(|one| (key(&one), one)));
+        unique.into_values().collect()
+    }
+}
+
+/// The backup or the repository of a system.
+#[derive(Debug, Clone)]
+pub(crate) struct SavedSystem {
+    pub(crate) location: PathBuf,
+    pub(crate) is_repository: bool,
+    pub(crate) record: SystemRecord,
+}
+
+/// The backups of a system.
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
+pub struct SystemBackups {
+    /// Those of each account, by id.
+    pub accounts: BTreeMap<String, SavedAccount>,
+    /// What can be a backup of this system and was not used, in sentences.
+    pub ignored: Vec<String>,
+    /// The oldest comes first.
+    pub(crate) systems: Vec<SavedSystem>,
+}
+
+impl SystemBackups {
+    /// Searches directories for backups of streams, accounts and systems. Archives are read for no longer than `within`.
+    ///
+    /// # Errors
+    /// When one of the directories can't be read, or has a backup in a newer format.
+    pub fn find(
+        system: &Origin,
+        directories: &[PathBuf],
+        within: Option<Duration>,
+        on_read: ReadCallback,
+    ) -> Result<Self, OfflineError> {
+        let deadline = within.map(|time| Instant::now() + time);
+        let on_read: ReadCallback =
+            Arc::new(
+                move |bytes| match deadline.is_some_and(|end| end <= Instant::now()) {
+                    true => Err(io::ErrorKind::TimedOut.into()),
+                    false => on_read(bytes),
+                },
+            );
+        let (search, mut backups) = (Search::of(directories)?, Self::default());
+        for path in &search.systems {
+            match SystemFiles::open(path) {
+                Ok(files) => backups.add_system(system, (files.path, false), files.record),
+                Err(error) if error.is_unsupported() => return Err(error),
+                Err(error) => backups.ignored.push(error.to_string()),
+            }
+        }
+        for (id, search) in search.by_account() {
+            let mut origin = system.clone();
+            origin.account.clone_from(&id);
+            if let Some(id) = id {
+                let found = search.choose(
+                    &origin,
+                    &NameFilter::default(),
+                    Reading {
+                        on_read: Some(&on_read),
+                        deadline,
+                    },
+                );
+                backups.accounts.entry(id).or_default().found = found;
+            } else if let paths @ [first, ..] = &search.paths()[..] {
+                let (number, first) = (count(paths.len() as u64, "backup"), first.display());
+                backups.ignored.push(format!("{number} of an unknown account, such as {first}; use `lifeboat audit --context` for them"));
+            }
+        }
+        Ok(backups)
+    }
+
+    /// Adds the record of a backup or a repository, unless it is of another system.
+    #[doc(hidden)]
+    pub fn add_system(
+        &mut self,
+        system: &Origin,
+        (location, is_repository): (PathBuf, bool),
+        record: SystemRecord,
+    ) {
+        if record.origin.compare(system) != Identity::Another {
+            self.systems.push(SavedSystem {
+                location,
+                is_repository,
+                record,
+            });
+            self.systems
+                .sort_by_key(|one| parse_time_ns(&one.record.began_at));
+        }
+    }
+
+    /// Whether no stream of this system has a backup.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.accounts
+            .values()
+            .all(|one| one.found.backups.newest.is_empty())
+    }
+}

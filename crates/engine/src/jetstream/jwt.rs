@@ -1,0 +1,61 @@
+//! Reads the claims of JWTs. Servers check their signatures.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use serde_json::Value;
+
+/// The JWT of an account or a user.
+#[derive(Clone)]
+pub(crate) struct Jwt {
+    pub(crate) text: String,
+    pub(crate) name: String,
+    pub(crate) issuer: String,
+    /// Seconds since 1970.
+    pub(crate) issued_at: u64,
+    /// The public key of the account, or of the user's account.
+    pub(crate) account: String,
+    /// Whether a user may not use all subjects.
+    pub(crate) is_restricted: bool,
+}
+
+impl Jwt {
+    /// Parses the JWT of the account with this public key.
+    pub(crate) fn of_account(id: &str, text: &str) -> Option<Self> {
+        Self::parse(text, 'A').filter(|jwt| jwt.account == id)
+    }
+
+    pub(super) fn of_user(text: &str) -> Option<Self> {
+        Self::parse(text, 'U')
+    }
+
+    /// `kind` is the first letter of the subject's public key.
+    fn parse(text: &str, kind: char) -> Option<Self> {
+        let [_, claims, _] = Vec::from_iter(text.trim().split('.'))[..] else {
+            return None;
+        };
+        let claims: Value = serde_json::from_slice(&URL_SAFE_NO_PAD.decode(claims).ok()?).ok()?;
+        let subject = claims["sub"].as_str().filter(|key| key.starts_with(kind))?;
+        let (issuer, content) = (claims["iss"].as_str()?, &claims["nats"]);
+        let signed_for = content["issuer_account"]
+            .as_str()
+            .or(claims["issuer_account"].as_str());
+        let has_rules = |field| {
+            content[field]
+                .as_object()
+                .is_some_and(|rules| !rules.is_empty())
+        };
+        Some(Self {
+            text: text.trim().to_owned(),
+            name: claims["name"].as_str().unwrap_or(subject).to_owned(),
+            issuer: issuer.to_owned(),
+            issued_at: claims["iat"].as_u64().unwrap_or(0),
+            account: if kind == 'A' {
+                subject
+            } else {
+                signed_for.unwrap_or(issuer)
+            }
+            .to_owned(),
+            is_restricted: has_rules("pub") || has_rules("sub"),
+        })
+    }
+}

@@ -1,0 +1,21 @@
+//! What the system account sees: servers, the meta group, accounts, streams and JWTs. It needs no meta leader.
+//!
+//! Each server reports only its own replicas. A stream whose servers are all silent is therefore not listed, and every user of
+//! a survey has to treat that as unknown.
+
+mod connection;
+mod health;
+mod imports;
+mod placement;
+mod resolver;
+mod roll_call;
+mod streams;
+
+pub use connection::SystemConnection;
+pub(crate) use health::Health;
+pub(crate) use imports::{Imports, find_imports};
+pub(crate) use placement::Placement;
+pub(crate) use resolver::Resolver;
+pub use roll_call::Quorum;
+pub(crate) use roll_call::{Member, RollCall, Server, is_same_node};
+pub(crate) use streams::{Replica, SeenStream, Survey, unique_names};

@@ -1,0 +1,137 @@
+//! Reads and stores the JWTs of accounts. Each server has its own copies, which can differ.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use serde::Deserialize as _;
+use serde_json::{Value, json};
+
+use super::connection::SystemConnection;
+use super::imports::account_detail;
+use crate::jetstream::{Broadcast, Jwt, RequestError, Result};
+
+const LIST: &str = "$SYS.REQ.CLAIMS.LIST";
+const UPDATE: &str = "$SYS.REQ.CLAIMS.UPDATE";
+
+/// The resolvers of a system with an operator.
+pub(crate) struct Resolver<'a> {
+    system: &'a SystemConnection,
+    within: Duration,
+    /// The keys that may sign accounts.
+    trusted: BTreeSet<String>,
+    /// The number of servers with a resolver of the type `full`. Only they list and store JWTs.
+    stores: usize,
+    /// The accounts that any of them has.
+    pub(crate) accounts: BTreeSet<String>,
+}
+
+fn as_json(payload: &[u8]) -> Option<Value> {
+    serde_json::from_slice(payload).ok()
+}
+
+impl<'a> Resolver<'a> {
+    /// Returns nothing if the accounts are in the configuration files of the servers.
+    pub(crate) async fn open(
+        system: &'a SystemConnection,
+        within: Duration,
+    ) -> Result<Option<Self>> {
+        let (connection, call) = (&system.connection, &system.roll_call);
+        let settings = connection
+            .ask_server(&connection.ids().0, "VARZ", &json!({}), within)
+            .await?;
+        let Some(operators) = settings["trusted_operators_claim"].as_array() else {
+            return Ok(None);
+        };
+        let texts = |list: &Value| Vec::<String>::deserialize(list).unwrap_or_default();
+        let mut trusted = BTreeSet::new();
+        for operator in operators {
+            trusted.extend(operator["sub"].as_str().map(str::to_owned));
+            trusted.extend(texts(&operator["nats"]["signing_keys"]));
+        }
+        let is_complete = |lists: &[Value]| {
+            let mut names = call.servers.keys().chain(&call.without_jetstream);
+            names.all(|name| lists.iter().any(|one| one["server"]["name"] == **name))
+        };
+        let lists = match connection
+            .gather(Broadcast::new(LIST, "", within), as_json, is_complete)
+            .await
+        {
+            Err(RequestError::NoResponders(_)) => Vec::new(),
+            Ok(lists) if lists.is_empty() => return Err(RequestError::timed_out(LIST, within)),
+            lists => lists?,
+        };
+        let accounts = lists.iter().flat_map(|list| texts(&list["data"])).collect();
+        Ok(Some(Self {
+            system,
+            within,
+            trusted,
+            stores: lists.len(),
+            accounts,
+        }))
+    }
+
+    pub(crate) fn can_store(&self) -> bool {
+        self.stores > 0
+    }
+
+    /// Servers store a JWT of any operator, and reject it only when they load the account.
+    pub(crate) fn trusts(&self, jwt: &Jwt) -> bool {
+        self.trusted.contains(&jwt.issuer)
+    }
+
+    /// Returns the newest JWT of an account that any server has.
+    pub(crate) async fn newest(&self, id: &str) -> Result<Option<Jwt>> {
+        if !self.can_store() {
+            let detail = account_detail(
+                &self.system.connection,
+                &self.system.roll_call,
+                id,
+                self.within,
+            )
+            .await?;
+            return Ok(detail["jwt"]
+                .as_str()
+                .and_then(|text| Jwt::of_account(id, text)));
+        }
+        let parse = |payload: &[u8]| Some(Jwt::of_account(id, &String::from_utf8_lossy(payload)));
+        let copies = self
+            .ask_all(&format!("$SYS.REQ.ACCOUNT.{id}.CLAIMS.LOOKUP"), "", parse)
+            .await?;
+        Ok(copies.into_iter().flatten().max_by_key(|jwt| jwt.issued_at))
+    }
+
+    /// Stores a JWT on all servers. They replace any other, also a newer one.
+    pub(crate) async fn push(&self, jwt: &Jwt) -> Result<()> {
+        let responses = self.ask_all(UPDATE, &jwt.text, as_json).await?;
+        match responses
+            .iter()
+            .find_map(|one| one["error"]["description"].as_str())
+        {
+            Some(reason) => Err(RequestError::Rejected {
+                subject: UPDATE.to_owned(),
+                code: 500,
+                err_code: 0,
+                description: reason.to_owned(),
+            }),
+            None => Ok(()),
+        }
+    }
+
+    async fn ask_all<T>(
+        &self,
+        subject: &str,
+        body: &str,
+        parse: impl Fn(&[u8]) -> Option<T>,
+    ) -> Result<Vec<T>> {
+        let is_complete = |responses: &[T]| responses.len() >= self.stores;
+        let request = Broadcast::new(subject, body, self.within);
+        let responses = self
+            .system
+            .connection
+            .gather(request, parse, is_complete)
+            .await?;
+        is_complete(&responses)
+            .then_some(responses)
+            .ok_or_else(|| RequestError::timed_out(subject, self.within))
+    }
+}

@@ -1,0 +1,149 @@
+//! Backs up a system to a directory: an ordinary backup of each account, and a record with the JWTs.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use futures_util::future::BoxFuture;
+
+use super::logins::Logins;
+use super::options::SystemOptions;
+use super::progress::SystemProgress;
+use super::roster::Roster;
+use crate::backup::{
+    AccountJob, AccountProgress, AccountSummary, BackupError, Result, back_up_accounts,
+};
+use crate::survey::SystemConnection;
+use lifeboat_archive::offline::{Staging, SystemRecord};
+
+/// The result of a system's backup.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct SystemSummary {
+    /// The directory of the backup.
+    pub directory: PathBuf,
+    /// Its record.
+    pub record: SystemRecord,
+    /// The accounts whose streams were saved, by name.
+    pub accounts: BTreeMap<String, AccountSummary>,
+    /// How long the backup took.
+    pub elapsed: Duration,
+}
+
+impl SystemSummary {
+    /// Describes everything that the system had and the backup lacks.
+    pub fn missing(&self) -> Vec<String> {
+        let mut all = self.record.missing.clone();
+        for (name, account) in &self.accounts {
+            all.extend(
+                account
+                    .record
+                    .missing()
+                    .iter()
+                    .map(|part| format!("account {name}: {part}")),
+            );
+        }
+        all
+    }
+}
+
+/// Backs up all accounts to a new directory, which is hidden until the end. An account that fails or has no login does not
+/// stop the others: callers should check [`SystemSummary::missing`].
+///
+/// # Errors
+/// If the accounts can't be listed, the patterns select no stream, or the directory can't be written.
+pub async fn back_up_system(
+    system: &SystemConnection,
+    logins: &Logins,
+    target: &Path,
+    options: &SystemOptions,
+    progress: &dyn AccountProgress,
+) -> Result<SystemSummary> {
+    back_up_system_boxed(system, logins, target, options, progress).await
+}
+
+fn back_up_system_boxed<'a>(
+    system: &'a SystemConnection,
+    logins: &'a Logins,
+    target: &'a Path,
+    options: &'a SystemOptions,
+    all: &'a dyn AccountProgress,
+) -> BoxFuture<'a, Result<SystemSummary>> {
+    Box::pin(async move {
+        let (began, staging) = (Instant::now(), Staging::create(target)?);
+        let roster = Roster::read(system, logins, options).await?;
+        roster.check_selection(options)?;
+        all.begin(roster.streams());
+        let Roster {
+            mut record,
+            accounts,
+        } = roster;
+        let (mut parts, mut jobs) = (Vec::new(), Vec::new());
+        for one in &accounts {
+            parts.push((
+                staging.path().join(record.assign_directory(&one.id)),
+                SystemProgress {
+                    account: &one.name,
+                    all,
+                },
+            ));
+        }
+        for (one, (path, progress)) in accounts.iter().zip(&parts) {
+            jobs.push(AccountJob::new(
+                &one.connection,
+                path,
+                &one.options,
+                progress,
+            ));
+        }
+        let (results, mut summaries) = (back_up_accounts(&jobs).await?, BTreeMap::new());
+        for (account, result) in accounts.iter().zip(results) {
+            let directory = target.join(record.assign_directory(&account.id));
+            let entry = record.accounts.entry(account.id.clone()).or_default();
+            match result {
+                Ok(mut summary) => {
+                    entry.began_at = Some(summary.record.began_at.clone());
+                    for (name, stream) in &mut summary.streams {
+                        stream.directory = directory.join(name);
+                    }
+                    summary.directory = directory;
+                    summaries.insert(account.name.clone(), summary);
+                }
+                Err(error) => {
+                    entry.directory = None;
+                    record
+                        .missing
+                        .push(format!("account {} was not saved: {error}", account.name));
+                }
+            }
+        }
+        let saved = Vec::from_iter(
+            accounts
+                .iter()
+                .filter_map(|one| Some((one, &summaries.get(&one.name)?.record))),
+        );
+        record
+            .missing
+            .extend(Roster::find_unlisted(system, saved).await);
+        record.write(staging.path())?;
+        staging.commit(None)?;
+        Ok(SystemSummary {
+            directory: target.to_owned(),
+            record,
+            accounts: summaries,
+            elapsed: began.elapsed(),
+        })
+    })
+}
+
+impl Roster {
+    /// A backup of streams that do not exist must not succeed.
+    pub fn check_selection(&self, SystemOptions { filter, .. }: &SystemOptions) -> Result<()> {
+        let has_patterns = filter.streams.has_patterns() || !filter.excluded_accounts.is_empty();
+        if has_patterns && self.streams() == 0 && self.record.missing.is_empty() {
+            let reason = "no stream of any account is selected; check --include, --exclude and --exclude-account";
+            return Err(BackupError::InvalidInput(reason.into()));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,142 @@
+//! Checks the mirrors and sources that cross accounts before a restore.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::backup::{
+    AccountPlan, BackupError, Result, TargetAccount, check_foreign_copy, check_linked_upstreams,
+};
+use crate::copies::{StreamKey, UpstreamName};
+use crate::jetstream::Connection;
+use crate::survey::{Imports, Survey, SystemConnection, find_imports};
+use lifeboat_archive::model::copy_configs;
+use lifeboat_archive::offline::AccountEntry;
+
+/// An account whose restore is planned.
+#[derive(Debug)]
+pub(super) struct PlannedAccount {
+    pub(super) name: String,
+    pub(super) connection: Connection,
+    pub(super) plan: AccountPlan,
+}
+
+/// Checks that each prefix leads to the same account as at the backup.
+pub(super) async fn check_imports(
+    system: &SystemConnection,
+    (id, entry): (&str, &AccountEntry),
+    plan: &mut AccountPlan,
+) -> Result<()> {
+    let saved = BTreeSet::from_iter(entry.imports.iter().map(|one| (&*one.api, &*one.stream)));
+    if saved.is_empty() {
+        return Ok(());
+    }
+    let (connection, failed) = (
+        &system.connection,
+        BackupError::request("reading its imports"),
+    );
+    let imports = find_imports(
+        connection,
+        &system.roll_call,
+        id,
+        saved,
+        connection.request_timeout(),
+    )
+    .await
+    .map_err(failed)?;
+    for saved in entry
+        .imports
+        .iter()
+        .filter(|saved| !imports.contains(saved))
+    {
+        let upstream = UpstreamName {
+            name: &saved.stream,
+            api: Some(&saved.api),
+        };
+        let copies = plan
+            .streams()
+            .filter(|one| UpstreamName::all_of(&one.config).any(|own| own == upstream));
+        for copy in Vec::from_iter(copies.map(|one| one.stream.clone())) {
+            let (label, exporter) = (upstream.label(), &saved.account);
+            match imports.iter().find(|one| (&one.api, &one.stream) == (&saved.api, &saved.stream)) {
+                Some(other) => plan.reject(&copy, format!(
+                    "it has copied {label} from account {exporter}, but these servers import that from account {}; correct the import",
+                    other.account
+                )),
+                None => plan.missing.push(format!(
+                    "stream {copy} receives no new messages, because these servers do not import {label} from account {exporter}; add the import"
+                )),
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Finds the restored and the surviving copies that would skip or repeat messages of another account.
+pub(super) async fn check_copies(
+    system: &SystemConnection,
+    survey: &Survey,
+    accounts: &mut BTreeMap<String, PlannedAccount>,
+) -> Result<()> {
+    let mut ends = BTreeMap::from_iter(
+        survey
+            .streams
+            .iter()
+            .map(|(key, one)| (key.clone(), one.info.state.last_seq)),
+    );
+    let mut restored = BTreeSet::new();
+    for (id, account) in accounts.iter_mut() {
+        for (backup, plan) in account.plan.restored_mut() {
+            ends.insert(
+                StreamKey::new(id, &plan.stream),
+                plan.last_sequence.max(backup.last_sequence()),
+            );
+            restored.insert(StreamKey::new(id, &plan.stream));
+        }
+    }
+    for account in accounts.values_mut() {
+        for (backup, plan) in account.plan.restored_mut() {
+            check_linked_upstreams(&account.connection, backup, plan, &ends).await?;
+        }
+    }
+    let imports = Imports::read(
+        &system.connection,
+        survey,
+        system.connection.request_timeout(),
+    )
+    .await;
+    if let Some(Err(error)) = imports.0.values().find(|one| one.is_err()) {
+        return Err(BackupError::request("reading the imports of the accounts")(
+            error.clone(),
+        ));
+    }
+    let mut survivors = Vec::new();
+    for (key, copy) in survey
+        .streams
+        .iter()
+        .filter(|(key, _)| !restored.contains(key))
+    {
+        for config in copy.config().into_iter().flat_map(copy_configs) {
+            let external = UpstreamName::of(config).filter(|one| one.api.is_some());
+            let upstream = external
+                .and_then(|one| imports.resolve(&key.account, one))
+                .filter(|one| restored.contains(one));
+            survivors.extend(upstream.map(|upstream| (key, &copy.info, config, upstream)));
+        }
+    }
+    for (key, info, config, upstream) in survivors {
+        let label = format!("{}/{}", survey.accounts[&key.account], key.name);
+        let reader = accounts.get(&key.account).map(|one| one.connection.clone());
+        let Some(account) = accounts.get_mut(&upstream.account) else {
+            continue;
+        };
+        let target = TargetAccount::fetch(&account.connection).await?;
+        let planned = account
+            .plan
+            .restored_mut()
+            .into_iter()
+            .find(|(_, plan)| plan.stream == upstream.name);
+        if let Some(planned) = planned {
+            check_foreign_copy(&target, planned, (&label, info, config), reader.as_ref()).await;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,282 @@
+//! The logins of accounts. The name of a context or a file proves nothing, so the server is asked whose each connection is.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use crate::backup::{BackupError, Result, for_each_account};
+use crate::jetstream::{ConnectSettings, Connection, KeyFile, Login, absolute};
+use crate::survey::SystemConnection;
+use lifeboat_archive::offline::LoginSource;
+
+/// `nsc` keeps a file at `keys/creds/OPERATOR/ACCOUNT/USER.creds`.
+const MAX_DEPTH: usize = 5;
+/// The most users of one account that are tried. Servers log each failure.
+const MAX_ATTEMPTS: usize = 8;
+
+/// The logins for the accounts of a system.
+#[derive(Debug, Clone, Default)]
+pub struct Logins {
+    candidates: Vec<Candidate>,
+    /// Descriptions of the credentials files that have no JWT of a user.
+    pub(crate) ignored: Vec<String>,
+    /// The connections so far, by the label of their login.
+    open: Arc<Mutex<BTreeMap<String, Connection>>>,
+}
+
+#[derive(Debug, Clone)]
+struct Candidate {
+    label: String,
+    source: LoginSource,
+    settings: ConnectSettings,
+    /// The account that its JWT names.
+    claimed: Option<String>,
+    /// Of the users of an account, those with the lowest rank are tried first.
+    rank: u8,
+}
+
+/// A connection whose account is known.
+#[derive(Debug, Clone)]
+pub(crate) struct Session {
+    pub(crate) connection: Connection,
+    pub(crate) source: LoginSource,
+}
+
+/// The result of logging in.
+#[derive(Debug, Default)]
+pub(crate) struct Sessions {
+    pub(crate) by_account: BTreeMap<String, Session>,
+    /// The logins that have failed, each after the account that it claims.
+    pub(crate) failures: Vec<(Option<String>, String)>,
+}
+
+impl Sessions {
+    /// Says why an account has no connection.
+    pub(crate) fn describe_lack(&self, id: &str) -> String {
+        let mut failures = self.failures.iter();
+        match failures.find(|(account, _)| account.as_deref() == Some(id)) {
+            Some((_, reason)) => reason.clone(),
+            None => String::from(
+                "no login belongs to it; add one with --context or --creds-dir, or pass --exclude-account",
+            ),
+        }
+    }
+}
+
+impl Logins {
+    /// Adds a context with its settings, or each `.creds` file below a directory, which replaces the login of the settings.
+    ///
+    /// # Errors
+    /// If a directory can't be read, or has no credentials.
+    pub async fn add(&mut self, source: LoginSource, settings: ConnectSettings) -> Result<()> {
+        if let LoginSource::CredsDir(directory) = &source {
+            return self.add_directory(directory, &settings).await;
+        }
+        let label = format!("context {}", context_of(&source).unwrap_or_default());
+        let claimed = settings.login.user_jwt().await.map(|jwt| jwt.account);
+        self.candidates.push(Candidate {
+            label,
+            source,
+            settings,
+            claimed,
+            rank: 0,
+        });
+        Ok(())
+    }
+
+    async fn add_directory(&mut self, directory: &Path, base: &ConnectSettings) -> Result<()> {
+        let (mut paths, known) = (BTreeSet::new(), self.candidates.len());
+        find_files(directory, MAX_DEPTH, &mut paths)?;
+        for path in paths {
+            let (label, mut settings) = (path.display().to_string(), base.clone());
+            let user = path
+                .file_stem()
+                .unwrap_or_default()
+                .to_string_lossy()
+                .to_lowercase();
+            settings.login = Login::Credentials(KeyFile::Path(path));
+            settings.take_additional_token();
+            let Some(jwt) = settings.login.user_jwt().await else {
+                self.ignored.push(format!(
+                    "{label} is ignored, because it can't be read or has no JWT of a user"
+                ));
+                continue;
+            };
+            let is_meant = user.contains("backup") || user.contains("lifeboat");
+            self.candidates.push(Candidate {
+                label,
+                source: LoginSource::CredsDir(absolute(directory).into()),
+                settings,
+                claimed: Some(jwt.account),
+                rank: if is_meant {
+                    1
+                } else {
+                    2 + u8::from(jwt.is_restricted)
+                },
+            });
+        }
+        if self.candidates.len() == known {
+            return Err(BackupError::InvalidInput(format!(
+                "{} has no .creds file with the JWT of a user; name the directory in which `nsc` keeps them",
+                directory.display()
+            )));
+        }
+        Ok(())
+    }
+
+    /// Uses the connections of earlier logins while they last. A continuous backup reads its files again for each round.
+    pub fn keep_connections_of(&mut self, earlier: &Self) {
+        self.open = Arc::clone(&earlier.open);
+    }
+
+    pub(crate) fn sources(&self) -> BTreeSet<LoginSource> {
+        self.candidates
+            .iter()
+            .map(|one| one.source.clone())
+            .collect()
+    }
+
+    /// Whether a login can belong to an account that the servers do not know yet.
+    pub(super) fn may_have(&self, id: &str) -> bool {
+        self.candidates
+            .iter()
+            .any(|one| one.claimed.as_deref().is_none_or(|own| own == id))
+    }
+
+    /// Returns the labels of the contexts whose JWT names an account, each after that account.
+    pub(super) fn named_accounts(&self) -> impl Iterator<Item = (&String, &String)> {
+        let contexts = self
+            .candidates
+            .iter()
+            .filter(|one| context_of(&one.source).is_some());
+        contexts.filter_map(|one| Some((one.claimed.as_ref()?, &one.label)))
+    }
+
+    /// Logs in once for each account. A JWT is only sent if its account is `wanted`.
+    pub(crate) async fn connect(
+        &self,
+        system: &SystemConnection,
+        wanted: &BTreeSet<String>,
+    ) -> Sessions {
+        let mut groups = BTreeMap::<_, Vec<&Candidate>>::new();
+        for one in &self.candidates {
+            if one.claimed.as_ref().is_none_or(|id| wanted.contains(id)) {
+                groups
+                    .entry(one.claimed.as_ref().unwrap_or(&one.label))
+                    .or_default()
+                    .push(one);
+            }
+        }
+        let mut sessions = Sessions::default();
+        let attempts = for_each_account(
+            groups
+                .into_values()
+                .map(|group| self.connect_one(system, group)),
+        );
+        for attempt in attempts.await {
+            match attempt {
+                Ok((id, session)) => drop(sessions.by_account.entry(id).or_insert(session)),
+                Err(failure) => sessions.failures.push(failure),
+            }
+        }
+        sessions
+    }
+
+    fn open(&self) -> MutexGuard<'_, BTreeMap<String, Connection>> {
+        self.open.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    async fn connect_one(
+        &self,
+        system: &SystemConnection,
+        mut users: Vec<&Candidate>,
+    ) -> Result<(String, Session), (Option<String>, String)> {
+        users.sort_by_key(|one| (!self.open().contains_key(&one.label), one.rank));
+        let (mut reasons, mut chosen) = (Vec::new(), None);
+        for user in users.iter().take(MAX_ATTEMPTS) {
+            let known = self
+                .open()
+                .remove(&user.label)
+                .filter(Connection::is_connected);
+            let is_chosen = known.is_some() || users.len() == 1 || user.rank == 0;
+            match user.log_in(system, known).await {
+                Ok((id, session)) if is_chosen || may_read_streams(&session.connection).await => {
+                    chosen = Some((&user.label, id, session));
+                    break;
+                }
+                // Its permissions can be limited to single streams.
+                Ok((id, session)) => chosen = chosen.or(Some((&user.label, id, session))),
+                Err(reason) => {
+                    reasons.push(format!("the login of {} has failed: {reason}", user.label))
+                }
+            }
+        }
+        let (label, id, session) =
+            chosen.ok_or_else(|| (users[0].claimed.clone(), reasons.join("; ")))?;
+        self.open()
+            .insert(label.clone(), session.connection.clone());
+        Ok((id, session))
+    }
+}
+
+impl Candidate {
+    async fn log_in(
+        &self,
+        system: &SystemConnection,
+        known: Option<Connection>,
+    ) -> Result<(String, Session), String> {
+        let connection = match known {
+            Some(known) => known,
+            None => {
+                let opened = Connection::open(&self.settings)
+                    .await
+                    .map_err(|error| error.to_string())?;
+                opened.with_context(context_of(&self.source))
+            }
+        };
+        let (id, source) = (system.account_of(&connection).await?, self.source.clone());
+        Ok((id, Session { connection, source }))
+    }
+}
+
+fn context_of(source: &LoginSource) -> Option<&str> {
+    if let LoginSource::Context(name) = source {
+        Some(name)
+    } else {
+        None
+    }
+}
+
+async fn may_read_streams(connection: &Connection) -> bool {
+    let subjects =
+        ["STREAM.NAMES", "STREAM.SNAPSHOT.lifeboat-probe"].map(|call| connection.api_subject(call));
+    connection
+        .denied_subjects(&subjects)
+        .await
+        .is_ok_and(|denied| denied.is_empty())
+}
+
+fn find_files(directory: &Path, depth: usize, found: &mut BTreeSet<PathBuf>) -> Result<()> {
+    let invalid =
+        |error| BackupError::InvalidInput(format!("--creds-dir {}: {error}", directory.display()));
+    for entry in fs::read_dir(directory).map_err(invalid)? {
+        let entry = entry.map_err(invalid)?;
+        let path = entry.path();
+        // Kubernetes keeps a second copy of a secret in hidden directories.
+        if entry.file_name().as_encoded_bytes().starts_with(b".")
+            || lifeboat_archive::files::is_system_entry(&path)
+        {
+            continue;
+        } else if path.is_dir() && depth > 0 {
+            find_files(&path, depth - 1, found)?;
+        } else if path.is_file()
+            && path
+                .extension()
+                .is_some_and(|one| one.eq_ignore_ascii_case("creds"))
+        {
+            found.insert(path);
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,374 @@
+//! Plans the restore of a system, for all accounts before the first change.
+//!
+//! No client can log in to an account without a JWT. Such an account is therefore planned as far as its files allow, and again
+//! after the push.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use lifeboat_wait::{Probe, until};
+
+use super::jwts::{JwtAction, refusal, restore_jwts};
+use super::links::{PlannedAccount, check_copies, check_imports};
+use super::logins::{Logins, Sessions};
+use super::options::SystemRestoreOptions;
+use super::roster::{HEALTH_WITHIN, member, take_survey};
+use super::survivors::{check_replaced, check_skipped};
+use crate::backup::{
+    AccountPlan, Action, BackupError, Result, for_each_account, plan_account, plan_account_offline,
+};
+use crate::survey::{Health, RollCall, Survey, SystemConnection};
+use lifeboat_archive::model::{NameFilter, SystemFilter};
+use lifeboat_archive::offline::StreamRecord::{Failed, Saved};
+use lifeboat_archive::offline::{AccountEntry, AccountFiles, SystemFiles};
+
+/// How long a cluster that has just started may take to elect its meta leader.
+const ELECTION_WITHIN: Duration = Duration::from_secs(40);
+const MAX_REASONS: usize = 10;
+const NEEDS_RESTART: &str = "the servers still have its streams, and lacked only the account when they started; once they \
+    have its JWT or configuration, restart them one at a time, and run `lifeboat triage`";
+
+/// What a restore of a system would do. The keys are the names of accounts.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct SystemPlan {
+    /// What happens to the JWTs.
+    pub jwts: BTreeMap<String, JwtAction>,
+    /// The accounts that can't be restored.
+    pub not_restorable: BTreeMap<String, BackupError>,
+    /// Limits of the servers that the accounts exceed together.
+    pub exceeded_limits: Vec<String>,
+    pub(super) backup: SystemFiles,
+    /// By id.
+    pub(super) planned: BTreeMap<String, PlannedAccount>,
+    /// The accounts without a JWT, whose plans can't be executed.
+    preliminary: BTreeMap<String, AccountPlan>,
+}
+
+impl SystemPlan {
+    /// Returns the plan of each account, by name.
+    pub fn accounts(&self) -> BTreeMap<&String, &AccountPlan> {
+        self.planned
+            .values()
+            .map(|one| (&one.name, &one.plan))
+            .chain(&self.preliminary)
+            .collect()
+    }
+
+    /// Checks that the restore can start.
+    ///
+    /// # Errors
+    /// [`BackupError::AccountNotRestorable`] if the streams exceed the limits of the servers, if nothing can be restored, or
+    /// if `all_or_nothing` is set and something can't.
+    pub fn check(&self, all_or_nothing: bool) -> Result<()> {
+        let (mut reasons, accounts) = (self.exceeded_limits.clone(), self.accounts());
+        let has_work = self.jwts.values().any(|one| one.pushes())
+            || accounts.values().any(|one| one.streams().next().is_some());
+        if all_or_nothing || !has_work {
+            let reason_of = |error: &BackupError| {
+                if let BackupError::AccountNotRestorable(reason) = error {
+                    reason.clone()
+                } else {
+                    error.to_string()
+                }
+            };
+            reasons.extend(
+                self.not_restorable
+                    .iter()
+                    .map(|(name, error)| format!("{name}: {}", reason_of(error))),
+            );
+            for (account, plan) in accounts {
+                reasons.extend(
+                    plan.not_restorable
+                        .iter()
+                        .map(|(name, error)| format!("{account}/{name}: {error}")),
+                );
+            }
+        }
+        if let more @ 1.. = reasons.len().saturating_sub(MAX_REASONS) {
+            reasons.splice(
+                MAX_REASONS..,
+                [format!("and {more} more, which --dry-run lists")],
+            );
+        }
+        if reasons.is_empty() {
+            Ok(())
+        } else {
+            Err(refusal(reasons.join("; ")))
+        }
+    }
+
+    pub(super) fn new(backup: &SystemFiles) -> Self {
+        Self {
+            jwts: BTreeMap::new(),
+            not_restorable: BTreeMap::new(),
+            exceeded_limits: Vec::new(),
+            backup: backup.clone(),
+            planned: BTreeMap::new(),
+            preliminary: BTreeMap::new(),
+        }
+    }
+
+    /// Compares the JWTs with those of the servers, and pushes them unless it `is_dry_run`.
+    pub(super) async fn add_jwts(
+        &mut self,
+        system: &SystemConnection,
+        filter: &SystemFilter,
+        is_dry_run: bool,
+    ) -> Result<()> {
+        let all = &self.backup.record.accounts;
+        let selected = Vec::from_iter(
+            all.iter()
+                .filter(|(id, one)| filter.streams_of(id, &one.name).is_some()),
+        );
+        for (id, action) in restore_jwts(system, selected, is_dry_run).await? {
+            match action {
+                Ok(action) => drop(self.jwts.insert(all[&id].name.clone(), action)),
+                Err(error) => drop(self.not_restorable.insert(all[&id].name.clone(), error)),
+            }
+        }
+        Ok(())
+    }
+
+    /// Plans the streams of the accounts that are not known to be not restorable.
+    pub(super) async fn add_streams(
+        &mut self,
+        system: &SystemConnection,
+        logins: &Logins,
+        options: &SystemRestoreOptions,
+    ) -> Result<()> {
+        let backup = self.backup.clone();
+        let parts = self.open_parts(&backup, &options.filter)?;
+        let (roll_call, health) = wait_ready(system).await?;
+        let mut system = SystemConnection {
+            roll_call,
+            ..system.clone()
+        };
+        let wanted = parts
+            .iter()
+            .filter(|one| !one.lacks_jwt)
+            .map(|one| one.id.clone())
+            .collect();
+        let sessions = logins.connect(&system, &wanted).await;
+        let survey = take_survey(&system).await?;
+        system.roll_call.clone_from(&survey.roll_call);
+        let target = Target {
+            system: &system,
+            backup: &backup,
+            survey: &survey,
+            health: &health,
+            sessions: &sessions,
+        };
+        let plans =
+            for_each_account(parts.iter().map(|part| target.plan(part, logins, options))).await;
+        for (Part { id, entry, .. }, plan) in parts.into_iter().zip(plans) {
+            let name = entry.name.clone();
+            match (plan, member(&sessions, (id, entry), &survey)) {
+                (Ok(plan), Some(connection)) => drop(self.planned.insert(
+                    id.clone(),
+                    PlannedAccount {
+                        name,
+                        connection,
+                        plan,
+                    },
+                )),
+                (Ok(plan), None) => drop(self.preliminary.insert(name, plan)),
+                (Err(error), _) => drop(self.not_restorable.insert(name, error)),
+            }
+        }
+        check_copies(&system, &survey, &mut self.planned).await?;
+        for (_, plan) in self
+            .planned
+            .values_mut()
+            .flat_map(|one| one.plan.restored_mut())
+        {
+            plan.count_harms_as_missing();
+        }
+        self.check_storage(&survey.roll_call);
+        Ok(())
+    }
+
+    /// Opens the backups of the accounts that had selected streams.
+    fn open_parts<'a>(
+        &mut self,
+        backup: &'a SystemFiles,
+        filter: &SystemFilter,
+    ) -> Result<Vec<Part<'a>>> {
+        let mut parts = Vec::new();
+        for (id, entry) in &backup.record.accounts {
+            let names = filter
+                .streams_of(id, &entry.name)
+                .filter(|_| !self.not_restorable.contains_key(&entry.name));
+            let Some(names) = names else { continue };
+            match backup.account(id) {
+                Ok(Some(files)) if had_selected(&files, &names) => {
+                    let lacks_jwt = self.jwts.get(&entry.name) == Some(&JwtAction::Add);
+                    parts.push(Part {
+                        id,
+                        entry,
+                        files,
+                        names,
+                        lacks_jwt,
+                    });
+                }
+                Ok(_) => {}
+                Err(error) => drop(self.not_restorable.insert(entry.name.clone(), error.into())),
+            }
+        }
+        if parts.is_empty() && self.not_restorable.is_empty() {
+            let reason = "the backup has none of the selected streams; `lifeboat verify` lists its streams, and --only-jwts restores its JWTs";
+            return Err(BackupError::InvalidInput(reason.into()));
+        }
+        Ok(parts)
+    }
+
+    /// The plan of each account counts on the same free space.
+    fn check_storage(&mut self, call: &RollCall) {
+        for (storage, limit) in [("file", "storage"), ("memory", "memory")] {
+            let streams = self.accounts().into_values().flat_map(AccountPlan::streams);
+            let new = streams
+                .filter(|one| one.action == Action::Create && one.text("storage") == Some(storage));
+            let needed = new
+                .map(|one| one.bytes.saturating_mul(one.replicas()))
+                .fold(0, u64::saturating_add);
+            let free = call.servers.values().map(|one| one.usage(limit));
+            let free = free
+                .map(|[used, _, limit]| limit.saturating_sub(used))
+                .fold(0, u64::saturating_add);
+            if needed > free {
+                let [needed, free] = [needed, free].map(bytesize::ByteSize);
+                self.exceeded_limits.push(format!(
+                    "the accounts need {needed} of {storage} storage, but all servers together have {free}; raise their limits, or use --exclude-account"
+                ));
+            }
+        }
+    }
+}
+
+fn had_selected(files: &AccountFiles, names: &NameFilter) -> bool {
+    let mut streams = files.record.iter().flat_map(|record| &record.streams);
+    streams
+        .any(|(name, record)| names.matches(name) && matches!(record, Saved { .. } | Failed { .. }))
+}
+
+/// The backup of one account.
+struct Part<'a> {
+    id: &'a String,
+    entry: &'a AccountEntry,
+    files: AccountFiles,
+    names: NameFilter,
+    lacks_jwt: bool,
+}
+
+#[derive(Clone, Copy)]
+struct Target<'a> {
+    system: &'a SystemConnection,
+    backup: &'a SystemFiles,
+    survey: &'a Survey,
+    health: &'a Health,
+    sessions: &'a Sessions,
+}
+
+impl Target<'_> {
+    async fn plan(
+        self,
+        part: &Part<'_>,
+        logins: &Logins,
+        options: &SystemRestoreOptions,
+    ) -> Result<AccountPlan> {
+        let (id, options) = (part.id, options.of_account(part.names.clone()));
+        let is_detached =
+            self.health.streams.keys().any(|key| {
+                key.account == *id && !self.health.detached(key, self.survey).is_empty()
+            });
+        if is_detached || self.health.unknown_accounts.contains(id) {
+            return Err(refusal(NEEDS_RESTART));
+        }
+        let Some(connection) = member(self.sessions, (id, part.entry), self.survey) else {
+            if part.lacks_jwt && logins.may_have(id) {
+                return plan_account_offline(&part.files.path, &options).await;
+            }
+            let unclaimed = self
+                .sessions
+                .failures
+                .iter()
+                .filter(|(account, _)| account.is_none());
+            let reasons = [self.sessions.describe_lack(id)]
+                .into_iter()
+                .chain(unclaimed.map(|one| one.1.clone()));
+            return Err(refusal(Vec::from_iter(reasons).join("; ")));
+        };
+        let mut plan = plan_account(&connection, &part.files.path, &options).await?;
+        if !plan.exceeded_limits.is_empty() {
+            return Err(refusal(plan.exceeded_limits.join("; ")));
+        }
+        check_replaced(&self.backup.record.origin, &self.system.origin(), &mut plan);
+        check_skipped(&connection, &part.files, &mut plan).await?;
+        check_imports(self.system, (id, part.entry), &mut plan).await?;
+        Ok(plan)
+    }
+}
+
+/// Waits until the servers know which streams they should have.
+async fn wait_ready(system: &SystemConnection) -> Result<(RollCall, Health)> {
+    let connection = &system.connection;
+    let elected = until(ELECTION_WITHIN, || async {
+        match RollCall::take(
+            connection,
+            Some(&system.roll_call),
+            connection.request_timeout(),
+        )
+        .await
+        {
+            Ok(call) if call.is_led() => {
+                match Health::check(connection, &call, HEALTH_WITHIN).await {
+                    health if health.is_complete() => Probe::Ready((call, health)),
+                    health => {
+                        Probe::Pending(health.unanswered.into_iter().next().unwrap_or_else(|| {
+                            "a server is not up to date with the meta group".into()
+                        }))
+                    }
+                }
+            }
+            Ok(_) => Probe::Pending(String::from("the cluster has no meta leader")),
+            Err(error) => Probe::Pending(error.to_string()),
+        }
+    });
+    elected
+        .await
+        .map_err(|reason| refusal(format!("{reason}; run `lifeboat triage`")))
+}
+
+/// Plans the restore of a system. Every selected archive is read to its end.
+///
+/// # Errors
+/// When the servers do not respond or have no meta leader, or no selected stream is in the backup.
+pub async fn plan_system(
+    system: &SystemConnection,
+    logins: &Logins,
+    backup: &SystemFiles,
+    options: &SystemRestoreOptions,
+) -> Result<SystemPlan> {
+    plan_system_boxed(system, logins, backup, options).await
+}
+
+fn plan_system_boxed<'a>(
+    system: &'a SystemConnection,
+    logins: &'a Logins,
+    backup: &'a SystemFiles,
+    options: &'a SystemRestoreOptions,
+) -> BoxFuture<'a, Result<SystemPlan>> {
+    Box::pin(async move {
+        let mut plan = SystemPlan::new(backup);
+        plan.add_jwts(system, &options.filter, true).await?;
+        if !options.only_jwts {
+            plan.add_streams(system, logins, options).await?;
+        } else if plan.jwts.is_empty() && plan.not_restorable.is_empty() {
+            return Err(BackupError::InvalidInput(String::from(
+                "the backup has no JWT of a selected account",
+            )));
+        }
+        Ok(plan)
+    })
+}

@@ -1,0 +1,80 @@
+//! Checks the existing streams that a restore would keep or replace.
+
+use std::collections::BTreeMap;
+
+use glob::Pattern;
+
+use crate::audit::{Facts, StreamFacts, find_absences, find_backups_of};
+use crate::backup::{AccountPlan, Action, BackupError, Result, run_blocking};
+use crate::jetstream::Connection;
+use lifeboat_archive::model::{Identity, NameFilter, Origin};
+use lifeboat_archive::offline::AccountFiles;
+
+fn streams_with(plan: &AccountPlan, action: Action) -> Vec<String> {
+    plan.streams()
+        .filter(|one| one.action == action)
+        .map(|one| one.stream.clone())
+        .collect()
+}
+
+/// Rejects the skipped streams that lack something of their backup. A lost stream returns empty, or an application creates it
+/// again, so its name does not show that it was restored.
+pub(super) async fn check_skipped(
+    connection: &Connection,
+    backup: &AccountFiles,
+    plan: &mut AccountPlan,
+) -> Result<()> {
+    let skipped = streams_with(plan, Action::Skip);
+    if skipped.is_empty() {
+        return Ok(());
+    }
+    let include = skipped
+        .iter()
+        .filter_map(|name| Pattern::new(&Pattern::escape(name)).ok())
+        .collect();
+    let (names, paths) = (
+        NameFilter {
+            include,
+            exclude: Vec::new(),
+        },
+        [backup.path.clone()],
+    );
+    let found =
+        run_blocking(move || find_backups_of(&Origin::default(), &paths, &names, None)).await??;
+    let mut facts = Facts {
+        backups: Some(found.backups),
+        ..Facts::default()
+    };
+    for name in skipped {
+        let info = connection
+            .leader_info(&name)
+            .await
+            .map_err(BackupError::request(format!("reading stream {name}")))?;
+        facts.streams.push(StreamFacts {
+            name,
+            info: Some(info),
+            ..StreamFacts::default()
+        });
+    }
+    let absences = find_absences(connection, &mut facts, &found.contents).await;
+    let firsts = BTreeMap::from_iter(
+        absences
+            .iter()
+            .rev()
+            .map(|one| (&one.stream, one.summary())),
+    );
+    for (stream, lack) in firsts {
+        plan.reject(stream, format!("it exists, but differs from its backup ({lack}); use --if-exists replace with --include, or --exclude it"));
+    }
+    Ok(())
+}
+
+/// Rejects replacements in another system, whose accounts can have the same names.
+pub(super) fn check_replaced(saved: &Origin, target: &Origin, plan: &mut AccountPlan) {
+    if saved.compare(target) == Identity::Another {
+        for stream in streams_with(plan, Action::Replace) {
+            let reason = "the backup is of another cluster or domain, so it replaces nothing; if that is intended, use `lifeboat restore account`";
+            plan.reject(&stream, reason.to_owned());
+        }
+    }
+}

@@ -1,0 +1,116 @@
+//! Writes the commands of the steps. Every word is quoted, because servers and backups choose the names.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use glob::Pattern;
+use serde_json::Value;
+
+use super::options::TriageOptions;
+use super::situation::Situation;
+use crate::audit::SavedSystem;
+use crate::copies::StreamKey;
+use crate::jetstream::{Connection, absolute, option_words, quote};
+use lifeboat_archive::offline::LoginSource;
+
+/// Stands for the context of an account whose login is unknown.
+pub(super) const SOME_CONTEXT: &str = "ACCOUNT_CONTEXT";
+
+pub(super) fn line(start: &[&str], rest: &[String]) -> String {
+    let words = start.iter().copied().chain(rest.iter().map(String::as_str));
+    Vec::from_iter(words.map(quote)).join(" ")
+}
+
+pub(super) fn include(path: &str) -> Vec<String> {
+    option_words("--include", &Pattern::escape(path))
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Commands<'a> {
+    pub(super) system: &'a Connection,
+    pub(super) situation: &'a Situation,
+    pub(super) options: &'a TriageOptions,
+}
+
+impl<'a> Commands<'a> {
+    /// Returns the backups of the whole system, the newest first.
+    pub(super) fn systems(self) -> impl Iterator<Item = &'a SavedSystem> {
+        self.options
+            .backups
+            .iter()
+            .flat_map(|all| all.systems.iter().rev())
+    }
+
+    pub(super) fn system_of(self, backup: &Path) -> Option<&'a SavedSystem> {
+        self.systems().find(|one| backup.starts_with(&one.location))
+    }
+
+    pub(super) fn system_request(self, subject: &str, body: &Value) -> String {
+        line(
+            &["nats", "request", subject, &body.to_string()],
+            &self.system.option_words(),
+        )
+    }
+
+    /// These commands do not check whose login they get, so only one that the server has confirmed is named.
+    pub(super) fn in_account(self, id: &str, start: &[&str]) -> String {
+        let login = self.situation.logins.get(id).map(Connection::option_words);
+        line(
+            start,
+            &login.unwrap_or_else(|| option_words("--context", SOME_CONTEXT)),
+        )
+    }
+
+    fn restore_system(self, saved: &SavedSystem, rest: Vec<String>) -> String {
+        let source = match saved.is_repository {
+            true => [
+                option_words("--repo", &saved.location.to_string_lossy()),
+                option_words("--at", "last-good"),
+            ]
+            .concat(),
+            false => vec![absolute(&saved.location)],
+        };
+        line(
+            &["lifeboat", "restore", "system"],
+            &[source, rest, self.options.system_words.clone()].concat(),
+        )
+    }
+
+    pub(super) fn push_jwts(self, saved: &SavedSystem) -> String {
+        self.restore_system(saved, vec![String::from("--only-jwts")])
+    }
+
+    /// Restores these streams, or everything if the servers have nothing.
+    pub(super) fn restore_streams(
+        self,
+        saved: &SavedSystem,
+        streams: &[&StreamKey],
+        is_everything: bool,
+    ) -> String {
+        let (mut words, mut logins) = (Vec::new(), BTreeSet::new());
+        for key in streams {
+            let entry = saved.record.accounts.get(&key.account);
+            if !is_everything {
+                words.extend(include(&format!(
+                    "{}/{}",
+                    entry.map_or(&key.account, |one| &one.name),
+                    key.name
+                )));
+            }
+            logins.extend(entry.and_then(|one| one.login.clone()));
+        }
+        if !is_everything {
+            words.extend(option_words("--if-exists", "replace"));
+        }
+        // The machine that made the backup can have had other logins.
+        let given = self.options.logins.sources();
+        for login in if given.is_empty() { logins } else { given } {
+            if let LoginSource::Context(name) = &login {
+                words.extend(option_words("--context", name));
+            } else if let LoginSource::CredsDir(path) = &login {
+                words.extend(option_words("--creds-dir", &path.to_string_lossy()));
+            }
+        }
+        self.restore_system(saved, words)
+    }
+}

@@ -1,0 +1,241 @@
+//! Decides which case applies to each stream. Data that still exists comes first: a restore is advised only if no disk is
+//! known to have more.
+
+use std::collections::BTreeSet;
+
+use super::finding::{Finding, Findings, list};
+use super::options::TriageOptions;
+use super::replicas::Difference;
+use super::result::Case::{Blocked, Healthy, Repairing, Unknown};
+use super::result::{Condition, NodeState};
+use super::situation::Situation;
+use super::stream::Stream;
+use crate::audit::{Kind, is_dismissed};
+use crate::backup::{PLACEMENT_PROBE_PREFIX, has_marker};
+use crate::copies::StreamKey;
+use crate::survey::{Placement, SeenStream};
+use lifeboat_archive::model::{NameFilter, count};
+
+pub(super) fn diagnose(situation: &Situation, options: &TriageOptions) -> Findings {
+    let mut keys = BTreeSet::from_iter(
+        situation
+            .last
+            .streams
+            .keys()
+            .chain(situation.absences.keys())
+            .cloned(),
+    );
+    keys.extend(situation.health.streams.keys().cloned());
+    for (id, names) in &situation.listed {
+        keys.extend(names.iter().map(|name| StreamKey::new(id, name)));
+    }
+    for (id, saved) in options.backups.iter().flat_map(|all| &all.accounts) {
+        let damaged = saved
+            .found
+            .backups
+            .rejected
+            .iter()
+            .filter(|one| one.kind == Kind::BackupUnusable);
+        let names = damaged.filter_map(|one| one.stream.as_ref());
+        let names = names.filter(|name| {
+            !is_dismissed(Some(situation.account_name(id)), name, &options.dismissed)
+        });
+        keys.extend(names.map(|name| StreamKey::new(id, name)));
+    }
+    keys.retain(|key| {
+        NameFilter::default().matches(&key.name) && !key.name.starts_with(PLACEMENT_PROBE_PREFIX)
+    });
+    let undecided = &situation.undecided();
+    let stream = |key| Stream {
+        situation,
+        options,
+        undecided,
+        key,
+    };
+    let mut findings =
+        Findings::from_iter(keys.iter().map(|key| (key.clone(), stream(key).judge())));
+    // A mirror that is taken back can have mirrors too.
+    loop {
+        let changed = Vec::from_iter(
+            keys.iter()
+                .filter_map(|key| Some((key.clone(), stream(key).judge_mirror(&findings)?))),
+        );
+        if changed.is_empty() {
+            return findings;
+        }
+        findings.extend(changed);
+    }
+}
+
+impl Stream<'_> {
+    fn judge(self) -> Finding {
+        let Self { situation, key, .. } = self;
+        if situation.health.unknown_accounts.contains(&key.account) {
+            return Finding::blocked(
+                Condition::Account,
+                "the servers have streams of its account, but lack the account itself; delete nothing",
+            );
+        }
+        let Some(seen) = situation.last.streams.get(key) else {
+            return self.judge_unseen();
+        };
+        let detached = situation.health.detached(key, &situation.last);
+        if !detached.is_empty() {
+            return Finding::blocked(
+                Condition::Restart,
+                format!("{} started before its account was known", list(&detached)),
+            );
+        } else if situation.needs_rebuild() {
+            let detail = "the meta group has lost its quorum for good, so it needs a new cluster; messages that had reached only the lost servers are lost";
+            return Finding {
+                missing: vec![Condition::MetaQuorum],
+                ..Finding::salvage(seen.replicas.keys(), detail)
+            };
+        } else if has_marker(&seen.info.config) {
+            return Finding::new(
+                Unknown,
+                "its restore is running, or was killed; wait for it, or repeat it",
+            );
+        }
+        (self.judge_disks(seen))
+            // A silent replica can have the history, and a restore needs all of them.
+.or_else(|| self.judge_group(seen))
+.or_else(|| self.judge_history(seen))
+            .or_else(|| self.judge_progress(seen))
+            .or_else(|| {
+                self.find_doubt(seen)
+                    .map(|detail| Finding::new(Unknown, detail))
+            })
+            .unwrap_or_else(|| {
+                Finding::new(
+                    Healthy,
+                    format!(
+                        "{} on {}",
+                        count(seen.info.state.messages, "message"),
+                        list(&seen.peers)
+                    ),
+                )
+            })
+    }
+
+    /// Finds disks that have more than the leader serves.
+    fn judge_disks(self, seen: &SeenStream) -> Option<Finding> {
+        let differences = self.situation.differences(self.key, seen);
+        let &(worst, node) = differences
+            .first()
+            .filter(|(worst, _)| *worst <= Difference::Diverged)?;
+        let (own, led) = (seen.replicas.get(node)?.state, seen.info.state);
+        let detail = format!(
+            "its replicas have different histories: {node} has {} up to sequence {}, and the leader {} has {} up to {}",
+            count(own.messages, "message"),
+            own.last_seq,
+            seen.info.leader()?,
+            led.messages,
+            led.last_seq
+        );
+        let disks = seen
+            .replicas
+            .keys()
+            .filter(|node| worst == Difference::Diverged || differences.contains(&(worst, node)));
+        // A leader that is cut off, or was not there before, can merely be late.
+        let was_seen = self.situation.first.streams.contains_key(self.key);
+        Some(
+            match was_seen && self.undecided.is_empty() && seen.info.config["storage"] != "memory" {
+                true => self.if_lasting(Finding::salvage(disks, detail)),
+                false => Finding::new(Unknown, detail),
+            },
+        )
+    }
+
+    /// Finds replicas whose servers are gone, and says why they are not replaced.
+    fn judge_group(self, seen: &SeenStream) -> Option<Finding> {
+        let (situation, placement) = (self.situation, Placement::of(seen));
+        let (call, quorum) = (situation.call(), seen.quorum(situation.call()));
+        let absent = Vec::from_iter(seen.peers.iter().filter(|peer| call.server(peer).is_none()));
+        let lacking = placement.replicas.saturating_sub(quorum.responding);
+        if lacking == 0 && absent.is_empty() {
+            return None;
+        }
+        let states = Vec::from_iter(absent.iter().filter_map(|peer| situation.state_of(peer)));
+        let conditions = [
+            (Condition::NodeRemoval, !states.is_empty()),
+            (
+                Condition::Quorum,
+                quorum.survives.is_none() && !states.is_empty(),
+            ),
+            (Condition::MetaQuorum, situation.lacks_meta_quorum()),
+        ];
+        let detail = format!(
+            "{} of its {} replicas respond, so it {}",
+            quorum.responding,
+            placement.replicas,
+            quorum.margin()
+        );
+        let spares = placement.spares(call, &seen.peers, None).len();
+        let missing = conditions
+            .into_iter()
+            .filter(|one| one.1)
+            .map(|one| one.0)
+            .collect();
+        let mut finding = Finding {
+            missing,
+            ..Finding::new(Blocked, detail)
+        }
+        .with_new_nodes(placement, lacking.saturating_sub(spares));
+        if states.iter().any(|state| *state != NodeState::Lost) {
+            finding.case = Unknown;
+            finding
+                .detail
+                .extend(["; it repairs itself with the return of ", &list(absent)]);
+        } else if finding.missing.is_empty() {
+            finding.case = Repairing;
+            finding
+                .detail
+                .push_str("; the cluster has the servers to replace the others");
+        } else if quorum.survives.is_none() {
+            finding.disks.extend(seen.replicas.keys().cloned());
+            finding.detail.push_str("; messages that had reached only the lost servers are lost, and consumers can start again");
+        }
+        Some(finding)
+    }
+
+    fn judge_progress(self, seen: &SeenStream) -> Option<Finding> {
+        if let Some(slow) = self
+            .undecided
+            .iter()
+            .find(|node| seen.peers.contains(*node))
+        {
+            return Some(Finding::new(
+                Unknown,
+                format!("{slow} has not reported its replica in time"),
+            ));
+        } else if seen.replicas.values().filter(|one| one.is_leader).count() != 1 {
+            let replicas =
+                Vec::from_iter(seen.replicas.iter().map(|(node, one)| {
+                    format!("{node} has {}", count(one.state.messages, "message"))
+                }));
+            return Some(Finding::new(
+                Unknown,
+                format!(
+                    "its replicas do not agree on a leader ({}); if that lasts a minute, copy their disks before any restart, and salvage them",
+                    list(&replicas)
+                ),
+            ));
+        }
+        let &(worst, node) = self.situation.differences(self.key, seen).first()?;
+        let own = seen.replicas.get(node).map_or(0, |one| one.state.last_seq);
+        let detail = format!(
+            "its replica on {node} is at sequence {own} of {}",
+            seen.info.state.last_seq
+        );
+        Some(match worst == Difference::CatchingUp {
+            true => Finding::new(Repairing, format!("{detail}, and is catching up")),
+            false => Finding::new(
+                Unknown,
+                format!(
+                    "{detail}, and does not advance; if that lasts two minutes, read the log of {node}"
+                ),
+            ),
+        })
+    }
+}

@@ -1,0 +1,70 @@
+//! The judgement of one stream, with what the plan has to do for it.
+
+use std::collections::BTreeMap;
+
+use super::result::{Case, Condition};
+use crate::audit::Backup;
+use crate::copies::StreamKey;
+use crate::survey::Placement;
+
+pub(super) type Findings = BTreeMap<StreamKey, Finding>;
+
+#[derive(Debug)]
+pub(super) struct Finding {
+    pub(super) case: Case,
+    pub(super) detail: String,
+    pub(super) missing: Vec<Condition>,
+    pub(super) backup: Option<Backup>,
+    /// The servers whose disks have to be copied before anything changes.
+    pub(super) disks: Vec<String>,
+    /// The kind and the number of the servers that it lacks.
+    pub(super) new_nodes: Option<(Placement, usize)>,
+}
+
+impl Finding {
+    pub(super) fn new(case: Case, detail: impl Into<String>) -> Self {
+        Self {
+            case,
+            detail: detail.into(),
+            missing: Vec::new(),
+            backup: None,
+            disks: Vec::new(),
+            new_nodes: None,
+        }
+    }
+
+    pub(super) fn salvage<'a>(
+        disks: impl IntoIterator<Item = &'a String>,
+        detail: impl Into<String>,
+    ) -> Self {
+        Self {
+            disks: disks.into_iter().cloned().collect(),
+            ..Self::new(Case::NeedsSalvage, detail)
+        }
+    }
+
+    pub(super) fn blocked(condition: Condition, detail: impl Into<String>) -> Self {
+        Self {
+            missing: vec![condition],
+            ..Self::new(Case::Blocked, detail)
+        }
+    }
+
+    pub(super) fn with_new_nodes(mut self, placement: Placement, number: usize) -> Self {
+        if number > 0 {
+            self.missing.push(Condition::SpareNode);
+            self.new_nodes = Some((placement, number));
+        }
+        self
+    }
+}
+
+pub(super) fn list<'a>(names: impl IntoIterator<Item = &'a String>) -> String {
+    const SHOWN: usize = 10;
+    let mut names = names.into_iter().map(String::as_str);
+    let text = Vec::from_iter(names.by_ref().take(SHOWN)).join(", ");
+    match names.count() {
+        0 => text,
+        more => format!("{text} and {more} more"),
+    }
+}

@@ -1,0 +1,207 @@
+//! Judges what a stream has lost, or may have lost.
+
+use super::finding::{Finding, Findings, list};
+use super::result::Case::{Blocked, Healthy, Repairing, Unknown};
+use super::result::NodeState;
+use super::stream::Stream;
+use crate::audit::{AbsenceKind, Severity, facts_of, is_dismissed};
+use crate::copies::{UpstreamName, skipped_messages};
+use crate::survey::SeenStream;
+use lifeboat_archive::model::{count, parse_time_ns};
+
+const DISMISS: &str = "pass --dismiss if that is intended";
+
+impl Stream<'_> {
+    pub(super) fn judge_unseen(self) -> Finding {
+        let Self {
+            situation,
+            key,
+            undecided,
+            ..
+        } = self;
+        let lost = situation.nodes_in(NodeState::Lost);
+        if let Some(errors) = situation.health.streams.get(key) {
+            let detail = format!(
+                "{} can't start it ({}); its files can be damaged, or need another key",
+                list(errors.keys()),
+                list(errors.values().take(1))
+            );
+            return self.if_lasting(Finding::salvage(errors.keys(), detail));
+        } else if !undecided.is_empty() {
+            return Finding::new(
+                Unknown,
+                format!(
+                    "no server that responds has it; it can be on {}",
+                    list(undecided)
+                ),
+            );
+        }
+        let is_certain = [&situation.first, &situation.last]
+            .iter()
+            .all(|one| one.roll_call.is_led())
+            && situation.health.is_complete();
+        if !is_certain && !situation.lacks_meta_quorum() {
+            return Finding::new(
+                Unknown,
+                "no server has it, but they can still be starting their streams",
+            );
+        }
+        let is_listed = situation
+            .listed
+            .get(&key.account)
+            .map(|names| names.contains(&key.name));
+        let reason = match is_listed {
+            Some(true) if !lost.is_empty() => format!("all of its replicas were on {}", list(lost)),
+            Some(true) => String::from("it is assigned to servers that were removed"),
+            Some(false) | None => format!("no server has it: it was lost or deleted ({DISMISS})"),
+        };
+        match self.best_backup() {
+            Some(backup) => self.restore(backup, &reason),
+            None => Finding::salvage(
+                [],
+                format!(
+                    "{reason}, and no usable backup was found; only its disk, or a damaged backup, has its messages"
+                ),
+            ),
+        }
+    }
+
+    /// Finds a stream that has lost what its backup has.
+    pub(super) fn judge_history(self, seen: &SeenStream) -> Option<Finding> {
+        let loss = self.absences().find(|one| {
+            one.kind == AbsenceKind::MessagesGone && one.severity == Severity::Critical
+        })?;
+        if seen.info.mirror.is_some()
+            && self
+                .situation
+                .first
+                .streams
+                .get(self.key)
+                .is_none_or(|one| one.info.state.last_seq < seen.info.state.last_seq)
+        {
+            return Some(Finding::new(
+                Repairing,
+                "the mirror is copying its upstream again",
+            ));
+        }
+        Some(match self.newest_and_orphan()? {
+            (newest, Some(orphan)) if newest.messages > 0 => Finding::new(
+                Unknown,
+                format!(
+                    "its backups have two histories, and it can have only one: {} has {}, and the later {} has {}; restore the right one, then pass --dismiss",
+                    orphan.path.display(),
+                    count(orphan.messages, "message"),
+                    newest.path.display(),
+                    newest.messages
+                ),
+            ),
+            _ => {
+                let now = count(seen.info.state.messages, "message");
+                self.restore(
+                    self.best_backup()?,
+                    &format!("{}, and has {now} now ({DISMISS})", loss.summary()),
+                )
+            }
+        })
+    }
+
+    /// Says why a stream that works may still have lost something.
+    pub(super) fn find_doubt(self, seen: &SeenStream) -> Option<String> {
+        let Self { situation, key, .. } = self;
+        if let Some((name, _)) = seen.consumers.iter().find(|(_, info)| info.is_none()) {
+            return Some(format!("its consumer {name} has no leader"));
+        } else if let Some((node, error)) = situation
+            .health
+            .streams
+            .get(key)
+            .and_then(|errors| errors.first_key_value())
+        {
+            return Some(format!("{node} reports: {error}"));
+        } else if let Some(absence) = self.absences().next() {
+            return Some(format!(
+                "it differs from its backup: {}; restore it, or {DISMISS}",
+                absence.summary()
+            ));
+        } else if is_dismissed(
+            Some(situation.account_name(&key.account)),
+            &key.name,
+            &self.options.dismissed,
+        ) {
+            return None;
+        } else if let Some((node, _)) = seen
+            .replicas
+            .iter()
+            .find(|(_, one)| one.has_dropped && seen.peers.len() == 1)
+        {
+            return Some(format!(
+                "{node} has dropped damaged messages; salvage a copy of its disk together with the backups, or pass --dismiss"
+            ));
+        }
+        let mut earlier = facts_of(situation.first.streams.get(key).unwrap_or(seen));
+        earlier.info = Some(seen.info.clone());
+        if let Some((consumer, position)) = earlier.consumers_ahead().next() {
+            let harm = skipped_messages(position, seen.info.state.last_seq)?;
+            return Some(format!(
+                "its consumer {} is beyond its end, so {harm}; `lifeboat audit` says how to move it",
+                consumer.name
+            ));
+        }
+        (self.best_backup().is_none() && self.may_have_begun_again(seen)).then(|| {
+            String::from("it looks like a stream that was lost and has returned empty, and no backup shows what it had; pass --backups, or --dismiss if it had nothing")
+        })
+    }
+
+    /// A lost stream keeps its creation time, and begins at sequence 1 again on a server that was restarted or has inherited it.
+    fn may_have_begun_again(self, seen: &SeenStream) -> bool {
+        let created_ns = seen.info.created.as_deref().and_then(parse_time_ns);
+        let is_fragile = seen.peers.len() == 1 || seen.info.config["storage"] == "memory";
+        let is_inherited = seen.info.state.last_seq == 0
+            && seen.peers.len() == 1
+            && !self.situation.call().members.is_empty();
+        let has_restarted = seen.replicas.iter().all(|(node, replica)| {
+            let start_ns = self.situation.starts_ns.get(node).copied();
+            let is_new = replica.state.last_seq == 0
+                || (replica.state.first_seq == 1 && replica.first_time_ns > start_ns);
+            created_ns < start_ns && is_new
+        });
+        seen.info.mirror.is_none() && is_fragile && (is_inherited || has_restarted)
+    }
+
+    /// Finds a mirror that is ahead of its upstream, or will be after the restore of that.
+    pub(super) fn judge_mirror(self, findings: &Findings) -> Option<Finding> {
+        let Self { situation, key, .. } = self;
+        let mirror = &situation
+            .first
+            .streams
+            .get(key)
+            .filter(|_| matches!(findings[key].case, Healthy | Repairing | Blocked))?
+            .info;
+        let upstream = situation
+            .imports
+            .resolve(&key.account, UpstreamName::of(&mirror.config["mirror"])?)?;
+        let end = match findings.get(&upstream)? {
+            Finding {
+                backup: Some(backup),
+                ..
+            } => backup.last_sequence,
+            Finding { case: Healthy, .. } => {
+                situation.last.streams.get(&upstream)?.info.state.last_seq
+            }
+            _ => return None,
+        };
+        let harm = skipped_messages(mirror.state.last_seq, end)?;
+        let reason = format!(
+            "it is ahead of sequence {end} of {}, so {harm}, and it has the only copy of the later ones",
+            situation.label(&upstream)
+        );
+        let mut finding = match self.best_backup().filter(|one| one.last_sequence <= end) {
+            Some(backup) => self.restore(backup, &reason),
+            None => Finding::new(
+                Unknown,
+                format!("{reason}; back it up, delete it, and create it again"),
+            ),
+        };
+        finding.disks.clone_from(&findings[key].disks);
+        Some(finding)
+    }
+}

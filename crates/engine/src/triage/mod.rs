@@ -1,0 +1,27 @@
+//! Says what to do after a failure. It only reads, and needs no meta leader.
+//!
+//! A silent server can be lost, slow or cut off, and nothing in the cluster shows which. So only the user declares it lost,
+//! and no step deletes anything while a silent server is undeclared.
+//!
+//! `situation` observes, `replicas` and `diagnosis` judge each stream, `plan` orders the remedies, and `steps` words them.
+
+mod commands;
+mod diagnosis;
+mod disks;
+mod draft;
+mod finding;
+mod history;
+mod options;
+mod plan;
+mod replicas;
+mod result;
+mod run;
+mod situation;
+mod steps;
+mod stream;
+
+pub use options::TriageOptions;
+pub use result::{
+    Action, BackupChoice, Case, Condition, NodeState, Step, StreamTriage, Triage, Verdict,
+};
+pub use run::triage;

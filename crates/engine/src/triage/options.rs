@@ -1,0 +1,39 @@
+//! The options of a triage.
+
+use std::time::Duration;
+
+use glob::Pattern;
+
+use crate::audit::SystemBackups;
+use crate::system::Logins;
+
+/// What the user knows.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct TriageOptions {
+    /// The names or ids of the servers that will never return with their disks.
+    pub lost: Vec<String>,
+    /// The backups. Without them, a stream that has lost all replicas can go unnoticed.
+    pub backups: Option<SystemBackups>,
+    /// With a login, the meta leader also lists those streams of an account whose servers are all silent.
+    pub logins: Logins,
+    /// The streams and consumers that were deleted, purged or left empty on purpose.
+    pub dismissed: Vec<Pattern>,
+    /// The options with which the commands of the steps reach the system account, such as `--sys-context` and `sys`.
+    pub system_words: Vec<String>,
+    /// What has no response in this time is unknown.
+    pub within: Duration,
+}
+
+impl Default for TriageOptions {
+    fn default() -> Self {
+        Self {
+            lost: Vec::new(),
+            backups: None,
+            logins: Logins::default(),
+            dismissed: Vec::new(),
+            system_words: Vec::new(),
+            within: Duration::from_secs(12),
+        }
+    }
+}

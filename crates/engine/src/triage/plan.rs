@@ -1,0 +1,267 @@
+//! Orders the remedies: stop the damage, save what exists, repair the cluster, and restore last.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::commands::Commands;
+use super::draft::Plan;
+use super::finding::{Findings, list};
+use super::result::{Action, Case, NodeState, Step};
+use super::situation::Situation;
+use super::steps;
+use crate::audit::{Severity, find_full_storage};
+use crate::copies::{StreamKey, UpstreamName};
+use crate::jetstream::absolute;
+use crate::survey::Placement;
+use lifeboat_archive::files::is_repository;
+
+pub(super) fn plan(commands: Commands<'_>, findings: &Findings) -> Vec<Step> {
+    let situation = commands.situation;
+    let mut plan = Plan {
+        commands,
+        situation,
+        findings,
+        steps: Vec::new(),
+    };
+    let full = find_full_storage(situation.call())
+        .into_iter()
+        .filter(|one| one.severity == Severity::Critical);
+    plan.steps.extend(
+        full.map(|one| Step::new(Action::Inspect, format!("{}.", one.detail)).on(&one.node)),
+    );
+    let undecided = situation.undecided();
+    if !undecided.is_empty() {
+        plan.stop_clients();
+        plan.steps.extend(
+            undecided
+                .iter()
+                .map(|node| steps::check_node(node, situation.state_of(node))),
+        );
+    } else if !plan.repair_accounts() {
+        plan.stop_clients();
+        plan.steps.extend(
+            situation
+                .nodes_in(NodeState::Lost)
+                .into_iter()
+                .map(|node| steps::fence(node)),
+        );
+        let restores_of_salvages = plan.save_disks();
+        plan.repair_cluster();
+        plan.steps.extend(restores_of_salvages);
+        plan.restore_backups();
+    }
+    plan.steps
+}
+
+impl Plan<'_> {
+    /// Returns whether the servers need accounts or restarts. Until then, they do not show what is lost.
+    fn repair_accounts(&mut self) -> bool {
+        let Situation {
+            health, last, jwts, ..
+        } = self.situation;
+        let mut lacking = health.unknown_accounts.clone();
+        let used = last.streams.keys().map(|key| &key.account);
+        lacking.extend(
+            used.filter(|id| jwts.as_ref().is_some_and(|ids| !ids.contains(*id)))
+                .cloned(),
+        );
+        let mut restarts = BTreeSet::from_iter(
+            health
+                .streams
+                .keys()
+                .flat_map(|key| health.detached(key, last)),
+        );
+        if !health.unknown_accounts.is_empty() {
+            restarts.extend(last.roll_call.servers.keys().cloned());
+        }
+        if !lacking.is_empty() {
+            self.push_jwts(
+                &lacking,
+                self.situation.nodes_in(NodeState::Lost).is_empty(),
+            );
+        }
+        self.steps
+            .extend(restarts.iter().map(|node| steps::restart(node)));
+        !lacking.is_empty() || !restarts.is_empty()
+    }
+
+    /// A restore pushes no JWT unless `all_respond`.
+    fn push_jwts(&mut self, accounts: &BTreeSet<String>, all_respond: bool) {
+        let names = list(accounts.iter().map(|id| self.situation.account_name(id)));
+        let mut systems = self
+            .commands
+            .systems()
+            .filter(|_| all_respond && self.situation.jwts.is_some());
+        let saved = systems.find(|one| {
+            accounts.iter().any(|id| {
+                one.record
+                    .accounts
+                    .get(id)
+                    .is_some_and(|entry| entry.jwt.is_some())
+            })
+        });
+        let text = match (saved, &self.situation.jwts) {
+            (Some(_), _) => format!(
+                "Push the JWTs of {names}. If `nsc` has newer ones than this backup, use `nsc push --all` instead."
+            ),
+            (None, Some(_)) => format!("Push the JWTs of {names}, with `nsc push --all`."),
+            (None, None) => format!(
+                "Add these accounts to the configuration of the servers again, or repair their resolver: {names}."
+            ),
+        };
+        self.steps.push(
+            Step::new(Action::PushJwts, text).by(saved.map(|one| self.commands.push_jwts(one))),
+        );
+    }
+
+    fn stop_clients(&mut self) {
+        let streams = self.streams(|one| one.case <= Case::NeedsRestore);
+        if !streams.is_empty() {
+            let text = [
+                "Stop the publishers and consumers of",
+                ". Also stop the backups, and anything that deletes old ones.",
+            ];
+            self.steps
+                .push(self.step_for(Action::StopClients, text, &streams));
+        }
+    }
+
+    fn repair_cluster(&mut self) {
+        let (situation, call) = (self.situation, self.situation.call());
+        if situation.needs_rebuild() {
+            self.steps.push(steps::rebuild());
+            if let Some(accounts) = &situation.jwts {
+                self.push_jwts(accounts, true);
+            }
+            return;
+        }
+        if situation.lacks_meta_quorum() {
+            let survivors = call.meta_quorum().map_or(1, |group| group.responding);
+            self.steps.push(steps::rescue(self.commands, survivors));
+        }
+        // A new member raises the quorum, so the lost ones leave first.
+        self.steps.extend(
+            call.absent()
+                .map(|member| steps::remove(self.commands, member)),
+        );
+        let mut needs = Vec::from_iter(
+            self.findings
+                .values()
+                .filter_map(|one| one.new_nodes.as_ref()),
+        );
+        needs.sort_by_key(|(placement, _)| {
+            std::cmp::Reverse((placement.tags.len(), placement.cluster.is_some()))
+        });
+        let mut added = Vec::<&Placement>::new();
+        for (placement, number) in needs {
+            let suitable = added.iter().filter(|one| one.implies(placement)).count();
+            added.extend(std::iter::repeat_n(
+                placement,
+                number.saturating_sub(suitable),
+            ));
+        }
+        let unique_tag = call
+            .servers
+            .values()
+            .next()
+            .map_or("", |one| one.setting("unique_tag"));
+        self.steps.extend(
+            added
+                .into_iter()
+                .map(|placement| steps::add(placement, unique_tag)),
+        );
+    }
+
+    fn restore_backups(&mut self) {
+        let (situation, commands) = (self.situation, self.commands);
+        self.warn_about_sources();
+        let text = [
+            "Restore",
+            ". What a stream has now is saved first. If a stream has no leader yet, repeat the command.",
+        ];
+        let (mut by_system, mut singles) = (BTreeMap::<_, (_, Vec<_>)>::new(), Vec::new());
+        for (key, backup) in self
+            .findings
+            .iter()
+            .filter_map(|(key, one)| Some((key, one.backup.as_ref()?)))
+        {
+            match commands.system_of(&backup.path) {
+                Some(saved) => by_system
+                    .entry(&saved.location)
+                    .or_insert((saved, Vec::new()))
+                    .1
+                    .push(key),
+                None => singles.push((key, &backup.path)),
+            }
+        }
+        let is_empty =
+            situation.last.streams.is_empty() && situation.nodes_in(NodeState::Lost).is_empty();
+        for (saved, keys) in by_system.into_values() {
+            let is_everything = is_empty
+                && keys.len() == self.findings.len()
+                && commands.options.dismissed.is_empty();
+            let step = self.step_for(
+                Action::Restore,
+                if is_everything {
+                    ["Restore", "."]
+                } else {
+                    text
+                },
+                &keys,
+            );
+            self.steps.push(Step {
+                destructive: !is_everything,
+                ..step.by(commands.restore_streams(saved, &keys, is_everything))
+            });
+        }
+        for (key, path) in singles {
+            let (directory, location) = (absolute(path), path.to_string_lossy());
+            let source = match path.is_dir() && !is_repository(path) {
+                true => vec![&*directory],
+                false => vec![&*key.name, "--repo", &location, "--at", "last-good"],
+            };
+            let words = [
+                &["lifeboat", "restore", "stream"],
+                &source[..],
+                &["--if-exists", "replace"],
+            ]
+            .concat();
+            self.steps.push(self.in_account(
+                self.step_for(Action::Restore, text, &[key]),
+                &key.account,
+                &words,
+            ));
+        }
+    }
+
+    /// Servers do not report how far a stream has copied its sources.
+    fn warn_about_sources(&mut self) {
+        let is_restored = |key: &StreamKey| {
+            self.findings
+                .get(key)
+                .is_some_and(|one| one.backup.is_some())
+        };
+        let survivors = self.situation.last.streams.iter().filter(|(key, one)| {
+            let mut upstreams = one.config().into_iter().flat_map(UpstreamName::all_of);
+            let is_harmed = upstreams.any(|name| {
+                self.situation
+                    .imports
+                    .resolve(&key.account, name)
+                    .is_some_and(|key| is_restored(&key))
+            });
+            is_harmed && !is_restored(key)
+        });
+        let survivors = Vec::from_iter(
+            survivors
+                .filter(|(_, one)| one.info.mirror.is_none())
+                .map(|(key, _)| key),
+        );
+        if !survivors.is_empty() {
+            let text = [
+                "Run the restore with --dry-run first, and follow what it says about",
+                ": a source can skip or repeat messages.",
+            ];
+            self.steps
+                .push(self.step_for(Action::Inspect, text, &survivors));
+        }
+    }
+}

@@ -1,0 +1,77 @@
+//! Compares the replicas of a stream in two surveys. What a leader says about its followers is often wrong, so only their own
+//! counts are used.
+
+use crate::audit::{Agreement, ReplicaComparison};
+use crate::survey::{Replica, SeenStream};
+
+/// How a follower differs from its leader. The worst difference comes first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Difference {
+    /// It has a history that the leader lacks, as after an election among empty servers.
+    Ahead,
+    /// It has other messages up to the same sequence.
+    Diverged,
+    /// It is behind, and has received nothing.
+    Stalled,
+    CatchingUp,
+}
+
+/// Returns the followers that differ, the worst first. One that `responds` without the stream is empty.
+pub(super) fn compare<'a>(
+    before: &SeenStream,
+    now: &'a SeenStream,
+    responds: impl Fn(&str) -> bool,
+) -> Vec<(Difference, &'a String)> {
+    let Some(leader) = now.info.leader() else {
+        return Vec::new();
+    };
+    let replicas =
+        |node: &str| [before, now].map(|one| one.replicas.get(node).copied().unwrap_or_default());
+    let followers = now
+        .peers
+        .iter()
+        .filter(|node| *node != leader && responds(node));
+    let differences = followers
+        .filter_map(|node| Some((find_difference(replicas(leader), replicas(node))?, node)));
+    let mut differences = Vec::from_iter(differences);
+    differences.sort();
+    differences
+}
+
+fn find_difference(leader: [Replica; 2], own: [Replica; 2]) -> Option<Difference> {
+    let (led, mine) = (leader[1].state, own[1].state);
+    let is_still = own[0].state == mine;
+    let has_older_start = mine.messages > 0
+        && led.messages > 0
+        && mine.first_seq == led.first_seq
+        && own[1].first_time_ns < leader[1].first_time_ns;
+    if is_still && leader[0].is_leader && (mine.last_seq > led.last_seq || has_older_start) {
+        return Some(Difference::Ahead);
+    }
+    let (mut comparison, names) = (
+        ReplicaComparison::default(),
+        ["leader", "follower"].map(String::from),
+    );
+    // A leader that was not there before proves nothing by having been as empty as its follower.
+    for (leader, own) in leader
+        .iter()
+        .zip(own)
+        .filter(|(leader, _)| leader.is_leader)
+    {
+        comparison.add(
+            &names[0],
+            &names[1..],
+            &names
+                .iter()
+                .cloned()
+                .zip([leader.state, own.state])
+                .collect(),
+        );
+    }
+    comparison.nodes(Agreement::Unequal).next()?;
+    Some(match is_still {
+        true if mine.last_seq == led.last_seq && leader[0] == leader[1] => Difference::Diverged,
+        true => Difference::Stalled,
+        false => Difference::CatchingUp,
+    })
+}

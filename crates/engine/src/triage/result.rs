@@ -1,0 +1,246 @@
+//! The result of a triage.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::path::PathBuf;
+
+use serde::Serialize;
+
+use crate::audit::Unchecked;
+use crate::survey::Quorum;
+
+/// What a system needs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Verdict {
+    /// Nothing.
+    Healthy,
+    /// Time, or a decision of the user.
+    Undecided,
+    /// The steps of the plan.
+    NeedsAction,
+}
+
+/// What applies to a stream. The worst case comes first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Case {
+    /// A disk has messages that the cluster can't serve.
+    NeedsSalvage,
+    /// Only a backup has its messages.
+    NeedsRestore,
+    /// It repairs itself once its missing conditions are met.
+    Blocked,
+    /// The evidence does not decide.
+    Unknown,
+    /// It repairs itself.
+    Repairing,
+    /// All replicas respond and agree.
+    Healthy,
+}
+
+/// What a stream lacks for its repair.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Condition {
+    /// A lost node is still a member of the meta group.
+    NodeRemoval,
+    /// No further server meets its placement.
+    SpareNode,
+    /// Most of its replicas do not respond.
+    Quorum,
+    /// Most members of the meta group do not respond.
+    MetaQuorum,
+    /// The servers lack the JWT or the configuration of its account.
+    Account,
+    /// Its servers have to restart.
+    Restart,
+}
+
+/// What is known about a server.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum NodeState {
+    /// It responds.
+    Responding,
+    /// It responds, but the meta group has removed it or has not added it yet.
+    NoMember,
+    /// It has not listed its streams in time.
+    Slow,
+    /// It responds, but has turned JetStream off.
+    JetstreamOff,
+    /// It runs, but does not reach the connected server.
+    CutOff,
+    /// It does not respond.
+    Silent,
+    /// It does not respond, and the user has declared it lost.
+    Lost,
+}
+
+/// The kind of a step.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Action {
+    /// Start a silent server, or declare it lost.
+    CheckNode,
+    /// Find out what the text asks.
+    Inspect,
+    /// Stop the clients of streams.
+    StopClients,
+    /// Make sure that a lost server stays off.
+    FenceNode,
+    /// Stop a server.
+    StopNode,
+    /// Copy the data directory of a server.
+    CopyStore,
+    /// Turn such copies into backups.
+    Salvage,
+    /// Lower the quorum of the meta group.
+    RescueMetaGroup,
+    /// Start an empty server with a new name.
+    AddNode,
+    /// Remove a server from the meta group.
+    RemoveNode,
+    /// Start a new cluster on empty disks.
+    RebuildCluster,
+    /// Give the servers the accounts that they lack.
+    PushJwts,
+    /// Restart a server.
+    RestartNode,
+    /// Delete a stream that its servers can't start.
+    DeleteStream,
+    /// Restore streams.
+    Restore,
+    /// Repeat the triage.
+    TriageAgain,
+}
+
+impl fmt::Display for Case {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
+    }
+}
+
+impl fmt::Display for Condition {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
+    }
+}
+
+impl fmt::Display for NodeState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
+    }
+}
+
+/// The state of a system, and what to do.
+#[derive(Debug, Clone, Serialize)]
+#[non_exhaustive]
+pub struct Triage {
+    /// What the system needs.
+    pub verdict: Verdict,
+    /// The servers, by name.
+    pub nodes: BTreeMap<String, NodeState>,
+    /// The meta group. A standalone server has none.
+    pub meta_group: Option<Quorum>,
+    /// Its leader.
+    pub meta_leader: Option<String>,
+    /// The streams of all accounts, the worst first.
+    pub streams: Vec<StreamTriage>,
+    /// What to do, in this order.
+    pub steps: Vec<Step>,
+    /// What was not checked.
+    pub unchecked: Vec<Unchecked>,
+}
+
+/// The state of a stream.
+#[derive(Debug, Clone, Serialize)]
+#[non_exhaustive]
+pub struct StreamTriage {
+    /// The name of its account.
+    pub account: String,
+    /// Its name.
+    pub stream: String,
+    /// What applies to it.
+    pub case: Case,
+    /// The evidence, and what is lost.
+    pub detail: String,
+    /// Why a replica is not replaced or started.
+    pub missing: Vec<Condition>,
+    /// The backup to restore.
+    pub backup: Option<BackupChoice>,
+}
+
+/// The backup that a stream needs. What the stream had received later is lost.
+#[derive(Debug, Clone, Serialize)]
+#[non_exhaustive]
+pub struct BackupChoice {
+    /// Its directory or repository.
+    pub path: PathBuf,
+    /// When it was taken, RFC 3339.
+    pub taken_at: String,
+    /// The number of its messages.
+    pub messages: u64,
+    /// Its last sequence.
+    pub last_sequence: u64,
+}
+
+/// Something to do.
+#[derive(Debug, Clone, Serialize)]
+#[non_exhaustive]
+pub struct Step {
+    /// Its kind.
+    pub action: Action,
+    /// Whether it can delete data.
+    pub destructive: bool,
+    /// What to do, and why.
+    pub text: String,
+    /// A command that does it, quoted for a shell.
+    pub command: Option<String>,
+    /// The server that it concerns.
+    pub node: Option<String>,
+    /// The streams that it concerns, as `ACCOUNT/STREAM`.
+    pub streams: Vec<String>,
+    /// The cluster of a new server.
+    pub cluster: Option<String>,
+    /// The tags of a new server.
+    pub tags: Vec<String>,
+}
+
+impl Step {
+    pub(super) fn new(action: Action, text: impl Into<String>) -> Self {
+        use Action::{DeleteStream, RebuildCluster, RemoveNode, RescueMetaGroup, Restore};
+        Self {
+            action,
+            destructive: matches!(
+                action,
+                RescueMetaGroup | RemoveNode | RebuildCluster | DeleteStream | Restore
+            ),
+            text: text.into(),
+            command: None,
+            node: None,
+            streams: Vec::new(),
+            cluster: None,
+            tags: Vec::new(),
+        }
+    }
+
+    pub(super) fn on(self, node: &str) -> Self {
+        Self {
+            node: Some(node.to_owned()),
+            ..self
+        }
+    }
+
+    pub(super) fn by(self, command: impl Into<Option<String>>) -> Self {
+        Self {
+            command: command.into(),
+            ..self
+        }
+    }
+}

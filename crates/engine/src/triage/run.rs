@@ -1,0 +1,149 @@
+//! Runs the stages of a triage.
+
+use futures_util::future::BoxFuture;
+
+use super::commands::Commands;
+use super::diagnosis::diagnose;
+use super::finding::list;
+use super::options::TriageOptions;
+use super::plan::plan;
+use super::result::{Action, BackupChoice, Case, Step, StreamTriage, Triage, Verdict};
+use super::situation::Situation;
+use crate::audit::{Kind, SystemBackups, Unchecked};
+use crate::backup::Result;
+use crate::survey::SystemConnection;
+use lifeboat_archive::model::count;
+
+/// Finds out what each stream of a system needs, and in which order to do it.
+///
+/// # Errors
+/// If no server responds, or one that is declared lost is running.
+pub async fn triage(system: &SystemConnection, options: &TriageOptions) -> Result<Triage> {
+    triage_boxed(system, options).await
+}
+
+fn triage_boxed<'a>(
+    system: &'a SystemConnection,
+    options: &'a TriageOptions,
+) -> BoxFuture<'a, Result<Triage>> {
+    Box::pin(async move {
+        let situation = &Situation::observe(system, options).await?;
+        let findings = diagnose(situation, options);
+        let mut steps = plan(
+            Commands {
+                system: &system.connection,
+                situation,
+                options,
+            },
+            &findings,
+        );
+        let mut streams = Vec::from_iter(findings.into_iter().map(|(key, finding)| StreamTriage {
+            account: situation.account_name(&key.account).clone(),
+            stream: key.name,
+            case: finding.case,
+            detail: finding.detail,
+            missing: finding.missing,
+            backup: finding.backup.map(|one| BackupChoice {
+                taken_at: one.taken_at_text(),
+                path: one.path,
+                messages: one.messages,
+                last_sequence: one.last_sequence,
+            }),
+        }));
+        streams.sort_by_key(|one| (one.case, one.account.clone()));
+        let unchecked = find_unchecked(situation, options.backups.as_ref());
+        let worst = streams.first().map_or(Case::Healthy, |one| one.case);
+        let verdict =
+            if worst <= Case::Blocked || steps.iter().any(|one| one.action != Action::CheckNode) {
+                Verdict::NeedsAction
+            } else if worst != Case::Healthy
+                || !steps.is_empty()
+                || unchecked.iter().any(|one| one.no_response)
+            {
+                Verdict::Undecided
+            } else {
+                Verdict::Healthy
+            };
+        if verdict != Verdict::Healthy {
+            let stops = steps.iter().any(|one| one.action == Action::StopClients);
+            let then = if stops {
+                " Then start the clients and the backups again."
+            } else {
+                ""
+            };
+            steps.push(Step::new(
+                Action::TriageAgain,
+                format!("Repeat this command until it reports that the system is healthy.{then}"),
+            ));
+        }
+        let call = situation.call();
+        let meta_leader = call.meta_leader.clone().filter(|_| call.is_led());
+        Ok(Triage {
+            verdict,
+            nodes: situation.nodes.clone(),
+            meta_group: call.meta_quorum(),
+            meta_leader,
+            streams,
+            steps,
+            unchecked,
+        })
+    })
+}
+
+fn find_unchecked(situation: &Situation, backups: Option<&SystemBackups>) -> Vec<Unchecked> {
+    let (mut facts, call) = (situation.facts.clone(), situation.call());
+    situation
+        .health
+        .unanswered
+        .iter()
+        .for_each(|what| facts.check_unanswered(what));
+    call.describe_other_domains()
+        .for_each(|what| facts.skip_check(what));
+    if !call.is_led() || (!situation.health.is_complete() && situation.health.unanswered.is_empty())
+    {
+        facts.check_unanswered("whether the servers have started all of their streams, because not all of them follow a meta leader");
+    }
+    let unlisted = situation
+        .last
+        .accounts
+        .iter()
+        .filter(|(id, _)| !situation.listed.contains_key(*id));
+    let unlisted = list(unlisted.map(|(_, name)| name));
+    if let Some(unseen) = situation.last.unseen().filter(|_| !unlisted.is_empty()) {
+        facts.check_unanswered(format!(
+            "streams of {unlisted} that are only on {unseen} and in no backup; a meta leader lists them if you add --context or --creds-dir"
+        ));
+    }
+    let Some(backups) = backups else {
+        let what = String::from(
+            "streams that were lost, deleted or purged; pass --backups or --repo to find them",
+        );
+        facts.unchecked.push(Unchecked {
+            what,
+            no_response: situation.last.streams.is_empty(),
+        });
+        return facts.unchecked;
+    };
+    if backups.is_empty() {
+        facts.check_unanswered("streams that were lost, because no backup of this system was found. If the cluster has a new name, use `lifeboat restore system`");
+    }
+    backups
+        .ignored
+        .iter()
+        .for_each(|what| facts.check_unanswered(what));
+    let found = || backups.accounts.values().map(|one| &one.found);
+    for damaged in found()
+        .flat_map(|one| &one.backups.rejected)
+        .filter(|one| one.kind == Kind::BackupUnusable)
+    {
+        facts.skip_check(format!(
+            "{} is ignored: {}",
+            damaged.path.display(),
+            damaged.reason
+        ));
+    }
+    if let unread @ 1.. = found().map(|one| one.unread as u64).sum::<u64>() {
+        facts.skip_check(format!("the archives and consumers of {}, for lack of time; `lifeboat audit` and a restore read them", count(unread, "backup")));
+    }
+    facts.unchecked
+}

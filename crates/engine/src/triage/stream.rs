@@ -1,0 +1,109 @@
+//! A stream that is being judged, and its backups.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+use time::OffsetDateTime;
+
+use super::finding::Finding;
+use super::options::TriageOptions;
+use super::result::Case::{NeedsRestore, Unknown};
+use super::situation::Situation;
+use crate::audit::{Absence, AccountBackups, Backup, span_text};
+use crate::copies::StreamKey;
+use crate::survey::Placement;
+use lifeboat_archive::model::count;
+use lifeboat_archive::offline::BackupFiles;
+
+#[derive(Clone, Copy)]
+pub(super) struct Stream<'a> {
+    pub(super) situation: &'a Situation,
+    pub(super) options: &'a TriageOptions,
+    pub(super) undecided: &'a [String],
+    pub(super) key: &'a StreamKey,
+}
+
+impl<'a> Stream<'a> {
+    pub(super) fn backups(self) -> Option<&'a AccountBackups> {
+        Some(
+            &self
+                .options
+                .backups
+                .as_ref()?
+                .accounts
+                .get(&self.key.account)?
+                .found,
+        )
+    }
+
+    /// Returns its newest backup, and the last one of an earlier history.
+    pub(super) fn newest_and_orphan(self) -> Option<(&'a Backup, Option<&'a Backup>)> {
+        let (found, name) = (self.backups()?, &self.key.name);
+        Some((
+            found.backups.newest.get(name)?,
+            found.contents.get(name)?.orphan(),
+        ))
+    }
+
+    /// A nightly backup also saves a stream that has returned empty.
+    pub(super) fn best_backup(self) -> Option<&'a Backup> {
+        let (newest, orphan) = self.newest_and_orphan()?;
+        Some(orphan.filter(|_| newest.messages == 0).unwrap_or(newest))
+    }
+
+    pub(super) fn absences(self) -> impl Iterator<Item = &'a Absence> {
+        self.situation.absences.get(self.key).into_iter().flatten()
+    }
+
+    pub(super) fn restore(self, backup: &Backup, reason: &str) -> Finding {
+        let age = span_text(
+            (OffsetDateTime::now_utc() - backup.taken_at)
+                .try_into()
+                .unwrap_or_default(),
+        );
+        let mut detail = format!(
+            "{reason}; {} has {} and is {age} old, so what came after sequence {} is lost",
+            backup.path.display(),
+            count(backup.messages, "message"),
+            backup.last_sequence
+        );
+        detail.extend(
+            backup
+                .missing
+                .iter()
+                .flat_map(|part| ["; the backup is incomplete: ", part]),
+        );
+        let finding = Finding {
+            backup: Some(backup.clone()),
+            ..Finding::new(NeedsRestore, detail)
+        };
+        let call = self.situation.call();
+        if call.members.is_empty() {
+            return finding;
+        }
+        let saved = BackupFiles::open(&backup.path)
+            .ok()
+            .and_then(|files| files.config().cloned());
+        let placement = Placement::new(&saved.map_or(Value::Null, Value::Object), 0);
+        // The stream that exists has its own reservation.
+        let seen = self.situation.last.streams.get(self.key);
+        let holders = BTreeSet::from_iter(
+            seen.into_iter()
+                .flat_map(|one| one.replicas.keys().cloned()),
+        );
+        let lacking = placement
+            .replicas
+            .saturating_sub(holders.len() + placement.spares(call, &holders, None).len());
+        finding.with_new_nodes(placement, lacking)
+    }
+
+    pub(super) fn if_lasting(self, finding: Finding) -> Finding {
+        match self.situation.is_lasting {
+            true => finding,
+            false => Finding::new(
+                Unknown,
+                format!("{}; that can be temporary", finding.detail),
+            ),
+        }
+    }
+}
