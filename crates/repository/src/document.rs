@@ -23,6 +23,7 @@ pub(crate) struct Series(&'static str);
 
 pub(crate) const POINTS: Series = Series("points");
 pub(crate) const RECIPIENTS: Series = Series("recipients");
+pub(crate) const SYSTEM_POINTS: Series = Series("states");
 pub(crate) const PRUNES: Series = Series("prunes");
 
 impl Series {

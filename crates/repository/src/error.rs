@@ -20,6 +20,9 @@ pub enum RepositoryError {
     /// A precondition is not met. Nothing was changed.
     #[error("{0}")]
     Refused(String),
+    /// The location has a [`SystemRepository`](crate::SystemRepository).
+    #[error("{0} is the repository of a system; that of each account is in {0}/accounts/NAME")]
+    OfSystem(String),
     /// The repository has the points of another account. Nothing was changed.
     #[error(
         "{location} has the points of {owner}, but this is {other}; use another repository. If this account replaces that \

@@ -24,6 +24,7 @@ mod prune;
 mod repository;
 mod scratch;
 mod store;
+mod system;
 mod timeline;
 mod verify;
 mod writer;
@@ -38,6 +39,7 @@ pub use point::{Point, StreamAtPoint, Unconfirmed};
 pub use prune::{PruneOptions, PruneSummary};
 pub use repository::Repository;
 pub use scratch::Scratch;
+pub use system::{SystemExport, SystemPoint, SystemRepository, SystemRound, SystemWriter};
 pub use verify::{Damage, VerifyReport};
 pub use writer::{Round, Writer};
 

@@ -12,7 +12,10 @@ use crate::keys::Recipients;
 use crate::point::Version;
 use crate::store::Store;
 
-const SETTINGS: &str = "repository.json";
+pub(crate) const SETTINGS: &str = "repository.json";
+/// The two directories in the repository of a system.
+pub(crate) const SYSTEM: &str = "system";
+pub(crate) const ACCOUNTS: &str = "accounts";
 /// How often a repository is tried to be created, and by how much each pause is longer than the last.
 const CREATIONS: u32 = 5;
 const CREATION_PAUSE: Duration = Duration::from_millis(200);
@@ -54,7 +57,12 @@ impl Repository {
     pub async fn open(location: &str) -> Result<Self> {
         let store = Store::open(location, false)?;
         let Some(text) = store.read_first(SETTINGS).await? else {
+            let is_system = matches!(
+                store.size(&format!("{SYSTEM}/{SETTINGS}")).await,
+                Ok(Some(_))
+            );
             return Err(match document::POINTS.list(&store).await?.is_empty() {
+                true if is_system => RepositoryError::OfSystem(location.to_owned()),
                 true => RepositoryError::InvalidInput(format!(
                     "{location} has no repository; `lifeboat backup account --repo` creates one"
                 )),

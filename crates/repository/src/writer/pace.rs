@@ -12,13 +12,13 @@ const MAX_BACKOFF: Duration = Duration::from_secs(8);
 
 /// Observes one round.
 #[derive(Clone)]
-pub(super) struct Pace {
+pub(crate) struct Pace {
     began: Instant,
     first_snapshot: Arc<OnceLock<Instant>>,
 }
 
 impl Pace {
-    pub(super) fn begin_round() -> Self {
+    pub(crate) fn begin_round() -> Self {
         Self {
             began: Instant::now(),
             first_snapshot: Arc::default(),
@@ -27,7 +27,7 @@ impl Pace {
 
     /// Returns when the next round may begin, after this many `failures` in a row. Snapshots that will not be repeated cost
     /// no pause.
-    pub(super) fn next_round(
+    pub(crate) fn next_round(
         &self,
         interval: Duration,
         failures: u32,

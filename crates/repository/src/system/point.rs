@@ -1,0 +1,124 @@
+//! A restore point of a system.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use time::OffsetDateTime;
+use time::serde::rfc3339;
+
+use lifeboat_archive::model::SystemFilter;
+use lifeboat_archive::offline::SystemRecord;
+
+/// A restore point of all accounts.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct SystemPoint {
+    /// Its number, from 1 on.
+    pub number: u64,
+    /// It has nothing that happened after this time.
+    #[serde(with = "rfc3339")]
+    pub ended_at: OffsetDateTime,
+    /// Its accounts. In place of each JWT, it has the name of the object with that.
+    pub record: SystemRecord,
+    /// The number of each account's point, by id.
+    pub points: BTreeMap<String, u64>,
+    /// The directories of the accounts that are no longer selected, by id. No other account may get them.
+    pub(super) retired: BTreeMap<String, String>,
+}
+
+impl SystemPoint {
+    /// Keeps what the servers no longer have. A backup that runs on after a loss must not hide the accounts that are lost.
+    pub(super) fn continue_from(&mut self, previous: &Self, filter: &SystemFilter) {
+        self.retired.clone_from(&previous.retired);
+        for (id, earlier) in &previous.record.accounts {
+            if !self.record.accounts.contains_key(id) {
+                if filter.streams_of(id, &earlier.name).is_none() {
+                    self.retired
+                        .extend(earlier.directory.clone().map(|name| (id.clone(), name)));
+                    continue;
+                } else if earlier.jwt.is_none() && earlier.directory.is_none() {
+                    continue;
+                }
+                let mut kept = earlier.clone();
+                if self
+                    .record
+                    .accounts
+                    .values()
+                    .any(|one| one.name == kept.name)
+                {
+                    kept.name.clone_from(id);
+                }
+                self.record.missing.push(format!(
+                    "the servers no longer have account {}, so its earlier state is kept; if it was deleted, pass --exclude-account",
+                    kept.name
+                ));
+                self.record.accounts.insert(id.clone(), kept);
+            }
+            let entry = self.record.accounts.entry(id.clone()).or_default();
+            entry.directory.clone_from(&earlier.directory);
+            entry.login = entry.login.take().or_else(|| earlier.login.clone());
+            entry.jwt = entry.jwt.take().or_else(|| earlier.jwt.clone());
+            // `last-good` can bring back a deleted mirror.
+            for import in &earlier.imports {
+                if !entry
+                    .imports
+                    .iter()
+                    .any(|own| (&own.api, &own.stream) == (&import.api, &import.stream))
+                {
+                    entry.imports.push(import.clone());
+                }
+            }
+            self.points
+                .extend(previous.points.get(id).map(|number| (id.clone(), *number)));
+        }
+    }
+
+    /// Returns the directory of an account. It stays the same when the account is renamed.
+    pub(super) fn assign_directory(&mut self, id: &str) -> String {
+        let own = self.retired.remove(id);
+        let mut name = own.unwrap_or_else(|| self.record.assign_directory(id));
+        if self
+            .retired
+            .values()
+            .any(|other| other.eq_ignore_ascii_case(&name))
+        {
+            name = format!("{name}_{}", self.number);
+        }
+        self.record
+            .accounts
+            .entry(id.to_owned())
+            .or_default()
+            .directory = Some(name.clone());
+        name
+    }
+
+    /// Names the accounts that keep the streams of an earlier point, unless it says why already.
+    pub(super) fn report_unread(&mut self, is_read: impl Fn(&str) -> bool) {
+        let saved = self
+            .record
+            .accounts
+            .iter()
+            .filter(|(id, _)| self.points.contains_key(*id));
+        for name in saved
+            .map(|(_, one)| &one.name)
+            .filter(|name| !is_read(name))
+        {
+            if !self
+                .record
+                .missing
+                .iter()
+                .any(|text| text.contains(&format!("account {name}")))
+            {
+                self.record.missing.push(format!(
+                    "account {name} has no working login, so its earlier state is kept"
+                ));
+            }
+        }
+    }
+
+    pub(super) fn has_content_of(&self, other: &Self) -> bool {
+        self.points == other.points
+            && self.record.accounts == other.record.accounts
+            && self.record.missing == other.record.missing
+    }
+}
