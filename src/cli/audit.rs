@@ -12,6 +12,12 @@ use super::{Connect, EXIT_CODES, Names, Output};
 #[derive(Debug, Args)]
 #[command(after_help = EXIT_CODES, group = ArgGroup::new("sources").args(["backups", "repo"]).multiple(true))]
 pub(crate) struct Audit {
+    /// Audit all accounts and the meta group, through the system account alone
+    ///
+    /// This is the default with a login of the system account and none of another account. Patterns can then begin with
+    /// an account, as in shop/ORDERS.
+    #[arg(long)]
+    pub all_accounts: bool,
     /// Directory with backups of this account; can be repeated
     ///
     /// The directory is the backup of a stream or an account, or contains several backups. The audit uses the

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::Args;
 
-#[derive(Debug, Args)]
+#[derive(Debug, Default, Args)]
 #[command(next_help_heading = "Connection")]
 pub(crate) struct Connect {
     /// Servers to connect to, separated by commas [default: those of the context, else 127.0.0.1]

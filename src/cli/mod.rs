@@ -17,6 +17,7 @@ mod repo;
 mod report;
 mod restore_test;
 mod shared;
+mod system;
 
 use std::ffi::OsStr;
 use std::path::PathBuf;
@@ -38,14 +39,15 @@ pub(crate) use maintain::{Docs, Maintain, NegativeControl};
 pub(crate) use merge::Merge;
 pub(crate) use offline::{Cat, Convert, Extract, Info, Keys, Salvage, Verify};
 pub(crate) use online::{
-    Backup, BackupAccount, BackupArgs, BackupStream, Restore, RestoreAccount, RestoreArgs,
-    RestoreStream,
+    Backup, BackupAccount, BackupArgs, BackupStream, BackupSystem, Restore, RestoreAccount,
+    RestoreArgs, RestoreStream, RestoreSystem,
 };
 pub(crate) use period::Period;
 pub(crate) use repo::{FromRepo, Repo, RepoExport, RepoList, RepoPrune, RepoVerify, ToRepo};
 pub(crate) use report::Report;
 pub(crate) use restore_test::{RestoreTest, RestoreTestArgs};
 pub(crate) use shared::{Names, Output, OverrideArgs, Reports, RuntimeArgs, ServerArgs, TableArgs};
+pub(crate) use system::{SystemConnect, SystemNames, Triage};
 
 const EXIT_CODES: &str = "\
 Exit codes:
@@ -53,7 +55,7 @@ Exit codes:
     1  unexpected error
     2  invalid arguments, or an invalid scenario file
    10  a drill had an unexpected result, a restored stream differs from
-       the backup, or an audit found problems
+       the backup, or an audit or a triage found problems
    11  inconclusive: a check could not run, or no drill ran
    12  a backup is incomplete, or only some streams were restored
    13  a backup is damaged, or was interrupted while it was written
@@ -137,7 +139,7 @@ pub(crate) enum Command {
     /// of scenario files.
     #[command(subcommand)]
     Lab(Box<Lab>),
-    /// Back up streams or accounts
+    /// Back up streams, accounts or whole systems
     #[command(subcommand)]
     Backup(Backup),
     /// Restore backups, or test whether they can be restored
@@ -148,12 +150,18 @@ pub(crate) enum Command {
     /// `backup account --repo LOCATION` adds points, and `restore account --repo LOCATION` restores one.
     #[command(subcommand)]
     Repo(Box<Repo>),
-    /// Report what an account would lose if a node failed now
+    /// Report what an account, or all of them, would lose if a node failed now
     ///
     /// Findings are streams with one replica, replicas that are behind, and missing or old backups. Nothing on a server
     /// is changed. Each finding is critical (data would be lost, and no fresh backup has it; or a stream is unreachable
     /// already), a warning or a note.
     Audit(Box<Audit>),
+    /// Say what to do after a failure, for every stream of every account
+    ///
+    /// It only reads, answers within 15 seconds, and needs no meta leader. While a server is silent and --lost does not
+    /// name it, no step deletes anything. The exit code is 0 if the system is healthy, 10 if there is something to do,
+    /// and 11 if it needs time or your decision.
+    Triage(Box<Triage>),
     /// Save and apply the configurations of streams and consumers as files
     #[command(subcommand)]
     Config(Box<Config>),

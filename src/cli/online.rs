@@ -9,7 +9,10 @@ use lifeboat_archive::model::{SizeUnits, parse_size};
 
 use super::restore_test::CHECKS;
 use super::shared::directory;
-use super::{Connect, EXIT_CODES, FromRepo, Names, Output, OverrideArgs, RestoreTest, ToRepo};
+use super::{
+    Connect, EXIT_CODES, FromRepo, Names, Output, OverrideArgs, RestoreTest, SystemConnect,
+    SystemNames, ToRepo,
+};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Backup {
@@ -26,6 +29,32 @@ pub(crate) enum Backup {
     /// continues an interrupted or incomplete backup.
     #[command(after_help = EXIT_CODES)]
     Account(Box<BackupAccount>),
+    /// Back up all accounts of a cluster and their JWTs, to a directory or a repository
+    ///
+    /// The system account lists the streams, and each account needs a login to read them. An account with streams and
+    /// without a login is named, and the exit code is 12. No private key is saved.
+    #[command(after_help = EXIT_CODES)]
+    System(Box<BackupSystem>),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct BackupSystem {
+    /// New directory; it may exist if it is empty
+    #[arg(required_unless_present = "repo", value_parser = directory())]
+    pub directory: Option<PathBuf>,
+    #[command(flatten)]
+    pub names: SystemNames,
+    /// Number of streams to back up in parallel, in all accounts together
+    #[arg(long, short, default_value_t = 4, value_parser = clap::value_parser!(u8).range(1..=64))]
+    pub jobs: u8,
+    #[command(flatten)]
+    pub backup: BackupArgs,
+    #[command(flatten)]
+    pub output: Output,
+    #[command(flatten)]
+    pub to: ToRepo,
+    #[command(flatten)]
+    pub connect: SystemConnect,
 }
 
 #[derive(Debug, Args)]
@@ -105,6 +134,12 @@ pub(crate) enum Restore {
     /// continue.
     #[command(after_help = EXIT_CODES)]
     Account(Box<RestoreAccount>),
+    /// Restore all accounts of a system backup: missing JWTs, then upstreams before their copies
+    ///
+    /// Each account is restored only through a login that the servers confirm as its own. A newer JWT is never
+    /// replaced. What can't be restored is listed with the reason, the rest is restored, and the exit code is 12.
+    #[command(after_help = EXIT_CODES)]
+    System(Box<RestoreSystem>),
     /// Test a backup: restore it on a temporary cluster, compare it, and use it
     ///
     /// The cluster runs the server version that made the backup, with as many nodes as the streams have
@@ -157,6 +192,35 @@ pub(crate) struct RestoreAccount {
     pub connect: Connect,
     #[command(flatten)]
     pub output: Output,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct RestoreSystem {
+    /// Directory of the backup
+    #[arg(required_unless_present = "repo", conflicts_with = "repo")]
+    pub directory: Option<PathBuf>,
+    #[command(flatten)]
+    pub names: SystemNames,
+    /// Continue a restore: skip the streams that exist and have what their backups have
+    #[arg(long, conflicts_with = "if_exists")]
+    pub resume: bool,
+    /// Push the JWTs that the servers lack, and restore no streams
+    #[arg(long)]
+    pub only_jwts: bool,
+    /// Number of streams to prepare and compare in parallel; they are sent one at a time
+    #[arg(long, short, default_value_t = 2, value_parser = clap::value_parser!(u8).range(1..=64))]
+    pub jobs: u8,
+    /// Restore no stream if any account or stream can't be restored
+    #[arg(long)]
+    pub all_or_nothing: bool,
+    #[command(flatten)]
+    pub restore: RestoreArgs,
+    #[command(flatten)]
+    pub output: Output,
+    #[command(flatten)]
+    pub source: FromRepo,
+    #[command(flatten)]
+    pub connect: SystemConnect,
 }
 
 #[derive(Debug, Args)]

@@ -12,7 +12,7 @@ use lifeboat_engine::jetstream::{
 };
 
 /// The server if neither an option nor a context has one.
-const DEFAULT_SERVER: &str = "nats://127.0.0.1:4222";
+pub(super) const DEFAULT_SERVER: &str = "nats://127.0.0.1:4222";
 
 pub(super) fn report_ignored_proxy() {
     if env::var_os("NATS_SOCKS_PROXY").is_some_and(|proxy| !proxy.is_empty()) {
@@ -22,11 +22,15 @@ pub(super) fn report_ignored_proxy() {
     }
 }
 
+pub(super) fn context_name(connect: &Connect) -> Option<String> {
+    let context = non_empty(connect.context.as_ref()).or_else(selected_context);
+    context.filter(|_| !connect.no_context)
+}
+
 pub(super) async fn open(connect: &Connect) -> Result<Connection, Failure> {
     report_ignored_proxy();
     let settings = settings(connect)?;
-    let context = non_empty(connect.context.as_ref()).or_else(selected_context);
-    Ok(match context.filter(|_| !connect.no_context) {
+    Ok(match context_name(connect) {
         Some(context) => Connection::open_with_context(&settings, &context).await?,
         None => Connection::open(&settings).await?,
     })
@@ -44,6 +48,14 @@ pub(super) fn system_settings(
         None => settings(connect)?,
     };
     settings.timeout = connect.timeout.or(settings.timeout);
+    with_system_login(settings, system)
+}
+
+/// Returns nothing if the options name no user of the system account.
+pub(super) fn with_system_login(
+    mut settings: ConnectSettings,
+    system: &SystemLogin,
+) -> Result<Option<ConnectSettings>, Failure> {
     if let Some(path) = &system.sys_creds {
         settings.login = Login::Credentials(KeyFile::Path(path.clone()));
         // The token belongs to the other user.
@@ -52,7 +64,7 @@ pub(super) fn system_settings(
         let password = non_empty(system.sys_password.as_ref());
         let password = password.ok_or_else(|| usage_error("--sys-user requires --sys-password"))?;
         settings.login = Login::Password { user, password };
-    } else if context.is_none() {
+    } else if non_empty(system.sys_context.as_ref()).is_none() {
         return Ok(None);
     }
     Ok(Some(settings))

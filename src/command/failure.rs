@@ -33,6 +33,14 @@ impl fmt::Display for Failure {
 }
 
 impl Failure {
+    /// Whether a command for the repository of an account has found that of a system.
+    pub(super) fn is_of_system(&self) -> bool {
+        matches!(
+            self.error.downcast_ref(),
+            Some(RepositoryError::OfSystem(_))
+        )
+    }
+
     pub(super) fn new(
         exit: Exit,
         error: impl Into<Box<dyn std::error::Error + Send + Sync>>,
@@ -181,7 +189,7 @@ impl From<OfflineError> for Failure {
 impl From<RepositoryError> for Failure {
     fn from(error: RepositoryError) -> Self {
         let exit = match &error {
-            RepositoryError::InvalidInput(_) => Exit::Usage,
+            RepositoryError::InvalidInput(_) | RepositoryError::OfSystem(_) => Exit::Usage,
             RepositoryError::Refused(_)
             | RepositoryError::OtherAccount { .. }
             | RepositoryError::Conflict(_) => Exit::Refused,
@@ -207,6 +215,12 @@ impl From<BackupError> for Failure {
     fn from(error: BackupError) -> Self {
         Self::new(exit_of_backup(&error), error)
     }
+}
+
+/// Returns the exit code with the highest number.
+pub(super) fn worst_exit(exits: impl IntoIterator<Item = Exit>) -> Exit {
+    let exits = exits.into_iter();
+    exits.max_by_key(|exit| *exit as u8).unwrap_or(Exit::Done)
 }
 
 pub(super) fn exit_of_request(error: &RequestError) -> Exit {

@@ -18,13 +18,16 @@ mod repo_source;
 mod report;
 mod report_files;
 mod restore;
+mod saved;
 mod servers;
+mod system_connect;
+mod triage;
 
 use std::io;
 use std::time::Duration;
 
 pub(crate) use failure::Failure;
-use failure::{exit_of_backup, exit_of_request};
+use failure::{exit_of_backup, exit_of_request, worst_exit};
 use interrupt::interruption;
 
 use crate::cli::{
@@ -89,10 +92,15 @@ async fn run_command(cli: Cli) -> Exit {
         Command::Restore(Restore::Test(options)) => {
             unless_interrupted(restore::test::run(*options)).await
         }
-        Command::Audit(options) => unless_interrupted(audit::account::run(*options)).await,
+        Command::Audit(options) => unless_interrupted(audit::run(*options)).await,
+        Command::Triage(options) => unless_interrupted(triage::run(*options)).await,
         Command::Config(config) => unless_interrupted(configure(*config)).await,
         // The following commands clean up after an interruption.
         Command::Backup(Backup::Account(options)) => backup::account::run(*options).await,
+        Command::Backup(Backup::System(options)) => Box::pin(backup::system::run(*options)).await,
+        Command::Restore(Restore::System(options)) => {
+            Box::pin(restore::system::run(*options)).await
+        }
         Command::Restore(Restore::Stream(options)) => restore::stream::run(*options).await,
         Command::Restore(Restore::Account(options)) => restore::account::run(*options).await,
         Command::Info(options) => files::info::run(options).await,
@@ -130,6 +138,7 @@ fn can_salvage(command: &Command) -> bool {
         return match restore {
             Restore::Stream(options) => options.source.repo.is_none(),
             Restore::Account(options) => options.source.repo.is_none(),
+            Restore::System(options) => options.source.repo.is_none(),
             Restore::Test(options) => options.source.repo.is_none(),
         };
     }

@@ -4,7 +4,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use lifeboat_repository::{
-    Catalog, Export, ExportOptions, Identities, Moment, Point, Repository, Scratch,
+    Catalog, Export, ExportOptions, Identities, Moment, Point, Repository, Scratch, SystemExport,
+    SystemRepository,
 };
 use serde_json::{Value, json};
 use time::OffsetDateTime;
@@ -13,9 +14,9 @@ use time::macros::format_description;
 use super::Failure;
 use crate::cli::{FromRepo, RestoreArgs};
 use crate::exit::Exit;
-use crate::report::moments_text;
+use crate::report::{moments_text, system_point_json, system_point_text};
 use crate::ui;
-use lifeboat_archive::model::NameFilter;
+use lifeboat_archive::model::{NameFilter, SystemFilter};
 
 /// A backup that keeps running adds a point at least twice in this time.
 const MAX_PAUSE: Duration = Duration::from_secs(600);
@@ -24,7 +25,8 @@ const MAX_PAUSE: Duration = Duration::from_secs(600);
 pub(super) struct Source {
     pub(super) path: PathBuf,
     exported: Option<Exported>,
-    _scratch: Option<Scratch>,
+    system: Option<SystemExport>,
+    scratch: Option<Scratch>,
 }
 
 /// A point that was exported.
@@ -52,7 +54,8 @@ impl Source {
             return Ok(Self {
                 path,
                 exported: None,
-                _scratch: None,
+                system: None,
+                scratch: None,
             });
         }
         let scratch = Scratch::create_in(&work_directory(from.work_dir.as_deref()))?;
@@ -69,7 +72,28 @@ impl Source {
         Ok(Self {
             path,
             exported,
-            _scratch: Some(scratch),
+            system: None,
+            scratch: Some(scratch),
+        })
+    }
+
+    /// Opens the backup of a system.
+    pub(super) async fn of_system(
+        directory: Option<&Path>,
+        from: &FromRepo,
+        filter: &SystemFilter,
+    ) -> Result<Self, Failure> {
+        if from.repo.is_none() {
+            return Self::of_account(directory, from, &filter.streams).await;
+        }
+        let scratch = Scratch::create_in(&work_directory(from.work_dir.as_deref()))?;
+        let path = scratch.path().join("point");
+        let system = Some(export_system(from, filter, &path).await?);
+        Ok(Self {
+            path,
+            exported: None,
+            system,
+            scratch: Some(scratch),
         })
     }
 
@@ -97,13 +121,15 @@ impl Source {
     pub(super) fn add_to(&self, mut result: Value) -> Value {
         if let Some(exported) = &self.exported {
             result["point"] = exported.json();
+        } else if let Some(system) = &self.system {
+            result["point"] = system_point_json(&system.point);
         }
         result
     }
 
     /// Returns where a replaced stream is saved. By default that is next to the backup, but an exported one is temporary.
     pub(super) fn keep_old(&self, args: &RestoreArgs) -> Option<PathBuf> {
-        if args.keep_old.is_some() || self.exported.is_none() {
+        if args.keep_old.is_some() || self.scratch.is_none() {
             return args.keep_old.clone();
         }
         let format =
@@ -115,6 +141,7 @@ impl Source {
     /// Returns the exit code of a command that has used this backup.
     pub(super) fn exit(&self, exit: Exit) -> Exit {
         let is_damaged = (self.exported.as_ref()).is_some_and(|one| !one.export.damaged.is_empty());
+        let is_damaged = is_damaged || self.system.as_ref().is_some_and(|one| one.is_damaged);
         match is_damaged && matches!(exit, Exit::Done | Exit::Incomplete) {
             true => Exit::Damaged,
             false => exit,
@@ -129,19 +156,9 @@ impl Exported {
         names: &NameFilter,
         target: &Path,
     ) -> Result<Self, Failure> {
-        let mut options = ExportOptions::default();
-        options.work_directory = work_directory(from.work_dir.as_deref());
-        for path in &from.identity {
-            let is_input = path.as_os_str() == "-";
-            let path = if is_input {
-                Path::new("/dev/stdin")
-            } else {
-                path
-            };
-            options.identities.append(Identities::read(path)?);
-        }
         let location = from.repo.clone().unwrap_or_default();
         let repository = Repository::open(&location).await?;
+        let options = export_options(from)?;
         let catalog = repository.catalog().await?;
         let point = catalog.choose(from.at, names).await?;
         announce_choice(&catalog, (from.at, &point), names).await?;
@@ -160,6 +177,52 @@ impl Exported {
     pub(super) fn json(&self) -> Value {
         json!({ "repository": self.location, "number": self.point.number, "origin": self.point.origin, "streams": self.export.streams })
     }
+}
+
+fn export_options(from: &FromRepo) -> Result<ExportOptions, Failure> {
+    let mut options = ExportOptions::default();
+    options.work_directory = work_directory(from.work_dir.as_deref());
+    for path in &from.identity {
+        let is_input = path.as_os_str() == "-";
+        let path = if is_input {
+            Path::new("/dev/stdin")
+        } else {
+            path
+        };
+        options.identities.append(Identities::read(path)?);
+    }
+    Ok(options)
+}
+
+pub(super) async fn open_system(location: &str) -> Result<SystemRepository, Failure> {
+    let text = format!(
+        "{location} has no repository of a system; `lifeboat backup system --repo` creates one"
+    );
+    SystemRepository::open(location)
+        .await?
+        .ok_or_else(|| Failure::new(Exit::Usage, text))
+}
+
+/// Exports the point of a system that the arguments select, and names it.
+pub(super) async fn export_system(
+    from: &FromRepo,
+    filter: &SystemFilter,
+    target: &Path,
+) -> Result<SystemExport, Failure> {
+    let repository = open_system(from.repo.as_deref().unwrap_or_default()).await?;
+    let export = repository
+        .export(from.at, filter, target, &export_options(from)?)
+        .await?;
+    ui::status(&system_point_text(&export.point));
+    let label = if from.at == Some(Moment::LastGood) {
+        "undone"
+    } else {
+        "warning"
+    };
+    for (account, incident) in &export.incidents {
+        ui::status(&format!("{label}: account {account}: {incident}"));
+    }
+    Ok(export)
 }
 
 /// Says how a point differs from what the user may expect of a moment.

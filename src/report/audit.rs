@@ -1,13 +1,16 @@
 //! Formats audits as text and as JSON.
 
+use std::collections::BTreeMap;
+
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use lifeboat_archive::model::count;
 use lifeboat_engine::audit::{
-    Absence, Facts, Finding, Rules, Severity, StreamFacts, SystemFinding, age, coverage,
-    messages_since,
+    Absence, Facts, Finding, Resilience, Rules, Severity, StreamFacts, SystemAudit, SystemFinding,
+    Unchecked, age, coverage, messages_since,
 };
+use lifeboat_engine::system::Quorum;
 
 /// A finished audit.
 pub struct AuditView<'a> {
@@ -24,12 +27,17 @@ pub(crate) struct AuditReport<'a> {
     pub(crate) view: &'a AuditView<'a>,
     /// Ordered by severity.
     pub(super) rows: Vec<Row<'a>>,
+    /// Only in the audit of a system, whose `view` has no streams.
+    pub(super) system: Option<&'a SystemAudit>,
+    accounts: Vec<(&'a str, &'a AuditView<'a>)>,
 }
 
 #[derive(Serialize)]
 pub(super) struct Row<'a> {
     pub(super) severity: Severity,
     pub(super) kind: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) account: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) stream: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -54,6 +62,7 @@ impl<'a> AuditReport<'a> {
         let absences = absences.iter().map(|one| Row {
             severity: one.severity,
             kind: one.kind.to_string(),
+            account: None,
             stream: Some(&one.stream),
             consumer: one.consumer.as_deref(),
             node: None,
@@ -62,6 +71,7 @@ impl<'a> AuditReport<'a> {
         let findings = view.findings.iter().map(|one| Row {
             severity: one.severity,
             kind: one.kind.to_string(),
+            account: None,
             stream: one.stream.as_deref(),
             consumer: one.consumer.as_deref(),
             node: one.node.as_deref(),
@@ -69,16 +79,40 @@ impl<'a> AuditReport<'a> {
         });
         let mut rows: Vec<_> = findings.chain(absences).collect();
         rows.sort_by_key(|row| std::cmp::Reverse(row.severity));
-        Self { view, rows }
+        Self {
+            view,
+            rows,
+            system: None,
+            accounts: Vec::new(),
+        }
+    }
+
+    /// Adds the accounts of a system. Each has one of the `views`.
+    pub(crate) fn with_accounts(
+        mut self,
+        system: &'a SystemAudit,
+        views: &'a [AuditView<'a>],
+    ) -> Self {
+        for ((name, account), view) in system.accounts.iter().zip(views) {
+            let rows = Self::new(view, &account.absences).rows.into_iter();
+            self.rows.extend(rows.map(|row| Row {
+                account: Some(name),
+                ..row
+            }));
+            self.accounts.push((name, view));
+        }
+        self.system = Some(system);
+        self.with_system(&system.findings)
     }
 
     pub(crate) fn with_system(mut self, findings: &'a [SystemFinding]) -> Self {
         self.rows.extend(findings.iter().map(|one| Row {
             severity: one.severity,
             kind: one.kind.to_string(),
-            stream: None,
+            account: one.account.as_deref(),
+            stream: one.stream.as_deref(),
             consumer: None,
-            node: Some(&one.node),
+            node: Some(&*one.node).filter(|node| !node.is_empty()),
             detail: &one.detail,
         }));
         self.rows.sort_by_key(|row| std::cmp::Reverse(row.severity));
@@ -97,47 +131,139 @@ impl<'a> AuditReport<'a> {
             .count() as u64
     }
 
-    pub(crate) fn text(&self) -> String {
-        let facts = self.view.facts;
-        let mut lines: Vec<String> = self.rows.iter().map(finding_line).collect();
-        for unchecked in &facts.unchecked {
-            let label = if unchecked.no_response {
-                "no answer"
-            } else {
-                "not checked"
-            };
-            lines.push(format!("{label}: {}", unchecked.what));
+    /// Returns the streams, each after the name of its account in a system, and its audit.
+    pub(super) fn streams(
+        &self,
+    ) -> impl Iterator<Item = (Option<&str>, &AuditView<'a>, &StreamFacts)> {
+        let accounts = self
+            .accounts
+            .iter()
+            .map(|(name, view)| (Some(*name), *view));
+        let views = accounts.chain([(None, self.view)]);
+        views.flat_map(|(name, view)| {
+            view.facts
+                .streams
+                .iter()
+                .map(move |stream| (name, view, stream))
+        })
+    }
+
+    pub(super) fn resilience(&self, account: Option<&str>, stream: &str) -> Option<&Resilience> {
+        self.system?.accounts.get(account?)?.resilience.get(stream)
+    }
+
+    pub(crate) fn unchecked(&self) -> Vec<Unchecked> {
+        let mut all = self.view.facts.unchecked.clone();
+        for (name, view) in &self.accounts {
+            all.extend(view.facts.unchecked.iter().map(|one| Unchecked {
+                what: format!("account {name}: {}", one.what),
+                ..*one
+            }));
         }
+        all
+    }
+
+    fn consumers(&self) -> u64 {
+        self.streams()
+            .map(|(_, _, stream)| consumers_of(stream))
+            .sum()
+    }
+
+    pub(crate) fn text(&self) -> String {
+        let mut lines: Vec<String> = self.rows.iter().map(finding_line).collect();
+        lines.extend(self.unchecked().iter().map(unchecked_line));
+        lines.extend(self.system.into_iter().flat_map(quorum_lines));
+        let accounts = self
+            .system
+            .map(|system| count(system.accounts.len() as u64, "account") + ", ");
         lines.push(format!(
-            "{} critical, {}, {}; {}, {}",
+            "{} critical, {}, {}; {}{}, {}",
             self.count(Severity::Critical),
             count(self.count(Severity::Warning), "warning"),
             count(self.count(Severity::Note), "note"),
-            count(facts.streams.len() as u64, "stream"),
-            count(all_consumers(facts), "consumer")
+            accounts.unwrap_or_default(),
+            count(self.streams().count() as u64, "stream"),
+            count(self.consumers(), "consumer")
         ));
         lines.join("\n")
     }
 
     pub(crate) fn json(&self) -> Value {
-        let (view, streams) = (self.view, self.view.facts.streams.iter());
-        json!({
+        let streams = self.streams().map(|(account, view, stream)| {
+            let mut json = stream_json(stream, view);
+            if account.is_some() {
+                (json["account"], json["resilience"]) = (
+                    json!(account),
+                    json!(self.resilience(account, &stream.name)),
+                );
+            }
+            json
+        });
+        let mut json = json!({
             "critical": self.count(Severity::Critical),
             "warnings": self.count(Severity::Warning),
             "notes": self.count(Severity::Note),
             "findings": self.rows,
-            "streams": streams.map(|stream| stream_json(stream, view)).collect::<Vec<_>>(),
-            "consumers": all_consumers(view.facts),
-            "unchecked": view.facts.unchecked,
-        })
+            "streams": streams.collect::<Vec<_>>(),
+            "consumers": self.consumers(),
+            "unchecked": self.unchecked(),
+        });
+        if let Some(system) = self.system {
+            (json["accounts"], json["meta_group"]) = (
+                system.accounts.keys().cloned().collect(),
+                json!(system.meta_group),
+            );
+        }
+        json
     }
 }
 
+pub(super) fn unchecked_line(unchecked: &Unchecked) -> String {
+    let label = if unchecked.no_response {
+        "no answer"
+    } else {
+        "not checked"
+    };
+    format!("{label}: {}", unchecked.what)
+}
+
+pub(super) fn meta_group_line(group: Quorum) -> String {
+    format!(
+        "meta group: {} of {} members respond, so it {}",
+        group.responding,
+        group.members,
+        group.margin()
+    )
+}
+
+fn quorum_lines(system: &SystemAudit) -> Vec<String> {
+    let mut streams = BTreeMap::<_, u64>::new();
+    for one in system
+        .accounts
+        .values()
+        .flat_map(|account| account.resilience.values())
+    {
+        *streams
+            .entry((one.quorum.survives, one.quorum.margin()))
+            .or_default() += 1;
+    }
+    let streams = streams
+        .into_iter()
+        .map(|((_, margin), number)| format!("{}: each {margin}", count(number, "stream")));
+    system
+        .meta_group
+        .map(meta_group_line)
+        .into_iter()
+        .chain(streams)
+        .collect()
+}
+
 fn finding_line(finding: &Row<'_>) -> String {
-    let subject = match (finding.stream, finding.consumer) {
-        (Some(stream), Some(consumer)) => format!(" {stream} > {consumer}"),
-        (Some(stream), None) => format!(" {stream}"),
-        (None, _) => String::new(),
+    let path = Vec::from_iter(finding.account.into_iter().chain(finding.stream)).join("/");
+    let subject = match finding.consumer {
+        _ if path.is_empty() => path,
+        Some(consumer) => format!(" {path} > {consumer}"),
+        None => format!(" {path}"),
     };
     format!(
         "{:8} {}{subject}: {}",
@@ -145,10 +271,6 @@ fn finding_line(finding: &Row<'_>) -> String {
         finding.kind,
         finding.detail
     )
-}
-
-fn all_consumers(facts: &Facts) -> u64 {
-    facts.streams.iter().map(consumers_of).sum()
 }
 
 fn consumers_of(stream: &StreamFacts) -> u64 {

@@ -11,12 +11,13 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use super::audit::{AuditReport, AuditView};
-use super::writer_status::WriterStatus;
+use super::writer_status::{Target, WriterStatus};
 use crate::checker::{Details, RunRecord};
 use crate::compat::drill_data::metrics::{OldMetric, old_guarantee_label};
 use crate::model::TestResult;
 use crate::restore_test::RestoreTest;
 use lifeboat_engine::audit::{self, Severity, coverage, messages_since};
+use lifeboat_engine::system::Quorum;
 
 type Labels = Vec<(&'static str, String)>;
 type Gauges = Family<Labels, Gauge<f64, AtomicU64>>;
@@ -236,7 +237,7 @@ impl AuditReport<'_> {
         set(&at, &Labels::new(), now.as_seconds_f64());
         let help = "Checks without a response from the servers";
         let unanswered = metrics.numbers("unanswered", help);
-        let unchecked = view.facts.unchecked.iter();
+        let unchecked = self.unchecked().into_iter();
         let no_response = unchecked.filter(|check| check.no_response).count();
         set(&unanswered, &Labels::new(), count(no_response as u64));
         add_findings(&mut metrics, self);
@@ -248,8 +249,32 @@ impl AuditReport<'_> {
         let age = metrics.seconds("backup_age", help);
         let help = "Messages that were published since that backup";
         let since = metrics.numbers("messages_since_backup", help);
-        for stream in &view.facts.streams {
-            let labels = vec![("stream", stream.name.clone())];
+        let help = "Further failures that the quorum of a stream, or of the meta group, survives; -1 without a quorum";
+        let margins = self
+            .system
+            .map(|_| metrics.numbers("survivable_failures", help));
+        let set_margin = |labels: &Labels, quorum: Option<Quorum>| {
+            if let Some((margins, quorum)) = margins.as_ref().zip(quorum) {
+                set(
+                    margins,
+                    labels,
+                    quorum
+                        .survives
+                        .map_or(-1.0, |failures| count(failures as u64)),
+                );
+            }
+        };
+        set_margin(
+            &Labels::new(),
+            self.system.and_then(|system| system.meta_group),
+        );
+        for (account, view, stream) in self.streams() {
+            let mut labels = vec![("stream", stream.name.clone())];
+            labels.extend(account.map(|name| ("account", name.to_owned())));
+            set_margin(
+                &labels,
+                self.resilience(account, &stream.name).map(|one| one.quorum),
+            );
             for replica in stream.followers() {
                 let labels = with(&labels, "node", &replica.name);
                 set(&lag, &labels, count(replica.lag));
@@ -277,21 +302,23 @@ fn add_findings(metrics: &mut Metrics, report: &AuditReport<'_>) {
     let details = metrics.numbers("finding", "A finding");
     for finding in &report.rows {
         let text = |value: Option<&str>| value.unwrap_or_default().to_owned();
-        let labels = vec![
+        let mut labels = vec![
             ("severity", finding.severity.name().to_owned()),
             ("kind", finding.kind.clone()),
             ("stream", text(finding.stream)),
             ("consumer", text(finding.consumer)),
             ("node", text(finding.node)),
         ];
+        labels.extend(finding.account.map(|name| ("account", name.to_owned())));
         set(&details, &labels, 1.0);
     }
 }
 
 /// Formats the state of a backup to a repository.
-pub(crate) fn writer_as_metrics(status: &WriterStatus) -> Result<String, fmt::Error> {
+pub(crate) fn writer_as_metrics<T: Target>(status: &WriterStatus<T>) -> Result<String, fmt::Error> {
     let mut metrics = Metrics::new("lifeboat_repository");
-    let labels = vec![("repository", status.repository.location().to_owned())];
+    let (location, request_count) = status.repository.usage();
+    let labels = vec![("repository", location.to_owned())];
     let seconds = |time: OffsetDateTime| (time - OffsetDateTime::UNIX_EPOCH).as_seconds_f64();
     let failures = metrics.numbers(
         "failed_rounds",
@@ -307,40 +334,39 @@ pub(crate) fn writer_as_metrics(status: &WriterStatus) -> Result<String, fmt::Er
         "requests",
         "Requests to the store since the command began, without retries",
     );
-    set(&requests, &labels, count(status.repository.requests()));
+    set(&requests, &labels, count(request_count));
     let help = "Time up to which the newest point has everything; 0 before the first round";
     let current = metrics.seconds("point_timestamp", help);
     let Some(round) = &status.round else {
         set(&current, &labels, 0.0);
         return metrics.text();
     };
-    set(&current, &labels, seconds(round.began_at));
     let age = metrics.seconds("point_age", "Time since then, when this file was written");
-    set(
-        &age,
-        &labels,
-        (OffsetDateTime::now_utc() - round.began_at).as_seconds_f64(),
-    );
-    let point = &round.point;
-    set(
-        &metrics.numbers("point", "Number of the newest point"),
-        &labels,
-        count(point.number),
-    );
+    let number = metrics.numbers("point", "Number of the newest point");
     let missing = metrics.numbers("missing", "Number of things that the newest point lacks");
-    set(&missing, &labels, count(point.missing.len() as u64));
+    set(&missing, &labels, count(T::missing(round).len() as u64));
     let incidents = metrics.numbers(
         "incidents",
         "Open incidents: streams that have lost their history",
     );
-    set(&incidents, &labels, count(round.incidents.len() as u64));
     let streams = metrics.seconds("stream_timestamp", "When the stream was last read");
-    for stream in point.streams() {
-        let unconfirmed = point.unconfirmed.get(stream);
-        let time = unconfirmed
-            .and_then(|one| one.last_read_at)
-            .unwrap_or(round.began_at);
-        set(&streams, &with(&labels, "stream", stream), seconds(time));
+    for (location, round) in status.repository.accounts(round) {
+        let (labels, point) = (vec![("repository", location.to_owned())], &round.point);
+        set(&current, &labels, seconds(round.began_at));
+        set(
+            &age,
+            &labels,
+            (OffsetDateTime::now_utc() - round.began_at).as_seconds_f64(),
+        );
+        set(&number, &labels, count(point.number));
+        set(&incidents, &labels, count(round.incidents.len() as u64));
+        for stream in point.streams() {
+            let unconfirmed = point.unconfirmed.get(stream);
+            let time = unconfirmed
+                .and_then(|one| one.last_read_at)
+                .unwrap_or(round.began_at);
+            set(&streams, &with(&labels, "stream", stream), seconds(time));
+        }
     }
     metrics.text()
 }

@@ -23,7 +23,9 @@ mod restored;
 mod salvage;
 mod saved;
 mod servers;
+mod system;
 mod text;
+mod triage;
 mod writer_status;
 
 pub use account::{account_text, account_verification_json, account_verification_text};
@@ -58,7 +60,7 @@ pub(crate) use repository::{
 };
 pub use restore_test::restore_test_as_junit;
 pub(crate) use restored::{
-    account_plan_text, account_restore_json, account_restore_text, errors_json, plan_json,
+    account_plan_json, account_plan_text, account_restore_json, account_restore_text, plan_json,
     plan_text, restore_json, restore_text,
 };
 pub(crate) use salvage::salvage_text;
@@ -66,7 +68,13 @@ pub(crate) use saved::{
     account_backup_json, account_backup_text, backup_json, backup_text, saved_configs_text,
 };
 pub(crate) use servers::{server_json, server_text};
+pub(crate) use system::{
+    system_backup_json, system_backup_text, system_info_text, system_plan_json, system_plan_text,
+    system_point_json, system_point_text, system_restore_json, system_restore_text,
+    system_round_json, system_round_text, system_verification_json, system_verification_text,
+};
 pub use text::summary;
-pub(crate) use writer_status::WriterStatus;
+pub(crate) use triage::triage_text;
+pub(crate) use writer_status::{Target, WriterStatus};
 
 use lifeboat_drill::summary::{align_right, text_table};

@@ -34,7 +34,7 @@ pub(crate) struct Listing {
 }
 
 /// Formats a time so that `--at` accepts it, and selects the same point.
-fn time_text(time: OffsetDateTime) -> String {
+pub(super) fn time_text(time: OffsetDateTime) -> String {
     let format =
         format_description!("[year]-[month]-[day]T[hour]:[minute]:[second].[subsecond digits:3]Z");
     time.to_offset(time::UtcOffset::UTC)

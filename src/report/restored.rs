@@ -188,3 +188,13 @@ pub(crate) fn account_restore_text(summary: &AccountRestoreSummary) -> String {
     add_counts(&mut text, &counts);
     text
 }
+
+pub(crate) fn account_plan_json(plan: &AccountPlan) -> Value {
+    json!({
+        "streams": plan.streams().map(plan_json).collect::<Vec<_>>(),
+        "not_restorable": errors_json(&plan.not_restorable),
+        "exceeded_limits": plan.exceeded_limits,
+        "missing": plan.missing,
+        "notes": plan.notes,
+    })
+}

@@ -2,15 +2,71 @@
 
 use std::time::{Duration, Instant};
 
-use lifeboat_repository::{Repository, Round};
+use lifeboat_repository::{Repository, Round, SystemRepository, SystemRound};
 
 /// A backup is healthy while its last round has ended within this time, or within three intervals.
 const HEALTHY_FOR: Duration = Duration::from_secs(60);
 
-pub(crate) struct WriterStatus {
-    pub(super) repository: Repository,
+/// The repository of an account or of a system.
+pub(crate) trait Target {
+    type Round;
+    /// Returns its location, and the number of its requests.
+    fn usage(&self) -> (&str, u64);
+    /// Whether a round has read a stream, or none has failed.
+    fn has_progress(round: &Self::Round) -> bool;
+    fn missing(round: &Self::Round) -> Vec<String>;
+    /// Returns the location and the round of each account.
+    fn accounts<'a>(&'a self, round: &'a Self::Round) -> Vec<(&'a str, &'a Round)>;
+}
+
+impl Target for Repository {
+    type Round = Round;
+
+    fn usage(&self) -> (&str, u64) {
+        (self.location(), self.requests())
+    }
+
+    fn has_progress(round: &Round) -> bool {
+        round.has_progress
+    }
+
+    fn missing(round: &Round) -> Vec<String> {
+        round.point.missing.clone()
+    }
+
+    fn accounts<'a>(&'a self, round: &'a Round) -> Vec<(&'a str, &'a Round)> {
+        vec![(self.location(), round)]
+    }
+}
+
+impl Target for SystemRepository {
+    type Round = SystemRound;
+
+    fn usage(&self) -> (&str, u64) {
+        (self.location(), self.requests())
+    }
+
+    fn has_progress(round: &SystemRound) -> bool {
+        round.accounts.values().any(|(_, one)| one.has_progress) || round.missing().is_empty()
+    }
+
+    fn missing(round: &SystemRound) -> Vec<String> {
+        round.missing()
+    }
+
+    fn accounts<'a>(&'a self, round: &'a SystemRound) -> Vec<(&'a str, &'a Round)> {
+        round
+            .accounts
+            .values()
+            .map(|(repository, one)| (repository.location(), one))
+            .collect()
+    }
+}
+
+pub(crate) struct WriterStatus<T: Target = Repository> {
+    pub(super) repository: T,
     /// The last round that succeeded.
-    pub(crate) round: Option<Round>,
+    pub(crate) round: Option<T::Round>,
     /// The end of that round, or the start of the command.
     pub(crate) succeeded_at: Instant,
     /// The same for the last round that has read a stream.
@@ -21,8 +77,8 @@ pub(crate) struct WriterStatus {
     pub(crate) failed_prunes: u64,
 }
 
-impl WriterStatus {
-    pub(crate) fn new(repository: Repository) -> Self {
+impl<T: Target> WriterStatus<T> {
+    pub(crate) fn new(repository: T) -> Self {
         Self {
             repository,
             round: None,
@@ -34,8 +90,8 @@ impl WriterStatus {
         }
     }
 
-    pub(crate) fn record_round(&mut self, round: Round) {
-        if round.has_progress {
+    pub(crate) fn record_round(&mut self, round: T::Round) {
+        if T::has_progress(&round) {
             self.progressed_at = Instant::now();
         }
         (self.round, self.succeeded_at, self.failure) = (Some(round), Instant::now(), None);
@@ -54,7 +110,7 @@ impl WriterStatus {
             Some(_) if age > interval.saturating_mul(3).max(HEALTHY_FOR) => {
                 vec![format!("no round has ended for {} s", age.as_secs())]
             }
-            Some(round) => round.point.missing.clone(),
+            Some(round) => T::missing(round),
         };
         problems
             .extend((self.failure.iter()).map(|reason| format!("no point was added: {reason}")));

@@ -1,26 +1,26 @@
 //! `audit`: reports what an account would lose if a node failed.
 
-use time::OffsetDateTime;
-
-use super::backups::Saved;
+use super::result::{finish, rules_of};
 use crate::cli::Audit;
-use crate::command::output::{print_result, start_output};
+use crate::command::output::start_output;
 use crate::command::report_files::MetricsFile;
-use crate::command::{Failure, Outcome, connect};
-use crate::compat::backup_output::AUDIT;
+use crate::command::saved::Sources;
+use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
 use crate::report::{AuditReport, AuditView};
 use crate::ui::TransferProgress;
 use lifeboat_archive::model::NameFilter;
-use lifeboat_engine::audit::{Rules, Severity, check, check_system, observe};
+use lifeboat_engine::audit::{check, check_system, observe};
 use lifeboat_engine::backup::Progress as _;
-use lifeboat_engine::jetstream::Connection;
+use lifeboat_engine::jetstream::{ConnectSettings, Connection};
 
-pub(crate) async fn run(options: Audit) -> Outcome {
+pub(super) async fn run(
+    options: &Audit,
+    connection: Connection,
+    system: Option<ConnectSettings>,
+    metrics: MetricsFile,
+) -> Outcome {
     let can_draw = start_output(&options.output);
-    let metrics = MetricsFile::create(options.metrics.as_deref())?;
-    let system = connect::system_settings(&options.connect, &options.system)?;
-    let connection = connect::open(&options.connect).await?;
     let names = NameFilter::from(&options.names);
     // Without the system account, the audit has fewer checks. It reports the error and continues.
     let system = match system {
@@ -28,7 +28,14 @@ pub(crate) async fn run(options: Audit) -> Outcome {
         None => None,
     };
     // Read before the streams: a backup that ends later would be ahead of its stream.
-    let backups = Saved::read(&connection, &options, &names).await?;
+    let backups = match Sources::new(&options.backups, &options.repo, options.output.no_progress) {
+        Some(sources) => Some(
+            sources
+                .read_account(connection.account_origin().await?, &names)
+                .await?,
+        ),
+        None => None,
+    };
     let progress = TransferProgress::new(can_draw);
     progress.phase("requesting", None);
     let system_connection = system.as_ref().and_then(|system| system.as_ref().ok());
@@ -45,27 +52,19 @@ pub(crate) async fn run(options: Audit) -> Outcome {
     if let Some(Err(error)) = system {
         facts.check_unanswered(format!("replica states of each server: {error}"));
     }
-    let absences = match backups {
-        Some(saved) => {
-            saved
-                .compare(&connection, &mut facts, &options.dismiss)
-                .await
-        }
+    let mut absences = match backups {
+        Some(saved) => saved.compare(&connection, &mut facts).await,
         None => {
             facts.skip_check("backups; use --backups to check them");
             Vec::new()
         }
     };
+    absences.retain(|one| !one.is_dismissed(None, &options.dismiss));
     if facts.streams.is_empty() && absences.is_empty() && names.has_patterns() {
         let all = connection.stream_names().await.unwrap_or_default();
         return Err(Failure::new(Exit::Usage, names.no_match_message(&all)));
     }
-    let rules = Rules {
-        now: OffsetDateTime::now_utc(),
-        max_age: options.max_age,
-        max_lag: options.max_lag,
-        max_last_seen: options.max_last_seen,
-    };
+    let rules = rules_of(options);
     let findings = check(&facts, &rules);
     let view = AuditView {
         facts: &facts,
@@ -73,29 +72,5 @@ pub(crate) async fn run(options: Audit) -> Outcome {
         rules: &rules,
     };
     let report = AuditReport::new(&view, &absences).with_system(&of_system);
-    print_result(
-        options.output.json,
-        || AUDIT.add_to(report.json()),
-        || report.text(),
-    )?;
-    metrics.write(|| report.metrics())?;
-    Ok(exit_code(&report, &options.fail_on))
-}
-
-/// Findings take precedence over checks that got no response.
-fn exit_code(report: &AuditReport<'_>, fail_on: &str) -> Exit {
-    let least = Severity::named(fail_on);
-    if (least.zip(report.worst())).is_some_and(|(least, worst)| worst >= least) {
-        Exit::Failed
-    } else if report
-        .view
-        .facts
-        .unchecked
-        .iter()
-        .any(|check| check.no_response)
-    {
-        Exit::Inconclusive
-    } else {
-        Exit::Done
-    }
+    finish(&report, options, metrics)
 }

@@ -5,3 +5,4 @@ mod continuous;
 mod points;
 mod round_output;
 pub(super) mod stream;
+pub(super) mod system;

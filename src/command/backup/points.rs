@@ -60,7 +60,7 @@ pub(crate) async fn run(
         let round = round?;
         print_result(output.json, || round_json(&round), || round_text(&round))?;
         report_notes(&round.notes);
-        report_warnings(&round);
+        report_warnings(&round.warnings);
         let exit = report_missing(&round.missing);
         let mut status = WriterStatus::new(repository);
         status.record_round(round);

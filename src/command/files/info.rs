@@ -12,12 +12,17 @@ use crate::compat::backup_output;
 use crate::exit::Exit;
 use crate::model::quote_path;
 use crate::{report, ui};
-use lifeboat_archive::Severity;
-use lifeboat_archive::offline::{AccountFiles, BackupFiles, inspect, inspect_account, read_notes};
+use lifeboat_archive::files::is_system_backup;
+use lifeboat_archive::offline::{
+    AccountFiles, BackupFiles, SystemFiles, inspect, inspect_account, read_notes, verify_system,
+};
+use lifeboat_archive::{Level, Severity};
 
 pub(crate) async fn run(options: Info) -> Outcome {
     start_output(&options.output);
-    if AccountFiles::is_account(&options.backup) {
+    if is_system_backup(&options.backup) {
+        return show_system(&options).await;
+    } else if AccountFiles::is_account(&options.backup) {
         return show_account(&options).await;
     }
     let keys = read_store_keys(&options.keys, None)?;
@@ -54,6 +59,22 @@ pub(crate) async fn run(options: Info) -> Outcome {
         Some(Severity::Missing) => Exit::Incomplete,
         Some(Severity::Note) | None => Exit::Done,
     })
+}
+
+async fn show_system(options: &Info) -> Outcome {
+    let backup = SystemFiles::open(&options.backup)?;
+    let (record, notes) = (backup.record.clone(), read_notes(&options.backup));
+    let verify = move |on_read| verify_system(&backup, Level::Content, Some(&on_read));
+    let report = run_with_progress("reading", options.output.no_progress, verify).await?;
+    let mut json = with_notes(report::system_verification_json(&report), &notes);
+    json["began_at"] = json!(record.began_at);
+    print_result(
+        options.output.json,
+        || json,
+        || report::system_info_text(&report, &record),
+    )?;
+    report_notes(&notes);
+    Ok(report.result.into())
 }
 
 async fn show_account(options: &Info) -> Outcome {

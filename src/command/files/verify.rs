@@ -8,8 +8,10 @@ use crate::compat::backup_output::{VERIFY_ACCOUNT, VERIFY_STREAM};
 use crate::exit::Exit;
 use crate::report;
 use lifeboat_archive::Level;
+use lifeboat_archive::files::is_system_backup;
 use lifeboat_archive::offline::{
-    AccountFiles, BackupFiles, VerifyResult, read_notes, verify, verify_account,
+    AccountFiles, BackupFiles, SystemFiles, VerifyResult, read_notes, verify, verify_account,
+    verify_system,
 };
 
 pub(crate) async fn run(options: Verify) -> Outcome {
@@ -22,7 +24,16 @@ pub(crate) async fn run(options: Verify) -> Outcome {
     let keys = read_store_keys(&options.keys, None)?;
     let (backup, no_progress) = (options.backup, options.output.no_progress);
     let notes = read_notes(&backup);
-    let result = if AccountFiles::is_account(&backup) {
+    let result = if is_system_backup(&backup) {
+        let verify =
+            move |on_read| verify_system(&SystemFiles::open(&backup)?, level, Some(&on_read));
+        let report = run_with_progress("verifying", no_progress, verify).await?;
+        let json = || with_notes(report::system_verification_json(&report), &notes);
+        print_result(options.output.json, json, || {
+            report::system_verification_text(&report)
+        })?;
+        report.result
+    } else if AccountFiles::is_account(&backup) {
         let report = run_with_progress("verifying", no_progress, move |on_read| {
             verify_account(&AccountFiles::open(&backup)?, level, Some(&on_read))
         })

@@ -3,22 +3,22 @@
 use std::collections::BTreeMap;
 
 use futures_util::FutureExt as _;
-use serde_json::json;
 
 use super::stream;
 use crate::cli::{Output, RestoreAccount};
 use crate::command::interrupt::supervise;
 use crate::command::output::{print_result, report_missing, start_output};
 use crate::command::repo_source::Source;
-use crate::command::{Failure, Outcome, connect, exit_of_backup, interruption};
+use crate::command::{Failure, Outcome, connect, exit_of_backup, interruption, worst_exit};
 use crate::compat::backup_output::{ACCOUNT_PLAN, RESTORE_ACCOUNT};
 use crate::exit::Exit;
 use crate::report::{
-    account_plan_text, account_restore_json, account_restore_text, errors_json, plan_json,
+    account_plan_json, account_plan_text, account_restore_json, account_restore_text,
 };
 use crate::ui::{self, AccountBars};
 use lifeboat_engine::backup::{
-    AccountPlan, AccountRestoreOptions, BackupError, plan_account, restore_account,
+    AccountPlan, AccountRestoreOptions, AccountRestoreSummary, BackupError, plan_account,
+    restore_account,
 };
 
 pub(crate) async fn run(options: RestoreAccount) -> Outcome {
@@ -60,31 +60,30 @@ pub(crate) async fn run(options: RestoreAccount) -> Outcome {
         || source.add_to(RESTORE_ACCOUNT.add_to(account_restore_json(&summary))),
         || account_restore_text(&summary),
     )?;
-    let mut missing = summary.missing.clone();
+    Ok(source.exit(report_summary("", &summary)))
+}
+
+/// Prints the notes and the failures of a restore, each after a prefix. Returns the exit code.
+pub(super) fn report_summary(prefix: &str, summary: &AccountRestoreSummary) -> Exit {
+    let mut missing = Vec::from_iter(summary.missing.iter().map(|part| format!("{prefix}{part}")));
     for (name, stream) in &summary.restored {
         for note in &stream.notes {
-            ui::status(&format!("note: {name}: {note}"));
+            ui::status(&format!("note: {prefix}{name}: {note}"));
         }
         let parts = stream.missing.iter();
-        missing.extend(parts.map(|part| format!("stream {name}: {part}")));
+        missing.extend(parts.map(|part| format!("{prefix}stream {name}: {part}")));
     }
     let incomplete = report_missing(&missing);
     for (name, error) in summary.not_restorable.iter().chain(&summary.failed) {
-        ui::status(&format!("not restored: {name}: {error}"));
+        ui::status(&format!("not restored: {prefix}{name}: {error}"));
     }
     let failed = summary.failed.values().map(exit_of_backup);
     let exits = failed.chain([incomplete, exit_of_not_restorable(&summary.not_restorable)]);
-    Ok(source.exit(worst_exit(exits)))
-}
-
-/// Returns the exit code with the highest number.
-fn worst_exit(exits: impl IntoIterator<Item = Exit>) -> Exit {
-    let exits = exits.into_iter();
-    exits.max_by_key(|exit| *exit as u8).unwrap_or(Exit::Done)
+    worst_exit(exits)
 }
 
 /// Streams that can't be restored make an account incomplete, unless their backup is damaged or unsupported.
-fn exit_of_not_restorable(streams: &BTreeMap<String, BackupError>) -> Exit {
+pub(super) fn exit_of_not_restorable(streams: &BTreeMap<String, BackupError>) -> Exit {
     worst_exit(streams.values().map(|error| {
         let exit = exit_of_backup(error);
         if matches!(exit, Exit::Damaged | Exit::Unsupported) {
@@ -108,14 +107,9 @@ fn dry_run(
 ) -> Outcome {
     let error = plan.check(options.all_or_nothing).err();
     let json = || {
-        json!({
-            "streams": plan.streams().map(plan_json).collect::<Vec<_>>(),
-            "not_restorable": errors_json(&plan.not_restorable),
-            "exceeded_limits": plan.exceeded_limits,
-            "missing": plan.missing,
-            "notes": plan.notes,
-            "error": error.as_ref().map(ToString::to_string),
-        })
+        let mut result = account_plan_json(plan);
+        result["error"] = error.as_ref().map(ToString::to_string).into();
+        result
     };
     print_result(
         output.json,
@@ -126,6 +120,10 @@ fn dry_run(
         ui::status(&format!("error: {error}"));
         return Ok(exit_of_refusal(plan));
     }
+    Ok(exit_of_plan(plan))
+}
+
+pub(super) fn exit_of_plan(plan: &AccountPlan) -> Exit {
     let is_complete =
         plan.missing.is_empty() && plan.streams().all(|stream| stream.missing.is_empty());
     let exit = if is_complete {
@@ -133,8 +131,5 @@ fn dry_run(
     } else {
         Exit::Incomplete
     };
-    Ok(worst_exit([
-        exit,
-        exit_of_not_restorable(&plan.not_restorable),
-    ]))
+    worst_exit([exit, exit_of_not_restorable(&plan.not_restorable)])
 }

@@ -2,4 +2,5 @@
 
 pub(super) mod account;
 pub(super) mod stream;
+pub(super) mod system;
 pub(super) mod test;

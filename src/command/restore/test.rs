@@ -27,6 +27,7 @@ use crate::restore_test::{
     likely_version, recovery_points, run_restore_test,
 };
 use crate::ui::{self, AccountBars};
+use lifeboat_archive::files::is_system_backup;
 use lifeboat_archive::model::NameFilter;
 use lifeboat_archive::offline::{AccountFiles, resumable_path};
 use lifeboat_engine::audit::newest_backup;
@@ -87,7 +88,13 @@ pub(crate) async fn run(options: Options) -> Outcome {
 
 async fn test_backup(options: &Options) -> Result<RestoreTest, Failure> {
     let names = NameFilter::from(&options.names);
-    let source = Source::of_account(options.backup.as_deref(), &options.source, &names).await?;
+    let source = match Source::of_account(options.backup.as_deref(), &options.source, &names).await
+    {
+        Err(failure) if failure.is_of_system() => {
+            Source::of_system(None, &options.source, &names.clone().into()).await?
+        }
+        source => source?,
+    };
     source.announce(false)?;
     let directory = &source.path;
     let backup =
@@ -181,7 +188,10 @@ fn newest_below(directory: &Path) -> Option<PathBuf> {
     let is_account =
         |path: &&Path| AccountFiles::open(path).is_ok_and(|files| files.record.is_some());
     let account = newest.parent().filter(is_account);
-    let path = account.unwrap_or(&newest);
+    let system = account
+        .and_then(Path::parent)
+        .filter(|path| is_system_backup(path));
+    let path = system.or(account).unwrap_or(&newest);
     (path != directory).then(|| path.to_owned())
 }
 

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::SystemTime;
 
 use semver::Version;
@@ -11,10 +12,13 @@ use serde_json::{Map, Value};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
+use super::account::{AccountInput, Link, links};
 use super::error::RestoreTestError;
-use lifeboat_archive::model::NameFilter;
-use lifeboat_archive::offline::{AccountFiles, AccountStreams, BackupFiles, OfflineError};
-use lifeboat_archive::{ArchiveFormat, Defects};
+use lifeboat_archive::model::{NameFilter, SystemFilter};
+use lifeboat_archive::offline::{
+    AccountFiles, AccountStreams, BackupFiles, OfflineError, SystemFiles,
+};
+use lifeboat_archive::{ArchiveFormat, Defects, files};
 use lifeboat_engine::backup::StreamBackup;
 
 #[derive(Debug)]
@@ -46,6 +50,8 @@ pub struct StreamInput {
     /// Time of the last message. The backup was taken later.
     pub last_message_at: Option<OffsetDateTime>,
     pub modified_at: Option<OffsetDateTime>,
+    /// Only in the backup of a system.
+    pub(super) account: Option<Arc<AccountInput>>,
 }
 
 impl BackupInput {
@@ -55,6 +61,9 @@ impl BackupInput {
     /// [`RestoreTestError::Offline`] if the backup does not exist or cannot be read, and
     /// [`RestoreTestError::NoMatchingStream`] if no stream is selected.
     pub fn open(path: &Path, names: &NameFilter) -> Result<Self, RestoreTestError> {
+        if files::is_system_backup(path) {
+            return Self::open_system(path, &names.clone().into())?.require_streams();
+        }
         let is_account = path.is_dir() && AccountFiles::is_account(path);
         let (backups, defects, has_record) = if is_account {
             let account = AccountFiles::open(path)?;
@@ -72,24 +81,54 @@ impl BackupInput {
             .filter(|(name, _)| names.matches(name))
             .map(|(name, backup)| StreamInput::new(name, &backup))
             .collect();
-        if streams.is_empty() {
-            if let Some(damage) = defects.first_damage() {
-                return Err(OfflineError::NotABackup {
-                    path: path.to_owned(),
-                    reason: damage.to_string(),
-                }
-                .into());
-            }
-            return Err(RestoreTestError::NoMatchingStream {
-                path: path.to_owned(),
-            });
-        }
-        Ok(Self {
+        Self {
             path: path.to_owned(),
             is_account,
             streams,
             defects,
             has_record,
+        }
+        .require_streams()
+    }
+
+    fn open_system(path: &Path, filter: &SystemFilter) -> Result<Self, RestoreTestError> {
+        let (system, mut streams) = (SystemFiles::open(path)?, Vec::new());
+        let (accounts, mut defects) =
+            system.accounts(|id, name| filter.streams_of(id, name).is_some())?;
+        for (id, files) in accounts {
+            let account = Arc::new(AccountInput::new(&system.record, &id));
+            let names = filter.streams_of(&id, &account.name).unwrap_or_default();
+            let (backups, own) = AccountStreams::open(&files, &names)?.into_readable()?;
+            for mut defect in own.kept().iter().cloned() {
+                defect.place = format!("account {}: {}", account.name, defect.place);
+                defects.push(defect);
+            }
+            streams.extend(backups.iter().map(|(name, backup)| StreamInput {
+                account: Some(Arc::clone(&account)),
+                ..StreamInput::new(format!("{}/{name}", account.name), backup)
+            }));
+        }
+        Ok(Self {
+            path: path.to_owned(),
+            is_account: true,
+            streams,
+            defects,
+            has_record: true,
+        })
+    }
+
+    fn require_streams(self) -> Result<Self, RestoreTestError> {
+        if !self.streams.is_empty() {
+            return Ok(self);
+        }
+        let path = self.path;
+        Err(match self.defects.first_damage() {
+            Some(damage) => OfflineError::NotABackup {
+                path,
+                reason: damage.to_string(),
+            }
+            .into(),
+            None => RestoreTestError::NoMatchingStream { path },
         })
     }
 
@@ -127,6 +166,7 @@ impl StreamInput {
             last_message_at: state.as_ref().and_then(|state| parse_time(&state.last_ts)),
             modified_at: modified.map(OffsetDateTime::from),
             archive_bytes,
+            account: None,
             bytes: state.as_ref().map_or(0, |state| state.bytes),
             last_sequence: manifest.map(|manifest| manifest.last_sequence),
             format: archive.and_then(|archive| archive.format().ok()),
@@ -147,12 +187,18 @@ impl StreamInput {
             && let Ok(config) = backup.config()
         {
             self.config = config.clone();
-            backup.stream().clone_into(&mut self.name);
+            if self.account.is_none() {
+                backup.stream().clone_into(&mut self.name);
+            }
             self.bytes = self.bytes.max(backup.bytes());
             let last = backup.scan.totals.and_then(|sums| sums.last_time_ns);
             let last = last.map(|last| OffsetDateTime::from_unix_timestamp_nanos(last.into()));
             self.last_message_at = last.and_then(Result::ok).or(self.last_message_at);
         }
+    }
+
+    pub(super) fn links(&self) -> Vec<Link> {
+        links(self.account.as_deref(), &self.config)
     }
 
     pub(super) fn placement_cluster(&self) -> Option<&str> {
@@ -197,6 +243,7 @@ impl StreamInput {
             taken_at: None,
             last_message_at: None,
             modified_at: None,
+            account: None,
         }
     }
 }

@@ -1,10 +1,10 @@
 //! The temporary cluster of a restore test. Its name, tags and number of nodes follow from the streams of the
 //! backup.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use lifeboat_harness::{Cluster, Error as HarnessError, Runtime};
+use lifeboat_harness::{Cluster, ClusterBuilder, Error as HarnessError, Runtime};
 
 use super::backup_input::StreamInput;
 use super::error::RestoreTestError;
@@ -12,7 +12,7 @@ use super::settings::RestoreTestSettings;
 use crate::environment::connect;
 use crate::model::ConfigUsage;
 use lifeboat_engine::backup::StreamBackup;
-use lifeboat_engine::jetstream::Connection;
+use lifeboat_engine::jetstream::{ConnectSettings, Connection, Login};
 
 /// The storage limits of the servers. Streams with large limits reserve storage that a production cluster has and
 /// this machine may not have. Servers only count reservations, so the limit can exceed the disk and the memory.
@@ -26,7 +26,9 @@ const MAX_PENDING: u64 = 64 << 20;
 
 pub(super) struct TestCluster {
     pub(super) cluster: Cluster,
-    pub(super) connection: Connection,
+    connection: Connection,
+    /// The connections to the accounts of a system, by alias.
+    accounts: BTreeMap<String, Connection>,
     /// The tags that all servers have.
     pub(super) tags: Vec<String>,
     pub(super) config_usage: Option<ConfigUsage>,
@@ -90,7 +92,75 @@ async fn needed_payload(streams: &[StreamInput], settings: &RestoreTestSettings)
     needed
 }
 
+fn aliases(streams: &[StreamInput]) -> BTreeSet<&String> {
+    streams
+        .iter()
+        .flat_map(|one| &one.account)
+        .map(|one| &one.alias)
+        .collect()
+}
+
+/// Adds the accounts of a system, with the imports that their copies need. JWTs can't be used: a backup has no private keys.
+fn with_accounts(mut builder: ClusterBuilder, streams: &[StreamInput]) -> ClusterBuilder {
+    let owners = BTreeMap::from_iter(
+        streams
+            .iter()
+            .filter_map(|one| Some((&one.name, &one.account.as_ref()?.alias))),
+    );
+    if owners.is_empty() {
+        return builder;
+    }
+    for stream in streams {
+        for link in stream.links() {
+            let [api, deliver] =
+                ["api", "deliver"].map(|field| link.config["external"][field].as_str());
+            if let Some((api, exporter)) = api.zip(owners.get(&link.upstream)) {
+                builder = builder.import_streams(
+                    owners[&stream.name],
+                    *exporter,
+                    api,
+                    deliver.unwrap_or_default(),
+                );
+            }
+        }
+    }
+    builder.accounts(aliases(streams))
+}
+
+async fn connect_accounts(
+    cluster: &Cluster,
+    streams: &[StreamInput],
+) -> Result<BTreeMap<String, Connection>, RestoreTestError> {
+    let mut connections = BTreeMap::new();
+    for user in aliases(streams)
+        .into_iter()
+        .filter_map(|alias| cluster.credentials_of(alias))
+    {
+        let login = Login::Password {
+            user: user.user.clone(),
+            password: user.password.clone(),
+        };
+        let settings = ConnectSettings {
+            servers: cluster.client_urls(),
+            login,
+            ..ConnectSettings::default()
+        };
+        let connection = Connection::open(&settings)
+            .await
+            .map_err(|error| RestoreTestError::Connection(error.to_string()))?;
+        connections.insert(user.account.clone(), connection);
+    }
+    Ok(connections)
+}
+
 impl TestCluster {
+    pub(super) fn connection_of(&self, stream: &StreamInput) -> &Connection {
+        stream
+            .account
+            .as_ref()
+            .map_or(&self.connection, |own| &self.accounts[&own.alias])
+    }
+
     /// Starts a cluster on which all streams can be restored.
     pub(super) async fn start(
         streams: &[StreamInput],
@@ -98,7 +168,7 @@ impl TestCluster {
     ) -> Result<Self, RestoreTestError> {
         let replicas = streams.iter().map(|stream| replicas_of(stream, settings));
         let nodes = usize::try_from(replicas.max().unwrap_or(1)).unwrap_or(1);
-        let mut builder = Cluster::builder()
+        let mut builder = with_accounts(Cluster::builder(), streams)
             .nodes(nodes)
             .runtime(settings.runtime)
             .storage_limits(RESERVE_BYTES, RESERVE_BYTES)
@@ -106,7 +176,9 @@ impl TestCluster {
         let (mut config_usage, mut unique_tag) = (None, None);
         if let Some(config) = &settings.server_config {
             builder = builder.server_config(config.clone());
-            if let Some(account) = &settings.account {
+            if let Some(account) = &settings.account
+                && aliases(streams).is_empty()
+            {
                 builder = builder.accounts([account]);
             }
             let file = std::path::absolute(config.path()).unwrap_or_default();
@@ -140,6 +212,7 @@ impl TestCluster {
         let connection = connect(&cluster, cluster.client_urls()).await;
         let connection = connection.map_err(RestoreTestError::Connection)?;
         Ok(Self {
+            accounts: connect_accounts(&cluster, streams).await?,
             cluster,
             connection,
             tags,

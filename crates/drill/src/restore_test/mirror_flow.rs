@@ -9,9 +9,10 @@ use lifeboat_wait::{Probe, until};
 use semver::Version;
 use serde_json::{Map, Value};
 
+use super::account::Link;
 use super::check::{Check, CheckName, CheckResult};
 use crate::probe::{ProbeMessage, is_enabled};
-use lifeboat_archive::model::{StoredMessage, count, upstream_configs, upstreams};
+use lifeboat_archive::model::{StoredMessage, count};
 use lifeboat_archive::offline::is_mirror;
 use lifeboat_engine::jetstream::{Connection, RequestError, read_messages};
 
@@ -26,7 +27,11 @@ const SOURCE_HEADER: &str = "nats-stream-source";
 const SKIPS_KNOWN_SEQUENCES_SINCE: Version = Version::new(2, 12, 8);
 
 pub(super) struct RestoredStream {
+    /// Its name in the results.
+    pub(super) label: String,
     pub(super) name: String,
+    pub(super) connection: Connection,
+    pub(super) links: Vec<Link>,
     pub(super) config: Map<String, Value>,
     /// The last sequence in the backup.
     pub(super) last_sequence: u64,
@@ -35,14 +40,14 @@ pub(super) struct RestoredStream {
 /// Checks that a stream receives what is published to each of its upstreams. Returns nothing for a stream without
 /// upstreams.
 pub(super) async fn check_mirror_flow(
-    connection: &Connection,
     stream: &RestoredStream,
     restored: &[RestoredStream],
 ) -> Option<Check> {
     let name = CheckName::Usable;
     let (mut received, mut untested) = (Vec::new(), Vec::new());
-    for upstream in upstreams(&stream.config) {
-        let Some(present) = restored.iter().find(|other| other.name == upstream) else {
+    for link in &stream.links {
+        let upstream = link.upstream.as_str();
+        let Some(present) = restored.iter().find(|other| other.label == upstream) else {
             untested.push(format!("its upstream {upstream} was not restored"));
             continue;
         };
@@ -50,7 +55,7 @@ pub(super) async fn check_mirror_flow(
             untested.push(reason);
             continue;
         }
-        match check_upstream(connection, stream, present, restored).await {
+        match check_upstream(stream, (link, present), restored).await {
             Ok(()) => received.push(upstream),
             Err(check) if check.result == CheckResult::NotApplicable => {
                 untested.push(format!("its upstream {upstream}: {}", check.detail));
@@ -74,8 +79,8 @@ pub(super) async fn check_mirror_flow(
 
 /// Returns why a message that is published to the upstream cannot be expected or recognized in the stream.
 fn untestable(stream: &RestoredStream, upstream: &RestoredStream) -> Option<String> {
-    let name = &upstream.name;
-    if selects_or_transforms(&stream.config, name) {
+    let name = &upstream.label;
+    if selects_or_transforms(&stream.links, name) {
         return Some(format!(
             "it receives only a part of {name}, or transforms its subjects"
         ));
@@ -96,11 +101,11 @@ fn untestable(stream: &RestoredStream, upstream: &RestoredStream) -> Option<Stri
 
 /// Publishes a message to the upstream and waits until the stream has it.
 async fn check_upstream(
-    connection: &Connection,
     stream: &RestoredStream,
-    upstream: &RestoredStream,
+    (link, upstream): (&Link, &RestoredStream),
     restored: &[RestoredStream],
 ) -> Result<(), Check> {
+    let connection = &stream.connection;
     let known = if is_mirror(&stream.config) {
         None
     } else {
@@ -108,7 +113,7 @@ async fn check_upstream(
     };
     let last_known = match &known {
         None => stream.last_sequence,
-        Some(known) => known.last_to_skip(connection, &upstream.name),
+        Some(known) => known.last_to_skip(connection, &link.key),
     };
     let missed = last_known.saturating_sub(upstream.last_sequence);
     if missed > 0 {
@@ -117,13 +122,16 @@ async fn check_upstream(
             format!(
                 "it is ahead of its upstream {}, which was backed up earlier: it will miss the next {} that are \
                  published there",
-                upstream.name,
+                upstream.label,
                 count(missed, "message")
             ),
         ));
     }
     let message = ProbeMessage::new(&upstream.config)?;
-    let sequence = message.publish(connection, &upstream.name).await?.sequence;
+    let sequence = message
+        .publish(&upstream.connection, &upstream.name)
+        .await?
+        .sequence;
     let received = match &known {
         None => {
             let stored = message.wait_until_stored(connection, &stream.name, sequence);
@@ -135,16 +143,16 @@ async fn check_upstream(
         check.map_detail(|reason| {
             format!(
                 "sequence {sequence} was published to its upstream {}, but not received: {reason}",
-                upstream.name
+                upstream.label
             )
         })
     })
 }
 
 /// Whether the stream receives only a part of an upstream's messages, or transforms their subjects.
-fn selects_or_transforms(config: &Map<String, Value>, upstream: &str) -> bool {
-    let mut sources = upstream_configs(config).filter(|(name, _)| *name == upstream);
-    sources.any(|(_, source)| {
+fn selects_or_transforms(links: &[Link], upstream: &str) -> bool {
+    let mut sources = links.iter().filter(|link| link.upstream == upstream);
+    sources.any(|Link { config: source, .. }| {
         ["filter_subject", "subject_transforms"]
             .iter()
             .any(|field| {
@@ -238,8 +246,10 @@ impl KnownSources {
         let first = end.saturating_sub(READ_LIMIT).saturating_add(1);
         let old = read_range(connection, &stream.name, first, end).await;
         let old = old.map_err(|reason| Check::inconclusive(CheckName::Usable, reason))?;
-        let saved = restored.iter();
-        let saved = saved.map(|stream| (stream.name.clone(), stream.last_sequence));
+        let saved = stream.links.iter().filter_map(|link| {
+            let upstream = restored.iter().find(|one| one.label == link.upstream)?;
+            Some((link.key.clone(), upstream.last_sequence))
+        });
         Ok(Self::of(&old, saved.collect()))
     }
 
@@ -303,6 +313,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::restore_test::account::links;
 
     /// Creates a message that was sourced with a filter.
     fn filtered_message(upstream: &str, sequence: u64, filter: &str) -> StoredMessage {
@@ -346,7 +357,7 @@ mod tests {
     fn filters_of_the_upstream_are_recognized() {
         let selects = |source: Value| {
             let config = json!({ "sources": [source] });
-            selects_or_transforms(config.as_object().unwrap(), "A")
+            selects_or_transforms(&links(None, config.as_object().unwrap()), "A")
         };
         assert!(selects(json!({ "name": "A", "filter_subject": "x" })));
         assert!(!selects(json!({ "name": "A", "filter_subject": "" })));

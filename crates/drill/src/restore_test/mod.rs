@@ -3,6 +3,7 @@
 //!
 //! The test uses the engine like any other client. Each error belongs to one check, and the checks after it do not run.
 
+mod account;
 mod backup_checks;
 mod backup_input;
 mod check;

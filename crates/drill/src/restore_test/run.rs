@@ -9,6 +9,7 @@ use futures_util::future::LocalBoxFuture;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
+use super::account::{links, stream_name};
 use super::backup_checks::{check_account, check_policy};
 use super::backup_input::{BackupInput, StreamInput, file_name};
 use super::check::{CheckResult, add_skipped_checks, combine};
@@ -21,7 +22,7 @@ use super::stream::{self, Attempt};
 use super::usability::check_usability;
 use crate::artifacts::RunDirectory;
 use crate::model::TestResult;
-use lifeboat_archive::model::group_upstreams_first;
+use lifeboat_archive::model::group_by_upstreams;
 use lifeboat_engine::backup::Progress;
 
 pub trait RestoreTestListener: Send + Sync {
@@ -88,7 +89,7 @@ async fn execute(
     let restore_time = restore_start.elapsed();
 
     listener.stage("publishing and consuming");
-    check_all_usable(&cluster, &mut attempts).await;
+    check_all_usable(&cluster, &streams, &mut attempts).await;
     let stream_tests: Vec<StreamTest> = attempts
         .into_iter()
         .map(|attempt| {
@@ -161,9 +162,14 @@ async fn restore_all(
     settings: &RestoreTestSettings,
     listener: &dyn RestoreTestListener,
 ) -> Vec<Attempt> {
-    let groups = group_upstreams_first(streams.iter().collect(), |stream: &&StreamInput| {
-        (stream.name.as_str(), &stream.config)
-    });
+    let upstreams =
+        |stream: &StreamInput| stream.links().into_iter().map(|one| one.upstream).collect();
+    let groups = group_by_upstreams(
+        streams
+            .iter()
+            .map(|one| (one.name.clone(), upstreams(one), one))
+            .collect(),
+    );
     let mut attempts = Vec::new();
     for group in groups {
         let restores = group.into_iter().map(|stream| async move {
@@ -182,26 +188,35 @@ async fn restore_all(
 }
 
 /// Checks that all restored streams work. Messages are published to a stream itself and to its upstreams.
-async fn check_all_usable(cluster: &TestCluster, attempts: &mut [Attempt]) {
+async fn check_all_usable(
+    cluster: &TestCluster,
+    streams: &[StreamInput],
+    attempts: &mut [Attempt],
+) {
     let restored: Vec<RestoredStream> = attempts
         .iter()
         .filter(|attempt| attempt.restore_test.restored)
         .filter_map(|attempt| {
+            let input = streams
+                .iter()
+                .find(|one| one.name == attempt.restore_test.stream)?;
             Some(RestoredStream {
-                name: attempt.restore_test.stream.clone(),
+                label: input.name.clone(),
+                name: stream_name(&input.name).to_owned(),
+                connection: cluster.connection_of(input).clone(),
+                links: links(input.account.as_deref(), attempt.config.as_ref()?),
                 config: attempt.config.clone()?,
                 last_sequence: attempt.restore_test.last_sequence,
             })
         })
         .collect();
-    let connection = &cluster.connection;
     for attempt in attempts {
         let name = &attempt.restore_test.stream;
-        let Some(stream) = restored.iter().find(|stream| stream.name == *name) else {
+        let Some(stream) = restored.iter().find(|stream| stream.label == *name) else {
             continue;
         };
-        let flow = check_mirror_flow(connection, stream, &restored).await;
-        let usability = check_usability(connection, name, &stream.config).await;
+        let flow = check_mirror_flow(stream, &restored).await;
+        let usability = check_usability(&stream.connection, &stream.name, &stream.config).await;
         // Clients cannot publish to a mirror, so only its upstream counts. Otherwise the worse result counts.
         let check = match flow {
             Some(flow)

@@ -93,7 +93,7 @@ async fn restore_backup(
         tuning: None,
     };
     let planning = async {
-        let target = TargetAccount::fetch(&cluster.connection).await?;
+        let target = TargetAccount::fetch(cluster.connection_of(stream)).await?;
         plan_restore_into(&target, backup, &options).await
     };
     let plan = match planning.await {
@@ -112,7 +112,7 @@ async fn restore_backup(
         restore_test.checks.extend(checks_of_error(&error));
         return;
     }
-    let connection = &cluster.connection;
+    let connection = cluster.connection_of(stream);
     let restored = restore_as_planned(connection, backup, plan, &options, timer, pending()).await;
     match restored {
         Ok(summary) => {

@@ -16,7 +16,7 @@ use tokio::sync::watch;
 
 use crate::command::Failure;
 use crate::exit::Exit;
-use crate::report::{WriterStatus, writer_as_metrics};
+use crate::report::{Target, WriterStatus, writer_as_metrics};
 use crate::ui;
 
 const MAX_CONNECTIONS: usize = 64;
@@ -43,7 +43,7 @@ impl Listener {
     /// Serves the status of a backup whose rounds are an `interval` apart.
     pub(super) async fn serve(
         &self,
-        status: &watch::Receiver<WriterStatus>,
+        status: &watch::Receiver<WriterStatus<impl Target>>,
         interval: Duration,
     ) -> Infallible {
         let accept = |()| async { Some((self.0.accept().await, ())) };
@@ -66,7 +66,7 @@ impl Listener {
     }
 }
 
-fn respond(path: &str, status: &WriterStatus, interval: Duration) -> Response<String> {
+fn respond(path: &str, status: &WriterStatus<impl Target>, interval: Duration) -> Response<String> {
     let (code, kind, body) = match path {
         "/metrics" => match writer_as_metrics(status) {
             Ok(metrics) => (StatusCode::OK, OPEN_METRICS, metrics),

@@ -1,17 +1,17 @@
-//! `repo list`, `repo verify`, `repo export` and `repo prune`.
+//! `repo list`, `repo verify`, `repo export` and `repo prune` for one account.
 
 use std::collections::BTreeMap;
 
 use futures_util::{StreamExt as _, stream};
-use lifeboat_repository::{Moment, PruneOptions, Repository, RepositoryError};
+use lifeboat_repository::{Moment, PruneOptions, Repository, RepositoryError, VerifyReport};
 use serde_json::json;
 use time::OffsetDateTime;
 
-use super::Outcome;
-use super::offline::run_with_progress;
-use super::output::{print_result, report_missing, report_notes, start_output};
-use super::repo_source::Exported;
-use crate::cli::{Repo, RepoExport, RepoList, RepoPrune, RepoVerify};
+use crate::cli::{RepoExport, RepoList, RepoPrune, RepoVerify};
+use crate::command::Outcome;
+use crate::command::offline::run_with_progress;
+use crate::command::output::{print_result, report_missing, report_notes, start_output};
+use crate::command::repo_source::Exported;
 use crate::exit::Exit;
 use crate::report::{self, Listing};
 use crate::ui::{self, TransferProgress};
@@ -23,16 +23,7 @@ use lifeboat_engine::backup::Progress as _;
 /// The number of points that are read at the same time.
 const PARALLEL: usize = 8;
 
-pub(super) async fn run(command: Repo) -> Outcome {
-    match command {
-        Repo::List(options) => list(options).await,
-        Repo::Verify(options) => verify(options).await,
-        Repo::Export(options) => export(options).await,
-        Repo::Prune(options) => prune(options).await,
-    }
-}
-
-async fn list(options: RepoList) -> Outcome {
+pub(super) async fn list(options: &RepoList) -> Outcome {
     if options.json {
         ui::enable_json_events();
     }
@@ -59,7 +50,7 @@ async fn list(options: RepoList) -> Outcome {
             point => listing.points.push(point?),
         }
     }
-    if let Some(name) = options.stream {
+    if let Some(name) = options.stream.clone() {
         let mut messages = BTreeMap::new();
         for point in &listing.points {
             messages.extend(
@@ -91,20 +82,14 @@ async fn list(options: RepoList) -> Outcome {
     })
 }
 
-async fn verify(options: RepoVerify) -> Outcome {
+pub(super) async fn verify(options: &RepoVerify) -> Outcome {
     let progress = TransferProgress::new(start_output(&options.output));
     let repository = Repository::open(&options.location.repo).await?;
     progress.phase("verifying", None);
     let verified = repository.verify().await;
     progress.clear();
     let verified = verified?;
-    let result = if !verified.damage.is_empty() {
-        VerifyResult::Damaged
-    } else if verified.points == 0 || verified.is_newest_incomplete {
-        VerifyResult::Incomplete
-    } else {
-        VerifyResult::Sound
-    };
+    let result = result_of(&verified);
     print_result(
         options.output.json,
         || report::repository_verification_json(&verified, result),
@@ -113,9 +98,19 @@ async fn verify(options: RepoVerify) -> Outcome {
     Ok(result.into())
 }
 
-async fn export(options: RepoExport) -> Outcome {
+pub(super) fn result_of(verified: &VerifyReport) -> VerifyResult {
+    if !verified.damage.is_empty() {
+        VerifyResult::Damaged
+    } else if verified.points == 0 || verified.is_newest_incomplete {
+        VerifyResult::Incomplete
+    } else {
+        VerifyResult::Sound
+    }
+}
+
+pub(super) async fn export(options: &RepoExport) -> Outcome {
     start_output(&options.output);
-    let (names, directory) = (NameFilter::from(&options.names), options.directory);
+    let (names, directory) = (NameFilter::from(&options.names), options.directory.clone());
     let exported = Exported::write(&options.source, &names, &directory).await?;
     let (notes, written) = (read_notes(&directory), directory.clone());
     let verified = run_with_progress("verifying", options.output.no_progress, move |on_read| {
@@ -143,7 +138,7 @@ async fn export(options: RepoExport) -> Outcome {
 }
 
 /// Returns the time from which `--keep` keeps everything.
-pub(super) async fn cut_off(
+pub(crate) async fn cut_off(
     repository: &Repository,
     keep: std::time::Duration,
 ) -> lifeboat_repository::Result<Option<OffsetDateTime>> {
@@ -151,12 +146,19 @@ pub(super) async fn cut_off(
     let newest = catalog
         .choose(Some(Moment::Latest), &NameFilter::default())
         .await?;
-    // Neither stopped backups nor a clock that is ahead may cost the last points.
-    let now = OffsetDateTime::now_utc().min(newest.ended_at.saturating_add(time::Duration::HOUR));
-    Ok(keep.try_into().ok().and_then(|keep| now.checked_sub(keep)))
+    Ok(cut_off_after(newest.ended_at, keep))
 }
 
-async fn prune(options: RepoPrune) -> Outcome {
+pub(super) fn cut_off_after(
+    newest: OffsetDateTime,
+    keep: std::time::Duration,
+) -> Option<OffsetDateTime> {
+    // Neither stopped backups nor a clock that is ahead may cost the last points.
+    let now = OffsetDateTime::now_utc().min(newest.saturating_add(time::Duration::HOUR));
+    now.checked_sub(keep.try_into().ok()?)
+}
+
+pub(super) async fn prune(options: &RepoPrune) -> Outcome {
     if options.json {
         ui::enable_json_events();
     }
@@ -166,10 +168,10 @@ async fn prune(options: RepoPrune) -> Outcome {
         prune.keep_since = cut_off(&repository, keep).await?;
     }
     (prune.keep_from, prune.is_quick) = (options.keep_from, options.quick);
-    prune.drop_streams = options.drop.into_iter().collect();
-    prune.drop_histories = options.drop_history.into_iter().collect();
+    prune.drop_streams = options.drop.iter().cloned().collect();
+    prune.drop_histories = options.drop_history.iter().cloned().collect();
     prune.forget = (!options.forget.is_empty()).then(|| NameFilter {
-        include: options.forget,
+        include: options.forget.clone(),
         exclude: Vec::new(),
     });
     prune.dry_run = options.dry_run;

@@ -1,0 +1,76 @@
+//! Arguments of `lifeboat triage`, and those that all commands for a system share.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::{ArgGroup, Args};
+
+use super::audit::SystemLogin;
+use super::shared::pattern;
+
+/// The servers and the logins. The `NATS_*` variables and the selected context describe one account, so they do not apply.
+#[derive(Debug, Args)]
+#[command(next_help_heading = "Connection")]
+#[command(group = ArgGroup::new("system_login").args(["sys_context", "sys_user", "sys_creds"]).multiple(true).required(true))]
+pub(crate) struct SystemConnect {
+    /// Context of the nats CLI with a user of one account; can be repeated
+    #[arg(long, value_name = "NAME")]
+    pub context: Vec<String>,
+    /// Directory with .creds files of the accounts' users, as nsc keeps them; can be repeated
+    ///
+    /// They connect to the servers of the system account. Of several users of an account, one with `backup` or
+    /// `lifeboat` in its file name is tried first.
+    #[arg(long, value_name = "DIR")]
+    pub creds_dir: Vec<PathBuf>,
+    /// Servers for all logins, separated by commas [default: those of each context]
+    #[arg(
+        long,
+        short = 's',
+        value_name = "URL",
+        value_delimiter = ',',
+        required_unless_present = "sys_context"
+    )]
+    pub server: Vec<String>,
+    /// CA certificates to verify servers with; other TLS settings need contexts
+    #[arg(long, value_name = "FILE")]
+    pub tlsca: Option<PathBuf>,
+    /// Timeout of a request, such as 5s
+    #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
+    pub timeout: Option<Duration>,
+    #[command(flatten)]
+    pub system: SystemLogin,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct SystemNames {
+    /// Exclude accounts with matching names or public keys; can be repeated
+    #[arg(long, value_name = "PATTERN", value_parser = pattern)]
+    pub exclude_account: Vec<glob::Pattern>,
+    /// Include only matching streams, such as ORDERS in all accounts, or 'shop/*'; can be repeated
+    #[arg(long, value_name = "PATTERN", value_parser = pattern)]
+    pub include: Vec<glob::Pattern>,
+    /// Exclude matching streams; can be repeated
+    #[arg(long, value_name = "PATTERN", value_parser = pattern)]
+    pub exclude: Vec<glob::Pattern>,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Triage {
+    /// Server that will never return with its disk, by name or peer id; can be repeated
+    #[arg(long, value_name = "NODE", value_delimiter = ',')]
+    pub lost: Vec<String>,
+    /// Directory with backups of the system, its accounts or its streams; can be repeated
+    #[arg(long, value_name = "DIR")]
+    pub backups: Vec<PathBuf>,
+    /// Repository of the system, or of one of its accounts; can be repeated
+    #[arg(long, value_name = "LOCATION")]
+    pub repo: Vec<String>,
+    /// Accept that matching streams were deleted, purged or left empty, such as shop/ORDERS; can be repeated
+    #[arg(long, value_name = "PATTERN", value_parser = pattern)]
+    pub dismiss: Vec<glob::Pattern>,
+    /// Print the result as a JSON object
+    #[arg(long)]
+    pub json: bool,
+    #[command(flatten)]
+    pub connect: SystemConnect,
+}

@@ -1,0 +1,43 @@
+//! What the audits of one account and of all accounts share.
+
+use time::OffsetDateTime;
+
+use crate::cli::Audit;
+use crate::command::Outcome;
+use crate::command::output::print_result;
+use crate::command::report_files::MetricsFile;
+use crate::compat::backup_output::AUDIT;
+use crate::exit::Exit;
+use crate::report::AuditReport;
+use lifeboat_engine::audit::{Rules, Severity};
+
+pub(super) fn rules_of(options: &Audit) -> Rules {
+    Rules {
+        now: OffsetDateTime::now_utc(),
+        max_age: options.max_age,
+        max_lag: options.max_lag,
+        max_last_seen: options.max_last_seen,
+    }
+}
+
+pub(super) fn finish(report: &AuditReport<'_>, options: &Audit, metrics: MetricsFile) -> Outcome {
+    print_result(
+        options.output.json,
+        || AUDIT.add_to(report.json()),
+        || report.text(),
+    )?;
+    metrics.write(|| report.metrics())?;
+    Ok(exit_code(report, &options.fail_on))
+}
+
+/// Findings take precedence over checks that got no response.
+fn exit_code(report: &AuditReport<'_>, fail_on: &str) -> Exit {
+    let least = Severity::named(fail_on);
+    if (least.zip(report.worst())).is_some_and(|(least, worst)| worst >= least) {
+        Exit::Failed
+    } else if report.unchecked().iter().any(|check| check.no_response) {
+        Exit::Inconclusive
+    } else {
+        Exit::Done
+    }
+}

@@ -1,0 +1,65 @@
+//! `audit --all-accounts`: reports what a system would lose if a node failed.
+
+use futures_util::future::OptionFuture;
+use lifeboat_repository::Moment;
+
+use super::result::{finish, rules_of};
+use crate::cli::Audit;
+use crate::command::report_files::MetricsFile;
+use crate::command::saved::Sources;
+use crate::command::{Failure, Outcome};
+use crate::exit::Exit;
+use crate::report::{AuditReport, AuditView};
+use lifeboat_archive::model::{NameFilter, SystemFilter};
+use lifeboat_engine::audit::{audit_system, check};
+use lifeboat_engine::jetstream::ConnectSettings;
+use lifeboat_engine::system::SystemConnection;
+
+pub(super) async fn run(
+    options: &Audit,
+    settings: &ConnectSettings,
+    metrics: MetricsFile,
+) -> Outcome {
+    let system = SystemConnection::open(settings, None).await?;
+    let filter = SystemFilter::from(NameFilter::from(&options.names));
+    let sources = Sources::new(&options.backups, &options.repo, options.output.no_progress);
+    let backups = OptionFuture::from(
+        sources.map(|all| all.read_system(system.origin(), Moment::Latest, None)),
+    )
+    .await
+    .transpose()?;
+    let mut audit = audit_system(&system, &filter, backups.as_ref()).await?;
+    if filter.streams.has_patterns()
+        && audit
+            .accounts
+            .values()
+            .all(|one| one.facts.streams.is_empty() && one.absences.is_empty())
+    {
+        return Err(Failure::new(
+            Exit::Usage,
+            "no stream of any account matches the selected names",
+        ));
+    }
+    for (name, account) in &mut audit.accounts {
+        account
+            .absences
+            .retain(|one| !one.is_dismissed(Some(name), &options.dismiss));
+    }
+    let rules = &rules_of(options);
+    let facts = || {
+        [&audit.facts]
+            .into_iter()
+            .chain(audit.accounts.values().map(|one| &one.facts))
+    };
+    let findings = Vec::from_iter(facts().map(|facts| check(facts, rules)));
+    let views = Vec::from_iter(facts().zip(&findings).map(|(facts, findings)| AuditView {
+        facts,
+        findings,
+        rules,
+    }));
+    finish(
+        &AuditReport::new(&views[0], &[]).with_accounts(&audit, &views[1..]),
+        options,
+        metrics,
+    )
+}

@@ -1,0 +1,108 @@
+//! The rounds of one account.
+
+use std::collections::BTreeSet;
+use std::time::Instant;
+
+use lifeboat_repository::{PruneOptions, Repository, RepositoryError, Round, Writer};
+use tokio::sync::watch;
+
+use super::link::Link;
+use super::service::{Continuous, report_new_notes};
+use crate::command::backup::round_output::report_warnings;
+use crate::command::output::report_missing;
+use crate::command::repo::cut_off;
+use crate::command::{Failure, Outcome};
+use crate::exit::Exit;
+use crate::report::{WriterStatus, prune_text, round_json, round_text};
+use crate::ui;
+use lifeboat_engine::backup::BackupError;
+
+impl Continuous<'_> {
+    /// Ends if a later release has changed the repository, if it begins with the wrong account, or if it gives up.
+    pub(crate) async fn run(
+        self,
+        writer: Writer,
+        link: Link<'_>,
+        repository: Repository,
+    ) -> Outcome {
+        ui::status(&format!(
+            "reading the account every {}",
+            humantime::format_duration(self.interval)
+        ));
+        let prune = async |keep| {
+            let mut options = PruneOptions::default();
+            options.keep_since = cut_off(&repository, keep).await?;
+            let summary = repository.prune(&options).await?;
+            Ok((!summary.removed.is_empty()).then(|| prune_text(&summary, &options)))
+        };
+        self.serve(
+            repository.clone(),
+            async |status| self.add_points(writer, link, status).await,
+            prune,
+        )
+        .await
+    }
+
+    async fn add_points(
+        &self,
+        mut writer: Writer,
+        mut link: Link<'_>,
+        status: &watch::Sender<WriterStatus>,
+    ) -> Failure {
+        let mut noted = BTreeSet::new();
+        loop {
+            let connection = link.connection().clone();
+            let failed = |failure| self.record_failure(&failure, status);
+            let interval = self.interval / (1 + u32::from(link.is_alternating()));
+            let round_at = writer.next_round().max(Instant::now());
+            let round = tokio::select! {
+                round = writer.follow(&connection, interval) => round,
+                restored = link.wait_replaced(round_at, failed) => match restored {
+                    Ok(()) => continue,
+                    Err(failure) => return failure,
+                },
+            };
+            let is_misdirected = status.borrow().round.is_none()
+                && matches!(round, Err(RepositoryError::OtherAccount { .. }));
+            let may_be_server = matches!(&round, Err(RepositoryError::Backup(error))
+                if !matches!(error, BackupError::Io { .. } | BackupError::InvalidInput(_)));
+            match round.map_err(Failure::from) {
+                Ok(round) => {
+                    self.report_round(&round, &mut noted);
+                    let stall = (!round.has_progress).then(|| round.missing.join("; "));
+                    status.send_modify(|status| status.record_round(round));
+                    if let Some(Err(failure)) =
+                        stall.map(|reason| self.check_stall(&reason, status))
+                    {
+                        return failure;
+                    }
+                }
+                Err(failure) if failure.exit == Exit::Unsupported || is_misdirected => {
+                    return failure;
+                }
+                // The attempts to connect have the reason.
+                Err(_) if !connection.is_connected() => {}
+                Err(failure) => {
+                    if let Err(failure) = failed(failure) {
+                        return failure;
+                    }
+                }
+            }
+            link.end_round(may_be_server);
+        }
+    }
+
+    fn report_round(&self, round: &Round, noted: &mut BTreeSet<String>) {
+        if round.is_new {
+            let line = match self.as_json {
+                true => round_json(round).to_string(),
+                false => round_text(round),
+            };
+            // A full disk for the log must not end the backups.
+            let _written = ui::print(&line);
+            report_missing(&round.missing);
+        }
+        report_new_notes(&round.notes, noted);
+        report_warnings(&round.warnings);
+    }
+}

@@ -1,0 +1,234 @@
+//! Reads the backups and repositories that audits and triages compare with the streams.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use lifeboat_repository::{Incident, IncidentKind, Moment, Repository, RepositoryError};
+
+use super::Failure;
+use super::offline::run_with_progress;
+use super::repo_source::open_system;
+use lifeboat_archive::files::{is_repository, is_system_repository};
+use lifeboat_archive::model::{Identity, NameFilter, Origin};
+use lifeboat_engine::audit::{
+    Absence, AbsenceKind, Backup, BackupContent, Kind, RejectedBackup, SavedAccount, Severity,
+    SystemBackups, find_backups_of,
+};
+use lifeboat_engine::backup::for_each_account;
+
+/// The places with backups.
+pub(super) struct Sources {
+    directories: Vec<PathBuf>,
+    repositories: Vec<String>,
+    no_progress: bool,
+}
+
+impl Sources {
+    /// Returns nothing if there are none.
+    pub(super) fn new(backups: &[PathBuf], repo: &[String], no_progress: bool) -> Option<Self> {
+        let (repositories, directories): (Vec<_>, Vec<_>) = backups
+            .iter()
+            .cloned()
+            .partition(|path| is_repository(path) || is_system_repository(path));
+        let repositories = repositories
+            .iter()
+            .map(|path| path.display().to_string())
+            .chain(repo.to_vec())
+            .collect();
+        (!backups.is_empty() || !repo.is_empty()).then_some(Self {
+            directories,
+            repositories,
+            no_progress,
+        })
+    }
+
+    pub(super) async fn read_account(
+        self,
+        origin: Origin,
+        names: &NameFilter,
+    ) -> Result<SavedAccount, Failure> {
+        let (selected, account, mut saved) =
+            (names.clone(), origin.clone(), SavedAccount::default());
+        let find =
+            move |on_read| find_backups_of(&account, &self.directories, &selected, Some(&on_read));
+        saved.found = run_with_progress("reading backups", self.no_progress, find).await?;
+        for location in &self.repositories {
+            Box::pin(add_repository(
+                &mut saved,
+                (location, Moment::Latest),
+                &origin,
+                names,
+            ))
+            .await?;
+        }
+        Ok(saved)
+    }
+
+    /// Reads the backups of all accounts. With a time limit, a repository that fails is only named.
+    pub(super) async fn read_system(
+        self,
+        origin: Origin,
+        moment: Moment,
+        within: Option<Duration>,
+    ) -> Result<SystemBackups, Failure> {
+        let (system, began) = (origin.clone(), tokio::time::Instant::now());
+        let share = within.map(|time| time / 2);
+        let find = move |on_read| SystemBackups::find(&system, &self.directories, share, on_read);
+        let mut backups = run_with_progress("reading backups", self.no_progress, find).await?;
+        for location in &self.repositories {
+            let adding = Box::pin(add_accounts(&mut backups, (location, moment), &origin));
+            let reason = match within {
+                None => adding.await.map(|()| None)?,
+                Some(time) => match tokio::time::timeout_at(began + time, adding).await {
+                    Ok(added) => added.err().map(|failure| failure.to_string()),
+                    Err(_) => Some(String::from(
+                        "it was not read in time; `lifeboat audit` has no time limit",
+                    )),
+                },
+            };
+            backups
+                .ignored
+                .extend(reason.map(|reason| format!("repository {location}: {reason}")));
+        }
+        Ok(backups)
+    }
+}
+
+/// Adds the repository of a system, or of one of its accounts.
+async fn add_accounts(
+    backups: &mut SystemBackups,
+    (location, moment): (&str, Moment),
+    system: &Origin,
+) -> Result<(), Failure> {
+    let all = &NameFilter::default();
+    let accounts = match Repository::open(location).await {
+        Err(RepositoryError::OfSystem(_)) => {
+            let repository = open_system(location).await?;
+            let point = repository.choose(None).await?;
+            backups.add_system(system, (location.into(), true), point.record.clone());
+            Vec::from_iter(
+                repository
+                    .accounts(&point)
+                    .into_iter()
+                    .map(|(id, _, own)| (id.to_owned(), own)),
+            )
+        }
+        opened => {
+            let id = opened?
+                .catalog()
+                .await?
+                .choose(Some(Moment::Latest), all)
+                .await?
+                .owner()
+                .account
+                .clone();
+            backups.ignored.extend(
+                id.is_none()
+                    .then(|| format!("repository {location} does not name its account")),
+            );
+            Vec::from_iter(id.map(|id| (id, location.to_owned())))
+        }
+    };
+    let reads = for_each_account(accounts.into_iter().map(|(id, own)| {
+        let (mut saved, mut origin) = (
+            backups.accounts.get(&id).cloned().unwrap_or_default(),
+            system.clone(),
+        );
+        origin.account = Some(id.clone());
+        async move {
+            add_repository(&mut saved, (&own, moment), &origin, all)
+                .await
+                .map(|()| (id, saved))
+        }
+    }));
+    for read in reads.await {
+        let read = read.map_err(|failure| backups.ignored.push(failure.to_string()));
+        backups.accounts.extend(read);
+    }
+    Ok(())
+}
+
+fn reject(
+    saved: &mut SavedAccount,
+    location: &str,
+    stream: Option<String>,
+    error: &RepositoryError,
+) {
+    saved.found.backups.rejected.push(RejectedBackup {
+        path: location.into(),
+        stream,
+        kind: Kind::BackupUnusable,
+        reason: error.to_string(),
+    });
+}
+
+/// Adds the streams of a point, unless another backup is newer. Only the latest one has incidents.
+async fn add_repository(
+    saved: &mut SavedAccount,
+    (location, moment): (&str, Moment),
+    account: &Origin,
+    names: &NameFilter,
+) -> Result<(), Failure> {
+    let repository = Repository::open(location).await?;
+    let catalog = repository.catalog().await?;
+    let point = match catalog.choose(Some(moment), names).await {
+        Err(error @ (RepositoryError::Damaged { .. } | RepositoryError::InvalidInput(_))) => {
+            reject(saved, location, None, &error);
+            return Ok(());
+        }
+        point => point?,
+    };
+    let identity = point.origin.compare(account);
+    if point.owner().compare(account) == Identity::Another {
+        saved.found.other_accounts.insert(point.owner().to_string());
+        return Ok(());
+    }
+    let incidents = catalog.incidents().await?.into_iter();
+    let incidents = incidents.filter(|one| moment == Moment::Latest && names.matches(&one.stream));
+    (saved.incidents).extend(incidents.map(|one| absence_of(&one, location)));
+    let streams = repository.streams(&point).await?.into_iter();
+    for (name, stream) in streams.filter(|(name, _)| names.matches(name)) {
+        let stream = match stream {
+            Ok(stream) => stream,
+            Err(error) => {
+                reject(saved, location, Some(name), &error);
+                continue;
+            }
+        };
+        let missing =
+            (stream.is_incomplete).then(|| String::from("it lacks messages or consumers"));
+        let backup = Backup {
+            path: location.into(),
+            taken_at: stream.at,
+            messages: stream.messages,
+            last_sequence: stream.last_sequence,
+            missing: missing.into_iter().collect(),
+        };
+        let newest = &mut saved.found.backups.newest;
+        if newest
+            .get(&name)
+            .is_none_or(|other| other.taken_at < backup.taken_at)
+        {
+            newest.insert(name.clone(), backup);
+            (saved.found.contents).insert(name, BackupContent::new(stream.content, identity));
+        }
+    }
+    Ok(())
+}
+
+fn absence_of(incident: &Incident, location: &str) -> Absence {
+    let kind = if incident.kind == IncidentKind::Deleted {
+        AbsenceKind::StreamGone
+    } else if incident.is_severe() || incident.lost_messages > 0 {
+        AbsenceKind::MessagesGone
+    } else {
+        AbsenceKind::ConsumerGone
+    };
+    let detail =
+        format!("{location}: {incident}; `lifeboat repo prune --forget` closes this incident");
+    let mut absence = Absence::new(kind, &incident.stream, detail);
+    if incident.is_severe() && incident.messages_before > 0 {
+        absence.severity = Severity::Critical;
+    }
+    absence
+}

@@ -1,0 +1,56 @@
+//! `triage`: says what to do after a failure.
+
+use std::time::{Duration, Instant};
+
+use lifeboat_repository::Moment;
+
+use super::output::print_result;
+use super::saved::Sources;
+use super::{Failure, Outcome};
+use crate::cli::Triage;
+use crate::exit::Exit;
+use crate::report::triage_text;
+use crate::ui;
+use lifeboat_engine::triage::{TriageOptions, Verdict, triage};
+
+/// The times for the whole command, for its connection, and for reading the backups.
+const WITHIN: Duration = Duration::from_secs(14);
+const CONNECT_WITHIN: Duration = Duration::from_secs(8);
+const BACKUPS_WITHIN: Duration = Duration::from_secs(4);
+const NO_SERVER: &str = "If the servers are down, copy their disks before you start them; if all disks are lost, start empty \
+                         servers and repeat this command";
+
+pub(super) async fn run(arguments: Triage) -> Outcome {
+    if arguments.json {
+        ui::enable_json_events();
+    }
+    let (began, mut options) = (Instant::now(), TriageOptions::default());
+    let opened = tokio::time::timeout(CONNECT_WITHIN, arguments.connect.open()).await;
+    let (system, logins) =
+        match opened.unwrap_or_else(|_| Err(Failure::new(Exit::NotReady, "no server responds"))) {
+            Err(failure) if failure.exit == Exit::NotReady => {
+                return Err(Failure::new(
+                    failure.exit,
+                    format!("{failure}. {NO_SERVER}"),
+                ));
+            }
+            opened => opened?,
+        };
+    if let Some(sources) = Sources::new(&arguments.backups, &arguments.repo, true) {
+        options.backups = Some(
+            sources
+                .read_system(system.origin(), Moment::LastGood, Some(BACKUPS_WITHIN))
+                .await?,
+        );
+    }
+    (options.logins, options.system_words) = (logins, arguments.connect.words());
+    (options.lost, options.dismissed) = (arguments.lost, arguments.dismiss);
+    options.within = WITHIN.saturating_sub(began.elapsed());
+    let result = triage(&system, &options).await?;
+    print_result(arguments.json, || &result, || triage_text(&result))?;
+    Ok(match result.verdict {
+        Verdict::Healthy => Exit::Done,
+        Verdict::NeedsAction => Exit::Failed,
+        Verdict::Undecided | _ => Exit::Inconclusive,
+    })
+}
