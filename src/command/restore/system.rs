@@ -57,9 +57,9 @@ pub(crate) async fn run(arguments: RestoreSystem) -> Outcome {
     )
     .await;
     bars.clear();
-    let summary = summary.inspect_err(|_| {
-        ui::status("what was restored or pushed so far stays; --resume continues")
-    })?;
+    let summary = summary
+        .inspect_err(|_| ui::status("what was restored or pushed so far stays; --resume continues"))
+        .map_err(reword)?;
     print_result(
         as_json,
         || source.add_to(system_restore_json(&summary, &record)),

@@ -28,6 +28,8 @@ pub struct BackupContent {
     pub(super) account: Identity,
     /// The newest older backup whose messages the stream had lost before this one, because it began again.
     pub(super) orphan: Option<(Backup, Ends)>,
+    /// The earlier backups, the oldest first. Their archives were not read, and they can be of another cluster.
+    pub(crate) older: Vec<Backup>,
 }
 
 /// The first message and the end of a stream.
@@ -83,6 +85,7 @@ impl BackupContent {
             baseline,
             account,
             orphan: None,
+            older: Vec::new(),
         }
     }
 }

@@ -212,6 +212,7 @@ impl Search {
                 backup.missing = missing.unwrap_or_else(|| files.missing());
                 let content = BackupContent {
                     orphan: find_orphan(&files, &backups, account),
+                    older: backups,
                     ..BackupContent::new(baseline, origin.compare(account))
                 };
                 found.contents.insert(stream.clone(), content);

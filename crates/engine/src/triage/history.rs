@@ -5,7 +5,7 @@ use super::result::Case::{Blocked, Healthy, Repairing, Unknown};
 use super::result::NodeState;
 use super::stream::Stream;
 use crate::audit::{AbsenceKind, Severity, facts_of, is_dismissed};
-use crate::copies::{UpstreamName, skipped_messages};
+use crate::copies::skipped_messages;
 use crate::survey::SeenStream;
 use lifeboat_archive::model::{count, parse_time_ns};
 
@@ -83,6 +83,16 @@ impl Stream<'_> {
                 Repairing,
                 "the mirror is copying its upstream again",
             ));
+        }
+        let upstream = self
+            .mirrored()
+            .filter(|key| !self.situation.absences.contains_key(key));
+        let upstream = upstream.and_then(|key| self.situation.last.streams.get(&key));
+        // The backup would put the mirror ahead of an upstream that stays as it is.
+        if upstream.is_some_and(|one| {
+            Some(one.info.state.last_seq) < self.best_backup().map(|own| own.last_sequence)
+        }) {
+            return None;
         }
         Some(match self.newest_and_orphan()? {
             (newest, Some(orphan)) if newest.messages > 0 => Finding::new(
@@ -176,9 +186,7 @@ impl Stream<'_> {
             .get(key)
             .filter(|_| matches!(findings[key].case, Healthy | Repairing | Blocked))?
             .info;
-        let upstream = situation
-            .imports
-            .resolve(&key.account, UpstreamName::of(&mirror.config["mirror"])?)?;
+        let upstream = self.mirrored()?;
         let end = match findings.get(&upstream)? {
             Finding {
                 backup: Some(backup),
@@ -194,7 +202,7 @@ impl Stream<'_> {
             "it is ahead of sequence {end} of {}, so {harm}, and it has the only copy of the later ones",
             situation.label(&upstream)
         );
-        let mut finding = match self.best_backup().filter(|one| one.last_sequence <= end) {
+        let mut finding = match self.backup_up_to(end) {
             Some(backup) => self.restore(backup, &reason),
             None => Finding::new(
                 Unknown,

@@ -10,9 +10,9 @@ use super::options::TriageOptions;
 use super::result::Case::{NeedsRestore, Unknown};
 use super::situation::Situation;
 use crate::audit::{Absence, AccountBackups, Backup, span_text};
-use crate::copies::StreamKey;
+use crate::copies::{StreamKey, UpstreamName};
 use crate::survey::Placement;
-use lifeboat_archive::model::count;
+use lifeboat_archive::model::{Identity, count};
 use lifeboat_archive::offline::BackupFiles;
 
 #[derive(Clone, Copy)]
@@ -49,6 +49,30 @@ impl<'a> Stream<'a> {
     pub(super) fn best_backup(self) -> Option<&'a Backup> {
         let (newest, orphan) = self.newest_and_orphan()?;
         Some(orphan.filter(|_| newest.messages == 0).unwrap_or(newest))
+    }
+
+    /// Returns its newest backup that ends no later than at this sequence.
+    pub(super) fn backup_up_to(self, end: u64) -> Option<&'a Backup> {
+        let (older, system) = (
+            &self.backups()?.contents.get(&self.key.name)?.older,
+            self.situation.call().origin(),
+        );
+        let is_own = |one: &&Backup| {
+            BackupFiles::open(&one.path)
+                .is_ok_and(|files| files.origin().compare(&system) != Identity::Another)
+        };
+        self.best_backup()
+            .into_iter()
+            .chain(older.iter().rev().filter(is_own))
+            .find(|one| one.last_sequence <= end)
+    }
+
+    /// Returns the stream of the system that it mirrors.
+    pub(super) fn mirrored(self) -> Option<StreamKey> {
+        let config = &self.situation.last.streams.get(self.key)?.info.config;
+        self.situation
+            .imports
+            .resolve(&self.key.account, UpstreamName::of(&config["mirror"])?)
     }
 
     pub(super) fn absences(self) -> impl Iterator<Item = &'a Absence> {
