@@ -3,7 +3,9 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use lifeboat_repository::{Incident, IncidentKind, Moment, Repository, RepositoryError};
+use lifeboat_repository::{
+    Incident, IncidentKind, Moment, Repository, RepositoryError, StreamAtPoint,
+};
 
 use super::Failure;
 use super::offline::run_with_progress;
@@ -15,6 +17,14 @@ use lifeboat_engine::audit::{
     SystemBackups, find_backups_of,
 };
 use lifeboat_engine::backup::for_each_account;
+
+/// What the open incidents of repositories are used for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Incidents {
+    AreFindings,
+    /// The point before each counts as an earlier backup.
+    AreBackups,
+}
 
 /// The places with backups.
 pub(super) struct Sources {
@@ -55,7 +65,7 @@ impl Sources {
         for location in &self.repositories {
             Box::pin(add_repository(
                 &mut saved,
-                (location, Moment::Latest),
+                (location, Incidents::AreFindings),
                 &origin,
                 names,
             ))
@@ -68,7 +78,7 @@ impl Sources {
     pub(super) async fn read_system(
         self,
         origin: Origin,
-        moment: Moment,
+        use_of: Incidents,
         within: Option<Duration>,
     ) -> Result<SystemBackups, Failure> {
         let (system, began) = (origin.clone(), tokio::time::Instant::now());
@@ -76,7 +86,7 @@ impl Sources {
         let find = move |on_read| SystemBackups::find(&system, &self.directories, share, on_read);
         let mut backups = run_with_progress("reading backups", self.no_progress, find).await?;
         for location in &self.repositories {
-            let adding = Box::pin(add_accounts(&mut backups, (location, moment), &origin));
+            let adding = Box::pin(add_accounts(&mut backups, (location, use_of), &origin));
             let reason = match within {
                 None => adding.await.map(|()| None)?,
                 Some(time) => match tokio::time::timeout_at(began + time, adding).await {
@@ -97,7 +107,7 @@ impl Sources {
 /// Adds the repository of a system, or of one of its accounts.
 async fn add_accounts(
     backups: &mut SystemBackups,
-    (location, moment): (&str, Moment),
+    (location, use_of): (&str, Incidents),
     system: &Origin,
 ) -> Result<(), Failure> {
     let all = &NameFilter::default();
@@ -136,7 +146,7 @@ async fn add_accounts(
         );
         origin.account = Some(id.clone());
         async move {
-            add_repository(&mut saved, (&own, moment), &origin, all)
+            add_repository(&mut saved, (&own, use_of), &origin, all)
                 .await
                 .map(|()| (id, saved))
         }
@@ -162,16 +172,16 @@ fn reject(
     });
 }
 
-/// Adds the streams of a point, unless another backup is newer. Only the latest one has incidents.
+/// Adds the streams of the newest point, unless another backup is newer.
 async fn add_repository(
     saved: &mut SavedAccount,
-    (location, moment): (&str, Moment),
+    (location, use_of): (&str, Incidents),
     account: &Origin,
     names: &NameFilter,
 ) -> Result<(), Failure> {
     let repository = Repository::open(location).await?;
     let catalog = repository.catalog().await?;
-    let point = match catalog.choose(Some(moment), names).await {
+    let point = match catalog.choose(Some(Moment::Latest), names).await {
         Err(error @ (RepositoryError::Damaged { .. } | RepositoryError::InvalidInput(_))) => {
             reject(saved, location, None, &error);
             return Ok(());
@@ -183,37 +193,67 @@ async fn add_repository(
         saved.found.other_accounts.insert(point.owner().to_string());
         return Ok(());
     }
-    let incidents = catalog.incidents().await?.into_iter();
-    let incidents = incidents.filter(|one| moment == Moment::Latest && names.matches(&one.stream));
-    (saved.incidents).extend(incidents.map(|one| absence_of(&one, location)));
+    let mut incidents = catalog.incidents().await?;
+    incidents.retain(|one| names.matches(&one.stream));
+    let add =
+        |saved: &mut SavedAccount, name: &str, stream: Result<StreamAtPoint, _>, at| match stream {
+            Ok(stream) => saved.add_point(
+                name,
+                backup_of(&stream, location),
+                BackupContent::new(stream.content, identity),
+                at,
+            ),
+            Err(error) => reject(saved, location, Some(name.to_owned()), &error),
+        };
     let streams = repository.streams(&point).await?.into_iter();
     for (name, stream) in streams.filter(|(name, _)| names.matches(name)) {
-        let stream = match stream {
-            Ok(stream) => stream,
-            Err(error) => {
-                reject(saved, location, Some(name), &error);
-                continue;
-            }
+        let at = incidents
+            .iter()
+            .any(|one| one.stream == name)
+            .then(|| String::from("latest"));
+        add(saved, &name, stream, at);
+    }
+    if use_of == Incidents::AreFindings {
+        saved
+            .incidents
+            .extend(incidents.iter().map(|one| absence_of(one, location)));
+        return Ok(());
+    }
+    // `last-good` goes back to the first incident of a stream, which can be one that was recovered from long ago.
+    let firsts = catalog.incidents_to_undo(names).await?;
+    incidents.sort_by_key(|one| std::cmp::Reverse(one.point));
+    for incident in incidents.iter().filter(|one| one.is_severe()) {
+        let at = if firsts.contains(incident) {
+            String::from("last-good")
+        } else {
+            incident.point_before.to_string()
         };
-        let missing =
-            (stream.is_incomplete).then(|| String::from("it lacks messages or consumers"));
-        let backup = Backup {
-            path: location.into(),
-            taken_at: stream.at,
-            messages: stream.messages,
-            last_sequence: stream.last_sequence,
-            missing: missing.into_iter().collect(),
+        let before = async {
+            repository
+                .stream(
+                    &catalog.point(incident.point_before).await?,
+                    &incident.stream,
+                )
+                .await
         };
-        let newest = &mut saved.found.backups.newest;
-        if newest
-            .get(&name)
-            .is_none_or(|other| other.taken_at < backup.taken_at)
-        {
-            newest.insert(name.clone(), backup);
-            (saved.found.contents).insert(name, BackupContent::new(stream.content, identity));
+        if let Some(stream) = before.await.transpose() {
+            add(saved, &incident.stream, stream, Some(at));
         }
     }
     Ok(())
+}
+
+fn backup_of(stream: &StreamAtPoint, location: &str) -> Backup {
+    let missing = stream
+        .is_incomplete
+        .then(|| String::from("it lacks messages or consumers"));
+    Backup {
+        path: location.into(),
+        taken_at: stream.at,
+        messages: stream.messages,
+        last_sequence: stream.last_sequence,
+        missing: missing.into_iter().collect(),
+    }
 }
 
 fn absence_of(incident: &Incident, location: &str) -> Absence {

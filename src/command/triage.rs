@@ -2,10 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use lifeboat_repository::Moment;
-
 use super::output::print_result;
-use super::saved::Sources;
+use super::saved::{Incidents, Sources};
 use super::{Failure, Outcome};
 use crate::cli::Triage;
 use crate::exit::Exit;
@@ -39,7 +37,7 @@ pub(super) async fn run(arguments: Triage) -> Outcome {
     if let Some(sources) = Sources::new(&arguments.backups, &arguments.repo, true) {
         options.backups = Some(
             sources
-                .read_system(system.origin(), Moment::LastGood, Some(BACKUPS_WITHIN))
+                .read_system(system.origin(), Incidents::AreBackups, Some(BACKUPS_WITHIN))
                 .await?,
         );
     }

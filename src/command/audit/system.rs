@@ -1,12 +1,11 @@
 //! `audit --all-accounts`: reports what a system would lose if a node failed.
 
 use futures_util::future::OptionFuture;
-use lifeboat_repository::Moment;
 
 use super::result::{finish, rules_of};
 use crate::cli::Audit;
 use crate::command::report_files::MetricsFile;
-use crate::command::saved::Sources;
+use crate::command::saved::{Incidents, Sources};
 use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
 use crate::report::{AuditReport, AuditView};
@@ -24,7 +23,7 @@ pub(super) async fn run(
     let filter = SystemFilter::from(NameFilter::from(&options.names));
     let sources = Sources::new(&options.backups, &options.repo, options.output.no_progress);
     let backups = OptionFuture::from(
-        sources.map(|all| all.read_system(system.origin(), Moment::Latest, None)),
+        sources.map(|all| all.read_system(system.origin(), Incidents::AreFindings, None)),
     )
     .await
     .transpose()?;

@@ -61,6 +61,9 @@ async fn back_up(arguments: &BackupSystem, bars: &AccountBars) -> Outcome {
             || system_backup_text(&summary),
         )?;
         report_notes(&notes);
+        if summary.accounts.values().all(|one| one.streams.is_empty()) {
+            ui::status("note: the backup has no streams");
+        }
         return Ok(report_missing(&summary.missing()));
     }
     let listener = OptionFuture::from(to.listen.map(Listener::bind))

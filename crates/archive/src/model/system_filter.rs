@@ -32,6 +32,25 @@ impl SystemFilter {
         let is_included = self.streams.include.is_empty() || !names.include.is_empty();
         (is_included && !self.excluded_accounts.iter().any(is_own)).then_some(names)
     }
+
+    /// Returns a pattern of `include` that selects none of these streams, each after the id and the name of its account.
+    pub fn unmatched(&self, streams: &[[&str; 3]]) -> Option<&Pattern> {
+        self.streams.include.iter().find(|pattern| {
+            let only = Self::from(NameFilter {
+                include: vec![(*pattern).clone()],
+                exclude: Vec::new(),
+            });
+            let own = pattern
+                .as_str()
+                .rsplit('/')
+                .next()
+                .and_then(|text| Pattern::new(text).ok());
+            let mut named = streams
+                .iter()
+                .filter(|[_, _, stream]| own.as_ref().is_some_and(|own| own.matches(stream)));
+            !named.any(|[id, name, _]| only.streams_of(id, name).is_some())
+        })
+    }
 }
 
 impl From<NameFilter> for SystemFilter {

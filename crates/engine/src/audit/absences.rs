@@ -1,11 +1,10 @@
 //! Compares the backups with the account: what they have and it lacks, and whether they are of its streams at all.
 
 use std::collections::BTreeMap;
-use std::fmt;
 
 use futures_util::StreamExt as _;
-use serde::Serialize;
 
+use super::absence::{Absence, AbsenceKind};
 use super::backups::{Backup, BackupContent, Ends, RejectedBackup};
 use super::coverage::contradicts;
 use super::facts::{Facts, StreamFacts};
@@ -20,107 +19,6 @@ const MAX_CONCURRENT: usize = 8;
 const UNKNOWN_ACCOUNT: &str =
     "whether these backups are of this account, because they or the servers do not name it";
 const UNREAD: &str = "whether these streams were rolled back, because `STREAM.MSG.GET` is denied, has no response or could close a leaf connection";
-
-/// What an account lacks of its backups. These findings are beside those of [`Kind`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
-pub enum AbsenceKind {
-    /// The account lacks a stream.
-    StreamGone,
-    /// A stream lacks messages.
-    MessagesGone,
-    /// A stream lacks a consumer.
-    ConsumerGone,
-}
-
-impl AbsenceKind {
-    /// All kinds with their descriptions.
-    pub const ALL: &[(Self, &str)] = &[
-        (
-            Self::StreamGone,
-            "A stream that a backup has, and the account does not.",
-        ),
-        (
-            Self::MessagesGone,
-            "Messages that a backup has, and that their stream has lost although its limits do not remove them.",
-        ),
-        (
-            Self::ConsumerGone,
-            "A durable consumer that a backup has, and its stream does not.",
-        ),
-    ];
-}
-
-impl fmt::Display for AbsenceKind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.serialize(f)
-    }
-}
-
-/// Something that a backup has and the account lacks.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
-pub struct Absence {
-    /// The severity.
-    pub severity: Severity,
-    /// The kind.
-    pub kind: AbsenceKind,
-    /// The stream.
-    pub stream: String,
-    /// The consumer, if it concerns one.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub consumer: Option<String>,
-    /// A description for users.
-    pub detail: String,
-    /// The backup that has it, and a description without advice.
-    #[serde(skip)]
-    pub(crate) evidence: Option<(Backup, String)>,
-}
-
-impl Absence {
-    /// Describes an absence. That of a stream is critical, and the others are warnings.
-    pub fn new(kind: AbsenceKind, stream: &str, detail: String) -> Self {
-        Self {
-            severity: match kind {
-                AbsenceKind::StreamGone => Severity::Critical,
-                AbsenceKind::MessagesGone | AbsenceKind::ConsumerGone => Severity::Warning,
-            },
-            kind,
-            stream: stream.to_owned(),
-            consumer: None,
-            detail,
-            evidence: None,
-        }
-    }
-
-    /// Whether a pattern names its stream, or its consumer as `STREAM/CONSUMER`. Both can follow `ACCOUNT/`.
-    pub fn is_dismissed(&self, account: Option<&str>, patterns: &[glob::Pattern]) -> bool {
-        let consumer = self
-            .consumer
-            .as_ref()
-            .map(|name| format!("{}/{name}", self.stream));
-        let mut paths = consumer.iter().chain([&self.stream]);
-        paths.any(|path| is_dismissed(account, path, patterns))
-    }
-
-    pub(crate) fn summary(&self) -> String {
-        let what = self
-            .evidence
-            .as_ref()
-            .map_or(&self.detail, |(_, what)| what);
-        self.consumer
-            .as_ref()
-            .map_or_else(|| what.clone(), |name| format!("it lacks consumer {name}"))
-    }
-}
-
-pub(crate) fn is_dismissed(account: Option<&str>, path: &str, patterns: &[glob::Pattern]) -> bool {
-    let full = account.map(|account| format!("{account}/{path}"));
-    patterns
-        .iter()
-        .any(|one| one.matches(path) || full.as_ref().is_some_and(|full| one.matches(full)))
-}
 
 /// How streams are read.
 #[derive(Clone, Copy)]
@@ -267,6 +165,9 @@ impl Pair<'_> {
                 .absences
                 .extend(self.find_lost_messages(stream, info).await);
         }
+        if result.absences.is_empty() {
+            result.absences.extend(self.find_earlier_purge(info, &ends));
+        }
         result
             .absences
             .extend(self.find_lost_consumers(stream).await);
@@ -284,6 +185,33 @@ impl Pair<'_> {
         ends.is_lost_in(stream).then_some(absence)
     }
 
+    /// Nor must a backup after a purge. Only the counts are known of earlier backups.
+    fn find_earlier_purge(self, info: &StreamInfo, ends: &Ends) -> Option<Absence> {
+        let Reader::System(observe) = self.reader else {
+            return None;
+        };
+        let mut earlier = self
+            .content
+            .earlier
+            .iter()
+            .take_while(|(backup, baseline)| {
+                !Ends {
+                    life: baseline.life(),
+                    last_sequence: backup.last_sequence,
+                }
+                .is_lost_in(ends)
+            });
+        earlier.find_map(|(backup, baseline)| {
+            let lost = count_observed(baseline, info, observe(self.name));
+            let what = format!(
+                "before its newest backup, it lost {} that its limits do not remove",
+                count(lost, "message")
+            );
+            (lost >= backup.messages.div_ceil(2))
+                .then(|| Self { backup, ..self }.absence(AbsenceKind::MessagesGone, &what, true))
+        })
+    }
+
     async fn find_lost_messages(self, stream: &StreamFacts, info: &StreamInfo) -> Option<Absence> {
         let (baseline, kind) = (&self.content.baseline, AbsenceKind::MessagesGone);
         let mut removed = baseline.live().clone();
@@ -292,7 +220,7 @@ impl Pair<'_> {
         let removal = baseline.removal(removed);
         let lost = match self.reader {
             Reader::Account(connection) => removal.count_unexplained(connection, info, None).await,
-            Reader::System(observe) => removal.count_observed(info, observe(self.name)),
+            Reader::System(observe) => count_observed(baseline, info, observe(self.name)),
         };
         if lost > 0 {
             let what = format!(
@@ -346,6 +274,17 @@ impl Pair<'_> {
         });
         absences.collect()
     }
+}
+
+/// Counts the messages of a backup that a stream has lost, by its state alone.
+fn count_observed(baseline: &Baseline, info: &StreamInfo, seen: Observation) -> u64 {
+    let (mut removed, state) = (baseline.live().clone(), info.state);
+    // A stream with fewer messages lacks some in the middle. Its limits explain the oldest ones best.
+    let before = removed.rank(state.first_seq.saturating_sub(1));
+    if let Some(kept) = removed.select(before.max(removed.len().saturating_sub(state.messages))) {
+        removed.remove_range(kept..);
+    }
+    baseline.removal(removed).count_observed(info, seen)
 }
 
 /// Describes a stream by its first message, and by its last one that the backup can have. Also returns whether that was read.

@@ -6,7 +6,8 @@ use std::time::{Duration, Instant};
 use futures_util::future::BoxFuture;
 use lifeboat_wait::pause_for;
 
-use super::absences::{Absence, AbsenceKind, Reader};
+use super::absence::{Absence, AbsenceKind};
+use super::absences::Reader;
 use super::check_cluster::{Resilience, check_cluster};
 use super::collect::{POLL_INTERVAL, SETTLE_TIMEOUT, skip_busy};
 use super::facts::{Facts, StreamFacts};
@@ -72,7 +73,7 @@ fn audit_system_boxed<'a>(
         let connection = &system.connection;
         let mut health =
             Health::check(connection, &system.roll_call, connection.request_timeout()).await;
-        let (survey, mut streams) = observe(system).await?;
+        let (survey, imports, mut streams) = observe(system).await?;
         // A stream that was just deleted can have been unhealthy.
         if !health.streams.is_empty() {
             health.confirm(
@@ -103,6 +104,7 @@ fn audit_system_boxed<'a>(
                 }
             }
             skip_busy(&mut account.facts);
+            account.note_silent_upstreams(id, &survey, &imports);
             if let Some(backups) = backups {
                 let absences = compare_with_backups(
                     (connection, &survey),
@@ -121,6 +123,14 @@ fn audit_system_boxed<'a>(
 }
 
 impl AccountAudit {
+    fn note_silent_upstreams(&mut self, id: &str, survey: &Survey, imports: &Imports) {
+        for copy in self.resilience.keys() {
+            if let Some(upstream) = imports.find_silent(survey, &StreamKey::new(id, copy)) {
+                self.facts.check_unanswered(format!("whether {copy} has all messages of {upstream}, because it does not hear from it"));
+            }
+        }
+    }
+
     /// What no server lists is gone only if all of them have listed and started their streams.
     fn withhold_absences(&mut self, id: &str, survey: &Survey, health: &Health) {
         let unseen = survey.unseen().map(|names| format!("it can be on {names}"));
@@ -237,7 +247,7 @@ pub(crate) fn facts_of(seen: &SeenStream) -> StreamFacts {
 /// Repeats the survey until the streams are settled or the time is up.
 async fn observe(
     system: &SystemConnection,
-) -> Result<(Survey, BTreeMap<StreamKey, StreamFacts>), RequestError> {
+) -> Result<(Survey, Imports, BTreeMap<StreamKey, StreamFacts>), RequestError> {
     let (began, connection) = (Instant::now(), &system.connection);
     let (mut earlier, mut ends) = (BTreeMap::<StreamKey, StreamFacts>::new(), Vec::new());
     loop {
@@ -269,7 +279,9 @@ async fn observe(
                 || !one.unresponsive_consumers.is_empty()
         };
         if let [before, between, _] = &ends[..]
-            && (began.elapsed() >= SETTLE_TIMEOUT || !streams.values().any(is_unsettled))
+            && (began.elapsed() >= SETTLE_TIMEOUT
+                || !(streams.values().any(is_unsettled)
+                    || survey.streams.values().any(SeenStream::is_connecting)))
         {
             let imports = Imports::read(connection, &survey, connection.request_timeout()).await;
             for (key, stream) in &mut streams {
@@ -296,7 +308,7 @@ async fn observe(
                     }
                 }
             }
-            return Ok((survey, streams));
+            return Ok((survey, imports, streams));
         }
         earlier = streams;
         pause_for(POLL_INTERVAL).await;

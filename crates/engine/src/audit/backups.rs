@@ -28,8 +28,8 @@ pub struct BackupContent {
     pub(super) account: Identity,
     /// The newest older backup whose messages the stream had lost before this one, because it began again.
     pub(super) orphan: Option<(Backup, Ends)>,
-    /// The earlier backups, the oldest first. Their archives were not read, and they can be of another cluster.
-    pub(crate) older: Vec<Backup>,
+    /// The earlier backups with messages, the newest first. Only the search of a system keeps them.
+    pub(crate) earlier: Vec<(Backup, Baseline)>,
 }
 
 /// The first message and the end of a stream.
@@ -75,6 +75,19 @@ pub(super) fn find_orphan(
 }
 
 impl BackupContent {
+    /// Adds a point of a repository that is older than all others so far.
+    pub(super) fn add_earlier(&mut self, backup: Backup, baseline: Baseline, newest: &Backup) {
+        let ends = |baseline: &Baseline, backup: &Backup| Ends {
+            life: baseline.life(),
+            last_sequence: backup.last_sequence,
+        };
+        let own = ends(&baseline, &backup);
+        if self.orphan.is_none() && own.is_lost_in(&ends(&self.baseline, newest)) {
+            self.orphan = Some((backup.clone(), own));
+        }
+        self.earlier.push((backup, baseline));
+    }
+
     pub(crate) fn orphan(&self) -> Option<&Backup> {
         self.orphan.as_ref().map(|(backup, _)| backup)
     }
@@ -85,7 +98,7 @@ impl BackupContent {
             baseline,
             account,
             orphan: None,
-            older: Vec::new(),
+            earlier: Vec::new(),
         }
     }
 }

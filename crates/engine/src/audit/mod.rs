@@ -1,6 +1,7 @@
 //! Reports what an account would lose if a node failed now. Collects the state of streams, consumers, replicas
 //! and backups, then checks it. Nothing on a server is changed.
 
+mod absence;
 mod absences;
 mod all_accounts;
 mod backups;
@@ -16,6 +17,7 @@ mod coverage;
 mod facts;
 mod finding;
 mod replica_counts;
+mod replica_histories;
 mod rules;
 mod search;
 mod system;
@@ -25,8 +27,9 @@ mod tests;
 mod text;
 mod upstreams;
 
-pub(crate) use absences::is_dismissed;
-pub use absences::{Absence, AbsenceKind, find_absences};
+pub(crate) use absence::is_dismissed;
+pub use absence::{Absence, AbsenceKind};
+pub use absences::find_absences;
 pub use all_accounts::{AccountAudit, SystemAudit, audit_system};
 pub(crate) use all_accounts::{account_names, compare_with_backups, facts_of};
 pub use backups::{AccountBackups, Backup, BackupContent, Backups, RejectedBackup};
@@ -38,7 +41,7 @@ pub use coverage::{BackupCoverage, age, coverage, messages_since};
 pub use facts::{Facts, StreamFacts, Unchecked};
 pub use finding::{Finding, Kind, Severity};
 pub use replica_counts::Agreement;
-pub(crate) use replica_counts::ReplicaComparison;
+pub(crate) use replica_histories::{Difference, LASTING, compare_replicas};
 pub use rules::Rules;
 pub use search::{find_backups, find_backups_of, newest_backup};
 pub use system::{SystemFinding, SystemKind, check_system};

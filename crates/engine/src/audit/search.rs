@@ -51,6 +51,7 @@ pub fn find_backups_of(
     let reading = Reading {
         on_read,
         deadline: None,
+        keeps_earlier: false,
     };
     Ok(Search::of(directories)?.choose(account, names, reading))
 }
@@ -62,23 +63,29 @@ pub(super) struct Reading<'a> {
     pub(super) on_read: Option<&'a ReadCallback>,
     /// From this time on, manifests stand in for their archives.
     pub(super) deadline: Option<Instant>,
+    pub(super) keeps_earlier: bool,
 }
 
 impl Reading<'_> {
+    fn outlines(self, older: Vec<Backup>, account: &Origin) -> Vec<(Backup, Baseline)> {
+        let older = older
+            .into_iter()
+            .rev()
+            .filter(|one| self.keeps_earlier && one.messages > 0);
+        let outlines = older.filter_map(|backup| {
+            let files = BackupFiles::open(&backup.path).ok()?;
+            (files.origin().compare(account) != Identity::Another)
+                .then(|| (backup, outline(&files)))
+        });
+        outlines.collect()
+    }
+
     /// Returns the content of a backup and, if its archive was read, what it lacks. The error says why it is unusable.
     fn read(self, files: &BackupFiles) -> Result<(Baseline, Option<Vec<String>>), String> {
         let is_late = || self.deadline.is_some_and(|end| end <= Instant::now());
         let assessed = (!is_late()).then(|| assess(files, Level::Content, self.on_read));
         let Some(assessed) = assessed.filter(|_| !is_late()) else {
-            let mut live = Sequences::default();
-            // These are the latest sequences that its messages can have, so no loss is overstated.
-            if let Some(manifest) = files.manifest.as_ref().filter(|one| one.messages > 0) {
-                live.insert_range(
-                    manifest.last_sequence.saturating_sub(manifest.messages - 1)
-                        ..=manifest.last_sequence,
-                );
-            }
-            return Ok((Baseline::of_backup(files, live, &[], false), None));
+            return Ok((outline(files), None));
         };
         let assessment = assessed.map_err(|error| error.to_string())?;
         if let Some(damage) = assessment.defects.first_damage() {
@@ -91,6 +98,18 @@ impl Reading<'_> {
             Some(missing),
         ))
     }
+}
+
+/// Describes a backup without reading its archive.
+fn outline(files: &BackupFiles) -> Baseline {
+    let mut live = Sequences::default();
+    // These are the latest sequences that its messages can have, so no loss is overstated.
+    if let Some(manifest) = files.manifest.as_ref().filter(|one| one.messages > 0) {
+        live.insert_range(
+            manifest.last_sequence.saturating_sub(manifest.messages - 1)..=manifest.last_sequence,
+        );
+    }
+    Baseline::of_backup(files, live, &[], false)
 }
 
 /// Returns the path of the newest backup in a directory. Reads no archives.
@@ -212,7 +231,7 @@ impl Search {
                 backup.missing = missing.unwrap_or_else(|| files.missing());
                 let content = BackupContent {
                     orphan: find_orphan(&files, &backups, account),
-                    older: backups,
+                    earlier: reading.outlines(backups, account),
                     ..BackupContent::new(baseline, origin.compare(account))
                 };
                 found.contents.insert(stream.clone(), content);
@@ -224,7 +243,7 @@ impl Search {
         found
     }
 
-    fn descend(&mut self, directory: &Path, remaining_depth: usize) {
+    fn descend(&mut self, directory: &Path, mut remaining_depth: usize) {
         let name = directory.file_name().unwrap_or_default();
         if name.to_string_lossy().starts_with(PARTIAL_PREFIX) {
             let reason = "the backup was interrupted or is in progress";
@@ -235,7 +254,13 @@ impl Search {
         {
             return self.add(directory, &layout);
         }
-        if files::is_system_backup(directory) {
+        let is_nested = self
+            .systems
+            .last()
+            .is_some_and(|one| directory.starts_with(one));
+        if !is_nested && files::is_system_backup(directory) {
+            // It has two levels itself.
+            remaining_depth = remaining_depth.max(2);
             self.systems.push(directory.to_owned());
         }
         if remaining_depth == 0 {

@@ -6,8 +6,11 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::absences::{Absence, Reader, find_absences_through};
-use super::backups::AccountBackups;
+use time::OffsetDateTime;
+
+use super::absence::Absence;
+use super::absences::{Reader, find_absences_through};
+use super::backups::{AccountBackups, Backup, BackupContent};
 use super::facts::Facts;
 use super::search::{Reading, Search};
 use crate::jetstream::Connection;
@@ -23,9 +26,38 @@ pub struct SavedAccount {
     pub found: AccountBackups,
     /// The open incidents of its repositories.
     pub incidents: Vec<Absence>,
+    /// The value of `--at` for the points of streams with incidents, by stream and time. Any value selects the others.
+    pub(crate) moments: BTreeMap<(String, OffsetDateTime), String>,
 }
 
 impl SavedAccount {
+    /// Adds a stream of a repository's point, which `--at moment` selects. Later points have to be added first.
+    #[doc(hidden)]
+    pub fn add_point(
+        &mut self,
+        stream: &str,
+        backup: Backup,
+        content: BackupContent,
+        moment: Option<String>,
+    ) {
+        self.moments
+            .extend(moment.map(|at| ((stream.to_owned(), backup.taken_at), at)));
+        let AccountBackups {
+            backups, contents, ..
+        } = &mut self.found;
+        match backups.newest.get(stream).zip(contents.get_mut(stream)) {
+            Some((newest, known)) if backup.taken_at <= newest.taken_at => {
+                if backup.messages > 0 && backup.path == newest.path {
+                    known.add_earlier(backup, content.baseline, newest);
+                }
+            }
+            Some(_) | None => {
+                backups.newest.insert(stream.to_owned(), backup);
+                contents.insert(stream.to_owned(), content);
+            }
+        }
+    }
+
     /// Adds the backups to the facts, and returns what the account lacks of them.
     pub async fn compare(&self, connection: &Connection, facts: &mut Facts) -> Vec<Absence> {
         self.compare_through(Reader::Account(connection), facts, &NameFilter::default())
@@ -123,6 +155,7 @@ impl SystemBackups {
                     Reading {
                         on_read: Some(&on_read),
                         deadline,
+                        keeps_earlier: true,
                     },
                 );
                 backups.accounts.entry(id).or_default().found = found;

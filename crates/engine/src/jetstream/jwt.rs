@@ -3,6 +3,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::Value;
+use time::OffsetDateTime;
 
 /// The JWT of an account or a user.
 #[derive(Clone)]
@@ -12,6 +13,7 @@ pub(crate) struct Jwt {
     pub(crate) issuer: String,
     /// Seconds since 1970.
     pub(crate) issued_at: u64,
+    pub(crate) is_expired: bool,
     /// The public key of the account, or of the user's account.
     pub(crate) account: String,
     /// Whether a user may not use all subjects.
@@ -49,6 +51,9 @@ impl Jwt {
             name: claims["name"].as_str().unwrap_or(subject).to_owned(),
             issuer: issuer.to_owned(),
             issued_at: claims["iat"].as_u64().unwrap_or(0),
+            is_expired: claims["exp"]
+                .as_i64()
+                .is_some_and(|end| end > 0 && end < OffsetDateTime::now_utc().unix_timestamp()),
             account: if kind == 'A' {
                 subject
             } else {

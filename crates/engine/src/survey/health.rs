@@ -15,6 +15,8 @@ use crate::jetstream::Connection;
 /// 2.12.8 and 2.15.1).
 const DETACHED: &str = "group node missing";
 
+const SLOW: &str = "; with an operator, a server takes two seconds for each JWT that it lacks";
+
 /// The results of the servers' health checks. Without a meta leader, they name no accounts or streams.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Health {
@@ -41,7 +43,7 @@ impl Health {
             let response = response.map_err(|error| {
                 health
                     .unanswered
-                    .push(format!("the health of {node}: {error}"))
+                    .push(format!("the health of {node}: {error}{SLOW}"))
             });
             for error in response
                 .iter()
@@ -79,6 +81,18 @@ impl Health {
             self.streams
                 .retain(|key, _| other.streams.contains_key(key));
         }
+    }
+
+    /// Whether an account has streams, and a JWT or a configuration without JetStream. The survey has to follow the check.
+    pub(crate) fn lacks_jetstream(&self, id: &str, survey: &Survey) -> bool {
+        !survey.accounts.contains_key(id) && self.streams_of(id).next().is_some()
+    }
+
+    pub(crate) fn streams_of<'a>(&'a self, id: &'a str) -> impl Iterator<Item = &'a String> {
+        self.streams
+            .keys()
+            .filter(move |key| key.account == id)
+            .map(|key| &key.name)
     }
 
     /// Returns the ids of the accounts that have an error.

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use super::connection::SystemConnection;
 use super::imports::account_detail;
 use crate::jetstream::{Broadcast, Jwt, RequestError, Result};
+use lifeboat_archive::is_valid_name;
 
 const LIST: &str = "$SYS.REQ.CLAIMS.LIST";
 const UPDATE: &str = "$SYS.REQ.CLAIMS.UPDATE";
@@ -68,6 +69,30 @@ impl<'a> Resolver<'a> {
             stores: lists.len(),
             accounts,
         }))
+    }
+
+    /// Returns the accounts that the resolvers list, if they do, and those of the `expected` others whose JWT has expired.
+    pub(crate) async fn list(
+        system: &'a SystemConnection,
+        expected: &BTreeSet<String>,
+        within: Duration,
+    ) -> Result<(Option<BTreeSet<String>>, BTreeSet<String>)> {
+        let mut expired = BTreeSet::new();
+        let Some(own) = Self::open(system, within).await?.filter(Self::can_store) else {
+            return Ok((None, expired));
+        };
+        for id in expected
+            .difference(&own.accounts)
+            .filter(|id| is_valid_name(id))
+        {
+            expired.extend(
+                own.newest(id)
+                    .await?
+                    .filter(|jwt| jwt.is_expired)
+                    .map(|jwt| jwt.account),
+            );
+        }
+        Ok((Some(own.accounts), expired))
     }
 
     pub(crate) fn can_store(&self) -> bool {

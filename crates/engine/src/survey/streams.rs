@@ -109,6 +109,11 @@ impl SeenStream {
         self.info.config.as_object()
     }
 
+    /// Whether it has not heard from an upstream since its election.
+    pub(crate) fn is_connecting(&self) -> bool {
+        self.info.upstreams().any(|one| one.last_seen().is_none())
+    }
+
     pub(crate) fn quorum(&self, call: &RollCall) -> Quorum {
         let responding = self.peers.iter().filter(|peer| call.server(peer).is_some());
         Quorum::new(self.peers.len(), responding.count())

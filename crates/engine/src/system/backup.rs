@@ -124,7 +124,7 @@ fn back_up_system_boxed<'a>(
         );
         record
             .missing
-            .extend(Roster::find_unlisted(system, saved).await);
+            .extend(Roster::find_unsaved(system, saved).await);
         record.write(staging.path())?;
         staging.commit(None)?;
         Ok(SystemSummary {
@@ -144,6 +144,15 @@ impl Roster {
             let reason = "no stream of any account is selected; check --include, --exclude and --exclude-account";
             return Err(BackupError::InvalidInput(reason.into()));
         }
-        Ok(())
+        let streams = self.accounts.iter().flat_map(|one| {
+            one.seen_streams()
+                .map(|stream| [&*one.id, &one.name, stream])
+        });
+        match filter.unmatched(&Vec::from_iter(streams)) {
+            Some(pattern) if self.record.missing.is_empty() => Err(BackupError::InvalidInput(
+                format!("--include {pattern} selects no stream"),
+            )),
+            Some(_) | None => Ok(()),
+        }
     }
 }

@@ -24,9 +24,11 @@ mod logins;
 mod options;
 mod plan;
 mod progress;
+mod readiness;
 mod restore;
 mod roster;
 mod survivors;
+mod unsaved;
 
 pub use crate::survey::{Quorum, SystemConnection};
 pub use backup::{SystemSummary, back_up_system};

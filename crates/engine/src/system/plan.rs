@@ -4,16 +4,15 @@
 //! after the push.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use lifeboat_wait::{Probe, until};
 
 use super::jwts::{JwtAction, refusal, restore_jwts};
 use super::links::{PlannedAccount, check_copies, check_imports};
 use super::logins::{Logins, Sessions};
 use super::options::SystemRestoreOptions;
-use super::roster::{HEALTH_WITHIN, member, take_survey};
+use super::readiness::wait_ready;
+use super::roster::{member, take_survey};
 use super::survivors::{check_replaced, check_skipped};
 use crate::backup::{
     AccountPlan, Action, BackupError, Result, for_each_account, plan_account, plan_account_offline,
@@ -23,8 +22,7 @@ use lifeboat_archive::model::{NameFilter, SystemFilter};
 use lifeboat_archive::offline::StreamRecord::{Failed, Saved};
 use lifeboat_archive::offline::{AccountEntry, AccountFiles, SystemFiles};
 
-/// How long a cluster that has just started may take to elect its meta leader.
-const ELECTION_WITHIN: Duration = Duration::from_secs(40);
+const NEW_KEY: &str = "if the account has a new name or key, use `lifeboat restore account`";
 const MAX_REASONS: usize = 10;
 const NEEDS_RESTART: &str = "the servers still have its streams, and lacked only the account when they started; once they \
     have its JWT or configuration, restart them one at a time, and run `lifeboat triage`";
@@ -220,7 +218,20 @@ impl SystemPlan {
             let reason = "the backup has none of the selected streams; `lifeboat verify` lists its streams, and --only-jwts restores its JWTs";
             return Err(BackupError::InvalidInput(reason.into()));
         }
-        Ok(parts)
+        let streams = parts.iter().flat_map(|one| {
+            let names = one
+                .files
+                .record
+                .iter()
+                .flat_map(|record| record.streams.keys());
+            names.map(|stream| [&**one.id, &one.entry.name, stream])
+        });
+        match filter.unmatched(&Vec::from_iter(streams)) {
+            Some(pattern) if self.not_restorable.is_empty() => Err(BackupError::InvalidInput(
+                format!("--include {pattern} matches no stream of the backup"),
+            )),
+            Some(_) | None => Ok(parts),
+        }
     }
 
     /// The plan of each account counts on the same free space.
@@ -296,7 +307,8 @@ impl Target<'_> {
                 .filter(|(account, _)| account.is_none());
             let reasons = [self.sessions.describe_lack(id)]
                 .into_iter()
-                .chain(unclaimed.map(|one| one.1.clone()));
+                .chain(unclaimed.map(|one| one.1.clone()))
+                .chain([String::from(NEW_KEY)]);
             return Err(refusal(Vec::from_iter(reasons).join("; ")));
         };
         let mut plan = plan_account(&connection, &part.files.path, &options).await?;
@@ -308,36 +320,6 @@ impl Target<'_> {
         check_imports(self.system, (id, part.entry), &mut plan).await?;
         Ok(plan)
     }
-}
-
-/// Waits until the servers know which streams they should have.
-async fn wait_ready(system: &SystemConnection) -> Result<(RollCall, Health)> {
-    let connection = &system.connection;
-    let elected = until(ELECTION_WITHIN, || async {
-        match RollCall::take(
-            connection,
-            Some(&system.roll_call),
-            connection.request_timeout(),
-        )
-        .await
-        {
-            Ok(call) if call.is_led() => {
-                match Health::check(connection, &call, HEALTH_WITHIN).await {
-                    health if health.is_complete() => Probe::Ready((call, health)),
-                    health => {
-                        Probe::Pending(health.unanswered.into_iter().next().unwrap_or_else(|| {
-                            "a server is not up to date with the meta group".into()
-                        }))
-                    }
-                }
-            }
-            Ok(_) => Probe::Pending(String::from("the cluster has no meta leader")),
-            Err(error) => Probe::Pending(error.to_string()),
-        }
-    });
-    elected
-        .await
-        .map_err(|reason| refusal(format!("{reason}; run `lifeboat triage`")))
 }
 
 /// Plans the restore of a system. Every selected archive is read to its end.

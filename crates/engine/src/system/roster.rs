@@ -10,10 +10,12 @@ use super::logins::{Logins, Sessions};
 use super::options::SystemOptions;
 use crate::backup::{AccountOptions, BackupError, Result, for_each_account, now};
 use crate::copies::{StreamKey, UpstreamName};
-use crate::jetstream::{Connection, Exporter, Jwt, Membership};
-use crate::survey::{Health, Imports, Resolver, Survey, SystemConnection, unique_names};
+use crate::jetstream::{Connection, Exporter, Jwt, Membership, RequestError};
+use crate::survey::{
+    Health, Imports, Resolver, SeenStream, Survey, SystemConnection, unique_names,
+};
 use lifeboat_archive::model::{NameFilter, count};
-use lifeboat_archive::offline::{AccountEntry, AccountRecord, SystemRecord};
+use lifeboat_archive::offline::{AccountEntry, SystemRecord};
 
 /// The time for listing the streams of all accounts.
 const SURVEY_WITHIN: Duration = Duration::from_secs(300);
@@ -40,10 +42,38 @@ pub struct RosterAccount {
     pub name: String,
     pub connection: Connection,
     pub options: AccountOptions,
+    pub(super) suspects: Suspects,
+}
+
+/// The streams of an account whose backups can lack what a disk has.
+#[derive(Debug)]
+pub(super) struct Suspects {
+    /// Those for which a server reports an error.
+    pub(super) unhealthy: Vec<String>,
+    /// Those with a follower that has more messages than the leader.
+    pub(super) outnumbered: Vec<SeenStream>,
+}
+
+impl Suspects {
+    fn of(id: &str, survey: &Survey, health: &Health) -> Self {
+        let is_outnumbered = |one: &&SeenStream| {
+            one.replicas
+                .values()
+                .any(|own| own.state.messages > one.info.state.messages)
+        };
+        Self {
+            unhealthy: health.streams_of(id).cloned().collect(),
+            outnumbered: survey
+                .streams_of(id)
+                .filter(is_outnumbered)
+                .cloned()
+                .collect(),
+        }
+    }
 }
 
 impl RosterAccount {
-    fn seen_streams(&self) -> impl Iterator<Item = &String> {
+    pub(super) fn seen_streams(&self) -> impl Iterator<Item = &String> {
         let streams = self
             .connection
             .membership()
@@ -123,10 +153,7 @@ impl Roster {
             .iter()
             .filter_map(|(id, name)| Some((id.clone(), options.filter.streams_of(id, name)?)));
         let selected = BTreeMap::from_iter(selected);
-        let mut sessions = logins
-            .connect(system, &selected.keys().cloned().collect())
-            .await;
-        drop_without_jetstream(&mut sessions, &survey).await;
+        let sessions = log_in(system, logins, selected.keys().cloned().collect(), &survey).await;
         let unclaimed = sessions
             .failures
             .iter()
@@ -159,6 +186,7 @@ impl Roster {
                     name: entry.name.clone(),
                     connection,
                     options,
+                    suspects: Suspects::of(&id, &survey, &health),
                 });
             } else if let Some(lack) =
                 describe_unsaved((&id, &streams), &survey, &health, &sessions)
@@ -211,33 +239,6 @@ impl Roster {
             }
         }
     }
-
-    /// Names the streams that a server has, although the meta leader has not listed them for their account.
-    pub async fn find_unlisted(
-        system: &SystemConnection,
-        saved: Vec<(&RosterAccount, &AccountRecord)>,
-    ) -> Vec<String> {
-        let mut unlisted = Vec::new();
-        for (account, record) in saved {
-            let names = account
-                .seen_streams()
-                .filter(|name| !record.streams.contains_key(*name));
-            unlisted.extend(names.map(|name| (&account.name, StreamKey::new(&account.id, name))));
-        }
-        // Clients can have deleted them meanwhile.
-        if !unlisted.is_empty()
-            && let Ok(survey) = take_survey(system).boxed().await
-        {
-            unlisted.retain(|(_, key)| survey.streams.contains_key(key));
-        }
-        let describe = |(account, key): (&String, StreamKey)| {
-            format!(
-                "a server has stream {account}/{}, but the meta leader does not list it; run `lifeboat triage`",
-                key.name
-            )
-        };
-        unlisted.into_iter().map(describe).collect()
-    }
 }
 
 fn begin_record(
@@ -255,12 +256,6 @@ fn begin_record(
             .describe_other_domains()
             .chain(logins.ignored.clone()),
     );
-    record.notes.extend(
-        survey
-            .streams
-            .is_empty()
-            .then(|| String::from("no server has a stream")),
-    );
     let unanswered = health.unanswered.iter();
     record
         .missing
@@ -275,16 +270,12 @@ fn describe_unsaved(
     health: &Health,
     sessions: &Sessions,
 ) -> Option<String> {
-    if health.unknown_accounts.contains(id) {
+    if health.unknown_accounts.contains(id) || health.lacks_jetstream(id, survey) {
         return Some(String::from(
-            "has streams, but the servers lack its JWT or its configuration; run `lifeboat triage`",
+            "has streams, but the servers lack its JWT or its configuration, or that has no JetStream; run `lifeboat triage`",
         ));
     }
-    let stopped = health
-        .streams
-        .keys()
-        .filter(|key| key.account == *id)
-        .map(|key| key.name.as_str());
+    let stopped = health.streams_of(id).map(String::as_str);
     let streams = survey
         .streams_of(id)
         .map(|one| one.info.name())
@@ -338,18 +329,30 @@ async fn read_jwts(
     jwts
 }
 
-/// Servers load an account without streams only when a client logs in, so they could not list it before.
-async fn drop_without_jetstream(sessions: &mut Sessions, survey: &Survey) {
+/// Logs in to those of the wanted accounts that have JetStream.
+async fn log_in(
+    system: &SystemConnection,
+    logins: &Logins,
+    mut wanted: BTreeSet<String>,
+    survey: &Survey,
+) -> Sessions {
+    if let Ok(own) = system.account_of(&system.connection).await {
+        wanted.remove(&own);
+    }
+    let mut sessions = logins.connect(system, &wanted).await;
+    // Servers load an account without streams only when a client logs in, so they could not list it before.
     let unlisted = sessions
         .by_account
         .iter()
         .filter(|(id, _)| !survey.accounts.contains_key(*id));
     let requests = for_each_account(unlisted.map(|(id, session)| async move {
         let error = session.connection.account_totals().await.err()?;
-        (error.err_code() == Some(NOT_ENABLED)).then(|| id.clone())
+        let is_denied = matches!(error, RequestError::PublishDenied(_));
+        (is_denied || error.err_code() == Some(NOT_ENABLED)).then(|| id.clone())
     }));
     let disabled = requests.await;
     for id in disabled.iter().flatten() {
         sessions.by_account.remove(id);
     }
+    sessions
 }

@@ -61,11 +61,11 @@ impl<'a> Commands<'a> {
         )
     }
 
-    fn restore_system(self, saved: &SavedSystem, rest: Vec<String>) -> String {
+    fn restore_system(self, saved: &SavedSystem, at: &str, rest: Vec<String>) -> String {
         let source = match saved.is_repository {
             true => [
                 option_words("--repo", &saved.location.to_string_lossy()),
-                option_words("--at", "last-good"),
+                option_words("--at", at),
             ]
             .concat(),
             false => vec![absolute(&saved.location)],
@@ -77,13 +77,24 @@ impl<'a> Commands<'a> {
     }
 
     pub(super) fn push_jwts(self, saved: &SavedSystem) -> String {
-        self.restore_system(saved, vec![String::from("--only-jwts")])
+        let dismissed = saved
+            .record
+            .accounts
+            .values()
+            .filter(|one| self.options.dismisses_account(&one.name));
+        let excluded = dismissed
+            .flat_map(|one| option_words("--exclude-account", &Pattern::escape(&one.name)));
+        self.restore_system(
+            saved,
+            "latest",
+            excluded.chain([String::from("--only-jwts")]).collect(),
+        )
     }
 
     /// Restores these streams, or everything if the servers have nothing.
     pub(super) fn restore_streams(
         self,
-        saved: &SavedSystem,
+        (saved, at): (&SavedSystem, &str),
         streams: &[&StreamKey],
         is_everything: bool,
     ) -> String {
@@ -111,6 +122,6 @@ impl<'a> Commands<'a> {
                 words.extend(option_words("--creds-dir", &path.to_string_lossy()));
             }
         }
-        self.restore_system(saved, words)
+        self.restore_system(saved, at, words)
     }
 }

@@ -5,12 +5,11 @@ use std::collections::BTreeSet;
 
 use super::finding::{Finding, Findings, list};
 use super::options::TriageOptions;
-use super::replicas::Difference;
 use super::result::Case::{Blocked, Healthy, Repairing, Unknown};
 use super::result::{Condition, NodeState};
 use super::situation::Situation;
 use super::stream::Stream;
-use crate::audit::{Kind, is_dismissed};
+use crate::audit::{Difference, Kind, is_dismissed};
 use crate::backup::{PLACEMENT_PROBE_PREFIX, has_marker};
 use crate::copies::StreamKey;
 use crate::survey::{Placement, SeenStream};
@@ -70,10 +69,10 @@ pub(super) fn diagnose(situation: &Situation, options: &TriageOptions) -> Findin
 impl Stream<'_> {
     fn judge(self) -> Finding {
         let Self { situation, key, .. } = self;
-        if situation.health.unknown_accounts.contains(&key.account) {
+        if let Some(fault) = situation.account_fault(&key.account) {
             return Finding::blocked(
                 Condition::Account,
-                "the servers have streams of its account, but lack the account itself; delete nothing",
+                format!("its account {fault}, which removes no data; delete nothing"),
             );
         }
         let Some(seen) = situation.last.streams.get(key) else {

@@ -70,22 +70,29 @@ impl Plan<'_> {
                 &self.directory("disk", &server.name),
             ));
         }
+        let is_copy = |key| {
+            situation
+                .last
+                .streams
+                .get(key)
+                .is_some_and(|one| one.info.upstreams().next().is_some())
+        };
         // The other disks can have a wrong history of a stream.
         let mut groups = BTreeMap::<_, Vec<_>>::new();
         for key in on_disk {
             groups
-                .entry((&key.account, &self.findings[key].disks))
+                .entry((is_copy(key), &key.account, &self.findings[key].disks))
                 .or_default()
                 .push(key);
         }
         groups
             .into_values()
             .enumerate()
-            .flat_map(|(index, keys)| self.salvage(index, &keys))
+            .map(|(index, keys)| self.salvage(index, &keys))
             .collect()
     }
 
-    fn salvage(&mut self, index: usize, keys: &[&StreamKey]) -> Vec<Step> {
+    fn salvage(&mut self, index: usize, keys: &[&StreamKey]) -> Step {
         let id = &keys[0].account;
         let out = self.directory(
             &format!("salvage{}", index + 1),
@@ -127,56 +134,18 @@ impl Plan<'_> {
             self.step_for(Action::Salvage, text, keys)
                 .by(line(&["lifeboat", "salvage"], &words)),
         );
-        self.restore_salvage(&out, keys, stopped)
-    }
-
-    /// A restore can't replace the streams that their servers have `stopped`.
-    fn restore_salvage(
-        &self,
-        out: &str,
-        keys: &[&StreamKey],
-        stopped: Vec<&StreamKey>,
-    ) -> Vec<Step> {
-        let id = &keys[0].account;
-        let is_assigned =
-            !self.situation.needs_rebuild() && !self.situation.call().members.is_empty();
-        let mut restores = Vec::from_iter(stopped.into_iter().filter(|_| is_assigned).map(|key| {
-            let step = self.step_for(
-                Action::DeleteStream,
-                ["Delete", ", if the salvage has saved it."],
-                &[key],
-            );
-            self.in_account(
-                step,
-                id,
-                &[
-                    "nats",
-                    "request",
-                    &format!("$JS.API.STREAM.DELETE.{}", key.name),
-                    "",
-                ],
-            )
-        }));
-        let step = self.step_for(
-            Action::Restore,
-            [
-                "Restore the salvage of",
-                ". What a stream has now is saved beside it.",
-            ],
-            keys,
-        );
-        restores.push(self.in_account(
-            step,
-            id,
-            &[
-                "lifeboat",
-                "restore",
-                "account",
-                out,
-                "--if-exists",
-                "replace",
-            ],
-        ));
-        restores
+        let text = [
+            "Restore the salvage of",
+            ". What a stream has now is saved beside it.",
+        ];
+        let words = [
+            "lifeboat",
+            "restore",
+            "account",
+            &format!("{out}/{id}"),
+            "--if-exists",
+            "replace",
+        ];
+        self.in_account(self.step_for(Action::Restore, text, keys), id, &words)
     }
 }

@@ -5,7 +5,8 @@ use super::result::Case::{Blocked, Healthy, Repairing, Unknown};
 use super::result::NodeState;
 use super::stream::Stream;
 use crate::audit::{AbsenceKind, Severity, facts_of, is_dismissed};
-use crate::copies::skipped_messages;
+use crate::backup::restart_source;
+use crate::copies::{UpstreamName, skipped_messages};
 use crate::survey::SeenStream;
 use lifeboat_archive::model::{count, parse_time_ns};
 
@@ -26,7 +27,16 @@ impl Stream<'_> {
                 list(errors.keys()),
                 list(errors.values().take(1))
             );
-            return self.if_lasting(Finding::salvage(errors.keys(), detail));
+            // A cluster keeps the name of the stream, so only its deletion would make room for a salvage.
+            return match situation.call().members.is_empty() {
+                true => self.if_lasting(Finding::salvage(errors.keys(), detail)),
+                false => Finding::new(
+                    Unknown,
+                    format!(
+                        "{detail}. Read the log; if the disk is damaged, stop the server, salvage the disk, and pass --lost"
+                    ),
+                ),
+            };
         } else if !undecided.is_empty() {
             return Finding::new(
                 Unknown,
@@ -99,12 +109,25 @@ impl Stream<'_> {
                 Unknown,
                 format!(
                     "its backups have two histories, and it can have only one: {} has {}, and the later {} has {}; restore the right one, then pass --dismiss",
-                    orphan.path.display(),
+                    self.place(orphan),
                     count(orphan.messages, "message"),
-                    newest.path.display(),
+                    self.place(newest),
                     newest.messages
                 ),
             ),
+            _ if seen.info.state.messages >= self.best_backup()?.messages => {
+                let backup = self.best_backup()?;
+                Finding::new(
+                    Unknown,
+                    format!(
+                        "{}, but it has {} now, and {} only {}; restore that under another name, or {DISMISS}",
+                        loss.summary(),
+                        count(seen.info.state.messages, "message"),
+                        self.place(backup),
+                        backup.messages
+                    ),
+                )
+            }
             _ => {
                 let now = count(seen.info.state.messages, "message");
                 self.restore(
@@ -147,6 +170,9 @@ impl Stream<'_> {
                 "{node} has dropped damaged messages; salvage a copy of its disk together with the backups, or pass --dismiss"
             ));
         }
+        if let Some(doubt) = self.find_broken_link() {
+            return Some(doubt);
+        }
         let mut earlier = facts_of(situation.first.streams.get(key).unwrap_or(seen));
         earlier.info = Some(seen.info.clone());
         if let Some((consumer, position)) = earlier.consumers_ahead().next() {
@@ -159,6 +185,32 @@ impl Stream<'_> {
         (self.best_backup().is_none() && self.may_have_begun_again(seen)).then(|| {
             String::from("it looks like a stream that was lost and has returned empty, and no backup shows what it had; pass --backups, or --dismiss if it had nothing")
         })
+    }
+
+    fn find_broken_link(self) -> Option<String> {
+        let Self { situation, key, .. } = self;
+        for (upstream, position) in situation.positions.get(key).into_iter().flatten() {
+            let upstream = situation
+                .imports
+                .resolve(&key.account, UpstreamName::of(upstream)?);
+            let seen = upstream.as_ref().and_then(|key| {
+                Some((situation.label(key), &situation.last.streams.get(key)?.info))
+            });
+            if let Some((label, info)) = seen.filter(|one| one.1.is_from_leader())
+                && let Some(harm) = skipped_messages(*position, info.state.last_seq)
+            {
+                return Some(format!(
+                    "it is ahead of its source {label}, so {harm}; {}",
+                    restart_source(info.state.last_seq)
+                ));
+            }
+        }
+        if let Some(upstream) = situation.imports.find_silent(&situation.last, key) {
+            return Some(format!(
+                "it does not hear from its upstream {upstream}; if that lasts two minutes, check the imports of its account"
+            ));
+        }
+        None
     }
 
     /// A lost stream keeps its creation time, and begins at sequence 1 again on a server that was restarted or has inherited it.

@@ -3,7 +3,7 @@
 //! A silent server can be lost, slow or cut off, and nothing in the cluster shows which. So only the user declares it lost,
 //! and no step deletes anything while a silent server is undeclared.
 //!
-//! `situation` observes, `replicas` and `diagnosis` judge each stream, `plan` orders the remedies, and `steps` words them.
+//! `observe` collects a `situation`, `diagnosis` and `history` judge each stream, `plan` orders the remedies, and `steps` words them.
 
 mod commands;
 mod diagnosis;
@@ -11,9 +11,10 @@ mod disks;
 mod draft;
 mod finding;
 mod history;
+mod observe;
 mod options;
 mod plan;
-mod replicas;
+mod restores;
 mod result;
 mod run;
 mod situation;

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use glob::Pattern;
 
-use crate::audit::SystemBackups;
+use crate::audit::{Backup, SystemBackups};
+use crate::copies::StreamKey;
 use crate::system::Logins;
 
 /// What the user knows.
@@ -23,6 +24,23 @@ pub struct TriageOptions {
     pub system_words: Vec<String>,
     /// What has no response in this time is unknown.
     pub within: Duration,
+}
+
+impl TriageOptions {
+    /// Whether a whole account is dismissed, as with `shop/*`.
+    pub(super) fn dismisses_account(&self, name: &str) -> bool {
+        self.dismissed
+            .iter()
+            .any(|one| one.as_str().contains('/') && one.matches(&format!("{name}/")))
+    }
+
+    /// Returns the value of `--at` that a backup needs.
+    pub(super) fn moment_of(&self, key: &StreamKey, backup: &Backup) -> Option<&str> {
+        let moments = &self.backups.as_ref()?.accounts.get(&key.account)?.moments;
+        moments
+            .get(&(key.name.clone(), backup.taken_at))
+            .map(String::as_str)
+    }
 }
 
 impl Default for TriageOptions {

@@ -1,18 +1,15 @@
 //! Orders the remedies: stop the damage, save what exists, repair the cluster, and restore last.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use super::commands::Commands;
 use super::draft::Plan;
 use super::finding::{Findings, list};
 use super::result::{Action, Case, NodeState, Step};
-use super::situation::Situation;
+use super::situation::{Situation, UNKNOWN_ACCOUNT};
 use super::steps;
 use crate::audit::{Severity, find_full_storage};
-use crate::copies::{StreamKey, UpstreamName};
-use crate::jetstream::absolute;
 use crate::survey::Placement;
-use lifeboat_archive::files::is_repository;
 
 pub(super) fn plan(commands: Commands<'_>, findings: &Findings) -> Vec<Step> {
     let situation = commands.situation;
@@ -73,6 +70,20 @@ impl Plan<'_> {
         if !health.unknown_accounts.is_empty() {
             restarts.extend(last.roll_call.servers.keys().cloned());
         }
+        let before = self.steps.len();
+        for (id, name) in &self.situation.names {
+            if let Some(fault) = self
+                .situation
+                .account_fault(id)
+                .filter(|fault| *fault != UNKNOWN_ACCOUNT)
+            {
+                lacking.remove(id);
+                let text = format!(
+                    "Account {name} {fault}. Correct its JWT with `nsc` and push it, or correct the configuration of the servers."
+                );
+                self.steps.push(Step::new(Action::PushJwts, text));
+            }
+        }
         if !lacking.is_empty() {
             self.push_jwts(
                 &lacking,
@@ -81,7 +92,7 @@ impl Plan<'_> {
         }
         self.steps
             .extend(restarts.iter().map(|node| steps::restart(node)));
-        !lacking.is_empty() || !restarts.is_empty()
+        self.steps.len() > before
     }
 
     /// A restore pushes no JWT unless `all_respond`.
@@ -101,7 +112,7 @@ impl Plan<'_> {
         });
         let text = match (saved, &self.situation.jwts) {
             (Some(_), _) => format!(
-                "Push the JWTs of {names}. If `nsc` has newer ones than this backup, use `nsc push --all` instead."
+                "Push the JWTs of {names}. If `nsc` has newer ones than this backup, use `nsc push --all` instead. For an account that you have deleted, pass --dismiss 'NAME/*'."
             ),
             (None, Some(_)) => format!("Push the JWTs of {names}, with `nsc push --all`."),
             (None, None) => format!(
@@ -169,99 +180,5 @@ impl Plan<'_> {
                 .into_iter()
                 .map(|placement| steps::add(placement, unique_tag)),
         );
-    }
-
-    fn restore_backups(&mut self) {
-        let (situation, commands) = (self.situation, self.commands);
-        self.warn_about_sources();
-        let text = [
-            "Restore",
-            ". What a stream has now is saved first. If a stream has no leader yet, repeat the command.",
-        ];
-        let (mut by_system, mut singles) = (BTreeMap::<_, (_, Vec<_>)>::new(), Vec::new());
-        for (key, backup) in self
-            .findings
-            .iter()
-            .filter_map(|(key, one)| Some((key, one.backup.as_ref()?)))
-        {
-            match commands.system_of(&backup.path) {
-                Some(saved) => by_system
-                    .entry(&saved.location)
-                    .or_insert((saved, Vec::new()))
-                    .1
-                    .push(key),
-                None => singles.push((key, &backup.path)),
-            }
-        }
-        let is_empty =
-            situation.last.streams.is_empty() && situation.nodes_in(NodeState::Lost).is_empty();
-        for (saved, keys) in by_system.into_values() {
-            let is_everything = is_empty
-                && keys.len() == self.findings.len()
-                && commands.options.dismissed.is_empty();
-            let step = self.step_for(
-                Action::Restore,
-                if is_everything {
-                    ["Restore", "."]
-                } else {
-                    text
-                },
-                &keys,
-            );
-            self.steps.push(Step {
-                destructive: !is_everything,
-                ..step.by(commands.restore_streams(saved, &keys, is_everything))
-            });
-        }
-        for (key, path) in singles {
-            let (directory, location) = (absolute(path), path.to_string_lossy());
-            let source = match path.is_dir() && !is_repository(path) {
-                true => vec![&*directory],
-                false => vec![&*key.name, "--repo", &location, "--at", "last-good"],
-            };
-            let words = [
-                &["lifeboat", "restore", "stream"],
-                &source[..],
-                &["--if-exists", "replace"],
-            ]
-            .concat();
-            self.steps.push(self.in_account(
-                self.step_for(Action::Restore, text, &[key]),
-                &key.account,
-                &words,
-            ));
-        }
-    }
-
-    /// Servers do not report how far a stream has copied its sources.
-    fn warn_about_sources(&mut self) {
-        let is_restored = |key: &StreamKey| {
-            self.findings
-                .get(key)
-                .is_some_and(|one| one.backup.is_some())
-        };
-        let survivors = self.situation.last.streams.iter().filter(|(key, one)| {
-            let mut upstreams = one.config().into_iter().flat_map(UpstreamName::all_of);
-            let is_harmed = upstreams.any(|name| {
-                self.situation
-                    .imports
-                    .resolve(&key.account, name)
-                    .is_some_and(|key| is_restored(&key))
-            });
-            is_harmed && !is_restored(key)
-        });
-        let survivors = Vec::from_iter(
-            survivors
-                .filter(|(_, one)| one.info.mirror.is_none())
-                .map(|(key, _)| key),
-        );
-        if !survivors.is_empty() {
-            let text = [
-                "Run the restore with --dry-run first, and follow what it says about",
-                ": a source can skip or repeat messages.",
-            ];
-            self.steps
-                .push(self.step_for(Action::Inspect, text, &survivors));
-        }
     }
 }

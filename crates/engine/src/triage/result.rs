@@ -54,7 +54,7 @@ pub enum Condition {
     Quorum,
     /// Most members of the meta group do not respond.
     MetaQuorum,
-    /// The servers lack the JWT or the configuration of its account.
+    /// Its account is unknown to the servers, has expired, or has no JetStream.
     Account,
     /// Its servers have to restart.
     Restart,
@@ -112,10 +112,10 @@ pub enum Action {
     PushJwts,
     /// Restart a server.
     RestartNode,
-    /// Delete a stream that its servers can't start.
-    DeleteStream,
     /// Restore streams.
     Restore,
+    /// Publish the messages again that a restore has replaced.
+    Republish,
     /// Repeat the triage.
     TriageAgain,
 }
@@ -214,12 +214,12 @@ pub struct Step {
 
 impl Step {
     pub(super) fn new(action: Action, text: impl Into<String>) -> Self {
-        use Action::{DeleteStream, RebuildCluster, RemoveNode, RescueMetaGroup, Restore};
+        use Action::{RebuildCluster, RemoveNode, RescueMetaGroup, Restore};
         Self {
             action,
             destructive: matches!(
                 action,
-                RescueMetaGroup | RemoveNode | RebuildCluster | DeleteStream | Restore
+                RescueMetaGroup | RemoveNode | RebuildCluster | Restore
             ),
             text: text.into(),
             command: None,

@@ -111,7 +111,7 @@ fn find_unchecked(situation: &Situation, backups: Option<&SystemBackups>) -> Vec
     let unlisted = list(unlisted.map(|(_, name)| name));
     if let Some(unseen) = situation.last.unseen().filter(|_| !unlisted.is_empty()) {
         facts.check_unanswered(format!(
-            "streams of {unlisted} that are only on {unseen} and in no backup; a meta leader lists them if you add --context or --creds-dir"
+            "streams of {unlisted} that are only on {unseen} and in no backup; to list them, it needs a meta leader and a login (--context, --creds-dir)"
         ));
     }
     let Some(backups) = backups else {
@@ -125,7 +125,7 @@ fn find_unchecked(situation: &Situation, backups: Option<&SystemBackups>) -> Vec
         return facts.unchecked;
     };
     if backups.is_empty() {
-        facts.check_unanswered("streams that were lost, because no backup of this system was found. If the cluster has a new name, use `lifeboat restore system`");
+        facts.check_unanswered("streams that were lost, because no backup of this system was found within four levels of directories. If the cluster has a new name, use `lifeboat restore system`");
     }
     backups
         .ignored

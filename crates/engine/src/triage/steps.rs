@@ -80,8 +80,15 @@ pub(super) fn rescue(commands: Commands<'_>, survivors: usize) -> Step {
 }
 
 pub(super) fn remove(commands: Commands<'_>, Member { name, id, .. }: &Member) -> Step {
+    // It runs no Raft group until it has had a route (measured on 2.15.1).
+    let alone = match commands.situation.call().servers.len() {
+        1 => {
+            " Without a response for 30 seconds, start one new server first: the last one does nothing if it has restarted alone."
+        }
+        _ => "",
+    };
     let text = format!(
-        "Remove {name} from the meta group; repeat it until the response has \"success\":true. A stream or consumer whose only replica was there starts again, empty."
+        "Remove {name} from the meta group; repeat it until the response has \"success\":true.{alone} A stream or consumer whose only replica was there starts again, empty."
     );
     // After a restart, the leader knows only the id.
     Step::new(Action::RemoveNode, text)

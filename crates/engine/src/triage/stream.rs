@@ -12,7 +12,7 @@ use super::situation::Situation;
 use crate::audit::{Absence, AccountBackups, Backup, span_text};
 use crate::copies::{StreamKey, UpstreamName};
 use crate::survey::Placement;
-use lifeboat_archive::model::{Identity, count};
+use lifeboat_archive::model::count;
 use lifeboat_archive::offline::BackupFiles;
 
 #[derive(Clone, Copy)]
@@ -36,12 +36,20 @@ impl<'a> Stream<'a> {
         )
     }
 
-    /// Returns its newest backup, and the last one of an earlier history.
+    /// Returns its newest backup, and the last one before a wipe or a purge.
     pub(super) fn newest_and_orphan(self) -> Option<(&'a Backup, Option<&'a Backup>)> {
         let (found, name) = (self.backups()?, &self.key.name);
+        let newest = found.backups.newest.get(name)?;
+        let mut lost = self
+            .absences()
+            .filter_map(|one| Some(&one.evidence.as_ref()?.0));
         Some((
-            found.backups.newest.get(name)?,
-            found.contents.get(name)?.orphan(),
+            newest,
+            found
+                .contents
+                .get(name)?
+                .orphan()
+                .or_else(|| lost.find(|one| *one != newest)),
         ))
     }
 
@@ -53,17 +61,16 @@ impl<'a> Stream<'a> {
 
     /// Returns its newest backup that ends no later than at this sequence.
     pub(super) fn backup_up_to(self, end: u64) -> Option<&'a Backup> {
-        let (older, system) = (
-            &self.backups()?.contents.get(&self.key.name)?.older,
-            self.situation.call().origin(),
-        );
-        let is_own = |one: &&Backup| {
-            BackupFiles::open(&one.path)
-                .is_ok_and(|files| files.origin().compare(&system) != Identity::Another)
-        };
+        let earlier = self
+            .backups()?
+            .contents
+            .get(&self.key.name)?
+            .earlier
+            .iter()
+            .map(|one| &one.0);
         self.best_backup()
             .into_iter()
-            .chain(older.iter().rev().filter(is_own))
+            .chain(earlier)
             .find(|one| one.last_sequence <= end)
     }
 
@@ -79,6 +86,15 @@ impl<'a> Stream<'a> {
         self.situation.absences.get(self.key).into_iter().flatten()
     }
 
+    /// Names a backup, or the point of a repository.
+    pub(super) fn place(self, backup: &Backup) -> String {
+        let at = self
+            .options
+            .moment_of(self.key, backup)
+            .map(|at| format!(" --at {at}"));
+        format!("{}{}", backup.path.display(), at.unwrap_or_default())
+    }
+
     pub(super) fn restore(self, backup: &Backup, reason: &str) -> Finding {
         let age = span_text(
             (OffsetDateTime::now_utc() - backup.taken_at)
@@ -87,7 +103,7 @@ impl<'a> Stream<'a> {
         );
         let mut detail = format!(
             "{reason}; {} has {} and is {age} old, so what came after sequence {} is lost",
-            backup.path.display(),
+            self.place(backup),
             count(backup.messages, "message"),
             backup.last_sequence
         );

@@ -91,6 +91,7 @@ impl SystemRepository {
             let is_damaged =
                 !damage.is_empty() || accounts.values().any(|one| !one.damaged.is_empty());
             record.missing.extend(damage);
+            record.notes.extend(point.describe_gone());
             record.write(staging.path())?;
             staging.commit(None)?;
             let mut missing = record.missing;

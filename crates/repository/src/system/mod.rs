@@ -6,9 +6,11 @@
 mod export;
 mod point;
 mod repository;
+mod round;
 mod writer;
 
 pub use export::SystemExport;
 pub use point::SystemPoint;
 pub use repository::SystemRepository;
-pub use writer::{SystemRound, SystemWriter};
+pub use round::SystemRound;
+pub use writer::SystemWriter;

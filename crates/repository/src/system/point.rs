@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 use time::serde::rfc3339;
 
+use crate::point::time_text;
 use lifeboat_archive::model::SystemFilter;
 use lifeboat_archive::offline::SystemRecord;
 
@@ -22,11 +23,27 @@ pub struct SystemPoint {
     pub record: SystemRecord,
     /// The number of each account's point, by id.
     pub points: BTreeMap<String, u64>,
+    /// The accounts that the servers no longer have, by id, with the last time at which they had them.
+    pub(super) gone: BTreeMap<String, String>,
     /// The directories of the accounts that are no longer selected, by id. No other account may get them.
     pub(super) retired: BTreeMap<String, String>,
 }
 
+fn mentions(text: &str, account: &str) -> bool {
+    text.contains(&format!("account {account} "))
+}
+
 impl SystemPoint {
+    /// Describes the accounts that the servers no longer have.
+    pub fn describe_gone(&self) -> impl Iterator<Item = String> {
+        self.gone.iter().map(|(id, time)| {
+            let name = self.record.accounts.get(id).map_or(id, |one| &one.name);
+            format!(
+                "account {name} has its state of {time}, after which the servers no longer had it"
+            )
+        })
+    }
+
     /// Keeps what the servers no longer have. A backup that runs on after a loss must not hide the accounts that are lost.
     pub(super) fn continue_from(&mut self, previous: &Self, filter: &SystemFilter) {
         self.retired.clone_from(&previous.retired);
@@ -48,10 +65,22 @@ impl SystemPoint {
                 {
                     kept.name.clone_from(id);
                 }
-                self.record.missing.push(format!(
-                    "the servers no longer have account {}, so its earlier state is kept; if it was deleted, pass --exclude-account",
-                    kept.name
-                ));
+                // Its logins fail too. What it lacked before stays missing.
+                self.record
+                    .missing
+                    .retain(|text| !mentions(text, id) && !mentions(text, &kept.name));
+                let lacked = previous
+                    .record
+                    .missing
+                    .iter()
+                    .filter(|text| mentions(text, &earlier.name));
+                self.record.missing.extend(lacked.cloned());
+                let seen_at = previous
+                    .gone
+                    .get(id)
+                    .cloned()
+                    .unwrap_or_else(|| time_text(previous.ended_at));
+                self.gone.insert(id.clone(), seen_at);
                 self.record.accounts.insert(id.clone(), kept);
             }
             let entry = self.record.accounts.entry(id.clone()).or_default();
@@ -98,17 +127,12 @@ impl SystemPoint {
             .record
             .accounts
             .iter()
-            .filter(|(id, _)| self.points.contains_key(*id));
+            .filter(|(id, _)| self.points.contains_key(*id) && !self.gone.contains_key(*id));
         for name in saved
             .map(|(_, one)| &one.name)
             .filter(|name| !is_read(name))
         {
-            if !self
-                .record
-                .missing
-                .iter()
-                .any(|text| text.contains(&format!("account {name}")))
-            {
+            if !self.record.missing.iter().any(|text| mentions(text, name)) {
                 self.record.missing.push(format!(
                     "account {name} has no working login, so its earlier state is kept"
                 ));
@@ -118,6 +142,7 @@ impl SystemPoint {
 
     pub(super) fn has_content_of(&self, other: &Self) -> bool {
         self.points == other.points
+            && self.gone == other.gone
             && self.record.accounts == other.record.accounts
             && self.record.missing == other.record.missing
     }

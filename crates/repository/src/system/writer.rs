@@ -9,6 +9,7 @@ use futures_util::future::BoxFuture;
 
 use super::point::SystemPoint;
 use super::repository::SystemRepository;
+use super::round::SystemRound;
 use crate::document::{self, SYSTEM_POINTS};
 use crate::error::{RepositoryError, Result, unless_damaged};
 use crate::keys::Recipients;
@@ -21,55 +22,6 @@ use lifeboat_engine::backup::{AccountProgress, back_up_changes_together, for_eac
 use lifeboat_engine::system::{
     Logins, Roster, RosterAccount, SystemConnection, SystemOptions, SystemProgress,
 };
-
-/// The result of reading a system once.
-#[derive(Debug, Clone)]
-#[non_exhaustive]
-pub struct SystemRound {
-    /// The newest point.
-    pub point: SystemPoint,
-    /// Whether this round has added it. If not, it still equals the system.
-    pub is_new: bool,
-    /// The accounts that were read, by name.
-    pub accounts: BTreeMap<String, (Repository, Round)>,
-}
-
-impl SystemRound {
-    /// Returns sentences of all accounts, each after the name of its account.
-    fn of_accounts(&self, texts: fn(&Round) -> &[String]) -> Vec<String> {
-        let accounts = self.accounts.iter();
-        accounts
-            .flat_map(|(name, (_, round))| {
-                texts(round)
-                    .iter()
-                    .map(move |text| format!("account {name}: {text}"))
-            })
-            .collect()
-    }
-
-    /// Returns additional information, in sentences.
-    pub fn notes(&self) -> Vec<String> {
-        [
-            self.point.record.notes.clone(),
-            self.of_accounts(|round| &round.notes),
-        ]
-        .concat()
-    }
-
-    /// Returns the incidents of this round, and the chains that had to start again, in sentences.
-    pub fn warnings(&self) -> Vec<String> {
-        self.of_accounts(|round| &round.warnings)
-    }
-
-    /// Describes everything that the system has and the point lacks.
-    pub fn missing(&self) -> Vec<String> {
-        [
-            self.point.record.missing.clone(),
-            self.of_accounts(|round| &round.missing),
-        ]
-        .concat()
-    }
-}
 
 /// Adds points to the repository of a system. It needs no private key, deletes nothing, and can be dropped at any moment.
 #[non_exhaustive]
@@ -172,6 +124,7 @@ impl SystemWriter {
             ended_at: now(true),
             record,
             points: BTreeMap::new(),
+            gone: BTreeMap::new(),
             retired: BTreeMap::new(),
         };
         if let Some(previous) = &previous {
@@ -351,7 +304,7 @@ impl SystemWriter {
         point
             .record
             .missing
-            .extend(Roster::find_unlisted(system, saved).await);
+            .extend(Roster::find_unsaved(system, saved).await);
         let ends = for_each_account(begun.into_iter().zip(changes).map(
             |((account, mut writer, start, _), changes)| async move {
                 let round = async { writer.end(&account.connection, start, changes?).await }.await;

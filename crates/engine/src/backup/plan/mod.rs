@@ -11,7 +11,7 @@ pub(super) mod plan_stream;
 mod plan_target;
 mod replace_check;
 pub(super) mod restore_plan;
-mod source_position;
+pub(super) mod source_position;
 mod store_limits;
 pub(super) mod store_probe;
 pub(super) mod stream_backup;

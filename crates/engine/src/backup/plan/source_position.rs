@@ -14,7 +14,7 @@ const MAX_SEARCHED: usize = 256;
 
 /// How far a stream has copied a source.
 #[derive(Debug)]
-pub(super) enum Copied {
+pub(crate) enum Copied {
     Nothing,
     UpTo(SourcePosition),
     /// The messages from the source were removed, are too far from the end, or cannot be read.
@@ -22,7 +22,7 @@ pub(super) enum Copied {
 }
 
 /// Searches `copy` for its newest message from `source`, a stream with these subjects.
-pub(super) async fn find_position(
+pub(crate) async fn find_position(
     connection: &Connection,
     copy: &StreamInfo,
     source: &Value,

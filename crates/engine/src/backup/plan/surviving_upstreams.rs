@@ -23,7 +23,7 @@ pub(super) const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) const RECREATE_MIRROR: &str = "delete the mirror and create it again";
 
 /// Returns the remedy for a source that is ahead. Servers keep one position for each filter of a source.
-pub(super) fn restart_source(upstream_last: u64) -> String {
+pub(crate) fn restart_source(upstream_last: u64) -> String {
     format!(
         "give that source another filter_subject and opt_start_seq {}, or delete the stream and create it again",
         upstream_last.saturating_add(1)

@@ -194,6 +194,8 @@ impl Removal<'_> {
         } = seen;
         let has_ttls = self.earlier.has_ttls != Some(false);
         let may_be_rollup = info.config["allow_rollup_hdrs"] == true
+            && !info.name().starts_with("KV_")
+            && !info.name().starts_with("OBJ_")
             && info.state.messages > 0
             && info.state.first_seq > self.last_sequence;
         if self.earlier.worker.is_some() || may_be_rollup {

@@ -1,12 +1,17 @@
 //! Compares the replicas of a stream in two surveys. What a leader says about its followers is often wrong, so only their own
 //! counts are used.
 
-use crate::audit::{Agreement, ReplicaComparison};
+use std::time::Duration;
+
+use super::replica_counts::{Agreement, ReplicaComparison};
 use crate::survey::{Replica, SeenStream};
+
+/// A difference has to last this long before anything rests on it.
+pub(crate) const LASTING: Duration = Duration::from_secs(4);
 
 /// How a follower differs from its leader. The worst difference comes first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Difference {
+pub(crate) enum Difference {
     /// It has a history that the leader lacks, as after an election among empty servers.
     Ahead,
     /// It has other messages up to the same sequence.
@@ -17,7 +22,7 @@ pub(super) enum Difference {
 }
 
 /// Returns the followers that differ, the worst first. One that `responds` without the stream is empty.
-pub(super) fn compare<'a>(
+pub(crate) fn compare_replicas<'a>(
     before: &SeenStream,
     now: &'a SeenStream,
     responds: impl Fn(&str) -> bool,
@@ -47,6 +52,18 @@ fn find_difference(leader: [Replica; 2], own: [Replica; 2]) -> Option<Difference
         && own[1].first_time_ns < leader[1].first_time_ns;
     if is_still && leader[0].is_leader && (mine.last_seq > led.last_seq || has_older_start) {
         return Some(Difference::Ahead);
+    }
+    // The counts of a busy stream never agree, but those of its removed messages do while nothing removes any.
+    let [removed, own_removed] = [leader, own]
+        .map(|both| both.map(|one| one.state.last_seq.saturating_sub(one.state.messages)));
+    let is_steady = removed[0] == removed[1] && own_removed[0] == own_removed[1];
+    if is_steady
+        && removed != own_removed
+        && leader[0].is_leader
+        && !is_still
+        && mine.last_seq > leader[0].state.last_seq
+    {
+        return Some(Difference::Diverged);
     }
     let (mut comparison, names) = (
         ReplicaComparison::default(),

@@ -1,0 +1,109 @@
+//! Something that a backup has and its account lacks.
+
+use std::fmt;
+
+use serde::Serialize;
+
+use super::backups::Backup;
+use super::finding::Severity;
+
+/// What an account lacks of its backups. These findings are beside those of [`Kind`](super::Kind).
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum AbsenceKind {
+    /// The account lacks a stream.
+    StreamGone,
+    /// A stream lacks messages.
+    MessagesGone,
+    /// A stream lacks a consumer.
+    ConsumerGone,
+}
+
+impl AbsenceKind {
+    /// All kinds with their descriptions.
+    pub const ALL: &[(Self, &str)] = &[
+        (
+            Self::StreamGone,
+            "A stream that a backup has, and the account does not.",
+        ),
+        (
+            Self::MessagesGone,
+            "Messages that a backup has, and that their stream has lost although its limits do not remove them.",
+        ),
+        (
+            Self::ConsumerGone,
+            "A durable consumer that a backup has, and its stream does not.",
+        ),
+    ];
+}
+
+impl fmt::Display for AbsenceKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
+    }
+}
+
+/// Something that a backup has and the account lacks.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Absence {
+    /// The severity.
+    pub severity: Severity,
+    /// The kind.
+    pub kind: AbsenceKind,
+    /// The stream.
+    pub stream: String,
+    /// The consumer, if it concerns one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub consumer: Option<String>,
+    /// A description for users.
+    pub detail: String,
+    /// The backup that has it, and a description without advice.
+    #[serde(skip)]
+    pub(crate) evidence: Option<(Backup, String)>,
+}
+
+impl Absence {
+    /// Describes an absence. That of a stream is critical, and the others are warnings.
+    pub fn new(kind: AbsenceKind, stream: &str, detail: String) -> Self {
+        Self {
+            severity: match kind {
+                AbsenceKind::StreamGone => Severity::Critical,
+                AbsenceKind::MessagesGone | AbsenceKind::ConsumerGone => Severity::Warning,
+            },
+            kind,
+            stream: stream.to_owned(),
+            consumer: None,
+            detail,
+            evidence: None,
+        }
+    }
+
+    /// Whether a pattern names its stream, or its consumer as `STREAM/CONSUMER`. Both can follow `ACCOUNT/`.
+    pub fn is_dismissed(&self, account: Option<&str>, patterns: &[glob::Pattern]) -> bool {
+        let consumer = self
+            .consumer
+            .as_ref()
+            .map(|name| format!("{}/{name}", self.stream));
+        let mut paths = consumer.iter().chain([&self.stream]);
+        paths.any(|path| is_dismissed(account, path, patterns))
+    }
+
+    pub(crate) fn summary(&self) -> String {
+        let what = self
+            .evidence
+            .as_ref()
+            .map_or(&self.detail, |(_, what)| what);
+        self.consumer
+            .as_ref()
+            .map_or_else(|| what.clone(), |name| format!("it lacks consumer {name}"))
+    }
+}
+
+pub(crate) fn is_dismissed(account: Option<&str>, path: &str, patterns: &[glob::Pattern]) -> bool {
+    let full = account.map(|account| format!("{account}/{path}"));
+    patterns
+        .iter()
+        .any(|one| one.matches(path) || full.as_ref().is_some_and(|full| one.matches(full)))
+}

@@ -1,0 +1,331 @@
+//! Collects the evidence of a triage within its time.
+
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+use futures_util::FutureExt as _;
+use futures_util::future::join_all;
+use lifeboat_wait::pause_for;
+use serde_json::{Value, json};
+use tokio::time::timeout;
+
+use super::finding::list;
+use super::options::TriageOptions;
+use super::result::NodeState;
+use super::situation::Situation;
+use crate::audit::{
+    Absence, AbsenceKind, Facts, LASTING, SystemBackups, account_names, compare_with_backups,
+    facts_of,
+};
+use crate::backup::{BackupError, Copied, Result, find_position, for_each_account};
+use crate::copies::StreamKey;
+use crate::jetstream::{Connection, StreamInfo};
+use crate::survey::{
+    Health, Imports, Resolver, SeenStream, Survey, SystemConnection, is_same_node,
+};
+use lifeboat_archive::model::{NameFilter, did_you_mean, parse_time_ns};
+
+/// The time of a single request.
+const REQUEST_WITHIN: Duration = Duration::from_millis(2500);
+/// The time of the requests after the last survey.
+const END_WITHIN: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_millis(400);
+
+impl Situation {
+    pub(super) async fn observe(
+        system: &SystemConnection,
+        options: &TriageOptions,
+    ) -> Result<Self> {
+        let (began, connection) = (Instant::now(), &system.connection);
+        let rest = || options.within.saturating_sub(began.elapsed() + END_WITHIN);
+        let survey = |within| Survey::take(connection, &system.roll_call, true, within);
+        let first = survey((rest() / 2).max(END_WITHIN))
+            .await
+            .map_err(BackupError::request("listing the streams of all accounts"))?;
+        let (cost, first_at) = (began.elapsed(), Instant::now());
+        let mut own = Self {
+            last: first.clone(),
+            first,
+            ..Self::default()
+        };
+        own.ask_servers(system, options, rest().min(REQUEST_WITHIN))
+            .boxed()
+            .await;
+        while rest() > POLL_INTERVAL + cost {
+            pause_for(POLL_INTERVAL).await;
+            let is_lasting = first_at.elapsed() >= LASTING;
+            let Ok(next) = survey(rest()).await else {
+                break;
+            };
+            (own.last, own.is_lasting) = (next, is_lasting);
+            if is_lasting || own.is_settled() {
+                break;
+            }
+        }
+        let recheck = async {
+            if !own.health.streams.is_empty()
+                || own.first.roll_call.meta_leader != own.last.roll_call.meta_leader
+            {
+                let later = Health::check(connection, &own.last.roll_call, END_WITHIN).await;
+                own.health.confirm(&later);
+                own.health.unknown_accounts.extend(later.unknown_accounts);
+            }
+        };
+        let ((), imports) = tokio::join!(
+            recheck,
+            timeout(END_WITHIN, Imports::read(connection, &own.last, END_WITHIN))
+        );
+        match imports {
+            Ok(imports) if imports.0.values().all(Result::is_ok) => own.imports = imports,
+            Ok(_) | Err(_) => own
+                .facts
+                .check_unanswered("whether mirrors are ahead of their upstreams in other accounts"),
+        }
+        own.names = account_names(&own.last, &own.health, options.backups.as_ref());
+        own.dismiss_accounts(options);
+        own.note_unread_sources();
+        own.judge_nodes(system, &options.lost)?;
+        own.compare_with_backups(connection, options).boxed().await;
+        Ok(own)
+    }
+
+    async fn ask_servers(
+        &mut self,
+        system: &SystemConnection,
+        options: &TriageOptions,
+        within: Duration,
+    ) {
+        let (connection, call, body) = (&system.connection, &self.first.roll_call, json!({}));
+        let settings = Vec::from_iter(
+            call.servers
+                .values()
+                .map(|one| connection.ask_server(&one.id, "VARZ", &body, within)),
+        );
+        let accounts = account_names(&self.first, &Health::default(), options.backups.as_ref());
+        let accounts = accounts.into_keys().collect();
+        let mut found = Self::default();
+        let listing = found.ask_accounts((system, options), &self.first, &accounts);
+        let (settings, resolver, _listed, health) = tokio::join!(
+            join_all(settings),
+            timeout(within, Resolver::list(system, &accounts, within)),
+            timeout(within, listing),
+            Health::check(connection, call, within),
+        );
+        let starts = settings
+            .iter()
+            .map(|one| parse_time_ns(one.as_ref().ok()?["start"].as_str()?));
+        self.starts_ns = call
+            .servers
+            .keys()
+            .zip(starts)
+            .filter_map(|(node, start)| Some((node.clone(), start?)))
+            .collect();
+        match resolver {
+            Ok(Ok(lists)) => (self.jwts, self.expired) = lists,
+            Ok(Err(_)) | Err(_) => self
+                .facts
+                .check_unanswered("whether the servers have the JWTs of all accounts"),
+        }
+        (self.logins, self.listed) = (found.logins, found.listed);
+        (self.health, self.positions) = (health, found.positions);
+        self.facts.unchecked.extend(found.facts.unchecked);
+    }
+
+    /// What it has found stays if it is cancelled.
+    async fn ask_accounts(
+        &mut self,
+        (system, options): (&SystemConnection, &TriageOptions),
+        first: &Survey,
+        accounts: &BTreeSet<String>,
+    ) {
+        let sessions = options.logins.connect(system, accounts).await;
+        self.logins.extend(
+            sessions
+                .by_account
+                .into_iter()
+                .map(|(id, one)| (id, one.connection)),
+        );
+        sessions
+            .failures
+            .into_iter()
+            .for_each(|(_, reason)| self.facts.skip_check(reason));
+        let logins = self.logins.iter().filter(|_| first.roll_call.is_led());
+        let lists =
+            for_each_account(logins.map(|(id, one)| async move {
+                Some((id.clone(), one.stream_names().await.ok()?))
+            }));
+        self.listed.extend(lists.await.into_iter().flatten());
+        let copies = first
+            .streams
+            .iter()
+            .filter(|(_, one)| !one.info.sources.is_empty());
+        let logins = &self.logins;
+        let reads = for_each_account(copies.map(|(key, one)| async move {
+            Some((
+                key.clone(),
+                read_positions(logins.get(&key.account)?, &one.info).await?,
+            ))
+        }));
+        self.positions.extend(reads.await.into_iter().flatten());
+    }
+
+    /// Servers keep the streams of an account that was deleted.
+    fn dismiss_accounts(&mut self, options: &TriageOptions) {
+        for (id, name) in self
+            .names
+            .iter()
+            .filter(|(_, name)| options.dismisses_account(name))
+        {
+            if self.account_fault(id).is_some()
+                || self.jwts.as_ref().is_some_and(|ids| !ids.contains(id))
+            {
+                self.facts
+                    .skip_check(format!("account {name} is dismissed"));
+                self.expired.remove(id);
+                self.health.unknown_accounts.remove(id);
+                self.health.streams.retain(|key, _| key.account != *id);
+                self.last.streams.retain(|key, _| key.account != *id);
+            }
+        }
+    }
+
+    fn note_unread_sources(&mut self) {
+        let unread =
+            self.last.streams.iter().filter(|(key, one)| {
+                !one.info.sources.is_empty() && !self.positions.contains_key(key)
+            });
+        let names = list(&Vec::from_iter(unread.map(|(key, _)| self.label(key))));
+        if !names.is_empty() {
+            self.facts.skip_check(format!("whether these streams are ahead of their sources, which needs a login and a recent message of each source: {names}"));
+        }
+    }
+
+    fn is_settled(&self) -> bool {
+        let is_settled = |(key, now): (&StreamKey, &SeenStream)| {
+            let is_led = now.info.leader().is_some()
+                && !now.is_connecting()
+                && now.consumers.values().all(Option::is_some);
+            (is_led || now.quorum(self.call()).survives.is_none())
+                && self.differences(key, now).is_empty()
+        };
+        (self.call().is_led() || self.lacks_meta_quorum())
+            && self.health.streams.is_empty()
+            && self.last.streams.iter().all(is_settled)
+    }
+
+    fn judge_nodes(&mut self, system: &SystemConnection, lost: &[String]) -> Result<()> {
+        let call = &self.last.roll_call;
+        for node in call.servers.keys() {
+            let state = match call.members.is_empty() || call.is_member(node) {
+                _ if self.last.slow.contains(node) => NodeState::Slow,
+                true => NodeState::Responding,
+                false => NodeState::NoMember,
+            };
+            self.nodes.insert(node.clone(), state);
+        }
+        for member in call.absent() {
+            let is_it = |name: &String| is_same_node(&member.id, name);
+            let state = if call.without_jetstream.iter().any(is_it) {
+                NodeState::JetstreamOff
+            } else if member.is_heard || system.roll_call.servers.keys().any(is_it) {
+                NodeState::Slow
+            } else if system.alive.iter().any(is_it) {
+                NodeState::CutOff
+            } else if lost.iter().any(is_it) {
+                NodeState::Lost
+            } else {
+                NodeState::Silent
+            };
+            self.nodes.insert(member.name.clone(), state);
+        }
+        for node in lost {
+            match self.state_of(node) {
+                Some(NodeState::Lost) => {}
+                Some(_) => {
+                    let text = format!(
+                        "--lost {node}: this server is running. Leave the option out, also if its disk was replaced; or stop the server first"
+                    );
+                    return Err(BackupError::InvalidInput(text));
+                }
+                // The same command is repeated after the removal.
+                None => {
+                    let hint = did_you_mean(node, &self.nodes_in(NodeState::Silent));
+                    self.facts.skip_check(format!(
+                        "--lost {node}, because the meta group has no such member{hint}"
+                    ));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn compare_with_backups(&mut self, connection: &Connection, options: &TriageOptions) {
+        let Some(backups) = &options.backups else {
+            return;
+        };
+        for (id, name) in &self.names {
+            let mut facts = Facts {
+                streams: self.last.streams_of(id).map(facts_of).collect(),
+                ..Facts::default()
+            };
+            let mut absences = compare_with_backups(
+                (connection, &self.last),
+                (id, &NameFilter::default()),
+                backups,
+                &mut facts,
+            )
+            .await;
+            let is_dismissed = |one: &mut Absence| {
+                one.is_dismissed(Some(name), &options.dismissed) && !is_lost_again(one, id, backups)
+            };
+            for one in absences.extract_if(.., is_dismissed) {
+                self.facts.skip_check(format!(
+                    "{name}/{} is dismissed: {}",
+                    one.stream,
+                    one.summary()
+                ));
+            }
+            for absence in absences {
+                self.absences
+                    .entry(StreamKey::new(id, &absence.stream))
+                    .or_default()
+                    .push(absence);
+            }
+            self.facts.unchecked.extend(facts.unchecked);
+        }
+    }
+}
+
+/// Whether a stream is gone that was saved again after an earlier loss. A pattern for that loss must not hide this one.
+fn is_lost_again(absence: &Absence, id: &str, backups: &SystemBackups) -> bool {
+    let (Some(saved), Some((backup, _))) = (backups.accounts.get(id), &absence.evidence) else {
+        return false;
+    };
+    let has_orphan = saved
+        .found
+        .contents
+        .get(&absence.stream)
+        .is_some_and(|one| one.orphan().is_some());
+    let moment = saved
+        .moments
+        .get(&(absence.stream.clone(), backup.taken_at));
+    let is_current = moment.is_none_or(|at| at == "latest")
+        && backups
+            .systems
+            .last()
+            .is_some_and(|one| backup.path.starts_with(&one.location));
+    absence.kind == AbsenceKind::StreamGone && has_orphan && is_current
+}
+
+/// Returns the sources of a stream with their positions, unless one of them is unknown.
+async fn read_positions(login: &Connection, copy: &StreamInfo) -> Option<Vec<(Value, u64)>> {
+    let mut positions = Vec::new();
+    for source in copy.config["sources"].as_array()? {
+        match find_position(login, copy, source, &[]).await.ok()? {
+            Copied::UpTo(position) => positions.push((source.clone(), position.sequence)),
+            Copied::Nothing => {}
+            Copied::Unknown => return None,
+        }
+    }
+    Some(positions)
+}

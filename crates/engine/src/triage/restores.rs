@@ -1,0 +1,167 @@
+//! The steps that restore backups.
+
+use std::collections::BTreeMap;
+
+use super::draft::Plan;
+use super::finding::list;
+use super::result::{Action, NodeState, Step};
+use crate::audit::Backup;
+use crate::copies::{StreamKey, UpstreamName};
+use crate::jetstream::absolute;
+use lifeboat_archive::files::is_repository;
+
+const RESTORE: [&str; 2] = [
+    "Restore",
+    ". What a stream has now is saved first. If a stream has no leader yet, repeat the command.",
+];
+
+impl Plan<'_> {
+    pub(super) fn restore_backups(&mut self) {
+        let (situation, commands) = (self.situation, self.commands);
+        let backups = self
+            .findings
+            .iter()
+            .filter_map(|(key, one)| Some((key, one.backup.as_ref()?)));
+        let backups =
+            backups.map(|(key, backup)| (key, backup, commands.options.moment_of(key, backup)));
+        let usual = if backups.clone().any(|one| one.2 == Some("last-good")) {
+            "last-good"
+        } else {
+            "latest"
+        };
+        let (mut by_system, mut singles) = (BTreeMap::<_, (_, Vec<_>)>::new(), Vec::new());
+        for (key, backup, at) in backups {
+            let at = at.unwrap_or(usual);
+            // A number is that of the account's point, not of the system's.
+            match commands
+                .system_of(&backup.path)
+                .filter(|_| at.parse::<u64>().is_err())
+            {
+                Some(saved) => by_system
+                    .entry((&saved.location, at))
+                    .or_insert((saved, Vec::new()))
+                    .1
+                    .push(key),
+                None => singles.push(self.restore_stream(key, backup, at)),
+            }
+        }
+        let is_everything = situation.last.streams.is_empty()
+            && situation.nodes_in(NodeState::Lost).is_empty()
+            && commands.options.dismissed.is_empty()
+            && by_system
+                .values()
+                .any(|(_, keys)| keys.len() == self.findings.len());
+        self.warn_about_sources();
+        if !is_everything {
+            self.push_saved_jwts();
+        }
+        for ((_, at), (saved, keys)) in by_system {
+            let text = if is_everything {
+                ["Restore", "."]
+            } else {
+                RESTORE
+            };
+            let mut step = self.step_for(Action::Restore, text, &keys);
+            step.destructive = !is_everything;
+            self.steps
+                .push(step.by(commands.restore_streams((saved, at), &keys, is_everything)));
+        }
+        self.steps.extend(singles);
+        self.republish();
+    }
+
+    fn restore_stream(&self, key: &StreamKey, Backup { path, .. }: &Backup, at: &str) -> Step {
+        let (directory, location) = (absolute(path), path.to_string_lossy());
+        let source = match path.is_dir() && !is_repository(path) {
+            true => vec![&*directory],
+            false => vec![&*key.name, "--repo", &location, "--at", at],
+        };
+        let words = [
+            &["lifeboat", "restore", "stream"],
+            &source[..],
+            &["--if-exists", "replace"],
+        ]
+        .concat();
+        self.in_account(
+            self.step_for(Action::Restore, RESTORE, &[key]),
+            &key.account,
+            &words,
+        )
+    }
+
+    fn republish(&mut self) {
+        let mut replaced = self.streams(|one| one.backup.is_some());
+        replaced.retain(|key| {
+            self.situation
+                .last
+                .streams
+                .get(key)
+                .is_some_and(|one| one.info.state.messages > 0)
+        });
+        if !replaced.is_empty() {
+            let text = [
+                "Publish the newer messages of",
+                " again, if you need them; those of a mirror to its upstream. Only the directory with `replaced` in its name has them now, and `lifeboat cat` prints them.",
+            ];
+            self.steps
+                .push(self.step_for(Action::Republish, text, &replaced));
+        }
+    }
+
+    /// Accounts without streams are lost with the resolver too.
+    fn push_saved_jwts(&mut self) {
+        let (Some(saved), Some(known)) = (self.commands.systems().next(), &self.situation.jwts)
+        else {
+            return;
+        };
+        let accounts = saved
+            .record
+            .accounts
+            .iter()
+            .filter(|(id, one)| one.jwt.is_some() && !known.contains(*id));
+        let names = list(
+            accounts
+                .map(|(_, one)| &one.name)
+                .filter(|name| !self.commands.options.dismisses_account(name)),
+        );
+        if !names.is_empty() {
+            let text = format!(
+                "Push the JWTs of {names}, which only the backup has. For an account that you have deleted, pass --dismiss 'NAME/*'."
+            );
+            self.steps
+                .push(Step::new(Action::PushJwts, text).by(self.commands.push_jwts(saved)));
+        }
+    }
+
+    /// Servers do not report how far a stream has copied its sources.
+    fn warn_about_sources(&mut self) {
+        let is_restored = |key: &StreamKey| {
+            self.findings
+                .get(key)
+                .is_some_and(|one| one.backup.is_some())
+        };
+        let survivors = self.situation.last.streams.iter().filter(|(key, one)| {
+            let mut upstreams = one.config().into_iter().flat_map(UpstreamName::all_of);
+            let is_harmed = upstreams.any(|name| {
+                self.situation
+                    .imports
+                    .resolve(&key.account, name)
+                    .is_some_and(|key| is_restored(&key))
+            });
+            is_harmed && !is_restored(key)
+        });
+        let survivors = Vec::from_iter(
+            survivors
+                .filter(|(_, one)| one.info.mirror.is_none())
+                .map(|(key, _)| key),
+        );
+        if !survivors.is_empty() {
+            let text = [
+                "Run the restore with --dry-run first, and follow what it says about",
+                ": a source can skip or repeat messages.",
+            ];
+            self.steps
+                .push(self.step_for(Action::Inspect, text, &survivors));
+        }
+    }
+}
