@@ -46,6 +46,7 @@ mod script_steps;
 mod server_config;
 mod structure;
 mod support;
+mod systems;
 mod terminal;
 mod total_loss;
 mod version;

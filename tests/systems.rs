@@ -1,0 +1,95 @@
+//! Tests of the commands for all accounts. The cases are in `tests/systems/`, where a Python client is their oracle.
+
+use std::process::Command;
+
+use age::secrecy::ExposeSecret as _;
+
+use crate::support::{Called, Lifeboat, root};
+
+fn run(module: &str, case: &str) {
+    let (lifeboat, key) = (Lifeboat::new(), age::pq::Identity::generate());
+    let mut python = Command::new(root().join("target/venv/bin/python3"));
+    python
+        .arg("-B")
+        .arg(root().join("tests/systems/run.py"))
+        .args([module, case]);
+    python.env("LIFEBOAT", env!("CARGO_BIN_EXE_lifeboat"));
+    python.env(
+        "AGE_KEYS",
+        format!("{} {}", key.to_public(), key.to_string().expose_secret()),
+    );
+    let output = lifeboat.settle(&mut python).output();
+    let _passed = Called::from(output.expect("run tests/venv first")).expect_code(0);
+}
+
+macro_rules! cases {
+    ($module:ident: $($case:ident,)*) => {
+        $(#[test]
+        fn $case() {
+            run(stringify!($module), stringify!($case));
+        })*
+    };
+}
+
+cases! {
+    advice:
+    lost_resolver_needs_no_deletion,
+    silent_node_is_removed_only_when_declared_lost,
+    backup_from_before_a_loss_is_restored_with_its_mirror,
+    full_storage_and_emptied_streams_are_not_called_healthy,
+    stream_that_does_not_start_is_missed_and_salvaged,
+    losses_are_told_from_the_work_of_limits,
+    unusable_jwts_are_not_taken_for_lost_data,
+    single_server_gets_its_jwts_back,
+    backup_of_a_damaged_leader_is_incomplete,
+}
+
+cases! {
+    backups:
+    busy_system_returns_after_the_loss_of_every_disk,
+    restore_test_checks_copies_across_accounts,
+    jobs_that_move_between_accounts_are_in_the_backup,
+    account_without_a_login_is_named,
+    no_data_reaches_another_account,
+    resumed_restore_accepts_no_stream_that_was_created_again,
+    newer_and_foreign_jwts_are_not_replaced,
+    permissions_in_the_manual_suffice,
+}
+
+cases! {
+    drilled:
+    plan_for_a_lost_node_passes_its_drill,
+}
+
+cases! {
+    points:
+    continuous_backup_outlasts_the_loss_of_the_system,
+    prune_keeps_what_a_purged_account_needs,
+    old_incidents_cost_no_later_messages,
+}
+
+#[test]
+fn the_first_formats_open() {
+    let (lifeboat, samples) = (
+        Lifeboat::new(),
+        root().join("tests/compat/samples/system-1"),
+    );
+    let [backup, repository] =
+        ["backup", "repository"].map(|name| samples.join(name).display().to_string());
+    let _sound = lifeboat
+        .call(&["repo", "verify", "--repo", &repository])
+        .expect_code(0);
+    let _exported = lifeboat
+        .call(&["repo", "export", "out", "--repo", &repository])
+        .expect_code(0);
+    for path in [&backup, "out"] {
+        let info = lifeboat.call(&["info", path]).expect_code(0).stdout;
+        for expected in [
+            "ORDERS: 3 messages",
+            "SALES: 3 messages",
+            "2 accounts and 3 JWTs",
+        ] {
+            assert!(info.contains(expected), "{info}");
+        }
+    }
+}

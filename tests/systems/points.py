@@ -1,0 +1,102 @@
+"""Cases of `backup system --repo`."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import os
+import shutil
+from collections.abc import Callable
+from pathlib import Path
+
+from fixtures import busy, check_copies_follow, fill, follow_triage, read_all
+from jwts import Json
+from servers import Servers
+
+
+async def continuous_backup_outlasts_the_loss_of_the_system(path: Path) -> None:
+    async def wait_point(is_it: Callable[[Json], object]) -> Json:
+        assert writer.stdout
+        while not is_it(point := dict(json.loads(await writer.stdout.readline()))):
+            pass
+        return point
+
+    async with Servers(path, has_operator=True) as servers:
+        await fill(servers)
+        repo = "--repo r --sys-context sys --creds-dir creds"
+        recipient, identity = os.environ["AGE_KEYS"].split()
+        servers.write("key", identity)
+        async with busy(servers):
+            writer = await servers.spawn(
+                f"lifeboat backup system {repo} --every 1s --json --metrics m"
+                f" --recipient {recipient} 2>writer.log"
+            )
+            await wait_point(lambda point: point["number"] == 2)
+        await check_copies_follow(servers)
+        before = await read_all(servers)
+        total = sum(map(len, before.values()))
+        await wait_point(
+            lambda point: sum(
+                a["point"]["messages"] for a in point["accounts"].values()
+            )
+            == total
+        )
+        writer.terminate()
+        assert await writer.wait() == 0
+        await servers.rebuild()
+        (await servers.run(f"lifeboat backup system {repo}")).expect(12, "no longer")
+        stored = b"".join(f.read_bytes() for f in path.glob("r/system/*/*"))
+        assert servers.jwts["shop"].encode() not in stored
+        restore = f"lifeboat restore system {repo}"
+        (await servers.run(restore)).expect(2, "--identity")
+        (await servers.run(f"{restore} --identity key")).expect(0, "has its state of")
+        assert await read_all(servers) == before
+        await servers.rebuild()
+        (await servers.run(f"{restore} --identity key --at 2")).expect(0)
+        await check_copies_follow(servers)
+
+
+async def prune_keeps_what_a_purged_account_needs(path: Path) -> None:
+    async with Servers(path) as servers:
+        before, repo = await fill(servers, False), f"--repo r {servers.logins()}"
+        (await servers.run(f"lifeboat backup system {repo}")).expect(0)
+        await (await servers.login("shop")).api("STREAM.PURGE.ORDERS")
+        stats = await servers.login("stats")
+        for _ in range(2):
+            before["stats", "ORDERS"] += await stats.publish("ORDERS", 5)
+            (await servers.run(f"lifeboat backup system {repo}")).expect(0)
+        await asyncio.sleep(1.1)
+        pruned = await servers.run("lifeboat repo prune --repo r --keep 0s --json")
+        assert pruned.expect(0).json["removed_points"] == 2
+        (await servers.run("lifeboat repo verify --repo r")).expect(0)
+        (await servers.run("lifeboat repo list --repo r")).expect(0, "incident")
+        audit = await servers.run("lifeboat audit --sys-context sys --repo r")
+        audit.expect(10, "messages-gone shop/ORDERS")
+        (await servers.run(f"lifeboat restore system {repo}")).expect(15, "last-good")
+        await follow_triage(servers, "--repo r")
+        assert await read_all(servers) == before
+        (await servers.run("lifeboat restore test --repo r --at last-good")).expect(0)
+        shutil.rmtree(path / "r/accounts/billing")
+        for command in ("verify", "export out --at latest"):
+            (await servers.run(f"lifeboat repo {command} --repo r")).expect(
+                13, "billing"
+            )
+
+
+async def old_incidents_cost_no_later_messages(path: Path) -> None:
+    async with Servers(path, accounts=("shop",)) as servers:
+        await fill(servers, has_copies=False)
+        backup = f"lifeboat backup system --repo r {servers.logins()}"
+        (await servers.run(backup)).expect(0)
+        await (await servers.login("shop")).api("STREAM.MSG.DELETE.ORDERS", {"seq": 5})
+        for runs_on in (False, True, True, False):
+            (await servers.run(backup)).expect(0)
+            await (await servers.login("shop")).publish("ORDERS", 10)
+            (await servers.run(backup)).expect(0)
+            before = await read_all(servers)
+            await servers.rebuild()
+            if runs_on:
+                (await servers.run(backup)).expect(0)
+            await follow_triage(servers, "--repo r --context shop")
+            assert await read_all(servers) == before
+        (await servers.run("lifeboat triage --sys-context sys --repo r")).expect(0)

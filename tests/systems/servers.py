@@ -1,0 +1,223 @@
+"""Real servers on loopback with several accounts, in a file or of an operator."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import json
+import os
+import shutil
+import socket
+import subprocess
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+import nats
+from jwts import Json, Key, limits
+from plain import Plain, until
+
+ACCOUNTS = ("shop", "billing", "stats")
+# The first account of each pair can copy the streams of the second.
+LINKS = (("billing", "shop"), ("shop", "billing"), ("stats", "billing"))
+LIFEBOAT = os.path.abspath(os.environ.get("LIFEBOAT", "target/debug/lifeboat"))
+VERSION = os.environ.get("LIFEBOAT_SERVER_VERSION", "2.15.1")
+
+
+def upstream(importer: str, exporter: str, stream: str) -> Json:
+    external = {"api": f"from.{exporter}.API", "deliver": f"to.{importer}.{exporter}"}
+    return {"name": stream, "external": external}
+
+
+def sharing(importer: str, exporter: str) -> list[tuple[str, str, str]]:
+    """Returns the kind, the exported subject and the local one of each import."""
+    deliveries = f"to.{importer}.{exporter}.>"
+    # Flow control would form a cycle, and these streams are too small to need it.
+    return [
+        ("service", "$JS.API.CONSUMER.>", f"from.{exporter}.API.CONSUMER.>"),
+        ("stream", deliveries, deliveries),
+    ]
+
+
+@dataclass
+class Result:
+    code: int
+    stdout: str
+    stderr: str
+
+    @property
+    def json(self) -> Json:
+        return dict(json.loads(self.stdout))
+
+    def expect(self, code: int, *texts: str) -> Result:
+        output = self.stdout + self.stderr
+        assert self.code == code, f"exit code {self.code}, not {code}:\n{output}"
+        assert all(text in output for text in texts), f"{texts} not in:\n{output}"
+        return self
+
+
+class Servers(contextlib.AsyncExitStack):
+    def __init__(
+        self,
+        directory: Path,
+        nodes: int = 1,
+        has_operator: bool = False,
+        accounts: Sequence[str] = ACCOUNTS,
+    ) -> None:
+        super().__init__()
+        directory.mkdir(exist_ok=True)
+        self.directory, self.has_operator = directory, has_operator
+        self.accounts, self.operator = accounts, Key("operator")
+        self.links = [link for link in LINKS if set(link) <= set(accounts)]
+        self.keys = {name: Key("account") for name in ("sys", *accounts)}
+        self.jwts = {name: self.issue(name, age=60) for name in self.keys}
+        self.nodes = [f"n{number + 1}" for number in range(nodes)]
+        self.ports = {n: (self.reserve_port(), self.reserve_port()) for n in self.nodes}
+        self.processes: dict[str, subprocess.Popen[bytes]] = {}
+        self.jetstream: Json = {}
+        self.urls = [f"nats://127.0.0.1:{port}" for port, _ in self.ports.values()]
+        self.binary = subprocess.check_output(
+            [LIFEBOAT, "servers", "fetch", VERSION], text=True
+        ).strip()
+        for name, key in self.keys.items():
+            login = {"user": name, "password": f"secret-{name}"}
+            if has_operator:
+                path = self.write(f"creds/op/{name}/backup.creds", key.credentials())
+                login = {"creds": str(path)}
+            context = json.dumps({"url": ",".join(self.urls), **login})
+            self.write(f"nats/context/{name}.json", context)
+
+    def write(self, name: str, text: str) -> Path:
+        path = self.directory / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(text)
+        return path
+
+    def reserve_port(self) -> int:
+        held = self.enter_context(socket.socket())
+        held.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        held.bind(("127.0.0.1", 0))
+        return int(held.getsockname()[1])
+
+    def exports(self, name: str) -> list[tuple[str, str]]:
+        links = (link for link in self.links if link[1] == name)
+        return sorted({one[:2] for link in links for one in sharing(*link)})
+
+    def imports(self, name: str) -> list[tuple[str, str, str, str]]:
+        links = (link for link in self.links if link[0] == name)
+        return [(link[1], *one) for link in links for one in sharing(*link)]
+
+    def issue(self, name: str, age: int = 0) -> str:
+        exports = [{"type": kind, "subject": s} for kind, s in self.exports(name)]
+        imports = [
+            {"type": k, "account": self.keys[a].public, "subject": s}
+            | {"local_subject": local}
+            for a, k, s, local in self.imports(name)
+        ]
+        content: Json = {"exports": exports, "imports": imports}
+        content |= {"limits": limits(name != "sys")}
+        return self.operator.issue(self.keys[name], name, content, age)
+
+    def account_config(self, name: str) -> Json:
+        return {
+            "jetstream": name != "sys",
+            "users": [{"user": name, "password": f"secret-{name}"}],
+            "exports": [{kind: subject} for kind, subject in self.exports(name)],
+            "imports": [
+                {kind: {"account": account, "subject": subject}, "to": local}
+                for account, kind, subject, local in self.imports(name)
+            ],
+        }
+
+    def start_node(self, node: str) -> None:
+        (client, route), disk = self.ports[node], self.directory / node
+        config: Json = {
+            "server_name": node,
+            "server_tags": [node],
+            "listen": f"127.0.0.1:{client}",
+            "jetstream": {"store_dir": str(disk), **self.jetstream},
+            "authorization": {"timeout": 60},
+        }
+        if len(self.nodes) > 1:
+            routes = [f"nats://127.0.0.1:{port}" for _, port in self.ports.values()]
+            listen = f"127.0.0.1:{route}"
+            config["cluster"] = {"name": "c", "listen": listen, "routes": routes}
+        if self.has_operator:
+            config["operator"] = self.operator.issue(self.operator, "op", {})
+            config["system_account"] = self.keys["sys"].public
+            config["resolver"] = {"type": "full", "dir": str(disk / "jwt")}
+            config["resolver_preload"] = {self.keys["sys"].public: self.jwts["sys"]}
+        else:
+            config["system_account"] = "sys"
+            config["accounts"] = {name: self.account_config(name) for name in self.keys}
+        path = self.write(f"{node}.conf", json.dumps(config, indent=1))
+        with (self.directory / f"{node}.log").open("ab") as log:
+            process = subprocess.Popen([self.binary, "-c", str(path)], stderr=log)
+        self.processes[node] = self.enter_context(process)
+        self.callback(process.kill)
+
+    async def start(self, pushes: bool = True) -> None:
+        """Starts all nodes, and waits until each is a member of the meta group."""
+        for node in self.nodes:
+            self.start_node(node)
+        system = await self.login("sys")
+
+        async def probe() -> None:
+            body = {"leader_only": True}
+            response = await system.request("$SYS.REQ.SERVER.PING.JSZ", body)
+            peers = response["data"].get("meta_cluster", {}).get("replicas", [])
+            assert sum(peer["current"] for peer in peers) == len(self.nodes) - 1
+
+        await until(probe)
+        for jwt in self.jwts.values() if pushes and self.has_operator else []:
+            await system.client.request("$SYS.REQ.CLAIMS.UPDATE", jwt.encode(), 10)
+
+    def kill(self, *nodes: str, wipe: str | None = None) -> None:
+        """`wipe` is the part of the disk that is lost: ".", "jwt" or "jetstream"."""
+        for node in nodes or self.nodes:
+            self.processes[node].kill()
+            self.processes[node].wait()
+            if wipe:
+                shutil.rmtree(self.directory / node / wipe)
+
+    async def rebuild(self, wipe: str = ".") -> None:
+        self.kill(wipe=wipe)
+        await self.start(pushes=False)
+
+    async def login(self, name: str) -> Plain:
+        async def ignore(_error: Exception) -> None:
+            pass
+
+        options: Json = {"user": name, "password": f"secret-{name}"}
+        if self.has_operator:
+            path = self.directory / f"creds/op/{name}/backup.creds"
+            options = {"user_credentials": str(path)}
+        options |= {"allow_reconnect": False, "error_cb": ignore}
+        options |= {"reconnect_time_wait": 0.1}
+        client = await until(lambda: nats.connect(self.urls, **options))
+        self.push_async_callback(client.close)
+        return Plain(name, client)
+
+    def logins(self, *names: str) -> str:
+        contexts = (f"--context {name}" for name in names or self.accounts)
+        return " ".join(["--sys-context sys", *contexts])
+
+    async def spawn(self, command: str) -> asyncio.subprocess.Process:
+        environment = {k: v for k, v in os.environ.items() if not k.startswith("NATS_")}
+        environment["XDG_CONFIG_HOME"] = str(self.directory)
+        environment["PATH"] = f"{Path(LIFEBOAT).parent}:{environment['PATH']}"
+        process = await asyncio.create_subprocess_shell(
+            f"exec {command}",
+            cwd=self.directory,
+            env=environment,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+        )
+        self.callback(lambda: process.kill() if process.returncode is None else None)
+        return process
+
+    async def run(self, command: str) -> Result:
+        process = await self.spawn(command)
+        stdout, stderr = await asyncio.wait_for(process.communicate(), 600)
+        assert b"secret-" not in stdout + stderr, "the output has a password"
+        return Result(await process.wait(), stdout.decode(), stderr.decode())
