@@ -17,7 +17,7 @@ use serde_json::Value;
 use tokio::runtime::Handle;
 use tokio::sync::Mutex;
 
-use crate::config::Credentials;
+use crate::credentials::Credentials;
 use crate::error::{Error, Result};
 
 /// The timeout of a request. Callers that can wait longer retry.
@@ -161,7 +161,11 @@ async fn connect_trusting(
         .iter()
         .filter_map(|address| format!("nats://{address}").parse().ok())
         .collect();
-    ConnectOptions::with_user_and_password(user.user, user.password)
+    let options = match &user.creds {
+        Some(creds) => ConnectOptions::with_credentials(creds)?,
+        None => ConnectOptions::with_user_and_password(user.user, user.password),
+    };
+    options
         .tls_client_config(tls::client_config(roots)?)
         .ping_interval(PING_INTERVAL)
         .connection_timeout(TIMEOUT)

@@ -3,7 +3,7 @@
 //! Nodes start in order. Two servers that connect to each other at the same moment drop both connections, and retry a second
 //! later.
 
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use futures_util::future::BoxFuture;
@@ -14,10 +14,12 @@ use crate::binary::{ServerBinary, ServerRequest};
 use crate::builder::ClusterBuilder;
 use crate::capability::Capability;
 use crate::cluster::Cluster;
-use crate::config::{ClusterSettings, Credentials, SYSTEM_ACCOUNT};
+use crate::config::{ClusterSettings, SYSTEM_ACCOUNT};
+use crate::credentials::Credentials;
 use crate::error::{Error, Result, io_error};
 use crate::node::Node;
 use crate::node_state::NodeState;
+use crate::operator::Operator;
 use crate::proxy::ProxyTarget;
 use crate::runtime::Runtime;
 #[cfg(feature = "containers")]
@@ -88,21 +90,13 @@ async fn prepare(builder: ClusterBuilder) -> Result<Cluster> {
     let has_key = (builder.server_config.as_ref()).is_some_and(ServerConfig::is_encrypted);
     let temp_dir = TempDir::create(&builder.temp_dir.clone().unwrap_or_else(temp_dir))?;
     let thread = RuntimeThread::start().map_err(io_error("starting a thread"))?;
-    let disks = builder.disk_settings();
-    let host: Box<dyn Host> = match runtime {
-        Runtime::Process => {
-            let (program, root) = (binary.path.clone(), temp_dir.path().to_owned());
-            let thread = thread.handle().clone();
-            Box::new(ProcessHost::new(program, root, thread, disks))
-        }
-        #[cfg(feature = "containers")]
-        Runtime::Container => {
-            Box::new(ContainerHost::start(&binary, &random_hex(), temp_dir.path(), disks).await?)
-        }
-    };
+    let host = start_host(&builder, runtime, &binary, &temp_dir, &thread).await?;
     let client_thread = thread.handle().clone();
-    let (system, accounts) = users(&builder.accounts, builder.logins);
-    let user = accounts[0].clone();
+    let client = |user: &Credentials| ApiClient::new(user.clone(), client_thread.clone());
+    let (mut system, mut accounts) = users(&builder.accounts, builder.logins);
+    let imports = builder.imports.with_flow_control();
+    let operator =
+        (builder.has_operator).then(|| Operator::new(&mut system, &mut accounts, &imports));
     let name = (builder.name).unwrap_or_else(|| format!("lifeboat-{}", random_hex()));
     let nodes = node_names(&builder.regions, &builder.node_prefix, builder.nodes, &name);
     let (hub_proxies, hub_urls) = match &builder.hub {
@@ -115,7 +109,9 @@ async fn prepare(builder: ClusterBuilder) -> Result<Cluster> {
         standalone: builder.nodes == 1,
         system: system.clone(),
         accounts,
-        imports: builder.imports.with_flow_control(),
+        imports,
+        stream_accounts: builder.stream_accounts,
+        operator: operator.map(Arc::new),
         route_password: new_password(),
         sync_interval: builder.sync_interval,
         domain: builder.domain,
@@ -146,11 +142,33 @@ async fn prepare(builder: ClusterBuilder) -> Result<Cluster> {
         topology.node(&name, |node| node.binary = server)?;
     }
     Ok(Cluster {
-        system: ApiClient::new(system, client_thread.clone()),
-        user: ApiClient::new(user, client_thread),
+        system: client(&system),
+        users: topology.settings.accounts.iter().map(client).collect(),
         topology,
         temp_dir,
     })
+}
+
+async fn start_host(
+    builder: &ClusterBuilder,
+    runtime: Runtime,
+    binary: &ServerBinary,
+    temp_dir: &TempDir,
+    thread: &RuntimeThread,
+) -> Result<Box<dyn Host>> {
+    let disks = builder.disk_settings();
+    let host: Box<dyn Host> = match runtime {
+        Runtime::Process => {
+            let (program, root) = (binary.path.clone(), temp_dir.path().to_owned());
+            let thread = thread.handle().clone();
+            Box::new(ProcessHost::new(program, root, thread, disks))
+        }
+        #[cfg(feature = "containers")]
+        Runtime::Container => {
+            Box::new(ContainerHost::start(binary, &random_hex(), temp_dir.path(), disks).await?)
+        }
+    };
+    Ok(host)
 }
 
 /// Returns the region and name of each node. Without regions, the cluster is the only one.
@@ -217,6 +235,8 @@ fn users(accounts: &[String], logins: Option<[Credentials; 2]>) -> (Credentials,
 fn new_user(account: &str) -> Credentials {
     Credentials {
         account: account.to_owned(),
+        account_id: account.to_owned(),
+        creds: None,
         user: account.to_lowercase(),
         password: new_password(),
     }
@@ -239,6 +259,9 @@ impl Cluster {
             self.launch_all(timeout).await?;
             if self.wait_formed(timeout, count).await? == Formation::Complete {
                 self.topology.update_targets(|_, _| true);
+                if let Some(operator) = &self.topology.settings.operator {
+                    operator.mark_deployed();
+                }
                 return Ok(());
             }
             // There are no streams yet, so that the nodes can start again with empty stores.
@@ -319,7 +342,7 @@ impl Cluster {
         until(within, || async {
             let servers = self.topology.reachable_addresses();
             let body = json!({});
-            let info = self.user.request::<Value>(&servers, "$JS.API.INFO", &body);
+            let info = self.users[0].request::<Value>(&servers, "$JS.API.INFO", &body);
             match info.await {
                 Ok(_) => Probe::Ready(()),
                 Err(error) => Probe::Pending(error.to_string()),

@@ -8,7 +8,8 @@ use semver::Version;
 
 use crate::binary::{ServerBinary, ServerRequest};
 use crate::capability::Capability;
-use crate::config::{Credentials, Hub, SYSTEM_ACCOUNT};
+use crate::config::Hub;
+use crate::credentials::Credentials;
 use crate::error::{Error, Result};
 use crate::imports::Imports;
 use crate::runtime::Runtime;
@@ -31,6 +32,8 @@ pub struct ClusterBuilder {
     pub(crate) name: Option<String>,
     pub(crate) accounts: Vec<String>,
     pub(crate) imports: Imports,
+    pub(crate) stream_accounts: BTreeMap<String, String>,
+    pub(crate) has_operator: bool,
     pub(crate) server: Option<ServerRequest>,
     pub(crate) server_binary: Option<ServerBinary>,
     pub(crate) tags: Vec<Vec<String>>,
@@ -65,6 +68,8 @@ impl Default for ClusterBuilder {
             name: None,
             accounts: vec![String::from("APP")],
             imports: Imports::default(),
+            stream_accounts: BTreeMap::new(),
+            has_operator: false,
             server: None,
             server_binary: None,
             tags: Vec::new(),
@@ -327,19 +332,7 @@ impl ClusterBuilder {
                 "`leaf_of` a cluster without leaf nodes; start that one with `accept_leaf_nodes`",
             )));
         }
-        let distinct: BTreeSet<_> = self.accounts.iter().collect();
-        let is_reserved = distinct.iter().any(|name| *name == SYSTEM_ACCOUNT);
-        if distinct.is_empty() || distinct.len() < self.accounts.len() || is_reserved {
-            return Err(Error::BadCluster(format!(
-                "accounts {:?}; expected one or more different names, without `{SYSTEM_ACCOUNT}`",
-                self.accounts
-            )));
-        }
-        if let Some(name) = self.imports.find_unknown(&self.accounts) {
-            return Err(Error::BadCluster(format!(
-                "`import_streams` names the unknown account `{name}`; add it to `accounts`"
-            )));
-        }
+        self.validate_accounts()?;
         let names: BTreeSet<_> = self.regions.iter().map(|(name, _)| name).collect();
         let is_empty = |(name, nodes): &(String, usize)| name.is_empty() || *nodes == 0;
         if names.len() < self.regions.len() || self.regions.iter().any(is_empty) {

@@ -7,7 +7,7 @@ use crate::api_client::ApiClient;
 use crate::binary::ServerBinary;
 use crate::builder::ClusterBuilder;
 use crate::capability::Capability;
-use crate::config::Credentials;
+use crate::credentials::Credentials;
 use crate::error::Result;
 use crate::node::Node;
 use crate::node_state::NodeState;
@@ -23,8 +23,8 @@ use crate::topology::Topology;
 pub struct Cluster {
     /// The client for the system account.
     pub(crate) system: ApiClient,
-    /// The client for the user account.
-    pub(crate) user: ApiClient,
+    /// The clients for the other accounts, of which there is at least one.
+    pub(crate) users: Vec<ApiClient>,
     /// Declared before `temp_dir`, so that the servers are stopped before their files are deleted.
     pub(crate) topology: Topology,
     pub(crate) temp_dir: TempDir,
@@ -103,7 +103,7 @@ impl Cluster {
 
     /// Returns the credentials for the user account, in which `JetStream` is enabled.
     pub fn credentials(&self) -> &Credentials {
-        self.user.credentials()
+        self.users[0].credentials()
     }
 
     /// Returns the credentials for another one of the [accounts](ClusterBuilder::accounts), or `None` if there is no

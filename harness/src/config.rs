@@ -6,8 +6,11 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
+use crate::credentials::Credentials;
 use crate::imports::Imports;
+use crate::operator::Operator;
 use crate::server_config::{FileSettings, quote};
 
 /// The system account. Servers store the Raft state of the meta group under its name.
@@ -21,18 +24,6 @@ pub(crate) const LOGIN_TIMEOUT: u32 = 180;
 /// The address that servers advertise to other regions. It refuses connections: a server that waits for one would not
 /// try the configured addresses, which are those of proxies.
 const NO_GATEWAY: &str = "127.0.0.1:1";
-
-/// A user of an account.
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Credentials {
-    /// The account of the user.
-    pub account: String,
-    /// The name of the user.
-    pub user: String,
-    /// The password, which is random for each cluster.
-    pub password: String,
-}
 
 /// A cluster to which others connect as leaf nodes.
 #[derive(Debug, Clone)]
@@ -53,6 +44,9 @@ pub(crate) struct ClusterSettings {
     pub(crate) system: Credentials,
     pub(crate) accounts: Vec<Credentials>,
     pub(crate) imports: Imports,
+    /// The accounts of the streams that are not in the first one.
+    pub(crate) stream_accounts: BTreeMap<String, String>,
+    pub(crate) operator: Option<Arc<Operator>>,
     /// The password for routes and gateways. Without one, any local process could join the cluster and read every
     /// stream.
     pub(crate) route_password: String,
@@ -167,7 +161,7 @@ pub(crate) fn render(
         lines.extend(gateway_block(cluster, node, &gateway));
     }
     lines.extend(leaf_block(cluster, &leaf));
-    lines.extend(accounts(cluster));
+    lines.extend(accounts(cluster, store));
     lines.push(node.extra_config.clone());
     lines.join("\n")
 }
@@ -294,13 +288,15 @@ fn server_urls(cluster: &ClusterSettings, addresses: &[String]) -> String {
 }
 
 /// Returns the accounts and their users.
-fn accounts(cluster: &ClusterSettings) -> Vec<String> {
+fn accounts(cluster: &ClusterSettings, store: &Path) -> Vec<String> {
     let mut lines = vec![
         format!("authorization {{ timeout: {LOGIN_TIMEOUT} }}"),
-        format!("system_account: {}", quote(&cluster.system.account)),
-        String::from("accounts {"),
-        account(&cluster.system, ""),
+        format!("system_account: {}", quote(&cluster.system.account_id)),
     ];
+    if let Some(operator) = &cluster.operator {
+        return [lines, operator.config(store)].concat();
+    }
+    lines.extend([String::from("accounts {"), account(&cluster.system, "")]);
     for user in &cluster.accounts {
         // A `jetstream` block with limits replaces the first line.
         let limits = cluster.file.lines(&["accounts", &user.account]).into_iter();

@@ -50,11 +50,15 @@ impl Imports {
     /// Adds the imports that carry the responses to flow control from each copier to the owner of the stream.
     ///
     /// Either the copier imports a service, or the owner a stream. Servers reject a cycle of imports of one kind, and
-    /// 2.10 also two imports of one service (measured). So services are used only to break cycles.
+    /// 2.10 also two imports of one service (measured). So the usual service is used where neither can happen.
     pub(crate) fn with_flow_control(mut self) -> Self {
         let responses = self.0.iter().map(|link| {
             let (copier, owner) = (link.importer.clone(), link.exporter.clone());
-            let (kind, importer, exporter) = match copier < owner && self.reaches(&owner, &copier) {
+            let is_service = match self.reaches(&owner, &copier) {
+                true => copier < owner,
+                false => self.of(&copier).all(|one| one.exporter == owner),
+            };
+            let (kind, importer, exporter) = match is_service {
                 true => ("service", copier, owner),
                 false => ("stream", owner, copier),
             };

@@ -29,6 +29,8 @@
 //! - **Many faults.** Kill, pause, upgrade or wipe a [`Node`]; cut its power, fail, slow down or fill up its disk,
 //!   corrupt its store or limit its memory. Partition the network, or limit it, with [`Cluster::between`].
 //! - **Regions.** [`ClusterBuilder::region`] starts a supercluster, and a [`Region`] is lost in one step.
+//! - **Accounts.** Several [accounts](ClusterBuilder::accounts) can [copy](ClusterBuilder::import_streams) each other's
+//!   streams, also in [operator mode](ClusterBuilder::operator).
 //! - **Your configuration.** [`ClusterBuilder::server_config`] takes limits and timing from a production file.
 //! - **Processes or containers.** Both [runtimes](Runtime) have the same API. Containers need the Cargo feature
 //!   `containers`. Some faults need permissions or a certain runtime; declare them with [`ClusterBuilder::require`].
@@ -60,6 +62,7 @@ mod cluster;
 mod config;
 mod config_check;
 mod config_usage;
+mod credentials;
 mod deprecated;
 mod disk_faults;
 mod error;
@@ -70,6 +73,8 @@ mod meta_group;
 mod monitor;
 mod node;
 mod node_state;
+mod node_store;
+mod operator;
 mod partition;
 mod proxy;
 mod readiness;
@@ -101,8 +106,8 @@ pub use binary::{
 pub use builder::{ClusterBuilder, MAX_NODES};
 pub use capability::Capability;
 pub use cluster::Cluster;
-pub use config::Credentials;
 pub use config_usage::ConfigUsage;
+pub use credentials::Credentials;
 pub use deprecated::*;
 pub use error::{BinaryError, Error, Result};
 pub use login::{LoginProblem, ProxyLogin, ProxyTls};

@@ -1,6 +1,5 @@
 //! One node of a cluster, and the operations on it.
 
-use std::path::Path;
 use std::time::Duration;
 
 use crate::binary::ServerBinary;
@@ -268,56 +267,6 @@ impl<'a> Node<'a> {
         let states = [NodeState::Running, NodeState::Paused];
         let key = self.expect("wait for the exit of", &states)?;
         self.wait_stopped(key, within).await
-    }
-
-    /// Wipes the store of a stopped node, as if its disk was lost.
-    ///
-    /// # Errors
-    /// [`Error::IllegalTransition`] unless the node is stopped.
-    pub async fn wipe(&self) -> Result<()> {
-        self.wipe_area(&StoreArea::All).await
-    }
-
-    /// Wipes a part of the store of a stopped node.
-    ///
-    /// # Errors
-    /// [`Error::IllegalTransition`] unless the node is stopped.
-    pub async fn wipe_area(&self, area: &StoreArea) -> Result<()> {
-        let _guard = self.topology.lock_operations().await;
-        let key = self.expect("wipe", &[NodeState::Stopped])?;
-        self.topology.host().wipe(key, area).await
-    }
-
-    /// Copies a part of the store to a local directory. Returns `false` if the part does not exist.
-    ///
-    /// The copy of a paused node is what a crash at this moment would leave on disk.
-    ///
-    /// # Errors
-    /// [`Error::IllegalTransition`] if the node is running: the copy would be inconsistent.
-    pub async fn copy_store(&self, area: &StoreArea, to: &Path) -> Result<bool> {
-        let states = [NodeState::Stopped, NodeState::Paused];
-        let key = self.expect("copy the store of", &states)?;
-        self.topology.host().copy_store(key, area, to).await
-    }
-
-    /// Like [`Node::copy_store`], for a stopped node that no longer needs this part. It is moved if that is possible.
-    ///
-    /// # Errors
-    /// [`Error::IllegalTransition`] unless the node is stopped.
-    pub async fn take_store(&self, area: &StoreArea, to: &Path) -> Result<bool> {
-        let key = self.expect("take the store of", &[NodeState::Stopped])?;
-        self.topology.host().take_store(key, area, to).await
-    }
-
-    /// Replaces a part of the store of a stopped node with the content of a local directory. Use it to corrupt a
-    /// store, or to roll it back to an earlier copy.
-    ///
-    /// # Errors
-    /// [`Error::IllegalTransition`] unless the node is stopped; [`Error::Io`] if the directory does not exist.
-    pub async fn replace_store(&self, area: &StoreArea, from: &Path) -> Result<()> {
-        let _guard = self.topology.lock_operations().await;
-        let key = self.expect("replace the store of", &[NodeState::Stopped])?;
-        self.topology.host().replace_store(key, area, from).await
     }
 
     /// Changes the key for encryption at rest of a stopped node, or disables encryption. Use it to simulate a lost

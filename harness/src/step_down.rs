@@ -35,7 +35,8 @@ impl Cluster {
     pub async fn step_down_stream(&self, stream: &str) -> Result<String> {
         let subject = format!("$JS.API.STREAM.LEADER.STEPDOWN.{stream}");
         let leader = || async { Ok(self.stream_members(stream).await?.leader) };
-        self.replace_leader(&self.user, &subject, leader).await
+        self.replace_leader(self.client_of(stream), &subject, leader)
+            .await
     }
 
     async fn replace_leader<F>(

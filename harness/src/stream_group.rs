@@ -51,7 +51,7 @@ struct Replica {
 }
 
 impl Cluster {
-    /// Returns the nodes that have a replica of a stream of the user account, according to its leader.
+    /// Returns the nodes that have a replica of a stream, according to its leader.
     ///
     /// # Errors
     /// [`Error::Rejected`] if the stream does not exist; [`Error::NoResponse`] if it has no leader, for example
@@ -59,7 +59,10 @@ impl Cluster {
     pub async fn stream_members(&self, stream: &str) -> Result<StreamMembers> {
         let servers = self.topology.reachable_addresses();
         let subject = format!("$JS.API.STREAM.INFO.{stream}");
-        let info: StreamInfo = self.user.request(&servers, &subject, &json!({})).await?;
+        let info: StreamInfo = self
+            .client_of(stream)
+            .request(&servers, &subject, &json!({}))
+            .await?;
         if self.topology.settings.standalone {
             // The response of a standalone server has no names.
             return Ok(StreamMembers {
@@ -93,7 +96,11 @@ impl Cluster {
         let response = until(CHANGE_TIMEOUT, || {
             requests += 1;
             async {
-                match self.user.command(&servers, &subject, &body).await {
+                match self
+                    .client_of(stream)
+                    .command(&servers, &subject, &body)
+                    .await
+                {
                     Err(error @ Error::NoResponse { .. }) => Probe::Pending(error.to_string()),
                     response => Probe::Ready(response),
                 }

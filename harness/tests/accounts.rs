@@ -2,10 +2,10 @@
 
 use async_nats::Client;
 use lifeboat_harness::wait::{Probe, until};
-use lifeboat_harness::{Cluster, ClusterBuilder};
+use lifeboat_harness::{Cluster, ClusterBuilder, StoreArea};
 use serde_json::{Value, json};
 
-use crate::support::{TIMEOUT, connect_as, create_stream, request, start};
+use crate::support::{TIMEOUT, connect_as, create_stream, options, request, start};
 
 /// Importer, exporter and prefix of the deliveries. A and B import from each other, and C from both.
 const LINKS: [(&str, &str, &str); 4] = [
@@ -73,4 +73,45 @@ async fn import_from_an_unknown_account_is_rejected() {
     let builder = Cluster::builder().import_streams("APP", "OTHER", "api", "");
     let error = builder.start().await.unwrap_err().to_string();
     assert!(error.contains("unknown account `OTHER`"), "{error}");
+}
+
+#[tokio::test]
+async fn accounts_of_an_operator_copy_the_streams_that_they_import() {
+    check_copies(Cluster::builder().operator()).await;
+}
+
+#[tokio::test]
+async fn wiped_resolver_loses_the_accounts_but_not_their_stores() {
+    let builder = Cluster::builder().nodes(2).operator().accounts(["A", "B"]);
+    let cluster = start(builder.stream_account("S", "B")).await;
+    create_stream(&login(&cluster, "B").await, "S", 1).await;
+    let node = cluster.node(&cluster.wait_stream_leader("S", TIMEOUT).await.unwrap());
+    cluster.stop_all().await.unwrap();
+    node.start().await.unwrap();
+    let log_in = |user| {
+        options(user)
+            .connection_timeout(TIMEOUT)
+            .connect(node.client_url().unwrap())
+    };
+    log_in(cluster.credentials()).await.unwrap();
+
+    node.kill().await.unwrap();
+    node.wipe_area(&StoreArea::Resolver).await.unwrap();
+    let (account, stream) = (String::from("B"), String::from("S"));
+    for area in [StoreArea::MetaGroup, StoreArea::Stream { account, stream }] {
+        let copy = tempfile::tempdir().unwrap();
+        assert!(
+            node.copy_store(&area, &copy.path().join("copy"))
+                .await
+                .unwrap(),
+            "{area}"
+        );
+    }
+    node.start().await.unwrap();
+    log_in(cluster.system_credentials()).await.unwrap();
+    let error = log_in(cluster.credentials()).await.unwrap_err();
+    assert_eq!(
+        error.kind(),
+        async_nats::ConnectErrorKind::AuthorizationViolation
+    );
 }

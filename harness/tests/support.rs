@@ -41,7 +41,10 @@ pub(crate) async fn connect_as(cluster: &Cluster, user: &Credentials) -> Client 
 
 /// Returns the options to connect as this user.
 pub(crate) fn options(user: &Credentials) -> ConnectOptions {
-    ConnectOptions::with_user_and_password(user.user.clone(), user.password.clone())
+    match &user.creds {
+        Some(creds) => ConnectOptions::with_credentials(creds).unwrap(),
+        None => ConnectOptions::with_user_and_password(user.user.clone(), user.password.clone()),
+    }
 }
 
 /// Sends a `JetStream` API request, or publishes a message to a stream. Both have a JSON response.

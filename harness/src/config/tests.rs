@@ -6,6 +6,8 @@ use super::*;
 fn render_writes_all_settings_and_escapes_quotes() {
     let user = |account: &str| Credentials {
         account: account.to_owned(),
+        account_id: account.to_owned(),
+        creds: None,
         user: String::from("u"),
         password: String::from("p\"w"),
     };
@@ -16,6 +18,8 @@ fn render_writes_all_settings_and_escapes_quotes() {
         system: user("SYS"),
         accounts: vec![user("APP")],
         imports: Imports::default(),
+        stream_accounts: BTreeMap::new(),
+        operator: None,
         route_password: String::from("r"),
         sync_interval: Some(String::from("always")),
         domain: Some(String::from("d")),

@@ -15,7 +15,8 @@ use serde_json::{Map, Value};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::time::timeout;
 
-use crate::config::{Credentials, LOGIN_TIMEOUT};
+use crate::config::LOGIN_TIMEOUT;
+use crate::credentials::Credentials;
 use socket_owner::is_own_socket;
 pub use tls::ProxyTls;
 
@@ -271,6 +272,8 @@ mod tests {
     fn user(name: &str) -> Credentials {
         Credentials {
             account: name.to_uppercase(),
+            account_id: name.to_uppercase(),
+            creds: None,
             user: name.to_owned(),
             password: format!("{name}-password"),
         }

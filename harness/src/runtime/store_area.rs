@@ -3,7 +3,8 @@
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-use crate::config::SYSTEM_ACCOUNT;
+use crate::config::{ClusterSettings, SYSTEM_ACCOUNT};
+use crate::operator::RESOLVER_DIRECTORY;
 
 /// A part of a node's `JetStream` store.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -20,16 +21,38 @@ pub enum StoreArea {
     },
     /// The Raft state of the meta group: which streams exist, and on which nodes.
     MetaGroup,
+    /// The JWTs of the accounts, in [operator mode](crate::ClusterBuilder::operator).
+    Resolver,
+    /// The meta group below the system account with this id.
+    #[doc(hidden)]
+    MetaGroupOf(String),
 }
 
 impl StoreArea {
+    /// Replaces the name of an account with that of its directory.
+    pub(crate) fn in_cluster(&self, cluster: &ClusterSettings) -> Self {
+        match self {
+            Self::Stream { account, stream } => {
+                let user = cluster.accounts.iter().find(|one| one.account == *account);
+                Self::Stream {
+                    account: user.map_or(account, |user| &user.account_id).clone(),
+                    stream: stream.clone(),
+                }
+            }
+            Self::MetaGroup => Self::MetaGroupOf(cluster.system.account_id.clone()),
+            Self::All | Self::Resolver | Self::MetaGroupOf(_) => self.clone(),
+        }
+    }
+
     /// Returns the path relative to the store directory.
     pub(crate) fn path(&self) -> PathBuf {
         let accounts = Path::new("jetstream");
         match self {
             Self::All => PathBuf::new(),
             Self::Stream { account, stream } => accounts.join(account).join("streams").join(stream),
-            Self::MetaGroup => accounts.join(SYSTEM_ACCOUNT).join("_js_").join("_meta_"),
+            Self::MetaGroup => Self::MetaGroupOf(SYSTEM_ACCOUNT.to_owned()).path(),
+            Self::MetaGroupOf(system) => accounts.join(system).join("_js_").join("_meta_"),
+            Self::Resolver => PathBuf::from(RESOLVER_DIRECTORY),
         }
     }
 }
@@ -39,7 +62,8 @@ impl fmt::Display for StoreArea {
         match self {
             Self::All => f.write_str("the entire store"),
             Self::Stream { account, stream } => write!(f, "stream {stream} of account {account}"),
-            Self::MetaGroup => f.write_str("the meta group"),
+            Self::Resolver => f.write_str("the resolver"),
+            Self::MetaGroup | Self::MetaGroupOf(_) => f.write_str("the meta group"),
         }
     }
 }

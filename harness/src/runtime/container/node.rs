@@ -181,7 +181,10 @@ impl NodeContainer {
         let mut state = self.state.lock().await;
         let store = match area {
             StoreArea::All => None,
-            StoreArea::Stream { .. } | StoreArea::MetaGroup => self.download(&state, STORE).await?,
+            StoreArea::Stream { .. }
+            | StoreArea::MetaGroup
+            | StoreArea::MetaGroupOf(_)
+            | StoreArea::Resolver => self.download(&state, STORE).await?,
         };
         let volume = self.create_volume(&mut state).await?;
         if let Some(store) = store {
@@ -261,7 +264,10 @@ impl NodeContainer {
         let state = self.state.lock().await;
         let path = match area {
             StoreArea::All => STORE.to_owned(),
-            StoreArea::Stream { .. } | StoreArea::MetaGroup => {
+            StoreArea::Stream { .. }
+            | StoreArea::MetaGroup
+            | StoreArea::MetaGroupOf(_)
+            | StoreArea::Resolver => {
                 format!("{STORE}/{}", area.path().display())
             }
         };
