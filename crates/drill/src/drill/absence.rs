@@ -26,7 +26,7 @@ pub(super) fn response_limit(context: &DrillContext<'_>) -> Duration {
 }
 
 pub(super) async fn is_stream_absent(context: &DrillContext<'_>, stream: &str) -> bool {
-    let Ok(connection) = context.connection().await else {
+    let Ok(connection) = context.connection_to(stream).await else {
         return false;
     };
     let info = timeout(response_limit(context), connection.stream_info(stream)).await;

@@ -35,8 +35,8 @@ pub(super) async fn probe_account(
     if streams.is_empty() {
         return Vec::new();
     }
-    let connection = match context.connection().await {
-        Ok(connection) => connection,
+    let connections = match context.connections().await {
+        Ok(connections) => connections,
         Err(error) => {
             for stream in streams {
                 let reason = error.reason().to_owned();
@@ -47,7 +47,7 @@ pub(super) async fn probe_account(
     };
     let prober = Prober {
         context,
-        connection,
+        connections,
         all,
         streams: &streams,
     };
@@ -95,13 +95,17 @@ fn outcome_of(error: ProbeError) -> ProbeOutcome {
 
 struct Prober<'p, 'a> {
     context: &'p DrillContext<'a>,
-    connection: Connection,
+    connections: Vec<Connection>,
     all: &'p [SettledStream],
     /// The streams that should pass a probe message on.
     streams: &'p [&'p CorrectStream<'p>],
 }
 
 impl Prober<'_, '_> {
+    fn connection(&self, stream: &CorrectStream<'_>) -> &Connection {
+        &self.connections[stream.settled.spec.details.account]
+    }
+
     /// Returns the digest of the probe message, if one was sent.
     async fn probe(&self, stream: &CorrectStream<'_>) -> Option<Digest> {
         let (context, name) = (self.context, &stream.intended.name);
@@ -115,7 +119,7 @@ impl Prober<'_, '_> {
                 return None;
             }
         };
-        match message.publish(&self.connection, name).await {
+        match message.publish(self.connection(stream), name).await {
             Ok(ack) => {
                 let ack = PubAck {
                     sequence: ack.sequence,
@@ -208,7 +212,7 @@ impl Prober<'_, '_> {
             };
             let received = until(MAX_MIRROR_PATIENCE, || async {
                 let name = &copy.intended.name;
-                match self.connection.last_message(name, subject).await {
+                match self.connection(copy).last_message(name, subject).await {
                     Ok(Some(stored)) if message.is(&stored) => Probe::Ready(()),
                     Ok(_) => Probe::Pending(format!("{name} does not have it")),
                     Err(error) => Probe::Pending(error.to_string()),
@@ -242,13 +246,17 @@ impl Prober<'_, '_> {
         let pulls = consumers.map(|(intended, state)| async move {
             let (spec, name) = (&stream.settled.spec, Some(intended.name.clone()));
             if spec.has_settings(&intended.name) {
-                let received =
-                    probe_consumer(&self.connection, &spec.name, (intended, state), message);
+                let received = probe_consumer(
+                    self.connection(stream),
+                    &spec.name,
+                    (intended, state),
+                    message,
+                );
                 let outcome = (received.await).map_or_else(outcome_of, |()| ProbeOutcome::Received);
                 return record_probe(self.context, stream, name, outcome);
             }
             let consumer = &self
-                .connection
+                .connection(stream)
                 .consumer(&stream.intended.name, &intended.name);
             let accept = |delivery: Delivery| async move {
                 if message.is_some_and(|(message, _)| message.is(&delivery.message)) {

@@ -52,8 +52,8 @@ pub(super) async fn read_account<'a>(
     {
         return Vec::new();
     }
-    let connection = match context.connection().await {
-        Ok(connection) => connection,
+    let connections = match context.connections().await {
+        Ok(connections) => connections,
         Err(error) => {
             for (_, stream) in intended {
                 let (stream, reason) = (stream.name, error.reason().to_owned());
@@ -63,13 +63,21 @@ pub(super) async fn read_account<'a>(
             return Vec::new();
         }
     };
-    let reader = Reader {
+    let reader = |(account, connection)| Reader {
         context,
+        account,
         connection,
     };
-    let intended = intended.into_iter();
-    let reads = intended.map(|(settled, intended)| reader.read_stream(settled, intended));
-    let (correct, ()) = join(join_all(reads), reader.list_undeclared()).await;
+    let readers: Vec<_> = connections.into_iter().enumerate().map(reader).collect();
+    let reads = intended.into_iter().map(|(settled, intended)| {
+        readers[settled.spec.details.account].read_stream(settled, intended)
+    });
+    let lists = readers.iter().map(Reader::list_undeclared);
+    let (correct, undeclared) = join(join_all(reads), join_all(lists)).await;
+    let streams = undeclared.concat();
+    if !streams.is_empty() {
+        record(context, AccountFact::Undeclared { streams });
+    }
     correct.into_iter().flatten().collect()
 }
 
@@ -79,6 +87,7 @@ pub(super) fn record(context: &DrillContext<'_>, fact: AccountFact) {
 
 struct Reader<'c, 'a> {
     context: &'c DrillContext<'a>,
+    account: usize,
     connection: Connection,
 }
 
@@ -220,16 +229,19 @@ impl Reader<'_, '_> {
         Ok(state)
     }
 
-    async fn list_undeclared(&self) {
+    /// Returns the streams that the scenario does not declare in this account.
+    async fn list_undeclared(&self) -> Vec<String> {
         let names = until(response_limit(self.context), || async {
             let names = self.connection.stream_names().await;
             names.map_or_else(|error| Probe::Pending(error.to_string()), Probe::Ready)
         });
         let Ok(mut streams) = names.await else {
-            return record(self.context, AccountFact::Unlisted { stream: None });
+            record(self.context, AccountFact::Unlisted { stream: None });
+            return Vec::new();
         };
         let mut followed = self.context.followed_streams();
-        followed.retain(|name| streams.contains(name));
+        followed
+            .retain(|name| streams.contains(name) && self.context.account_of(name) == self.account);
         let deadline = Instant::now() + PATIENCE;
         let consumers = iter(followed).for_each_concurrent(STREAMS_AT_ONCE, |name| async move {
             let listed = timeout_at(deadline, self.list_consumers(name.clone())).await;
@@ -239,12 +251,16 @@ impl Reader<'_, '_> {
         });
         consumers.await;
         let declared = self.context.setup.streams.iter();
+        let declared = declared.filter(|stream| stream.details.account == self.account);
         let declared: BTreeSet<_> = declared.map(|stream| &stream.name).collect();
         streams.retain(|name| !declared.contains(name));
         streams.sort();
-        if !streams.is_empty() {
-            record(self.context, AccountFact::Undeclared { streams });
+        let cluster = self.context.cluster_spec();
+        if cluster.other_accounts.is_empty() {
+            return streams;
         }
+        let account = cluster.account_of(self.account);
+        (streams.iter().map(|name| format!("{account}/{name}"))).collect()
     }
 
     /// Records the durable consumers of a stream that nothing in the drill uses. One that does not respond may be durable.

@@ -62,7 +62,7 @@ async fn drain_consumer(
     stream: &str,
     name: &str,
 ) -> Result<Event, String> {
-    let connection = context.connection().await;
+    let connection = context.connection_to(stream).await;
     let connection = connection.map_err(|error| error.reason().to_owned())?;
     let consumer = connection.consumer(stream, name);
     let spec = context.stream(stream).ok();

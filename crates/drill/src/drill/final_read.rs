@@ -163,7 +163,7 @@ async fn is_in_no_memory(context: &DrillContext<'_>, stream: &StreamSpec) -> boo
 
 /// Records the first and last sequence that the leader reports. Evicted messages are outside of them.
 pub(super) async fn record_bounds(context: &DrillContext<'_>, stream: &str) {
-    let connection = match context.connection().await {
+    let connection = match context.connection_to(stream).await {
         Ok(connection) => connection,
         Err(error) => return context.note(error.reason().to_owned()),
     };

@@ -111,6 +111,7 @@ pub async fn run_lab(
     channels: LabChannels,
 ) -> Result<RunRecord, DrillError> {
     let source = recorder.source()?;
+    source.check_for_lab()?;
     let mut script = Commands(Some((recorder, planned, channels)));
     run(&source, settings, listener, OnHang::Continue, &mut script).await
 }

@@ -36,7 +36,7 @@ pub(super) async fn read(context: &DrillContext<'_>, name: &str, nodes: &[String
 }
 
 async fn read_leader(context: &DrillContext<'_>, stream: &str, node: &str) -> Result<(), String> {
-    let connection = context.connection().await;
+    let connection = context.connection_to(stream).await;
     let connection = connection.map_err(|error| error.reason().to_owned())?;
     let stored = connection.stored_sequences(stream).await;
     let stored = stored.map_err(|error| error.to_string())?;
@@ -74,7 +74,7 @@ async fn read_counters(context: &DrillContext<'_>, stream: &str, node: &str) -> 
     let monitor = monitor.map_err(|error| error.to_string())?;
     let view = monitor.jetstream().await;
     let view = view.map_err(|error| error.to_string())?;
-    let account = &context.cluster().credentials().account;
+    let account = &context.cluster().stream_credentials(stream).account;
     let own = view.stream(account, stream);
     let own = own.ok_or_else(|| String::from("its server does not report the stream"))?;
     context.record(Event::ReplicaReported {

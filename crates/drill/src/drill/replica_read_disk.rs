@@ -87,7 +87,7 @@ async fn search_disks(context: &DrillContext<'_>, stream: &str) {
 
 fn stream_area(cluster: &Cluster, stream: &str) -> StoreArea {
     StoreArea::Stream {
-        account: cluster.credentials().account.clone(),
+        account: cluster.stream_credentials(stream).account.clone(),
         stream: stream.to_owned(),
     }
 }
@@ -107,9 +107,10 @@ async fn read_replica(
         // A member without files is an empty replica.
         return Ok((0, Vec::new()));
     }
+    let account = &cluster.stream_credentials(&stream).account_id;
     let (config, keys) = (
         spec.config.clone(),
-        store_keys(context.cluster_spec()).with_stream(&stream),
+        store_keys(context.cluster_spec(), account).with_stream(&stream),
     );
     let (history, node, probes) = (
         Arc::clone(&context.recorder.history),

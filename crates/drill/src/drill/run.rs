@@ -249,7 +249,7 @@ impl Stage<'_> {
         };
         let published = setup.streams.iter().filter(|one| one.source.is_published());
         let publishers = published
-            .map(|stream| Publisher::new(recorder.clone(), stream, setup.workload))
+            .map(|stream| Publisher::new(recorder.for_stream(stream), stream, setup.workload))
             .collect();
         let context = DrillContext::new(setup, &clusters, artifacts, recorder, publishers);
         // Errors do not end the drill: the logs are still copied, and the disks are read.

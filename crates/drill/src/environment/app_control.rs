@@ -34,6 +34,11 @@ impl DrillContext<'_> {
 
     /// Adds an application without a process, and returns its addresses.
     pub(crate) async fn add_client(&self, spec: &AppSpec) -> Result<Vec<String>, String> {
+        if !self.setup.cluster.other_accounts.is_empty() {
+            return Err(String::from(
+                "clients of a test do not work with several accounts: use one account",
+            ));
+        }
         spec.check_among(self.apps.all().iter().map(|app| &app.spec))?;
         let app = self.bind_app(spec).await?;
         app.record(AppEvent::Started(spec.roles));

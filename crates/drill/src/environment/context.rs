@@ -16,10 +16,8 @@ use super::state::{Backups, NodeNames, Numbers, Promotions, StuckConsumers};
 use super::step_error::{Outcome, StepError, failed, not_run};
 use super::workload::Publisher;
 use super::workload::Recorder;
-use super::workload::connect;
 use crate::history::{Event, Observation};
 use crate::spec::{ClusterSpec, NodeSelector, Setup, StreamSpec};
-use lifeboat_engine::jetstream::Connection;
 
 pub(crate) struct DrillContext<'a> {
     pub(crate) setup: &'a Setup,
@@ -102,15 +100,6 @@ impl<'a> DrillContext<'a> {
         let recovery = self.setup.recovery_cluster.as_ref();
         let recovery = recovery.filter(|_| self.clusters.has_failed_over());
         recovery.unwrap_or(&self.setup.cluster)
-    }
-
-    /// Connects to the region of the clients, or to the nodes that are not partitioned from the majority.
-    pub(crate) async fn connection(&self) -> Outcome<Connection> {
-        let (clients, urls) = (&self.recorder.clients, self.cluster().reachable_urls());
-        if clients.are_regional() || urls.len() == self.cluster().client_urls().len() {
-            return Ok(clients.admin());
-        }
-        connect(self.cluster(), urls).await.map_err(not_run)
     }
 
     // Streams

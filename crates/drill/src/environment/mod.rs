@@ -1,5 +1,6 @@
 //! What the steps of a drill act on: clusters, clients, workload, and the history that records everything.
 
+mod accounts;
 mod app_control;
 mod apps;
 mod artifacts;
@@ -57,5 +58,5 @@ pub(crate) use stream_update::{change_stream, change_unavailable_stream, set_fie
 pub(crate) use workload::ConsumerReader;
 pub(crate) use workload::{
     ANSWER_WITHIN, BULK_IN_FLIGHT, ClientKind, ClientSet, Clients, MAX_REPUBLISHED, Publisher,
-    RETRY_DELAY, Recorder, RunningWorkload, connect,
+    RETRY_DELAY, Recorder, RunningWorkload, connect, connect_as,
 };

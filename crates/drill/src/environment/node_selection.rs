@@ -56,7 +56,7 @@ impl DrillContext<'_> {
 
     async fn consumer_leader(&self, stream: &str, consumer: &str) -> Outcome<String> {
         let leader = until(LEADER_WITHIN, || async {
-            let connection = match self.connection().await {
+            let connection = match self.connection_to(stream).await {
                 Ok(connection) => connection,
                 Err(error) => return Probe::Pending(error.reason().to_owned()),
             };

@@ -34,6 +34,8 @@ pub(crate) struct Outside {
     pub(crate) is_step_failing: bool,
     /// While a command restores a backup: when it last changed each stream, or nothing if the change has not ended.
     pub(super) changed: Option<BTreeMap<String, Option<u64>>>,
+    /// The accounts without a JWT when the last command began. The drill can miss their advisories.
+    pub(super) unobserved: BTreeSet<usize>,
     /// The streams that have a backup.
     saved: BTreeSet<String>,
     /// Those that the last command has saved, or restored: it may take a snapshot to compare them.

@@ -4,7 +4,7 @@ use lifeboat_archive::StoreKeys;
 use lifeboat_harness::{Cluster, ClusterBuilder, ConfigError};
 
 use crate::model::ConfigUsage;
-use crate::spec::{ClusterSpec, Setup, StreamSpec};
+use crate::spec::{ClusterSpec, Setup, StreamSpec, import_prefixes};
 
 /// The JetStream domains of the first cluster and the recovery cluster, if leaf nodes connect them.
 pub(super) const FIRST_DOMAIN: &str = "first";
@@ -24,15 +24,33 @@ pub(crate) fn another_key(spec: &ClusterSpec) -> String {
 }
 
 /// The keys with which the stores of a cluster can be encrypted.
-pub(crate) fn store_keys(spec: &ClusterSpec) -> StoreKeys {
-    let keys = StoreKeys::default().with_account(&spec.account);
+pub(crate) fn store_keys(spec: &ClusterSpec, account_id: &str) -> StoreKeys {
+    let keys = StoreKeys::default().with_account(account_id);
     keys.with_key(encryption_key(spec))
         .with_key(another_key(spec))
 }
 
+/// Returns a builder with the accounts, and with the imports that their mirrors and sources need.
+fn with_accounts(setup: &Setup, spec: &ClusterSpec) -> ClusterBuilder {
+    let mut builder = Cluster::builder().accounts(spec.accounts());
+    for stream in &setup.streams {
+        let account = spec.account_of(stream.details.account);
+        builder = builder.stream_account(&stream.name, account);
+        for exporter in &stream.details.exporters {
+            let (api, deliver) = import_prefixes(account, exporter);
+            builder = builder.import_streams(account, exporter, api, deliver);
+        }
+    }
+    if spec.has_operator {
+        builder.operator()
+    } else {
+        builder
+    }
+}
+
 /// Returns a builder with everything that decides which settings of the file a cluster uses.
 pub(super) fn configured(setup: &Setup, spec: &ClusterSpec) -> Result<ClusterBuilder, ConfigError> {
-    let mut builder = Cluster::builder().accounts([&spec.account]);
+    let mut builder = with_accounts(setup, spec);
     builder = match &*spec.regions {
         [] => builder.nodes(spec.nodes),
         regions => regions.iter().fold(builder, |builder, (region, nodes)| {

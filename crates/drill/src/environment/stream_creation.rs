@@ -31,8 +31,8 @@ pub(crate) async fn create_streams(context: &DrillContext<'_>) -> Result<(), Str
     for text in context.setup.out_of_scope() {
         record(context, AccountFact::OutOfScope { text });
     }
-    let connection = context.recorder.clients.admin();
     for stream in (context.setup.streams.iter()).filter(|stream| !stream.details.is_later) {
+        let connection = context.recorder.clients.of(stream.details.account).admin();
         if stream.details.has_data {
             let config = placed_config(stream, context.setup.cluster.nodes);
             let config = config.unwrap_or_else(|| stream.config.clone());
@@ -74,7 +74,7 @@ pub(crate) async fn create_stream(
     if !stream.is_plain() || stream.details.unjudged.is_some() {
         let fact = AccountFact::StreamCreated {
             stream: stream.name.clone(),
-            config: stream.config.clone(),
+            config: stream.config_for_checkers(),
             is_judged: stream.details.unjudged.is_none(),
             payload_bytes: context.setup.workload.payload_bytes as u64,
         };

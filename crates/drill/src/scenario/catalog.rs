@@ -33,6 +33,19 @@ pub struct Source {
 }
 
 impl Source {
+    /// Checks that a lab can run it. Labs give their users a password.
+    pub(crate) fn check_for_lab(&self) -> Result<(), Diagnostic> {
+        if !self.scenario.setup.cluster.has_operator {
+            return Ok(());
+        }
+        let message = "a lab does not work in operator mode: remove `operator`, or run the scenario as a drill";
+        Err(Diagnostic {
+            path: self.path.clone(),
+            position: None,
+            message: message.to_owned(),
+        })
+    }
+
     /// Whether it is a built-in scenario that runs everywhere.
     pub fn is_core(&self) -> bool {
         self.path.starts_with(CORE)

@@ -179,7 +179,9 @@ impl File {
         if self.step.is_empty() && !is_unfinished {
             return Err(missing("a drill needs steps: add a [[step]] table"));
         }
-        let mut scope = Scope::new(self.setup(directory)?);
+        let setup = self.setup(directory)?;
+        self.check_accounts(&setup)?;
+        let mut scope = Scope::new(setup);
         for step in &self.step {
             scope.start_step(step.span());
             step.check(&mut scope)?;
@@ -205,10 +207,70 @@ impl File {
         })
     }
 
+    /// Rejects the features that know only one account, or only passwords.
+    fn check_accounts(&self, setup: &Setup) -> Result<()> {
+        let (cluster, recovery) = (&setup.cluster, setup.recovery_cluster.as_ref());
+        let first_of = |more: &[(&'static str, bool)]| {
+            let both = [
+                ("[[app]]", !setup.apps.is_empty()),
+                ("`config` of a cluster", setup.has_config()),
+            ];
+            both.iter()
+                .chain(more)
+                .find(|(_, is_used)| *is_used)
+                .map(|(feature, _)| *feature)
+        };
+        if let Some(operator) = self
+            .cluster
+            .operator
+            .as_ref()
+            .filter(|_| cluster.has_operator)
+            && let Some(feature) = first_of(&[("[recovery_cluster]", recovery.is_some())])
+        {
+            return Err(operator.error(format!(
+                "{feature} does not work in operator mode: remove one of them"
+            )));
+        }
+        let mut named = self
+            .stream
+            .iter()
+            .filter_map(|stream| stream.account.as_ref());
+        let Some(second) = named.find(|name| ***name != cluster.account) else {
+            return Ok(());
+        };
+        let is_renamed = recovery.is_some_and(|one| one.account != cluster.account);
+        let features = [
+            ("`definitions`", self.definitions.is_some()),
+            ("`standby`", setup.has_leaf_nodes()),
+            ("a [recovery_cluster] with another `account`", is_renamed),
+        ];
+        if let Some(feature) = first_of(&features) {
+            return Err(second.error(format!(
+                "{feature} does not work with several accounts: remove one of them"
+            )));
+        }
+        match self
+            .contexts
+            .keys()
+            .find(|name| cluster.accounts().any(|one| one == ***name))
+        {
+            Some(name) => {
+                Err(name.error("an account has the context with this name; choose another one"))
+            }
+            None => Ok(()),
+        }
+    }
+
     fn setup(&self, directory: PathBuf) -> Result<Setup> {
-        let cluster = self.cluster.resolve()?;
+        let mut cluster = self.cluster.resolve()?;
+        for stream in &self.stream {
+            stream.add_account(&mut cluster)?;
+        }
         let recovery = self.recovery_cluster.as_ref();
-        let recovery = recovery.map(|table| table.resolve_recovery()).transpose()?;
+        let mut recovery = recovery.map(|table| table.resolve_recovery()).transpose()?;
+        if let Some(recovery) = &mut recovery {
+            recovery.other_accounts.clone_from(&cluster.other_accounts);
+        }
         let replicas = match &self.expect.replicas {
             Some(replicas) => Some(replicas.in_range(1..=MAX_REPLICAS, "replicas")?),
             None => None,

@@ -37,8 +37,10 @@ pub(crate) struct ClusterTable {
     /// Your nats-server configuration file, from which the servers get limits and timing. Other fields take precedence
     #[schemars(title = "path")]
     config: Option<String>,
-    /// Account of the streams [default: APP]
+    /// Account of the streams that name no other [default: APP]
     account: Option<At<String>>,
+    /// Run in operator mode: accounts are JWTs, which each node keeps in a resolver on its disk
+    pub(crate) operator: Option<At<bool>>,
     /// How often servers sync to disk, such as `always` or `10s` [default: 2m, the server's own]
     #[schemars(title = "duration")]
     sync_interval: Option<String>,
@@ -68,6 +70,9 @@ pub struct ClusterSpec {
     /// Server versions of single nodes, by number from 1.
     pub node_servers: BTreeMap<usize, Version>,
     pub account: String,
+    /// The further accounts that streams name.
+    pub(crate) other_accounts: Vec<String>,
+    pub(crate) has_operator: bool,
     /// How often servers sync to disk. Unset means the server's default.
     pub sync_interval: Option<String>,
     pub disk_bytes: Option<u64>,
@@ -93,6 +98,11 @@ impl ClusterTable {
     }
 
     pub(crate) fn resolve_recovery(&self) -> Result<ClusterSpec> {
+        if let Some(operator) = self.operator.as_ref().filter(|is_set| ***is_set) {
+            return Err(
+                operator.error("`operator` does not work in a [recovery_cluster]: remove it")
+            );
+        }
         self.resolve_with(RECOVERY_PREFIX)
     }
 
@@ -120,6 +130,8 @@ impl ClusterTable {
                 .as_ref()
                 .map_or(ACCOUNT, |name| name)
                 .to_owned(),
+            other_accounts: Vec::new(),
+            has_operator: self.operator.as_deref() == Some(&true),
             sync_interval: self.sync_interval.clone(),
             disk_bytes: self.disk.map(Size::bytes),
             encrypted: self.encrypted == Some(true),
@@ -180,6 +192,17 @@ impl ClusterTable {
 }
 
 impl ClusterSpec {
+    pub(crate) fn accounts(&self) -> impl Iterator<Item = &str> {
+        std::iter::once(&self.account)
+            .chain(&self.other_accounts)
+            .map(String::as_str)
+    }
+
+    /// Returns the name of the account with this index.
+    pub(crate) fn account_of(&self, index: usize) -> &str {
+        self.accounts().nth(index).unwrap_or(&self.account)
+    }
+
     /// The number of nodes that can hold replicas of one stream. They are all in one region.
     pub fn largest_region(&self) -> usize {
         let regions = self.regions.iter().map(|(_, nodes)| *nodes);

@@ -34,7 +34,7 @@ pub(crate) use existing_stream::ExistingStream;
 pub(crate) use expect::{ExpectTable, Expectations};
 pub(crate) use node_selector::{NodeSelector, Nodes};
 pub(crate) use scope::{Effects, Scope};
-pub(crate) use stream::{StreamTable, resolve_streams};
+pub(crate) use stream::{StreamTable, import_prefixes, resolve_streams};
 pub(crate) use stream_config::{Config, Place, config_fields, fields_of};
 pub(crate) use values::{ServerVersion, Size, Time, Within};
 pub(crate) use workers::{Reaction, Workers};

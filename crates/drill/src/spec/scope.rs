@@ -6,6 +6,7 @@ mod creation;
 mod failover;
 mod nodes;
 mod publishing;
+mod system;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -52,6 +53,7 @@ pub(crate) struct Scope {
     backups: BTreeMap<String, Option<(String, u64)>>,
     /// The backups that commands make.
     command_backups: BTreeSet<String>,
+    system_backups: BTreeSet<String>,
     /// Saved configurations, and whether each has the positions of consumers.
     saved_configs: BTreeMap<String, bool>,
     /// Mirrors that steps promote.
@@ -81,6 +83,7 @@ impl Scope {
             added_nodes: 0,
             backups: BTreeMap::new(),
             command_backups: BTreeSet::new(),
+            system_backups: BTreeSet::new(),
             saved_configs: BTreeMap::new(),
             promoted: BTreeSet::new(),
             transfers: BTreeMap::new(),

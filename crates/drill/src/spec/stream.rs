@@ -1,10 +1,12 @@
 //! `[[stream]]`: the streams of a drill, and where their messages come from.
 
+mod account;
 mod consumer;
 mod defined;
 mod object_bucket;
 mod subjects;
 
+pub(crate) use account::import_prefixes;
 pub(crate) use defined::resolve_streams;
 pub(super) use subjects::choose_subjects;
 
@@ -30,6 +32,8 @@ use subjects::{MAX_KEYS, Subjects};
 pub(crate) struct StreamTable {
     /// Name of the stream. If `definitions` has it, the other fields adjust it
     pub(super) name: At<String>,
+    /// Account of the stream; the names of streams have to differ across accounts too [default: that of the cluster]
+    pub(crate) account: Option<At<String>>,
     /// Subjects; publishers use the first one, or all if the stream is defined or has filters
     subjects: Option<At<Vec<String>>>,
     /// Number of subjects to publish to; the first subject has to end in `*` or `>`
@@ -163,6 +167,7 @@ impl StreamTable {
             expect: StreamExpectation::default(),
             details,
         };
+        self.set_account(&mut spec, cluster, earlier);
         self.add_consumers(&mut spec, defined)?;
         let consumers: Vec<_> = spec.all_consumers().cloned().collect();
         spec.expect = self.expect.resolve(&spec.source, &consumers)?;

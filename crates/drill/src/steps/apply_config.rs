@@ -30,6 +30,8 @@ impl fmt::Display for ApplyConfig {
 }
 
 impl Action for ApplyConfig {
+    const NEEDS_ONE_ACCOUNT: bool = true;
+
     fn check(&self, scope: &mut Scope) -> Result<()> {
         scope.saved_configs(&self.from, self.positions)
     }

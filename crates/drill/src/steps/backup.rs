@@ -40,7 +40,7 @@ impl Action for Backup {
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
         let target = context.artifacts.backup(&self.name);
-        let connection = context.connection().await?;
+        let connection = context.connection_to(&self.stream).await?;
         let options = BackupOptions::default();
         let progress = Arc::new(ProgressChecker::default());
         let reports = Arc::clone(&progress);

@@ -25,6 +25,8 @@ impl fmt::Display for BackupAccount {
 }
 
 impl Action for BackupAccount {
+    const NEEDS_ONE_ACCOUNT: bool = true;
+
     fn check(&self, scope: &mut Scope) -> Result<()> {
         scope.add_backup(&self.name, None)
     }

@@ -37,7 +37,7 @@ impl Action for BeginBackup {
     }
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
-        let connection = context.connection().await?;
+        let connection = context.connection_to(&self.stream).await?;
         let mut options = BackupOptions::default();
         if self.slow {
             options.snapshot = SnapshotOptions {

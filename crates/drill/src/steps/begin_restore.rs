@@ -40,7 +40,7 @@ impl Action for BeginRestore {
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
         let NamedBackup { stream, path } = context.backups.get(&self.backup)?;
-        let connection = context.connection().await?;
+        let connection = context.connection_to(&stream).await?;
         let replicas = self.replicas.as_deref().copied();
         let mut options = restore_options(replicas, fields_of(&self.config), ExistingStream::Fail);
         if self.slow {

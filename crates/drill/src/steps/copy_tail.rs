@@ -39,6 +39,8 @@ impl fmt::Display for CopyTail {
 }
 
 impl Action for CopyTail {
+    const NEEDS_ONE_ACCOUNT: bool = true;
+
     fn check(&self, scope: &mut Scope) -> Result<()> {
         scope.promoted(&self.mirror)
     }

@@ -228,7 +228,7 @@ impl Corrupt {
     fn area(&self, context: &DrillContext<'_>) -> StoreArea {
         match &self.stream {
             Some(stream) => StoreArea::Stream {
-                account: context.cluster().credentials().account.clone(),
+                account: context.cluster().stream_credentials(stream).account.clone(),
                 stream: (**stream).clone(),
             },
             None => StoreArea::MetaGroup,

@@ -34,7 +34,7 @@ impl Action for CreateConsumer {
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
         let stream = context.stream(&self.stream)?;
-        let connection = context.connection().await?;
+        let connection = context.connection_to(&self.stream).await?;
         let existing = connection.consumer_config(&self.stream, &self.consumer);
         if existing.await.map_err(not_run)?.is_some() {
             return Err(not_run(format!("{} exists already", self.consumer)));

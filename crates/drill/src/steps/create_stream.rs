@@ -42,7 +42,7 @@ impl Action for CreateStream {
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
         let mut stream = context.stream(&self.stream)?.clone();
-        let connection = context.connection().await?;
+        let connection = context.connection_to(&self.stream).await?;
         if let Ok(Some(_)) = connection.stream_config(&stream.name).await {
             return Err(not_run(format!("{} exists already", stream.name)));
         }

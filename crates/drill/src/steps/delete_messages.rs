@@ -45,7 +45,7 @@ impl Action for DeleteMessages {
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
         let stream = &*self.stream;
-        let connection = context.connection().await?;
+        let connection = context.connection_to(stream).await?;
         let stored = connection.stored_sequences(stream).await.map_err(not_run)?;
         let every = usize::try_from(*self.every).unwrap_or(usize::MAX);
         let selected: Vec<u64> = stored.iter().skip(every - 1).step_by(every).collect();

@@ -35,7 +35,7 @@ impl Action for DeleteStream {
             let stream = (*self.stream).clone();
             context.record(Event::DeleteStarted { stream });
         }
-        let connection = context.connection().await?;
+        let connection = context.connection_to(&self.stream).await?;
         let deleted = backup::delete_stream(&connection, &self.stream, *self.within).await;
         deleted.map_err(failed)?;
         (context.intent.lock()).set_presence(&self.stream, Presence::Deleted);

@@ -6,7 +6,7 @@ use lifeboat_wait::pause_for;
 use tokio::task::JoinSet;
 
 use super::prelude::*;
-use crate::environment::connect;
+use crate::environment::connect_as;
 use crate::spec::Time;
 
 const INTERVAL: Duration = Duration::from_millis(100);
@@ -44,9 +44,8 @@ impl Action for ExpectRejection {
         let node = context.node(&self.node).await?;
         let publisher = context.publisher(&self.stream)?;
         let url = node.client_url().map_err(not_run)?;
-        let client = connect(context.cluster(), vec![url])
-            .await
-            .map_err(not_run)?;
+        let user = context.cluster().stream_credentials(&self.stream);
+        let client = connect_as(user, vec![url]).await.map_err(not_run)?;
         let started = Instant::now();
         // Every attempt is recorded: a message that is acknowledged late has to be stored.
         let mut publishing = JoinSet::new();

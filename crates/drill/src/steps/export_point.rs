@@ -26,6 +26,8 @@ impl fmt::Display for ExportPoint {
 }
 
 impl Action for ExportPoint {
+    const NEEDS_ONE_ACCOUNT: bool = true;
+
     fn check(&self, scope: &mut Scope) -> Result<()> {
         let before = &self.before;
         if !scope.follows("start_backups", before) {

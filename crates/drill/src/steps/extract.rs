@@ -55,7 +55,8 @@ impl Action for Extract {
         if !has_store {
             fs::create_dir_all(&store).map_err(not_run)?;
         }
-        let account = context.cluster().credentials().account.clone();
+        let user = context.cluster().stream_credentials(&stream);
+        let account = user.account_id.clone();
         let options = ExtractOptions {
             account: account.clone(),
             new_account: true,

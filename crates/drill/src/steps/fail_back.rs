@@ -45,6 +45,8 @@ impl fmt::Display for FailBack {
 }
 
 impl Action for FailBack {
+    const NEEDS_ONE_ACCOUNT: bool = true;
+
     fn check(&self, scope: &mut Scope) -> Result<()> {
         scope.fail_back(&self.mirror)
     }

@@ -22,6 +22,8 @@ pub(crate) trait Action: fmt::Display {
     const IS_FAULT: bool = false;
     /// What it needs from the runtime.
     const REQUIRES: Option<Capability> = None;
+    /// Whether it works only in scenarios with one account.
+    const NEEDS_ONE_ACCOUNT: bool = false;
     /// How often `drill explore` draws it, compared with others. Steps need more runs if they have many variants, or cause
     /// defects only together with other steps.
     const WEIGHT: usize = 1;
@@ -79,7 +81,7 @@ macro_rules! registry {
             /// Checks the step, and adds its effects.
             pub(crate) fn check(&self, scope: &mut Scope) -> Result<()> {
                 match self {
-                    $(Self::$step(step) => check(step, scope)?,)*
+                    $(Self::$step(step) => check(step, self.name(), scope)?,)*
                 }
                 scope.end_step(self.name());
                 Ok(())
@@ -157,6 +159,7 @@ registry! {
     start_all::StartAll,
     recover::Recover,
     wipe::Wipe,
+    wipe_resolver::WipeResolver,
     corrupt::Corrupt,
     copy_disk::CopyDisk,
     roll_back::RollBack,
@@ -225,7 +228,10 @@ registry! {
     expect_no_replacement::ExpectNoReplacement,
 }
 
-fn check<A: Action>(step: &A, scope: &mut Scope) -> Result<()> {
+fn check<A: Action>(step: &A, name: &str, scope: &mut Scope) -> Result<()> {
+    if A::NEEDS_ONE_ACCOUNT {
+        scope.need_one_account(name)?;
+    }
     scope.effects.injects_faults |= A::IS_FAULT;
     if let Some(capability) = A::REQUIRES {
         scope.require(capability);

@@ -33,6 +33,8 @@ impl fmt::Display for Promote {
 }
 
 impl Action for Promote {
+    const NEEDS_ONE_ACCOUNT: bool = true;
+
     fn check(&self, scope: &mut Scope) -> Result<()> {
         scope.promote(&self.mirror)
     }

@@ -47,7 +47,7 @@ impl Action for Purge {
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
         let stream = &*self.stream;
         let keep = self.keep.as_deref().copied().unwrap_or_default();
-        let connection = context.connection().await?;
+        let connection = context.connection_to(stream).await?;
         let before = connection.stream_info(stream).await.map_err(not_run)?.state;
         let below = match context.stream(stream)?.source.is_published() {
             true => None,

@@ -47,7 +47,9 @@ impl Action for PutObjects {
     }
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
-        let connection = context.connection().await?;
+        let connection = context
+            .connection_to(&format!("OBJ_{}", self.bucket))
+            .await?;
         for _ in 0..*self.objects {
             let number = context.numbers.objects.next();
             let name = format!("object-{number}");

@@ -39,7 +39,7 @@ impl Action for ReadBucket {
         });
         // Any replica may respond, and one that is behind returns older values.
         wait_complete(context, &stream, *self.within).await?;
-        let connection = context.connection().await?;
+        let connection = context.connection_to(&stream).await?;
         let entries = until(*self.within, || async {
             let read = connection.read_bucket(bucket).await;
             read.map_or_else(|error| Probe::Pending(error.to_string()), Probe::Ready)

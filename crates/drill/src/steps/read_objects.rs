@@ -34,7 +34,7 @@ impl Action for ReadObjects {
         let (bucket, within) = (&*self.bucket, *self.within);
         let stream = format!("OBJ_{bucket}");
         wait_complete(context, &stream, within).await?;
-        let connection = context.connection().await?;
+        let connection = context.connection_to(&stream).await?;
         let names = until(within, || async {
             let listed = connection.list_objects(bucket).await;
             listed.map_or_else(|error| Probe::Pending(error.to_string()), Probe::Ready)

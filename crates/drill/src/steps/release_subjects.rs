@@ -27,6 +27,8 @@ impl fmt::Display for ReleaseSubjects {
 }
 
 impl Action for ReleaseSubjects {
+    const NEEDS_ONE_ACCOUNT: bool = true;
+
     fn check(&self, scope: &mut Scope) -> Result<()> {
         scope.promoted_standby(&self.stream)
     }

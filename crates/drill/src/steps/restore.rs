@@ -55,7 +55,7 @@ impl Action for Restore {
             context.record_restore_start(&stream, &self.backup, fields);
         }
         let options = restore_options(replicas, fields_of(&self.config), self.if_exists);
-        let connection = context.connection().await?;
+        let connection = context.connection_to(&stream).await?;
         let never = std::future::pending();
         let progress = ProgressChecker::default();
         let restored = restore_stream(&connection, &path, &options, &progress, never).await;

@@ -33,6 +33,8 @@ impl fmt::Display for RestoreAccount {
 }
 
 impl Action for RestoreAccount {
+    const NEEDS_ONE_ACCOUNT: bool = true;
+
     fn check(&self, scope: &mut Scope) -> Result<()> {
         scope.restore_account(&self.backup)
     }

@@ -49,7 +49,8 @@ impl Action for Salvage {
     }
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
-        let (stream, account) = (&*self.stream, &context.cluster().credentials().account);
+        let stream = &*self.stream;
+        let account = &context.cluster().stream_credentials(stream).account_id;
         let mut options = SalvageOptions::default();
         for name in context.select_all(&self.node).await? {
             let node = context.cluster().node(&name);
@@ -75,7 +76,7 @@ impl Action for Salvage {
             return Err(failed(format!("no disk has files of {stream}")));
         }
         options.target = Some(context.artifacts.backup(&self.name));
-        options.keys = store_keys(context.cluster_spec());
+        options.keys = store_keys(context.cluster_spec(), account);
         let salvaging = tokio::task::spawn_blocking(move || offline::salvage(&options, None));
         let report = salvaging.await.map_err(not_run)?.map_err(failed)?;
         let missing = report.missing();

@@ -36,6 +36,8 @@ impl fmt::Display for SaveConfig {
 }
 
 impl Action for SaveConfig {
+    const NEEDS_ONE_ACCOUNT: bool = true;
+
     fn check(&self, scope: &mut Scope) -> Result<()> {
         scope.save_configs(&self.name, self.positions)?;
         match &self.data {

@@ -18,6 +18,8 @@ impl fmt::Display for StartBackups {
 }
 
 impl Action for StartBackups {
+    const NEEDS_ONE_ACCOUNT: bool = true;
+
     fn check(&self, scope: &mut Scope) -> Result<()> {
         scope.effects.needs_repository = true;
         Ok(())

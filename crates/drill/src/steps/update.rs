@@ -66,7 +66,7 @@ impl Action for Update {
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
         let stream = &*self.stream;
-        let connection = context.connection().await?;
+        let connection = context.connection_to(stream).await?;
         if self.unavailable {
             let changes = fields_of(&self.config);
             change_unavailable_stream(&connection, context.stream(stream)?, changes.clone()).await;

@@ -39,8 +39,9 @@ impl Action for WaitReady {
         cluster.wait_ready(*self.within).await?;
         let nodes = cluster.nodes().len();
         if nodes > 1 && cluster.reachable().len() == nodes {
-            let connections = context.recorder.clients.publishing();
-            let waits = (connections.iter()).map(|one| until(PLACES_WITHIN, || can_place(one)));
+            let connections = context.recorder.clients.all();
+            let waits =
+                (connections.iter()).map(|(_, one)| until(PLACES_WITHIN, || can_place(one)));
             if let Some(timed_out) = join_all(waits)
                 .await
                 .into_iter()

@@ -81,7 +81,7 @@ impl Action for WaitReplicas {
 async fn configured_replicas(context: &DrillContext<'_>, spec: &StreamSpec) -> Option<usize> {
     // Without a leader, the request would have no response for seconds.
     leader_state(context.cluster(), &spec.name).await.ok()?;
-    let connection = context.connection().await.ok()?;
+    let connection = context.connection_to(&spec.name).await.ok()?;
     let info = connection.stream_info(&spec.name).await.ok()?;
     usize::try_from(info.config["num_replicas"].as_u64()?).ok()
 }

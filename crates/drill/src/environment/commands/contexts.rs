@@ -1,9 +1,12 @@
 //! Writes contexts for the `nats` CLI, separate from those of the user.
 
-use std::path::Path;
+use std::io::Write as _;
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use serde_json::json;
+use lifeboat_harness::Credentials;
+use serde_json::{Value, json};
 
 /// A context of the `nats` CLI.
 pub struct CliContext<'a> {
@@ -16,9 +19,6 @@ pub struct CliContext<'a> {
 
 /// Writes contexts, and selects the first one. `config_home` is a private directory, the value of `XDG_CONFIG_HOME`.
 pub fn write_contexts(config_home: &Path, contexts: &[CliContext<'_>]) -> io::Result<()> {
-    let home = config_home.join("nats");
-    let directory = home.join("context");
-    fs::create_dir_all(&directory)?;
     for context in contexts {
         let fields = json!({
             "description": context.description,
@@ -26,9 +26,58 @@ pub fn write_contexts(config_home: &Path, contexts: &[CliContext<'_>]) -> io::Re
             "user": context.user,
             "password": context.password,
         });
-        let path = directory.join(format!("{}.json", context.name));
-        fs::write(path, format!("{fields:#}\n"))?;
+        write_context(config_home, &context.name, &fields)?;
     }
-    let selected = contexts.first().map_or("", |context| &context.name);
-    fs::write(home.join("context.txt"), selected)
+    select_context(
+        config_home,
+        contexts.first().map_or("", |context| &context.name),
+    )
+}
+
+/// Writes the context of a user of a drill, and its credentials file if it has one.
+pub(super) fn write_login(
+    home: &Path,
+    name: &str,
+    urls: &[String],
+    login: &Credentials,
+) -> io::Result<()> {
+    let description = format!("Lifeboat drill, account {}", login.account);
+    let mut fields = json!({ "description": description, "url": urls.join(",") });
+    if let Some(creds) = &login.creds {
+        let path = creds_path(home, login);
+        write_private(&path, creds)?;
+        fields["creds"] = json!(path.to_string_lossy());
+    } else {
+        fields["user"] = json!(login.user);
+        fields["password"] = json!(login.password);
+    }
+    write_context(home, name, &fields)
+}
+
+pub(super) fn creds_path(home: &Path, login: &Credentials) -> PathBuf {
+    home.join(format!("creds/{}.creds", login.account))
+}
+
+/// Returns the password, or the JWT and the seed.
+pub(super) fn secrets_of(login: &Credentials) -> impl Iterator<Item = String> {
+    let lines = login.creds.as_ref().unwrap_or(&login.password).lines();
+    lines
+        .filter(|line| !line.is_empty() && !line.starts_with("---"))
+        .map(str::to_owned)
+}
+
+pub(super) fn select_context(home: &Path, name: &str) -> io::Result<()> {
+    write_private(&home.join("nats/context.txt"), name)
+}
+
+fn write_context(home: &Path, name: &str, fields: &Value) -> io::Result<()> {
+    let path = home.join(format!("nats/context/{name}.json"));
+    write_private(&path, &format!("{fields:#}\n"))
+}
+
+fn write_private(path: &Path, text: &str) -> io::Result<()> {
+    path.parent().map_or(Ok(()), fs::create_dir_all)?;
+    let mut options = fs::OpenOptions::new();
+    options.write(true).create(true).truncate(true).mode(0o600);
+    options.open(path)?.write_all(text.as_bytes())
 }

@@ -13,6 +13,7 @@ pub(crate) use process::RunningCommand;
 
 use super::context::DrillContext;
 use super::step_error::{Outcome, not_run};
+use contexts::secrets_of;
 use output::OutputLog;
 
 impl DrillContext<'_> {
@@ -30,8 +31,9 @@ impl DrillContext<'_> {
             let paths = paths.iter().map(|(name, path)| (name.into(), path.into()));
             surroundings.variables.extend(paths);
             let clusters = self.clusters.all();
-            let logins = clusters.flat_map(|one| [one.credentials(), one.system_credentials()]);
-            let secrets = logins.map(|login| login.password.clone()).collect();
+            let logins =
+                clusters.flat_map(|one| one.accounts().iter().chain([one.system_credentials()]));
+            let secrets = logins.flat_map(secrets_of).collect();
             let log = OutputLog::open(&self.artifacts.command_log(label), secrets)?;
             RunningCommand::start(command, &self.setup.directory, surroundings, log)
         };

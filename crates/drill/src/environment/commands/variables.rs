@@ -10,7 +10,7 @@ use std::{env, io};
 use lifeboat_harness::{Cluster, Credentials};
 use tempfile::TempDir;
 
-use super::contexts::{CliContext, write_contexts};
+use super::contexts::{creds_path, select_context, write_login};
 use crate::environment::context::DrillContext;
 use crate::model::quote_path;
 
@@ -34,6 +34,7 @@ case " $* " in
 *)
     if [ "${XDG_CONFIG_HOME-}/bin" = "${0%/*}" ] && [ "${NATS_URL-}" = "${LIFEBOAT_URL-}" ]; then
         unset NATS_URL NATS_USER NATS_PASSWORD
+        [ "${NATS_CREDS-}" != "${LIFEBOAT_USER_CREDS-}" ] || unset NATS_CREDS
     fi
     ;;
 esac
@@ -71,8 +72,13 @@ impl DrillContext<'_> {
         // Not all client libraries accept a list.
         let first = urls.get(..1).unwrap_or_default();
         set("NATS_URL", with_login(first, login));
-        set("NATS_USER", login.user.as_str().into());
-        set("NATS_PASSWORD", login.password.as_str().into());
+        if login.creds.is_some() {
+            set("NATS_CREDS", creds_path(home.path(), login).into());
+            set("LIFEBOAT_USER_CREDS", creds_path(home.path(), login).into());
+        } else {
+            set("NATS_USER", login.user.as_str().into());
+            set("NATS_PASSWORD", login.password.as_str().into());
+        }
         set("LIFEBOAT_URL", with_login(first, login));
         set("LIFEBOAT_URLS", with_login(urls, login));
         let system = cluster.system_credentials();
@@ -94,7 +100,7 @@ impl DrillContext<'_> {
         })
     }
 
-    /// Writes the default contexts, and those with the names that the scenario gives.
+    /// Writes the contexts of the accounts, the default ones, and those of the scenario. A later one replaces an earlier one.
     fn write_contexts(&self, home: &Path, urls: &[String]) -> io::Result<()> {
         let current = self.cluster();
         let urls_of = |cluster: &Cluster| match std::ptr::eq(cluster, current) {
@@ -109,6 +115,9 @@ impl DrillContext<'_> {
                 current.system_credentials(),
             ),
         ];
+        for login in current.accounts() {
+            all.insert(0, (&login.account, urls.to_vec(), login));
+        }
         for (name, target) in &self.setup.contexts {
             let recovery = self.clusters.recovery().filter(|_| target.is_recovery());
             let cluster = recovery.unwrap_or(self.clusters.first());
@@ -118,14 +127,10 @@ impl DrillContext<'_> {
             };
             all.push((name, urls_of(cluster), login));
         }
-        let contexts = all.iter().map(|(name, urls, login)| CliContext {
-            name: (*name).to_owned(),
-            description: format!("Lifeboat drill, account {}", login.account),
-            urls,
-            user: &login.user,
-            password: &login.password,
-        });
-        write_contexts(home, &contexts.collect::<Vec<_>>())
+        for (name, urls, login) in all {
+            write_login(home, name, &urls, login)?;
+        }
+        select_context(home, PROGRAM)
     }
 }
 
@@ -134,6 +139,9 @@ pub(super) fn variable(prefix: &str, name: &str) -> String {
 }
 
 fn with_login(urls: &[String], login: &Credentials) -> OsString {
+    if login.creds.is_some() {
+        return urls.join(",").into();
+    }
     let start = format!("://{}:{}@", login.user, login.password);
     let urls: Vec<_> = (urls.iter().map(|url| url.replacen("://", &start, 1))).collect();
     urls.join(",").into()

@@ -103,7 +103,8 @@ impl DrillContext<'_> {
     /// Returns nothing without a response of the leader, and no inventory if the stream was not found.
     async fn read_inventory(&self, stream: &str) -> Option<Option<Inventory>> {
         let requested_us = self.recorder.history.now_us();
-        let connections = self.recorder.clients.publishing();
+        let clients = self.recorder.clients.of(self.account_of(stream));
+        let connections = clients.publishing();
         connections.first()?;
         let requests = connections
             .iter()
@@ -130,12 +131,16 @@ impl DrillContext<'_> {
     /// again before the command that removed them has ended.
     pub(crate) async fn observe_removals(&self) -> ! {
         let mut subscriptions = Vec::new();
-        for connection in &*self.recorder.clients.publishing() {
-            subscriptions.extend(connection.removal_advisories().await);
+        for (account, connection) in self.recorder.clients.all() {
+            let own = connection.removal_advisories().await;
+            subscriptions.extend(own.map(|own| own.map(move |removal| (account, removal))));
         }
         let (mut removals, mut recent) = (select_all(subscriptions), Recent::default());
-        while let Some((id, stream)) = removals.next().await {
-            if recent.add(id) && self.followed_streams().contains(&stream) {
+        while let Some((account, (id, stream))) = removals.next().await {
+            if account == self.account_of(&stream)
+                && recent.add(id)
+                && self.followed_streams().contains(&stream)
+            {
                 self.record_outside(&stream, OutsideOperation::Removal);
                 self.request_inventories([stream]);
             }

@@ -67,20 +67,22 @@ pub(crate) async fn is_caught_up(context: &DrillContext<'_>, stream: &StreamSpec
     if context.promotions.get(&stream.name).is_some() {
         return Probe::Ready(());
     }
-    let connection = match context.connection().await {
-        Ok(connection) => connection,
+    let connections = match context.connections().await {
+        Ok(connections) => connections,
         Err(error) => return Probe::Pending(error.reason().to_owned()),
     };
     let own = Follower {
+        connection: &connections[stream.details.account],
         name: &stream.name,
         upstreams: stream.source.upstreams().len(),
         removes_messages: stream.retention.removes_messages(),
     };
     for upstream in stream.source.upstreams() {
+        let origin = &connections[context.account_of(upstream)];
         let patterns = context.stream(upstream).map(StreamSpec::stored_patterns);
         for pattern in patterns.unwrap_or_default() {
             for copied in stream.details.routing.copied(upstream, &pattern) {
-                match find_lag(&connection, (own, &copied), (upstream, &pattern)).await {
+                match find_lag(origin, (own, &copied), (upstream, &pattern)).await {
                     Ok(None) => {}
                     Ok(Some(lag)) => return Probe::Pending(lag),
                     Err(error) => return Probe::Pending(error.to_string()),
@@ -98,6 +100,7 @@ pub(crate) async fn has_copied_all(
     config: &Map<String, Value>,
 ) -> Probe<()> {
     let own = Follower {
+        connection,
         name,
         upstreams: upstreams(config).count(),
         removes_messages: Retention::from_config(config).removes_messages(),
@@ -120,19 +123,21 @@ pub(crate) async fn has_copied_all(
 /// A mirror, or a stream with sources.
 #[derive(Clone, Copy)]
 struct Follower<'a> {
+    connection: &'a Connection,
     name: &'a str,
     upstreams: usize,
     removes_messages: bool,
 }
 
 /// Compares the last messages of a subject in the upstream and of the subject that it has in the stream.
+/// `origin` leads to the account of the upstream.
 async fn find_lag(
-    connection: &Connection,
+    origin: &Connection,
     (stream, own_subject): (Follower<'_>, &str),
     (upstream, subject): (&str, &str),
 ) -> Result<Option<String>, RequestError> {
-    let name = stream.name;
-    let last = match connection.last_message(upstream, subject).await {
+    let (name, connection) = (stream.name, stream.connection);
+    let last = match origin.last_message(upstream, subject).await {
         Err(error) if error.is_stream_not_found() => return Ok(None),
         response => response?,
     };
@@ -157,7 +162,7 @@ async fn find_lag(
         )));
     }
     // If the upstream was rolled back, its sequences now belong to other messages.
-    let upstream_message = connection.message_at(upstream, sequence).await?;
+    let upstream_message = origin.message_at(upstream, sequence).await?;
     let is_same = upstream_message.is_some_and(|message| message.id() == own.id());
     Ok((!is_same).then(|| {
         let id = own.id();
@@ -180,10 +185,12 @@ async fn reported_lag(
     Ok(is_behind.then(|| format!("{stream} reports that it is behind {upstream}")))
 }
 
-/// The stream from which a message was sourced, if it is in the same account and domain.
+/// The stream from which a message was sourced. A hash follows the name of one in another account or domain.
 fn source_of(message: &StoredMessage) -> Option<&str> {
-    let source = message.header("Nats-Stream-Source")?.split(' ').next();
-    source.filter(|source| !source.contains(':'))
+    message
+        .header("Nats-Stream-Source")?
+        .split([' ', ':'])
+        .next()
 }
 
 fn subject_pattern(stream: &StreamSpec) -> Option<&str> {

@@ -8,7 +8,6 @@ use futures_util::StreamExt as _;
 use futures_util::stream::select_all;
 use lifeboat_engine::jetstream::{StreamAdvisory, StreamOperation};
 use lifeboat_wait::pause_for;
-use tokio::time::timeout;
 
 use crate::environment::context::DrillContext;
 use crate::environment::outside_state::Recent;
@@ -34,15 +33,17 @@ impl DrillContext<'_> {
         let mut clients = self.recorder.clients.subscribe();
         let mut recent = Recent::default();
         loop {
-            let connections = clients.borrow_and_update().publishing.clone();
             let mut subscriptions = Vec::new();
-            for connection in &*connections {
-                subscriptions.extend(connection.stream_advisories().await);
+            for (account, connection) in self.recorder.clients.all() {
+                let own = connection.stream_advisories().await;
+                subscriptions.extend(own.map(|own| own.map(move |advisory| (account, advisory))));
             }
             let mut advisories = select_all(subscriptions);
             let follow = async {
-                while let Some(advisory) = advisories.next().await {
-                    if recent.add(advisory.id.clone()) {
+                while let Some((account, advisory)) = advisories.next().await {
+                    if account == self.account_of(&advisory.stream)
+                        && recent.add(advisory.id.clone())
+                    {
                         self.add_advisory(&advisory);
                     }
                 }
@@ -98,12 +99,17 @@ impl DrillContext<'_> {
     /// Prepares for a command, and returns the time at which it begins.
     pub(crate) async fn begin_command(&self, restores: bool) -> u64 {
         // After a restart, the connections need a moment to subscribe again.
+        let mut unobserved = BTreeSet::new();
         if !self.cluster().reachable().is_empty() {
-            let connections = self.recorder.clients.publishing();
-            let flushes = connections.iter().map(|one| Box::pin(one.account_totals()));
-            let _flushed =
-                timeout(CONNECTED_WITHIN, futures_util::future::select_ok(flushes)).await;
+            unobserved = self.wait_for_clients(CONNECTED_WITHIN).await;
         }
+        // Without an operator, no command can be what lets clients log in.
+        unobserved.retain(|_| self.cluster_spec().has_operator);
+        for account in unobserved.iter().filter(|_| !restores) {
+            let name = self.cluster_spec().account_of(*account);
+            self.note(format!("the drill can't log in to account {name}; if this command restores its streams, add `restores`"));
+        }
+        self.outside.lock().unobserved = unobserved;
         if restores {
             // They show what has survived, and what the command destroys if it replaces a stream.
             self.try_inventories().await;
@@ -186,11 +192,17 @@ impl DrillContext<'_> {
                 ));
             }
             let is_saved = is_in_backup || is_newer;
+            let is_unobserved = self
+                .outside
+                .lock()
+                .unobserved
+                .contains(&self.account_of(stream));
             // What a step deleted has to come back, also if the command forgot it.
             let is_purged = self.intent.lock().is_purged_after(stream, backup);
             let is_due = changed.is_empty()
                 || is_newer
                 || is_purged
+                || is_unobserved
                 || self.intent.lock().may_be_deleted(stream);
             if !(changed.contains_key(stream) || (is_saved && is_due)) {
                 continue;
@@ -205,7 +217,7 @@ impl DrillContext<'_> {
                 changed.get(stream).copied().flatten().unwrap_or(now),
             );
             self.record_outside(stream, operation);
-            if is_idle {
+            if is_idle && !is_unobserved {
                 self.record_outside(stream, OutsideOperation::Untouched);
             }
         }

@@ -73,7 +73,7 @@ impl DrillContext<'_> {
 
 /// Whether a node reports that it leads a consumer which is not paused. The views are in the order of the nodes.
 fn has_leader(cluster: &Cluster, views: &[View], (stream, name): &(String, String)) -> bool {
-    let account = &cluster.credentials().account;
+    let account = &cluster.stream_credentials(stream).account;
     cluster.nodes().iter().zip(views).any(|(node, view)| {
         let own = view
             .as_ref()
@@ -93,8 +93,8 @@ fn observe(
     (nodes, views): (&[Node<'_>], &[View]),
     streams: &[String],
 ) -> Observation {
-    let account = &cluster.credentials().account;
     let replica = |stream: &str, node: &Node<'_>, view: &JetStreamView| {
+        let account = &cluster.stream_credentials(stream).account;
         let own = view.stream_view(account, stream)?;
         Some(ReplicaObservation {
             node: node.name().to_owned(),

@@ -21,7 +21,7 @@ pub(crate) async fn holders(
     cluster: &Cluster,
     stream: &str,
 ) -> lifeboat_harness::Result<Vec<String>> {
-    let account = &cluster.credentials().account;
+    let account = &cluster.stream_credentials(stream).account;
     let mut holders = Vec::new();
     for node in cluster.running() {
         let view = node.monitor()?.jetstream().await?;
@@ -137,7 +137,7 @@ async fn find_leader(cluster: &Cluster, stream: &str) -> Result<(StreamMembers, 
 async fn state_on(cluster: &Cluster, node: &str, stream: &str) -> Result<StreamState, String> {
     let view = async { cluster.node(node).monitor()?.jetstream().await };
     let view = view.await.map_err(|error| error.to_string())?;
-    let state = view.stream(&cluster.credentials().account, stream);
+    let state = view.stream(&cluster.stream_credentials(stream).account, stream);
     state.ok_or_else(|| format!("{node} has no copy of {stream}"))
 }
 

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use lifeboat_harness::Cluster;
+use lifeboat_harness::{Cluster, Credentials};
 use lifeboat_wait::{Probe, until};
 use tokio::sync::{RwLock, RwLockReadGuard, watch};
 
 use super::switches::Switches;
-use lifeboat_engine::jetstream::{ConnectSettings, Connection, Login};
+use lifeboat_engine::jetstream::{ConnectSettings, Connection, KeyFile, Login};
 
 const CONNECTED_WITHIN: Duration = Duration::from_secs(30);
 
@@ -19,16 +19,23 @@ pub(crate) struct Clients {
     /// Read while a client must not switch to the other cluster.
     in_use: Arc<RwLock<()>>,
     switches: Arc<Switches>,
+    /// The index of the account whose connections it returns.
+    account: usize,
 }
 
 #[derive(Clone)]
 pub(crate) struct ClientSet {
-    /// For consumers and requests to the API.
-    pub(crate) admin: Connection,
-    /// For publishers: one for each of the first nodes, so that a hanging node blocks only its own clients.
-    pub(crate) publishing: Arc<[Connection]>,
+    accounts: Vec<AccountClients>,
     /// Whether all clients are in one region. Requests then show what that region sees.
     is_regional: bool,
+}
+
+#[derive(Clone)]
+struct AccountClients {
+    /// For consumers and requests to the API.
+    admin: Connection,
+    /// For publishers: one for each of the first nodes, so that a hanging node blocks only its own clients.
+    publishing: Arc<[Connection]>,
 }
 
 impl ClientSet {
@@ -42,15 +49,21 @@ impl ClientSet {
             }
             None => cluster.client_urls(),
         };
-        let admin = connect(cluster, urls.clone()).await?;
-        let mut publishing = Vec::new();
-        for _ in 0..urls.len() {
-            publishing.push(connect(cluster, urls.clone()).await?);
-            urls.rotate_left(1);
+        let mut accounts = Vec::new();
+        for user in cluster.accounts() {
+            let admin = connect_as(user, urls.clone()).await?;
+            let mut publishing = Vec::new();
+            for _ in 0..urls.len() {
+                publishing.push(connect_as(user, urls.clone()).await?);
+                urls.rotate_left(1);
+            }
+            accounts.push(AccountClients {
+                admin,
+                publishing: publishing.into(),
+            });
         }
         Ok(Self {
-            admin,
-            publishing: publishing.into(),
+            accounts,
             is_regional: region.is_some(),
         })
     }
@@ -63,7 +76,25 @@ impl Clients {
             current: Arc::new(current),
             in_use: Arc::default(),
             switches: Arc::default(),
+            account: 0,
         }
+    }
+
+    /// Returns the clients of another account.
+    pub(crate) fn of(&self, account: usize) -> Self {
+        Self {
+            account,
+            ..self.clone()
+        }
+    }
+
+    /// Returns the connections of all accounts to each node, each after the index of its account.
+    pub(crate) fn all(&self) -> Vec<(usize, Connection)> {
+        let mut all = Vec::new();
+        for (index, account) in self.current.borrow().accounts.iter().enumerate() {
+            all.extend(account.publishing.iter().map(|one| (index, one.clone())));
+        }
+        all
     }
 
     pub(crate) fn switches(&self) -> &Switches {
@@ -71,7 +102,7 @@ impl Clients {
     }
 
     pub(crate) fn admin(&self) -> Connection {
-        self.current.borrow().admin.clone()
+        self.current.borrow().accounts[self.account].admin.clone()
     }
 
     pub(crate) fn are_regional(&self) -> bool {
@@ -79,7 +110,7 @@ impl Clients {
     }
 
     pub(crate) fn publishing(&self) -> Arc<[Connection]> {
-        Arc::clone(&self.current.borrow().publishing)
+        Arc::clone(&self.current.borrow().accounts[self.account].publishing)
     }
 
     /// Notifies when other connections replace these.
@@ -101,16 +132,31 @@ impl Clients {
 
 /// Connects with the cluster's credentials to the first server that responds.
 pub(crate) async fn connect(cluster: &Cluster, servers: Vec<String>) -> Result<Connection, String> {
-    let user = cluster.credentials();
-    let settings = ConnectSettings {
-        servers,
-        keep_server_order: true,
-        login: Login::Password {
+    connect_as(cluster.credentials(), servers).await
+}
+
+pub(crate) fn connect_settings(user: &Credentials, servers: Vec<String>) -> ConnectSettings {
+    let login = match &user.creds {
+        Some(creds) => Login::Credentials(KeyFile::Text(creds.clone())),
+        None => Login::Password {
             user: user.user.clone(),
             password: user.password.clone(),
         },
-        ..ConnectSettings::default()
     };
+    ConnectSettings {
+        servers,
+        keep_server_order: true,
+        login,
+        ..ConnectSettings::default()
+    }
+}
+
+/// Like [`connect`], as the user of any account.
+pub(crate) async fn connect_as(
+    user: &Credentials,
+    servers: Vec<String>,
+) -> Result<Connection, String> {
+    let settings = connect_settings(user, servers);
     // On a busy machine, a server may not respond within the timeout of one attempt.
     let connected = until(CONNECTED_WITHIN, || async {
         match Connection::open(&settings).await {

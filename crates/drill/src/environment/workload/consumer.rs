@@ -70,7 +70,8 @@ impl Consumer {
             let _no_failover = clients.keep().await;
             if failovers.has_changed().unwrap_or(false) || open.is_none() {
                 unacknowledged.clear();
-                let connection = failovers.borrow_and_update().admin.clone();
+                failovers.mark_unchanged();
+                let connection = clients.admin();
                 let (names, batch) = (
                     (&*self.stream, &*self.name),
                     workload.at_once(LARGE_PULL_BATCH),

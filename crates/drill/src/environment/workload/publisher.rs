@@ -292,13 +292,13 @@ impl Publisher {
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut failovers = self.recorder.clients.subscribe();
         let limit = self.workload.at_once(MAX_IN_FLIGHT) / mode.messages() as usize;
-        let mut turns = Turns::of(&failovers.borrow_and_update().publishing, limit);
+        let mut turns = Turns::of(&self.clients().publishing(), limit);
         let mut in_flight = JoinSet::new();
         loop {
             tokio::select! {
                 _ = stop.changed() => break,
                 Ok(()) = failovers.changed() => {
-                    turns = Turns::of(&failovers.borrow_and_update().publishing, limit);
+                    turns = Turns::of(&self.clients().publishing(), limit);
                 }
                 _ = ticks.tick() => {}
             }

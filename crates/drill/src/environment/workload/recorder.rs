@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::clients::Clients;
 use super::progress::{LoadCounters, ProgressListener};
 use crate::history::{Event, HistoryWriter};
+use crate::spec::StreamSpec;
 use lifeboat_engine::jetstream::Connection;
 
 /// A publish or acknowledgement without a response for that long has an unknown outcome.
@@ -24,6 +25,14 @@ pub(crate) struct Recorder {
 }
 
 impl Recorder {
+    /// Returns a recorder with the clients of the account of a stream.
+    pub(crate) fn for_stream(&self, stream: &StreamSpec) -> Self {
+        Self {
+            clients: self.clients.of(stream.details.account),
+            ..self.clone()
+        }
+    }
+
     /// Returns the region to which a client is connected, if there are several.
     pub(super) fn region_of(&self, client: &Connection) -> Option<String> {
         if self.regions.is_empty() {

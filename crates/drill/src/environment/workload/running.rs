@@ -41,8 +41,12 @@ impl RunningWorkload {
         }
         for stream in &setup.streams {
             for name in &stream.consumers {
-                let consumer =
-                    Consumer::new(recorder.clone(), stream, name, setup.workload.workers);
+                let consumer = Consumer::new(
+                    recorder.for_stream(stream),
+                    stream,
+                    name,
+                    setup.workload.workers,
+                );
                 let task = consumer.consume(setup.workload, consuming.clone());
                 running.consumers.spawn(task);
             }

@@ -24,6 +24,11 @@ impl Scope {
     /// Checks that the drill has the files of a backup.
     pub(super) fn restore_by_step(&mut self, name: &At<String>) -> Result<()> {
         self.effects.restores = true;
+        if self.system_backups.contains(&**name) {
+            return Err(name.error(format!(
+                "`{name}` is the backup of a system: use `restore_system`"
+            )));
+        }
         if !self.command_backups.contains(&**name) {
             return Ok(());
         }

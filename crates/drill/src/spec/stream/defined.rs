@@ -25,6 +25,10 @@ const HEADER_BYTES: u64 = 256;
 #[derive(Debug, Clone, Default)]
 pub struct StreamDetails {
     pub is_defined: bool,
+    /// The index of its account among those of the cluster.
+    pub(crate) account: usize,
+    /// The other accounts whose streams it copies.
+    pub(crate) exporters: Vec<String>,
     /// Whether it starts with the messages and consumer positions of its backup.
     pub(crate) has_data: bool,
     /// Whether a step creates it.
@@ -171,7 +175,7 @@ fn republishes_to(from: &Config, to: &Config) -> bool {
 }
 
 /// The mirror and the sources of a configuration.
-fn upstream_entries(config: &mut Config) -> impl Iterator<Item = &mut Config> {
+pub(super) fn upstream_entries(config: &mut Config) -> impl Iterator<Item = &mut Config> {
     let fields = config.iter_mut();
     let entries = fields.flat_map(|(field, value)| match (field.as_str(), value) {
         ("sources", Value::Array(sources)) => sources.iter_mut().collect(),
