@@ -8,6 +8,7 @@ use crate::case::{self, Deliver, Filter, Kind, Point};
 use crate::client::Result;
 use crate::message::{BALLAST_BYTES, Id, Message};
 use crate::model::Consumer;
+use crate::servers::{DELIVERIES, IMPORTED_API};
 use crate::workload::Workload;
 
 /// The window that the engine requests for snapshots.
@@ -84,6 +85,15 @@ impl Workload<'_> {
         self.observe().await
     }
 
+    /// Returns the entry with which a mirror or a source copies a stream.
+    fn upstream(&self, stream: usize) -> Value {
+        let mut entry = json!({ "name": self.model.name(stream) });
+        if self.model.case.system {
+            entry["external"] = json!({ "api": IMPORTED_API, "deliver": DELIVERIES });
+        }
+        entry
+    }
+
     pub(crate) fn stream_config(&self, stream: usize) -> Value {
         let model = &self.model;
         let settings = &model.case.streams[stream];
@@ -112,7 +122,7 @@ impl Workload<'_> {
             config["max_msgs_per_subject"] = json!(origin.per_subject.unwrap_or(1));
             config["deny_delete"] = json!(true);
         }
-        let mut upstream = json!({ "name": model.name(settings.upstream) });
+        let mut upstream = self.upstream(settings.upstream);
         if settings.gated {
             upstream["filter_subject"] = json!(model.subject(stream, "probe"));
         }

@@ -23,6 +23,8 @@ pub(crate) struct Case {
     pub(crate) points: bool,
     /// Whether that point has enough new messages for batches, and all streams allow them. One node of a cluster lags.
     pub(crate) batches: bool,
+    /// Whether mirrors and sourcing streams are in a second account, and the backup is one of the system.
+    pub(crate) system: bool,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -222,6 +224,21 @@ impl Case {
         others
             .filter(|other| self.origin(*other) == index)
             .collect()
+    }
+
+    /// Moves the copies to a second account. A case without one gets a mirror.
+    pub(crate) fn with_second_account(mut self) -> Self {
+        if !self.streams.iter().any(|stream| stream.kind.is_derived()) {
+            self.streams.push(Stream {
+                kind: Kind::Mirror,
+                consumers: vec![Consumer::default()],
+                ..Stream::default()
+            });
+            // After a restart, a mirror can wait ten seconds for its upstream.
+            self.restart = false;
+        }
+        self.system = true;
+        self.normalized()
     }
 
     /// Resolves the indexes of upstreams and holds, and removes the settings that servers reject or ignore.

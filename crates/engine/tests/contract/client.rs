@@ -22,8 +22,13 @@ pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(4);
 const MESSAGE_NOT_FOUND: u64 = 10037;
 
+/// The names of its streams end with it. It sorts before the account of their upstreams, which is the wrong order for a
+/// restore.
+pub(crate) const SECOND_ACCOUNT: &str = "ANALYTICS";
+
+/// A connection to each account.
 #[derive(Clone)]
-pub(crate) struct Client(async_nats::Client);
+pub(crate) struct Client(Vec<async_nats::Client>);
 
 #[derive(Debug, Clone)]
 pub(crate) struct Delivery {
@@ -64,11 +69,20 @@ impl View {
 
 impl Client {
     pub(crate) async fn connect(cluster: &Cluster) -> Result<Self> {
-        let user = cluster.credentials();
-        let options =
-            ConnectOptions::with_user_and_password(user.user.clone(), user.password.clone());
-        let client = options.connect(&cluster.client_urls()[0]).await;
-        client.map(Self).map_err(|error| error.to_string())
+        let mut clients = Vec::new();
+        for user in cluster.accounts() {
+            let options =
+                ConnectOptions::with_user_and_password(user.user.clone(), user.password.clone());
+            let client = options.connect(&cluster.client_urls()[0]).await;
+            clients.push(client.map_err(|error| error.to_string())?);
+        }
+        Ok(Self(clients))
+    }
+
+    /// Returns the connection to the account of the stream that a subject names.
+    fn of(&self, subject: &str) -> &async_nats::Client {
+        let second = self.0.get(1).filter(|_| subject.contains(SECOND_ACCOUNT));
+        second.unwrap_or(&self.0[0])
     }
 
     /// Repeats an API request until a server decides it. The response may be an error.
@@ -83,7 +97,7 @@ impl Client {
                 .payload(body.clone().into())
                 .timeout(Some(REQUEST_TIMEOUT));
             let response = match self
-                .0
+                .of(call)
                 .send_request(format!("$JS.API.{call}"), request)
                 .await
             {
@@ -117,7 +131,11 @@ impl Client {
             if !headers.is_empty() {
                 request = request.headers(headers.clone());
             }
-            match self.0.send_request(subject.to_owned(), request).await {
+            match self
+                .of(subject)
+                .send_request(subject.to_owned(), request)
+                .await
+            {
                 Err(error) if error.kind() == RequestErrorKind::NoResponders => {
                     Probe::Pending(error.to_string())
                 }
@@ -167,11 +185,11 @@ impl Client {
         };
         let subject = format!("$JS.API.CONSUMER.MSG.NEXT.{stream}.{consumer}");
         let response = until(TIMEOUT, || async {
-            let inbox = self.0.new_inbox();
-            let mut responses = self.0.subscribe(inbox.clone()).await.unwrap();
-            let sent = self
-                .0
-                .publish_with_reply(subject.clone(), inbox, body.to_string().into());
+            let inbox = self.of(stream).new_inbox();
+            let mut responses = self.of(stream).subscribe(inbox.clone()).await.unwrap();
+            let sent =
+                self.of(stream)
+                    .publish_with_reply(subject.clone(), inbox, body.to_string().into());
             sent.await.unwrap();
             match tokio::time::timeout(REQUEST_TIMEOUT, responses.next()).await {
                 Ok(Some(response)) if response.status != Some(StatusCode::NO_RESPONDERS) => {
@@ -286,6 +304,13 @@ impl Client {
 
     /// Deletes all streams.
     pub(crate) async fn wipe(&self) -> Result<()> {
+        for client in self.0.iter().rev() {
+            Self(vec![client.clone()]).wipe_account().await?;
+        }
+        Ok(())
+    }
+
+    async fn wipe_account(&self) -> Result<()> {
         let wiped = until(TIMEOUT, || async {
             let names = match self.api("STREAM.NAMES", &Value::Null).await {
                 Ok(response) => response["streams"].as_array().cloned().unwrap_or_default(),

@@ -147,6 +147,7 @@ fn case_of(theme: &Theme, restarts: f64) -> impl Strategy<Value = Case> + use<> 
                 restart,
                 points: false,
                 batches: false,
+                system: false,
             }
             .normalized()
         },

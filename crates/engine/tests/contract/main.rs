@@ -3,7 +3,7 @@
 //!
 //! proptest generates a [`case::Case`]. A [`proxy`] holds the engine back while the operations of the case run, so that
 //! races are repeatable. The [`oracle`] compares the restored account with a [`model`] of what the servers confirmed to
-//! clients. Only [`run`] and [`points`] call the engine. CONTRIBUTING.md lists the environment variables.
+//! clients. Only [`run`], [`points`] and [`system`] call the engine. CONTRIBUTING.md lists the environment variables.
 #![cfg(test)]
 
 mod account;
@@ -21,13 +21,14 @@ mod run;
 mod search;
 mod servers;
 mod silent_leader;
+mod system;
 mod violation;
 mod workload;
 
 /// The newest server, unless `LIFEBOAT_SERVER_VERSION` selects another one.
 mod selected_server {
     use crate::regressions::replay;
-    use crate::search::{search, search_batches, search_points};
+    use crate::search::{search, search_batches, search_points, search_systems};
 
     #[test]
     fn generated_cases_on_one_node() {
@@ -60,6 +61,16 @@ mod selected_server {
     }
 
     #[test]
+    fn generated_systems_on_one_node() {
+        search_systems(None, 1, 6, 16);
+    }
+
+    #[test]
+    fn generated_systems_on_three_nodes() {
+        search_systems(None, 3, 2, 17);
+    }
+
+    #[test]
     fn saved_cases_on_one_node() {
         replay(None, 1);
     }
@@ -73,7 +84,7 @@ mod selected_server {
 /// Servers that write block archives.
 mod older_servers {
     use crate::regressions::replay;
-    use crate::search::{search, search_points};
+    use crate::search::{search, search_points, search_systems};
 
     #[test]
     fn generated_cases_on_one_node_of_2_12() {
@@ -88,6 +99,11 @@ mod older_servers {
     #[test]
     fn generated_cases_on_three_nodes_of_2_12() {
         search(Some("2.12.8"), 3, 4, 21);
+    }
+
+    #[test]
+    fn generated_systems_on_one_node_of_2_12() {
+        search_systems(Some("2.12.8"), 1, 6, 23);
     }
 
     #[test]

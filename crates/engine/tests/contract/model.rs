@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::case::{self, Case, Filter, Kind};
+use crate::client::SECOND_ACCOUNT;
 use crate::client::{Delivery, View};
 use crate::message::{Id, Message};
 
@@ -135,7 +136,9 @@ impl Model {
             | Kind::Sourcing
             | Kind::SourcingQueue => "",
         };
-        format!("{prefix}{}", self.short_name(stream))
+        let is_elsewhere = self.case.system && self.kind(stream).is_derived();
+        let account = if is_elsewhere { SECOND_ACCOUNT } else { "" };
+        format!("{prefix}{}{account}", self.short_name(stream))
     }
 
     /// Returns a subject that the stream stores. In an object store, it is a subject for chunks.

@@ -23,6 +23,7 @@ use crate::model::Model;
 use crate::points::Points;
 use crate::proxy::{Proxy, Trigger};
 use crate::servers::Servers;
+use crate::system::System;
 use crate::violation::{Rule, Violations};
 use crate::workload::Workload;
 
@@ -124,6 +125,13 @@ impl Workload<'_> {
         Ok(())
     }
 
+    async fn connect_system(&self, url: &str) -> Result<Option<System>> {
+        match self.model.case.system {
+            true => System::connect(self.servers, url).await.map(Some),
+            false => Ok(None),
+        }
+    }
+
     fn trigger(&self, hold: &Hold) -> Trigger {
         let name = self.model.name(hold.stream);
         if self.model.case.points {
@@ -157,10 +165,19 @@ impl Workload<'_> {
         let mut proxy = Proxy::start(&self.servers.url(), triggers).await;
         let connection = self.servers.connect_engine(proxy.url.clone()).await?;
         let options = backup_options(&self.model.case);
+        let system = self.connect_system(&proxy.url).await?;
         let (ended, mut has_ended) = tokio::sync::oneshot::channel::<()>();
         let backup = async {
             let _ended = ended;
-            tokio::time::timeout(4 * TIMEOUT, save(&connection, (path, points), &options)).await
+            match &system {
+                Some(system) => {
+                    tokio::time::timeout(4 * TIMEOUT, system.save(path, &options)).await
+                }
+                None => {
+                    tokio::time::timeout(4 * TIMEOUT, save(&connection, (path, points), &options))
+                        .await
+                }
+            }
         };
         let mut stalled = Vec::new();
         let operations = async {
@@ -227,7 +244,11 @@ impl Workload<'_> {
             },
         };
         let mut notes = Vec::new();
+        let system = self.connect_system(&self.servers.url()).await?;
         let restore = async {
+            if let Some(system) = &system {
+                return system.restore(path, &options, &mut notes).await;
+            }
             let plan = plan_account(&connection, path, &options).await?;
             plan.check(true)?;
             notes.extend(

@@ -89,17 +89,29 @@ impl Session {
 
 /// Runs `cases` cases, unless the environment asks for another number.
 pub(crate) fn search(version: Option<&'static str>, nodes: usize, cases: u32, seed: u64) {
-    search_with(version, nodes, cases, seed, (false, false));
+    search_with(version, nodes, cases, seed, |case| case);
 }
 
 /// Like [`search`], with backups that are points of a repository.
 pub(crate) fn search_points(version: Option<&'static str>, nodes: usize, cases: u32, seed: u64) {
-    search_with(version, nodes, cases, seed, (true, false));
+    search_with(version, nodes, cases, seed, |case| Case {
+        points: true,
+        ..case
+    });
 }
 
 /// Like [`search_points`], with new messages that are read in batches.
 pub(crate) fn search_batches(nodes: usize, cases: u32, seed: u64) {
-    search_with(None, nodes, cases, seed, (true, true));
+    search_with(None, nodes, cases, seed, |case| Case {
+        points: true,
+        batches: true,
+        ..case
+    });
+}
+
+/// Like [`search`], with copies in a second account, and backups of the system.
+pub(crate) fn search_systems(version: Option<&'static str>, nodes: usize, cases: u32, seed: u64) {
+    search_with(version, nodes, cases, seed, Case::with_second_account);
 }
 
 fn search_with(
@@ -107,7 +119,7 @@ fn search_with(
     nodes: usize,
     cases: u32,
     seed: u64,
-    (points, batches): (bool, bool),
+    adapt: fn(Case) -> Case,
 ) {
     let cases = setting("CONTRACT_CASES").unwrap_or(cases);
     let seed = setting("CONTRACT_SEED").unwrap_or(seed);
@@ -128,11 +140,7 @@ fn search_with(
     });
     // A cluster needs several seconds for its elections after a restart.
     let restarts = if nodes == 1 { 0.3 } else { 0.1 };
-    let generated = generate::case(restarts).prop_map(|case| Case {
-        points,
-        batches,
-        ..case
-    });
+    let generated = generate::case(restarts).prop_map(adapt);
     let result = runner.run(&generated, |case| search.borrow_mut().test(&case));
     let Search {
         session,
@@ -152,7 +160,7 @@ fn search_with(
         ),
         Err(error) => panic!("{setup}: {error}"),
     }
-    let needs_batches = batches && session.servers.is_since(11);
+    let needs_batches = adapt(Case::default()).batches && session.servers.is_since(11);
     assert!(races.batched > 0 || !needs_batches, "{setup}: {races:?}");
     let has_raced = races.changes > 0
         && (races.increments > 0 || (races.stalls > 0 && races.torn_snapshots > 0));

@@ -5,11 +5,15 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::time::Duration;
 
 use lifeboat_engine::jetstream::{ConnectSettings, Connection, Login};
-use lifeboat_harness::{Cluster, Runtime, ServerRequest};
+use lifeboat_harness::{Cluster, Credentials, Runtime, ServerRequest};
 use semver::Version;
 use tempfile::TempDir;
 
-use crate::client::{Client, Result, TIMEOUT};
+use crate::client::{Client, Result, SECOND_ACCOUNT, TIMEOUT};
+
+/// The prefixes with which the second account copies the streams of the first.
+pub(crate) const IMPORTED_API: &str = "app.API";
+pub(crate) const DELIVERIES: &str = "copies";
 
 pub(crate) struct Servers {
     pub(crate) cluster: Cluster,
@@ -41,7 +45,11 @@ impl Servers {
             path: Some(path),
             ..ServerRequest::default()
         };
-        let builder = Cluster::builder().nodes(nodes).runtime(Runtime::Process);
+        let builder = Cluster::builder()
+            .nodes(nodes)
+            .runtime(Runtime::Process)
+            .accounts(["APP", SECOND_ACCOUNT])
+            .import_streams(SECOND_ACCOUNT, "APP", IMPORTED_API, DELIVERIES);
         let cluster = builder.server(request).start().await.unwrap();
         Self {
             client: Client::connect(&cluster).await.unwrap(),
@@ -62,17 +70,7 @@ impl Servers {
     }
 
     pub(crate) async fn connect_engine(&self, url: String) -> Result<Connection> {
-        let user = self.cluster.credentials();
-        let settings = ConnectSettings {
-            servers: vec![url],
-            login: Login::Password {
-                user: user.user.clone(),
-                password: user.password.clone(),
-            },
-            // The proxy holds requests for as long as the operations take.
-            timeout: Some(TIMEOUT),
-            ..ConnectSettings::default()
-        };
+        let settings = settings(self.cluster.credentials(), url);
         Connection::open(&settings)
             .await
             .map_err(|error| error.to_string())
@@ -97,5 +95,18 @@ impl Servers {
         }
         self.cluster.wait_ready(2 * TIMEOUT).await.map_err(failed)?;
         Client::connect(&self.cluster).await
+    }
+}
+
+pub(crate) fn settings(user: &Credentials, url: String) -> ConnectSettings {
+    ConnectSettings {
+        servers: vec![url],
+        login: Login::Password {
+            user: user.user.clone(),
+            password: user.password.clone(),
+        },
+        // The proxy holds requests for as long as the operations take.
+        timeout: Some(TIMEOUT),
+        ..ConnectSettings::default()
     }
 }

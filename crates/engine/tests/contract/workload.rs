@@ -244,9 +244,9 @@ impl<'a> Workload<'a> {
             return Ok(());
         }
         let origin = self.model.case.origin(stream);
-        let (origin_name, mut config) = (self.model.name(origin), self.stream_config(stream));
-        let source =
-            json!({ "name": origin_name, "filter_subject": self.model.subject(stream, "m.*") });
+        let mut config = self.stream_config(stream);
+        let mut source = config["sources"][0].clone();
+        source["filter_subject"] = json!(self.model.subject(stream, "m.*"));
         config["sources"].as_array_mut().unwrap().push(source);
         self.client
             .api(
