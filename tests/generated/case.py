@@ -9,7 +9,9 @@ from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from random import Random
 
+import second_account
 from account import Account, Json, Stream, draw_account
+from client import FAR_MIRROR, SECOND_ACCOUNT
 from mistakes import KINDS, Mistakes
 from runbook import EARLIER_BACKUP, Runbook, draw_runbook
 
@@ -42,12 +44,18 @@ def draw_case(seed: int, number: int) -> Case:
     """Even numbers are right runbooks. Odd ones have each kind of mistake in turn."""
     rng = Random(f"{seed}/{number}")
     kind = ROTATION[number // 2 % len(ROTATION)]
+    has_second_account = number % 5 == 4
     while True:
         account = draw_account(rng)
+        if has_second_account and not second_account.add_mirror(account):
+            continue
         right = draw_runbook(rng, account)
         if number % 2 == 0:
             return Case(account, right)
-        if wrong := list(KINDS[kind](Mistakes(account, right))):
+        wrong = list(KINDS[kind](Mistakes(account, right)))
+        if has_second_account and rng.random() < 0.7:
+            wrong = list(second_account.mistakes(kind, right)) or wrong
+        if wrong:
             # Variants that fit many streams would crowd out the others.
             variant = rng.choice(sorted({each.variant for each in wrong}))
             runbook = rng.choice([each for each in wrong if each.variant == variant])
@@ -67,6 +75,8 @@ def write_case(case: Case, directory: Path) -> None:
     scripts = {"backup": case.runbook.backup, "restore": case.runbook.restore}
     if case.runbook.has_earlier_backup:
         scripts["earlier-backup"] = EARLIER_BACKUP
+    if second_account.has_mirror(case.account):
+        scripts = {k: list(second_account.for_both(v)) for k, v in scripts.items()}
     for name, lines in scripts.items():
         (directory / f"{name}.sh").write_text("\n".join([*preamble, *lines, ""]))
 
@@ -117,6 +127,8 @@ def toml(value: object) -> str:
 def declare_stream(account: Account, stream: Stream) -> Json:
     config = dict(stream.config)
     fields: Json = {"name": stream.name, "replicas": config.pop("num_replicas")}
+    if stream.name == FAR_MIRROR:
+        fields["account"] = SECOND_ACCOUNT
     if stream.kind == "objects":
         return {**fields, "objects": True}
     if stream.kind == "mirror":

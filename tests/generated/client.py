@@ -15,6 +15,9 @@ from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 Json = dict[str, Any]
+SECOND_ACCOUNT = "STATS"
+# The only stream of that account.
+FAR_MIRROR = "COPYFAR"
 NOT_FOUND = 404
 NO_RESPONDERS = b'{"error": {"code": 503}}'
 
@@ -116,6 +119,17 @@ class Client:
             # A client may have replaced a key meanwhile, so read the successors too.
             first = state["last_seq"] + 1
             state = self.request(f"STREAM.INFO.{name}")["state"]
+
+
+def connect_second() -> Client | None:
+    """Connects with the context of the second account, if the drill has one."""
+    path = f"{os.environ['XDG_CONFIG_HOME']}/nats/context/{SECOND_ACCOUNT}.json"
+    if not os.path.exists(path):
+        return None
+    with open(path) as file:
+        context = json.load(file)
+    login = {"NATS_USER": context["user"], "NATS_PASSWORD": context["password"]}
+    return Client({**os.environ, **login})
 
 
 def decode(stored: Json) -> Message:

@@ -12,6 +12,7 @@ from pathlib import Path
 
 from account import Consumer, Json, Stream
 from case import Case
+from client import FAR_MIRROR
 from mistakes import UNLIMITED
 
 # Fewer deliveries could have been in flight at the backup or the fault.
@@ -70,6 +71,12 @@ class Effects:
                 yield f"{key} changed"
         if stream.kind == "mirror" and after["state"]["first_seq"] > 1:
             yield "lacks the first messages"
+        if stream.name == FAR_MIRROR:
+            upstream = self.seen["after"]["streams"].get(
+                stream.config["mirror"]["name"]
+            )
+            if upstream and after["state"]["last_seq"] > upstream["state"]["last_seq"]:
+                yield "ahead of its upstream"
         for consumer in stream.consumers:
             effects = list(self.of_deliveries(stream, consumer))
             if consumer.mode != "ordered":

@@ -4,12 +4,13 @@ import json
 import sys
 import time
 
-from client import Client, Json
+from client import FAR_MIRROR, Client, Json, connect_second
 
 
 class Tools:
     def __init__(self, stream: str) -> None:
-        self.client, self.stream = Client(), stream
+        second = connect_second() if stream == FAR_MIRROR else None
+        self.client, self.stream = second or Client(), stream
         self.info = self.request("STREAM.INFO")
 
     def request(self, api: str, consumer: str = "", **body: object) -> Json:
@@ -74,7 +75,7 @@ class Tools:
 
     def recreate_mirror(self) -> None:
         """Skips the first ten messages of the upstream."""
-        mirror = {"name": self.info["config"]["mirror"]["name"], "opt_start_seq": 11}
+        mirror = {**self.info["config"]["mirror"], "opt_start_seq": 11}
         self.replace_stream({"mirror": mirror})
         deadline = time.monotonic() + 30
         while not self.request("STREAM.INFO")["state"]["messages"]:

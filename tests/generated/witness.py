@@ -5,12 +5,17 @@ import sys
 import time
 import zlib
 
-from client import Client
+from client import Client, connect_second
 
 
 def main(moment: str) -> None:
-    began, client, streams = time.time(), Client(), {}
-    for name in client.request("STREAM.NAMES").get("streams") or []:
+    began, streams = time.time(), {}
+    # The mirror is read first, so that new messages can't put it ahead of its upstream.
+    clients = filter(None, [connect_second(), Client()])
+    listed = [
+        (c, n) for c in clients for n in c.request("STREAM.NAMES").get("streams") or []
+    ]
+    for client, name in listed:
         info = streams[name] = client.request(f"STREAM.INFO.{name}")
         info["consumers"] = client.read_consumers(name)
         if moment in ("before", "after", "end") and "mirror" not in info["config"]:
