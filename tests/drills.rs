@@ -2,6 +2,7 @@
 //!
 //! They run on the server version in `LIFEBOAT_SERVER_VERSION`, by default on the newest one.
 
+mod accounts;
 mod limits;
 mod results;
 mod workloads;

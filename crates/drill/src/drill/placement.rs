@@ -11,7 +11,7 @@ use crate::scenario::{ScenarioRecorder, TypedStep};
 use crate::steps::STEPS;
 
 /// Steps after which the servers may place replicas on other nodes.
-const PLACING_STEPS: [&str; 9] = [
+const PLACING_STEPS: [&str; 10] = [
     "apply_config",
     "begin_restore",
     "delete_stream",
@@ -19,6 +19,7 @@ const PLACING_STEPS: [&str; 9] = [
     "peer_remove",
     "restore",
     "restore_account",
+    "restore_system",
     "stream_peer_remove",
     "update",
 ];

@@ -4,17 +4,37 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::future::{join_all, select_ok};
+use lifeboat_archive::offline::LoginSource;
 use lifeboat_engine::jetstream::Connection;
+use lifeboat_engine::system::{Logins, SystemConnection};
 use tokio::time::timeout;
 
 use super::context::DrillContext;
 use super::step_error::{Outcome, not_run};
-use super::workload::connect_as;
+use super::workload::{connect_as, connect_settings};
 
 impl DrillContext<'_> {
     /// Returns the account of a stream. Those of applications are in the first one.
     pub(crate) fn account_of(&self, stream: &str) -> usize {
         self.stream(stream).map_or(0, |spec| spec.details.account)
+    }
+
+    /// Whether the history means this account's stream by a name. A script can create one in another account.
+    pub(crate) fn is_in_account(&self, stream: &str, account: &str) -> bool {
+        self.cluster().stream_credentials(stream).account == account
+    }
+
+    /// Connects to the system account. The other logins are named like the contexts of commands.
+    pub(crate) async fn system_logins(&self) -> Outcome<(SystemConnection, Logins)> {
+        let (cluster, mut logins) = (self.cluster(), Logins::default());
+        let settings = |user| connect_settings(user, cluster.reachable_urls());
+        for user in cluster.accounts() {
+            let source = LoginSource::Context(user.account.clone());
+            logins.add(source, settings(user)).await?;
+        }
+        let system = settings(cluster.system_credentials());
+        let system = SystemConnection::open(&system, Some("lifeboat-system")).await;
+        Ok((system.map_err(not_run)?, logins))
     }
 
     /// Connects to the only account, for the features that scenarios with several accounts reject.

@@ -1,5 +1,7 @@
 //! Scenario files: loading, the built-in catalog, negative controls, and recording.
 
+#[cfg(test)]
+mod account_tests;
 mod catalog;
 mod documentation;
 mod file;

@@ -1,10 +1,10 @@
 //! Backs up all streams of the account.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::prelude::*;
 use lifeboat_archive::model::NameFilter;
-use lifeboat_engine::backup::{AccountOptions, BackupOptions, back_up_account};
+use lifeboat_engine::backup::{AccountOptions, BackupOptions, BackupSummary, back_up_account};
 
 /// Number of streams that are transferred in parallel.
 pub(super) const JOBS: usize = 4;
@@ -41,18 +41,27 @@ impl Action for BackupAccount {
             stream: BackupOptions::default(),
         };
         let summary = back_up_account(&connection, &target, &options, &()).await?;
-        for stream in summary.streams.values() {
-            context
-                .record_backup(&self.name, &BTreeSet::new(), stream)
-                .await?;
-        }
-        // Every stream of the scenario has to be in the backup, whatever the account's record says.
-        let streams = context.setup.streams.iter();
-        let streams = streams.filter(|stream| context.intent.lock().has_stream(&stream.name));
-        let mut missing = streams.filter(|stream| !summary.streams.contains_key(&stream.name));
-        match missing.next() {
-            Some(stream) => Err(failed(format!("the backup lacks stream {}", stream.name))),
-            None => Ok(()),
-        }
+        record_streams(context, &self.name, summary.streams.iter().collect()).await
+    }
+}
+
+/// Records the streams of a backup.
+pub(super) async fn record_streams(
+    context: &DrillContext<'_>,
+    backup: &str,
+    saved: BTreeMap<&String, &BackupSummary>,
+) -> Outcome {
+    for stream in saved.values() {
+        context
+            .record_backup(backup, &BTreeSet::new(), stream)
+            .await?;
+    }
+    // Every stream of the scenario has to be in the backup, whatever the account's record says.
+    let streams = context.setup.streams.iter();
+    let streams = streams.filter(|stream| context.intent.lock().has_stream(&stream.name));
+    let mut missing = streams.filter(|stream| !saved.contains_key(&stream.name));
+    match missing.next() {
+        Some(stream) => Err(failed(format!("the backup lacks stream {}", stream.name))),
+        None => Ok(()),
     }
 }

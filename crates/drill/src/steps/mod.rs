@@ -204,6 +204,8 @@ registry! {
     restore::Restore,
     backup_account::BackupAccount,
     restore_account::RestoreAccount,
+    backup_system::BackupSystem,
+    restore_system::RestoreSystem,
     start_backups::StartBackups,
     export_point::ExportPoint,
     extract::Extract,

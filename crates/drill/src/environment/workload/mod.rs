@@ -11,7 +11,7 @@ mod recorder;
 mod running;
 mod switches;
 
-pub(crate) use clients::{ClientSet, Clients, connect, connect_as};
+pub(crate) use clients::{ClientSet, Clients, connect, connect_as, connect_settings};
 pub use progress::{LoadCounters, ProgressListener, Silent, Throughput};
 
 pub(crate) use publisher::{BULK_IN_FLIGHT, MAX_REPUBLISHED, Publisher};
