@@ -103,7 +103,7 @@ mod older_servers {
 
     #[test]
     fn generated_systems_on_one_node_of_2_12() {
-        search_systems(Some("2.12.8"), 1, 6, 23);
+        search_systems(Some("2.12.8"), 1, 12, 23);
     }
 
     #[test]

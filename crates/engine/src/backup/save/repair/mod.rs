@@ -27,6 +27,7 @@ use crate::backup::error::{BackupError, Result};
 use crate::jetstream::Connection;
 use choice::{Method, choose_repair};
 use lifeboat_archive::ArchiveFormat;
+use lifeboat_archive::model::Retention;
 use lifeboat_archive::model::config::allows_batches;
 use tail::SnapshotStart;
 
@@ -65,7 +66,11 @@ pub(super) async fn repair(
     }
     let now = fetch_info(connection, stream).await?;
     let archived = (&received.decoded_state, scan.last_sequence);
-    let Some(method) = choose_repair(&config, archived, &now) else {
+    // Blocks keep the replaced values of a key. If it was purged before the backup, only the index shows that they are gone.
+    let has_stale_keys = Retention::from_config(&config).per_subject.is_some()
+        && !scan.live.is_disjoint(&scan.removed_later);
+    let method = choose_repair(&config, archived, &now);
+    let Some(method) = method.or(has_stale_keys.then_some(Method::Keys)) else {
         return Box::pin(repair_batches(connection, before, received, directory)).await;
     };
     let mut additions = Additions::new(connection, stream, directory);
