@@ -6,6 +6,7 @@ import asyncio
 import json
 import shlex
 import signal
+import time
 from pathlib import Path
 
 from fixtures import busy, fill, follow_triage, log_in, read_all
@@ -200,12 +201,12 @@ async def unusable_jwts_are_not_taken_for_lost_data(path: Path) -> None:
     async with Servers(path, has_operator=True) as servers:
         await fill(servers, has_copies=False)
         (await servers.run(f"lifeboat backup system b {servers.logins()}")).expect(0)
-        servers.kill()
-        for name, expires in {"shop": 1, "billing": 0}.items():
+        system = await servers.login("sys")
+        for name, expires in {"shop": int(time.time()) + 3, "billing": 0}.items():
             key, content = servers.keys[name], {"limits": limits(name == "shop")}
             jwt = servers.operator.issue(key, name, content, expires=expires)
-            servers.write(f"n1/jwt/{key.public}.jwt", jwt)
-        await servers.start(pushes=False)
+            await system.client.request("$SYS.REQ.CLAIMS.UPDATE", jwt.encode(), 30)
+        await asyncio.sleep(5)
         result = await servers.run(f"{TRIAGE} --backups b")
         result.expect(10, "shop has an expired JWT", "billing no longer has JetStream")
         assert not any(step["command"] for step in result.json["steps"])

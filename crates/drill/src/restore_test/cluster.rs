@@ -11,6 +11,7 @@ use super::error::RestoreTestError;
 use super::settings::RestoreTestSettings;
 use crate::environment::connect;
 use crate::model::ConfigUsage;
+use lifeboat_archive::offline::is_mirror;
 use lifeboat_engine::backup::StreamBackup;
 use lifeboat_engine::jetstream::{ConnectSettings, Connection, Login};
 
@@ -114,13 +115,17 @@ fn with_accounts(mut builder: ClusterBuilder, streams: &[StreamInput]) -> Cluste
         for link in stream.links() {
             let [api, deliver] =
                 ["api", "deliver"].map(|field| link.config["external"][field].as_str());
+            // Two accounts can't import the same subjects from each other, so only those that the copy uses are imported.
+            let default = if is_mirror(&stream.config) {
+                "$JS.M"
+            } else {
+                "$JS.S"
+            };
+            let deliver = deliver
+                .filter(|prefix| !prefix.is_empty())
+                .unwrap_or(default);
             if let Some((api, exporter)) = api.zip(owners.get(&link.upstream)) {
-                builder = builder.import_streams(
-                    owners[&stream.name],
-                    *exporter,
-                    api,
-                    deliver.unwrap_or_default(),
-                );
+                builder = builder.import_streams(owners[&stream.name], *exporter, api, deliver);
             }
         }
     }

@@ -94,7 +94,11 @@ async fn choose(
         Some(_) => return Ok(JwtAction::KeepNewer),
     };
     let absent = system.roll_call.absent_names().join(", ");
-    if !resolver.trusts(saved) {
+    if saved.is_expired {
+        Err(refusal(
+            "its JWT in the backup has expired; renew and push it with `nsc`, and repeat the restore",
+        ))
+    } else if !resolver.trusts(saved) {
         Err(refusal(format!(
             "its JWT is signed by {}, which is no key of these servers' operator; check that they are the right ones, or sign \
              and push the account again with `nsc`",

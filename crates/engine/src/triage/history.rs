@@ -149,7 +149,9 @@ impl Stream<'_> {
             .get(key)
             .and_then(|errors| errors.first_key_value())
         {
-            return Some(format!("{node} reports: {error}"));
+            return Some(format!(
+                "{node} reports: {error}; if that lasts, back it up, and restart {node}"
+            ));
         } else if let Some(absence) = self.absences().next() {
             return Some(format!(
                 "it differs from its backup: {}; restore it, or {DISMISS}",
