@@ -193,7 +193,8 @@ async fn a_restore_does_not_delete_an_unavailable_stream() {
         "{error:?}"
     );
     let advice = error.to_string();
-    assert!(advice.contains("cluster peer-remove"), "{advice}");
+    assert!(advice.contains("Do not delete it yet"), "{advice}");
+    assert!(advice.contains("`lifeboat triage`"), "{advice}");
     node.start().await.unwrap();
     context.wait_consumers(STREAM, 4).await;
     assert_eq!(context.content(STREAM).await.messages, before.messages);
