@@ -129,3 +129,36 @@ fn catalog_restores_a_lost_system() {
 fn catalog_removes_dead_members() {
     run_passing("system-dead-members");
 }
+
+/// A pull outlasts its server by more than a second. Its messages must not count as delivered after the restore.
+#[test]
+fn deliveries_from_before_a_quick_restore_are_not_altered() {
+    let lifeboat = Lifeboat::new();
+    let text = r#"
+name = "quick"
+guarantee = "account-restore"
+about = "A stream copies messages again that its consumer has received."
+cluster = { nodes = 1 }
+workload = { rate = 100 }
+expect = { lost = "after-backup", min_acknowledged = 10 }
+stream = [
+  { name = "ORDERS", subjects = ["s.>"] },
+  { name = "ALL", sources = ["ORDERS"], consumers = ["c"] },
+]
+step = [
+  { publish = { stream = "ORDERS", messages = 20 } },
+  { backup = { stream = "ALL", as = "copy" } },
+  { run = "200ms" },
+  { backup = { stream = "ORDERS", as = "upstream" } },
+  { kill_all = { wipe = true } },
+  { start_all = {} },
+  { restore = { backup = "upstream" } },
+  { restore = { backup = "copy" } },
+  { run = "1s" },
+]
+"#;
+    assert_eq!(
+        run(&lifeboat, &lifeboat.scenario("quick", text), 0)["altered"],
+        0
+    );
+}

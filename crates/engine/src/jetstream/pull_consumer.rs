@@ -127,6 +127,17 @@ impl PullConsumer {
     /// When the request cannot be sent. Later errors are in [`Batch::error`], next to the messages that arrived
     /// before.
     pub async fn pull(&self, count: usize, expires: Duration) -> Result<Batch> {
+        self.pull_with(count, expires, &|_| {}).await
+    }
+
+    /// Like [`PullConsumer::pull`], and reports each message when it arrives.
+    #[doc(hidden)]
+    pub async fn pull_with(
+        &self,
+        count: usize,
+        expires: Duration,
+        on_arrival: &(dyn Fn(&Delivery) + Sync),
+    ) -> Result<Batch> {
         let call = format!("CONSUMER.MSG.NEXT.{}.{}", self.stream, self.name);
         let subject = self.connection.api_subject(&call);
         let expires_ns = u64::try_from(expires.as_nanos()).unwrap_or(u64::MAX);
@@ -140,7 +151,9 @@ impl PullConsumer {
                 break;
             };
             match message.status {
-                None => batch.deliveries.extend(delivery(message)),
+                None => batch
+                    .deliveries
+                    .extend(delivery(message).inspect(on_arrival)),
                 // The pull expired, or the stream has no more messages.
                 Some(StatusCode::TIMEOUT | StatusCode::NOT_FOUND) => break,
                 Some(status) => {

@@ -1,11 +1,14 @@
 //! A consumer of the workload, which records every delivery and acknowledgement.
 
+use std::pin::pin;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use lifeboat_wait::pause_for;
 use serde_json::{Map, Value};
 use tokio::sync::watch;
+use tokio::time::timeout;
 
 use super::reader::ConsumerReader;
 use super::recorder::{ANSWER_WITHIN, RETRY_DELAY, Recorder};
@@ -18,6 +21,8 @@ const PULL_BATCH: usize = 100;
 /// After this many deliveries, pulls are larger. Otherwise the round trips of the acknowledgements would limit the rate.
 const MANY_DELIVERIES: usize = 20_000;
 const LARGE_PULL_BATCH: usize = 2000;
+/// How often pushed messages are recorded while acknowledgements wait for a server.
+const PUSHED_EVERY: Duration = Duration::from_millis(50);
 /// The delay that a worker asks for.
 const JOB_DELAY: Duration = Duration::from_secs(1);
 
@@ -28,7 +33,7 @@ pub(super) struct Consumer {
     config: Map<String, Value>,
     workers: Workers,
     /// The consumer sequence of the last delivery.
-    last_delivery: u64,
+    last_delivery: AtomicU64,
 }
 
 impl Consumer {
@@ -50,12 +55,12 @@ impl Consumer {
             stream: stream.name.clone(),
             name: name.to_owned(),
             config,
-            last_delivery: 0,
+            last_delivery: AtomicU64::new(0),
         }
     }
 
     /// Receives and acknowledges until it is stopped. Errors are expected during failures and retried.
-    pub(super) async fn consume(mut self, workload: Workload, stop: watch::Receiver<bool>) {
+    pub(super) async fn consume(self, workload: Workload, stop: watch::Receiver<bool>) {
         let clients = self.recorder.clients.clone();
         let mut failovers = clients.subscribe();
         let (mut open, mut unacknowledged) = (None::<ConsumerReader>, Vec::new());
@@ -90,9 +95,8 @@ impl Consumer {
                 } else {
                     LARGE_PULL_BATCH
                 };
-                (unacknowledged, error) = reader.receive_up_to(most).await;
+                (unacknowledged, error) = reader.receive_up_to(most, &|one| self.record(one)).await;
                 received += unacknowledged.len();
-                self.record(&unacknowledged);
             }
             unacknowledged = self
                 .acknowledge(reader, &unacknowledged, received >= MANY_DELIVERIES)
@@ -106,29 +110,34 @@ impl Consumer {
     }
 
     /// Records what a push consumer has sent already, and unsubscribes.
-    async fn close(&mut self, reader: Option<ConsumerReader>) {
+    async fn close(&self, reader: Option<ConsumerReader>) {
         if let Some(mut reader) = reader {
-            let last = reader.arrived().await;
-            self.record(&last);
+            self.take_pushed(&mut reader).await;
         }
     }
 
-    fn record(&mut self, deliveries: &[Delivery]) {
-        self.recorder.counters.delivered.add(deliveries.len());
-        for delivery in deliveries {
-            self.record_gap(Some(delivery.consumer_sequence()));
-            self.recorder.history.record(Event::MessageDelivered {
-                stream: self.stream.clone(),
-                consumer: self.name.clone(),
-                attempt: delivery.attempt,
-                message: delivery.message.fingerprint(),
-            });
-        }
+    async fn take_pushed(&self, reader: &mut ConsumerReader) -> Vec<Delivery> {
+        let pushed = reader.arrived().await;
+        pushed.iter().for_each(|one| self.record(one));
+        pushed
+    }
+
+    fn record(&self, delivery: &Delivery) {
+        self.recorder.counters.delivered.add(1);
+        self.record_gap(Some(delivery.consumer_sequence()));
+        self.recorder.history.record(Event::MessageDelivered {
+            stream: self.stream.clone(),
+            consumer: self.name.clone(),
+            attempt: delivery.attempt,
+            message: delivery.message.fingerprint(),
+        });
     }
 
     /// Records that the next consumer sequence does not follow the last one.
-    fn record_gap(&mut self, next: Option<u64>) {
-        let last = std::mem::replace(&mut self.last_delivery, next.unwrap_or(0));
+    fn record_gap(&self, next: Option<u64>) {
+        let last = self
+            .last_delivery
+            .swap(next.unwrap_or(0), Ordering::Relaxed);
         if next != last.checked_add(1) {
             let fact = AccountFact::DeliveryGap {
                 stream: self.stream.clone(),
@@ -178,7 +187,7 @@ impl Consumer {
     /// Returns the messages that were pushed meanwhile, or pulled if the consumer `is_busy`. They are recorded before the confirmations, because the server may have
     /// sent them again before it received the acknowledgements.
     async fn acknowledge(
-        &mut self,
+        &self,
         reader: &mut ConsumerReader,
         deliveries: &[Delivery],
         is_busy: bool,
@@ -190,27 +199,36 @@ impl Consumer {
             .text("deliver_subject")
             .is_some();
         let pulls_ahead = is_busy && !is_push && deliveries.len() == LARGE_PULL_BATCH;
-        let (this, consumer) = (&*self, &reader.consumer);
+        let consumer = &reader.consumer.clone();
         let acks = deliveries.iter().map(|delivery| async move {
             let event = Event::MessageAcked {
-                outcome: this.work(consumer, delivery).await?,
-                stream: this.stream.clone(),
-                consumer: this.name.clone(),
+                outcome: self.work(consumer, delivery).await?,
+                stream: self.stream.clone(),
+                consumer: self.name.clone(),
                 id: delivery.message.id().to_owned(),
             };
             if is_push || pulls_ahead {
                 return Some(event);
             }
-            this.recorder.history.record(event);
+            self.recorder.history.record(event);
             None
         });
-        let (delayed, arrived) = match pulls_ahead {
-            true => tokio::join!(join_all(acks), async {
-                reader.pull(LARGE_PULL_BATCH).await.0
-            }),
-            false => (join_all(acks).await, reader.arrived().await),
+        let mut acks = pin!(join_all(acks));
+        let mut arrived = Vec::new();
+        let delayed = if pulls_ahead {
+            let record = |one: &Delivery| self.record(one);
+            let (delayed, pulled) = tokio::join!(acks, reader.pull(LARGE_PULL_BATCH, &record));
+            arrived = pulled.0;
+            delayed
+        } else {
+            loop {
+                let delayed = timeout(PUSHED_EVERY, &mut acks).await;
+                arrived.extend(self.take_pushed(reader).await);
+                if let Ok(delayed) = delayed {
+                    break delayed;
+                }
+            }
         };
-        self.record(&arrived);
         for event in delayed.into_iter().flatten() {
             self.recorder.history.record(event);
         }

@@ -10,6 +10,9 @@ use lifeboat_engine::jetstream::{Connection, Delivery, PullConsumer, PushSubscri
 const PULL_EXPIRES: Duration = Duration::from_millis(500);
 const SHORTEST_PULL: Duration = Duration::from_millis(10);
 
+/// A pull whose server is killed ends up to 1.5 seconds after its messages have arrived, which can be after a restore.
+type OnArrival<'a> = &'a (dyn Fn(&Delivery) + Sync);
+
 pub(crate) struct ConsumerReader {
     pub(crate) consumer: PullConsumer,
     push: Option<PushSubscription>,
@@ -51,19 +54,33 @@ impl ConsumerReader {
 
     /// Waits a moment for messages. Also returns the error that ended the wait.
     pub(crate) async fn receive(&mut self) -> (Vec<Delivery>, Option<String>) {
-        self.receive_up_to(self.batch).await
+        self.receive_up_to(self.batch, &|_| {}).await
     }
 
     /// The same with a smaller pull.
-    pub(super) async fn receive_up_to(&mut self, most: usize) -> (Vec<Delivery>, Option<String>) {
+    pub(super) async fn receive_up_to(
+        &mut self,
+        most: usize,
+        on_arrival: OnArrival<'_>,
+    ) -> (Vec<Delivery>, Option<String>) {
         if let Some(push) = &mut self.push {
-            return (push.receive(PULL_EXPIRES).await, None);
+            let pushed = push.receive(PULL_EXPIRES).await;
+            pushed.iter().for_each(on_arrival);
+            return (pushed, None);
         }
-        self.pull(most).await
+        self.pull(most, on_arrival).await
     }
 
-    pub(super) async fn pull(&self, most: usize) -> (Vec<Delivery>, Option<String>) {
-        match self.consumer.pull(self.batch.min(most), self.expires).await {
+    pub(super) async fn pull(
+        &self,
+        most: usize,
+        on_arrival: OnArrival<'_>,
+    ) -> (Vec<Delivery>, Option<String>) {
+        match self
+            .consumer
+            .pull_with(self.batch.min(most), self.expires, on_arrival)
+            .await
+        {
             Ok(batch) => (batch.deliveries, batch.error),
             Err(error) => (Vec::new(), Some(error.to_string())),
         }
