@@ -6,8 +6,8 @@ use std::io::Write as _;
 
 use lifeboat_archive::model::{SequencePair, StoredMessage};
 use lifeboat_archive::{
-    Archive, ArchiveFormat, Consumer, ConsumerState, Level, Pending, Scan, Severity, Stream,
-    StreamMeta, StreamState, write_message_archive, write_tar,
+    Archive, ArchiveFormat, Consumer, ConsumerState, Level, Message, Pending, Scan, Severity,
+    Stream, StreamMeta, StreamState, write_message_archive, write_tar,
 };
 use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;
@@ -371,8 +371,8 @@ proptest! {
         let mut bytes = decompress(&convert(&compress(&model.message_archive()), ArchiveFormat::Block));
         let at = at.index(bytes.len());
         bytes[at] ^= change;
-        if let Some((_, content)) = read(&bytes) {
-            let (found, wrote) = (checksummed(&content.messages), checksummed(&model.messages));
+        if let Some(found) = read_checksummed(&bytes) {
+            let wrote = Vec::from_iter(model.messages.iter().map(|one| checksummed(&one.into())));
             prop_assert_eq!(found, wrote, "byte {} of {}", at, bytes.len());
         }
     }
@@ -406,19 +406,19 @@ proptest! {
 
 /// What the checksums of messages in a block cover: everything except where the subject and the headers end. An index
 /// would show another subject, but the archive has none.
-fn checksummed(messages: &[StoredMessage]) -> Vec<(u64, Vec<u8>, i64)> {
-    let covered = |message: &StoredMessage| {
-        [
-            message.subject.as_bytes(),
-            &message.headers,
-            &message.payload,
-        ]
-        .concat()
-    };
-    let messages = messages.iter();
-    messages
-        .map(|message| (message.sequence, covered(message), message.time_ns))
-        .collect()
+fn checksummed(message: &Message<'_>) -> (u64, Vec<u8>, i64) {
+    let covered = [message.subject, message.headers, message.payload].concat();
+    (message.sequence, covered, message.time_ns)
+}
+
+/// Reads subjects as bytes, because one with another length need not be UTF-8.
+fn read_checksummed(bytes: &[u8]) -> Option<Vec<(u64, Vec<u8>, i64)>> {
+    let ((scan, _), mut found) = (read(bytes)?, Vec::new());
+    let walked = Archive::in_memory(bytes.to_vec()).messages(Some(&scan.live), &mut |message| {
+        found.push(checksummed(message));
+        Ok(())
+    });
+    walked.ok().map(|_| found)
 }
 
 /// The start and end of each frame.
@@ -462,4 +462,22 @@ fn all_prefixes_of_small_archives_are_rejected() {
         sizes.insert(bytes.len());
     }
     assert_eq!(sizes.len(), 4);
+}
+
+/// No checksum covers the length of a subject, and a stream that ends with a gap has no index.
+#[test]
+fn another_length_of_a_subject_changes_no_checksummed_byte() {
+    let written = (1, String::from("größe"), Vec::new(), b"payload".to_vec(), 7);
+    let model = build((vec![written], 1, true, BTreeMap::new()));
+    let mut bytes = decompress(&convert(
+        &compress(&model.message_archive()),
+        ArchiveFormat::Block,
+    ));
+    let subject = memchr::memmem::find(&bytes, "größe".as_bytes()).unwrap();
+    bytes[subject - 2] = 3;
+    assert_eq!(read(&bytes).unwrap().1.messages[0].subject, "gr\u{fffd}");
+    assert_eq!(
+        read_checksummed(&bytes).unwrap(),
+        [checksummed(&(&model.messages[0]).into())]
+    );
 }
