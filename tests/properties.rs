@@ -8,14 +8,23 @@ mod recorded;
 mod scenario;
 mod streams;
 
-use proptest::test_runner::Config;
+use proptest::test_runner::{Config, RngSeed};
 
 /// Runs 300 cases, or the number in `PROPTEST_CASES`. A failure shows its input, and no file is written.
 fn config() -> Config {
     let cases = std::env::var("PROPTEST_CASES").ok();
     Config {
         cases: cases.and_then(|cases| cases.parse().ok()).unwrap_or(300),
+        rng_seed: seed(),
         failure_persistence: None,
         ..Config::default()
+    }
+}
+
+/// Returns the seed in `PROPTEST_RNG_SEED`, or a fixed one, so that a failure can be repeated.
+pub(crate) fn seed() -> RngSeed {
+    match Config::default().rng_seed {
+        RngSeed::Random => RngSeed::Fixed(40),
+        given @ RngSeed::Fixed(_) => given,
     }
 }

@@ -307,6 +307,7 @@ fn a_restored_stream_matches_the_model(
     let cases = requested.and_then(|text| text.parse().ok()).unwrap_or(3);
     let mut runner = TestRunner::new(Config {
         cases,
+        rng_seed: crate::properties::seed(),
         max_shrink_iters: 40,
         // Some failures take half a minute each. The test has to end before its time limit, to print the input.
         max_shrink_time: 90_000,

@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 use lifeboat::checker::{CheckReport, check};
 use lifeboat::model::TestResult;
 use proptest::prelude::*;
-use proptest::test_runner::{Config, RngSeed, TestRunner};
+use proptest::test_runner::{Config, TestRunner};
 
 use case::{Case, Choices, Mutation, Verdict};
 use sample::{Sample, samples};
@@ -63,9 +63,6 @@ fn run(mutations: &[(&str, Mutation)]) {
 fn run_on(samples: impl Iterator<Item = Sample>, mutations: &[(&str, Mutation)], divisor: u32) {
     let mut config = super::config();
     config.cases = config.cases.div_ceil(divisor);
-    if config.rng_seed == RngSeed::Random {
-        config.rng_seed = RngSeed::Fixed(40);
-    }
     let config = Config {
         max_shrink_iters: 50,
         ..config
