@@ -1,11 +1,12 @@
 //! Assesses a backup: what it contains, and all its defects. Every command uses this assessment, so all report the
 //! same result.
 
+use std::sync::{Arc, OnceLock};
 use std::thread;
 
 use super::backup_files::{BackupFiles, WRONG_DIGEST};
 use super::consumers::resolve_consumers;
-use super::digest::{sha256, sha256_of_file};
+use super::digest::{sha256, sha256_of_file_while};
 use super::error::{OfflineError, Result};
 use super::manifest::Manifest;
 use crate::{
@@ -65,10 +66,19 @@ pub fn assess(
     };
     let archive = archive.with_read_callback(on_read);
     // The file is hashed on another core while it is scanned.
-    let path = backup.archive_path.clone();
+    let (path, handed_over) = (
+        backup.archive_path.clone(),
+        Arc::new(OnceLock::<ReadCallback>::new()),
+    );
+    let callback = Arc::clone(&handed_over);
+    let check = move || callback.get().map_or(Ok(()), |on_read| on_read(0));
     let hashing = (level >= Level::Checksums && backup.manifest.is_some())
-        .then(|| thread::spawn(move || sha256_of_file(&path)));
+        .then(|| thread::spawn(move || sha256_of_file_while(&path, check)));
     let scan = archive.scan(level);
+    // A scan can end early, so the callback has to be able to stop the hashing too.
+    if let Some(on_read) = on_read {
+        handed_over.get_or_init(|| Arc::clone(on_read));
+    }
     let digest = hashing.map(|thread| {
         let digest = thread.join();
         digest

@@ -16,9 +16,24 @@ pub fn sha256(content: &[u8]) -> String {
 
 /// Computes the SHA-256 of a file, in hexadecimal.
 pub(super) fn sha256_of_file(path: &Path) -> io::Result<String> {
+    sha256_of_file_while(path, || Ok(()))
+}
+
+/// Like [`sha256_of_file`], and stops with the first error of `check`.
+pub(super) fn sha256_of_file_while(
+    path: &Path,
+    check: impl Fn() -> io::Result<()>,
+) -> io::Result<String> {
+    const CHECK_EVERY_BYTES: u64 = 16 << 20;
     let mut file = BufReader::with_capacity(1 << 18, files::open(path)?);
     let mut digest = DigestWriter::new(io::sink());
-    io::copy(&mut file, &mut digest)?;
+    while io::copy(
+        &mut io::Read::take(&mut file, CHECK_EVERY_BYTES),
+        &mut digest,
+    )? == CHECK_EVERY_BYTES
+    {
+        check()?;
+    }
     let (_, sha256, _) = digest.finish();
     Ok(sha256)
 }
