@@ -1,5 +1,6 @@
 //! Checks the mirrors and sources that cross accounts before a restore.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::backup::{
@@ -122,20 +123,31 @@ pub(super) async fn check_copies(
             survivors.extend(upstream.map(|upstream| (key, &copy.info, config, upstream)));
         }
     }
+    let (began, mut targets) = (tokio::time::Instant::now(), BTreeMap::new());
     for (key, info, config, upstream) in survivors {
         let label = format!("{}/{}", survey.accounts[&key.account], key.name);
         let reader = accounts.get(&key.account).map(|one| one.connection.clone());
         let Some(account) = accounts.get_mut(&upstream.account) else {
             continue;
         };
-        let target = TargetAccount::fetch(&account.connection).await?;
+        let target = match targets.entry(upstream.account) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(new) => new.insert(TargetAccount::fetch(&account.connection).await?),
+        };
         let planned = account
             .plan
             .restored_mut()
             .into_iter()
             .find(|(_, plan)| plan.stream == upstream.name);
         if let Some(planned) = planned {
-            check_foreign_copy(&target, planned, (&label, info, config), reader.as_ref()).await;
+            check_foreign_copy(
+                target,
+                planned,
+                (&label, info, config),
+                reader.as_ref(),
+                began,
+            )
+            .await;
         }
     }
     Ok(())

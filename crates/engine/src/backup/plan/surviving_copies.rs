@@ -86,12 +86,13 @@ pub(super) async fn check_copies(
     })
 }
 
-/// Like [`check_copies`], for one copy in another account.
+/// Like [`check_copies`], for one copy in another account. All of them share the time since `began`.
 pub(crate) async fn check_foreign_copy(
     target: &TargetAccount,
     (backup, plan): (&StreamBackup, &mut RestorePlan),
     (label, copy, config): (&str, &StreamInfo, &Value),
     reader: Option<&Connection>,
+    began: Instant,
 ) {
     let end = plan.last_sequence.max(backup.last_sequence());
     let survivor = Survivor {
@@ -104,7 +105,7 @@ pub(crate) async fn check_foreign_copy(
         reader,
         config,
     };
-    let harm = survivor.harm(Instant::now() + CHECK_TIMEOUT).await;
+    let harm = survivor.harm(began + CHECK_TIMEOUT).await;
     plan.add_harm(harm);
 }
 
@@ -186,7 +187,7 @@ impl Survivor<'_> {
             format!(
                 "stream {} sources it, and will copy up to {} a second time, because servers from 2.15 on treat a \
                  restored stream as a new one; set opt_start_seq of that source to {start} before the restore. \
-                 Afterwards, back up that stream, delete it and create it again",
+                 If it is too late for that, back up that stream, delete it and create it again",
                 self.label,
                 count(again, "message")
             )
