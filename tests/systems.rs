@@ -42,6 +42,8 @@ cases! {
     unusable_jwts_are_not_taken_for_lost_data,
     single_server_gets_its_jwts_back,
     backup_of_a_damaged_leader_is_incomplete,
+    replica_ahead_of_an_empty_majority_is_salvaged,
+    newer_messages_of_a_replaced_stream_are_published_again,
 }
 
 cases! {
@@ -62,9 +64,19 @@ cases! {
 }
 
 cases! {
+    losses:
+    generated_losses_are_found_and_work_is_not,
+    overtaken_mirror_and_moved_consumer_are_found,
+    restored_stream_whose_messages_have_expired_is_healthy,
+    sequences_that_a_restore_leaves_out_are_no_loss,
+    newest_of_too_many_backups_is_advised,
+}
+
+cases! {
     points:
     continuous_backup_outlasts_the_loss_of_the_system,
     prune_keeps_what_a_purged_account_needs,
+    advised_point_stays_if_the_backup_saves_the_loss,
     old_incidents_cost_no_later_messages,
 }
 

@@ -160,7 +160,7 @@ pub(crate) enum Command {
     ///
     /// It only reads, answers within 15 seconds, and needs no meta leader. While a server is silent and --lost does not
     /// name it, no step deletes anything. The exit code is 0 if the system is healthy, 10 if there is something to do,
-    /// and 11 if it needs time or your decision. With thousands of streams, it can take longer.
+    /// and 11 if it needs time or your decision.
     Triage(Box<Triage>),
     /// Save and apply the configurations of streams and consumers as files
     #[command(subcommand)]

@@ -68,9 +68,20 @@ pub(crate) struct Triage {
     /// Accept that matching streams were deleted, purged or left empty, such as shop/ORDERS; can be repeated
     #[arg(long, value_name = "PATTERN", value_parser = pattern)]
     pub dismiss: Vec<glob::Pattern>,
+    /// Answer within this time, from 10s to 1h; what was not read by then is unknown
+    #[arg(long, value_name = "TIME", default_value = "15s", value_parser = triage_limit)]
+    pub time_limit: Duration,
     /// Print the result as a JSON object
     #[arg(long)]
     pub json: bool,
     #[command(flatten)]
     pub connect: SystemConnect,
+}
+
+fn triage_limit(text: &str) -> Result<Duration, String> {
+    let limit = humantime::parse_duration(text).map_err(|error| error.to_string())?;
+    (10..=3600)
+        .contains(&limit.as_secs())
+        .then_some(limit)
+        .ok_or_else(|| String::from("use a time from 10s to 1h"))
 }

@@ -1,5 +1,6 @@
 //! Reads the backups and repositories that audits and triages compare with the streams.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -17,6 +18,8 @@ use lifeboat_engine::audit::{
     SystemBackups, find_backups_of,
 };
 use lifeboat_engine::backup::for_each_account;
+
+const LATE: &str = "it was not read in time; raise --time-limit";
 
 /// What the open incidents of repositories are used for.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -82,18 +85,25 @@ impl Sources {
         within: Option<Duration>,
     ) -> Result<SystemBackups, Failure> {
         let (system, began) = (origin.clone(), tokio::time::Instant::now());
-        let share = within.map(|time| time / 2);
+        let share = within.map(|time| time / 5 * 4);
         let find = move |on_read| SystemBackups::find(&system, &self.directories, share, on_read);
-        let mut backups = run_with_progress("reading backups", self.no_progress, find).await?;
+        let finding = run_with_progress("reading backups", self.no_progress, find);
+        // A network file system can block a read forever.
+        let mut backups = tokio::time::timeout(within.unwrap_or(Duration::MAX), finding)
+            .await
+            .unwrap_or_else(|_| {
+                let mut none = SystemBackups::default();
+                none.ignored
+                    .push(format!("the directory of --backups: {LATE}"));
+                Ok(none)
+            })?;
         for location in &self.repositories {
             let adding = Box::pin(add_accounts(&mut backups, (location, use_of), &origin));
             let reason = match within {
                 None => adding.await.map(|()| None)?,
                 Some(time) => match tokio::time::timeout_at(began + time, adding).await {
                     Ok(added) => added.err().map(|failure| failure.to_string()),
-                    Err(_) => Some(String::from(
-                        "it was not read in time; `lifeboat audit` has no time limit",
-                    )),
+                    Err(_) => Some(String::from(LATE)),
                 },
             };
             backups
@@ -115,7 +125,11 @@ async fn add_accounts(
         Err(RepositoryError::OfSystem(_)) => {
             let repository = open_system(location).await?;
             let point = repository.choose(None).await?;
-            backups.add_system(system, (location.into(), true), point.record.clone());
+            backups.add_system(
+                system,
+                (location.into(), Some(point.number)),
+                point.record.clone(),
+            );
             Vec::from_iter(
                 repository
                     .accounts(&point)
@@ -188,6 +202,7 @@ async fn add_repository(
         }
         point => point?,
     };
+    saved.newest_points.insert(location.into(), point.number);
     let identity = point.origin.compare(account);
     if point.owner().compare(account) == Identity::Another {
         saved.found.other_accounts.insert(point.owner().to_string());
@@ -222,8 +237,9 @@ async fn add_repository(
     // `last-good` goes back to the first incident of a stream, which can be one that was recovered from long ago.
     let firsts = catalog.incidents_to_undo(names).await?;
     incidents.sort_by_key(|one| std::cmp::Reverse(one.point));
-    for incident in incidents.iter().filter(|one| one.is_severe()) {
-        let at = if firsts.contains(incident) {
+    incidents.retain(is_needed());
+    for incident in &incidents {
+        let at = if incident.is_severe() && firsts.contains(incident) {
             String::from("last-good")
         } else {
             incident.point_before.to_string()
@@ -241,6 +257,17 @@ async fn add_repository(
         }
     }
     Ok(())
+}
+
+/// Selects the severe incidents, and the first few others of each stream. A stream can have one at every point.
+fn is_needed() -> impl FnMut(&Incident) -> bool {
+    const MOST_OTHERS: usize = 3;
+    let mut others = BTreeMap::<String, usize>::new();
+    move |incident| {
+        let seen = others.entry(incident.stream.clone()).or_default();
+        *seen += usize::from(!incident.is_severe());
+        incident.is_severe() || *seen <= MOST_OTHERS
+    }
 }
 
 fn backup_of(stream: &StreamAtPoint, location: &str) -> Backup {

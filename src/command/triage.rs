@@ -11,10 +11,8 @@ use crate::report::triage_text;
 use crate::ui;
 use lifeboat_engine::triage::{TriageOptions, Verdict, triage};
 
-/// The times for the whole command, for its connection, and for reading the backups.
-const WITHIN: Duration = Duration::from_secs(14);
-const CONNECT_WITHIN: Duration = Duration::from_secs(8);
-const BACKUPS_WITHIN: Duration = Duration::from_secs(4);
+/// The time to print the result.
+const RESERVE: Duration = Duration::from_secs(1);
 const NO_SERVER: &str = "If the servers are down, copy their disks before you start them; if all disks are lost, start empty \
                          servers and repeat this command";
 
@@ -23,7 +21,8 @@ pub(super) async fn run(arguments: Triage) -> Outcome {
         ui::enable_json_events();
     }
     let (began, mut options) = (Instant::now(), TriageOptions::default());
-    let opened = tokio::time::timeout(CONNECT_WITHIN, arguments.connect.open()).await;
+    let limit = arguments.time_limit;
+    let opened = tokio::time::timeout(limit / 2, arguments.connect.open()).await;
     let (system, logins) =
         match opened.unwrap_or_else(|_| Err(Failure::new(Exit::NotReady, "no server responds"))) {
             Err(failure) if failure.exit == Exit::NotReady => {
@@ -37,13 +36,13 @@ pub(super) async fn run(arguments: Triage) -> Outcome {
     if let Some(sources) = Sources::new(&arguments.backups, &arguments.repo, true) {
         options.backups = Some(
             sources
-                .read_system(system.origin(), Incidents::AreBackups, Some(BACKUPS_WITHIN))
+                .read_system(system.origin(), Incidents::AreBackups, Some(limit / 3))
                 .await?,
         );
     }
     (options.logins, options.system_words) = (logins, arguments.connect.words());
     (options.lost, options.dismissed) = (arguments.lost, arguments.dismiss);
-    options.within = WITHIN.saturating_sub(began.elapsed());
+    options.within = limit.saturating_sub(began.elapsed() + RESERVE);
     let result = triage(&system, &options).await?;
     print_result(arguments.json, || &result, || triage_text(&result))?;
     Ok(match result.verdict {

@@ -5,7 +5,9 @@ from __future__ import annotations
 import asyncio
 import json
 import shlex
+import shutil
 import signal
+import sys
 import time
 from pathlib import Path
 
@@ -254,3 +256,50 @@ async def backup_of_a_damaged_leader_is_incomplete(path: Path) -> None:
             triage = await servers.run(TRIAGE)
         backup.expect(12, "has more messages than its leader")
         assert cases_of(triage.json) == {"shop/ORDERS": "needs-salvage"}, triage
+
+
+async def newer_messages_of_a_replaced_stream_are_published_again(path: Path) -> None:
+    async with Servers(path, accounts=("shop",)) as servers:
+        before = await fill(servers, has_copies=False)
+        (await servers.run(f"lifeboat backup system b {servers.logins()}")).expect(0)
+        await servers.rebuild(wipe="jetstream/shop/streams/ORDERS/msgs")
+        shop = await servers.login("shop")
+        before["shop", "ORDERS"] += await shop.publish("ORDERS", 5)
+        assert "republish" in await follow_triage(servers, "--backups b")
+        (saved,) = path.glob("*replaced*/**/lifeboat.json")
+        (await servers.run(f"lifeboat cat {saved.parent} >newer")).expect(0)
+        url = servers.urls[0].replace("//", "//shop:secret-shop@")
+        script = Path(__file__).parents[2] / "examples/republish.py"
+        command = shlex.join(["env", f"NATS_URL={url}", sys.executable, str(script)])
+        (await servers.run(f"{command} <newer")).expect(0)
+        assert await read_all(servers) == before
+        (await servers.run(f"{TRIAGE} --backups b --context shop")).expect(0)
+
+
+async def replica_ahead_of_an_empty_majority_is_salvaged(path: Path) -> None:
+    async with Servers(path, nodes=3, accounts=("shop",)) as servers:
+        await servers.start()
+        shop = await servers.login("shop")
+        await shop.create("ORDERS", num_replicas=3)
+        await wait_triage(servers, "", 0)
+        # From 2.12 on, servers without any log elect no leader. Snapshots have one.
+        for node in ("n1", "n2"):
+            shutil.copytree(path / node, path / "snapshots" / node)
+        before = {("shop", "ORDERS"): await shop.publish("ORDERS", 20)}
+        await wait_triage(servers, "", 0)
+        servers.stop()
+        for node in ("n1", "n2"):
+            shutil.rmtree(path / node)
+            (path / "snapshots" / node).rename(path / node)
+            servers.start_node(node)
+
+        async def probe() -> None:
+            info = await (await servers.login("shop")).api("STREAM.INFO.ORDERS")
+            assert info["cluster"].get("leader") and not info["state"]["messages"], info
+
+        await until(probe)
+        servers.start_node("n3")
+        await wait_triage(servers, "", 10)
+        assert "salvage" in await follow_triage(servers, "--context shop")
+        await wait_triage(servers, "", 0)
+        assert await read_all(servers) == before

@@ -60,6 +60,7 @@ DISASTERS = {
     "r3-first-block-removed-leader": Disaster(4, "salvage", is_idle=True),
     "r1-configuration-damaged": Disaster(6, "salvage", is_idle=True),
     "r1-messages-removed": Disaster(4, "restore", "after-backup"),
+    "r3-disk-full-restarted": Disaster(3, "restart-node"),
     "r3-wiped-returns": Disaster(4),
     "r3-follower-paused": Disaster(3, returns="resume NODE"),
     "r3-leader-paused": Disaster(2, returns="resume NODE"),
@@ -171,6 +172,9 @@ class Lab:
             self.stop_clients()
         elif action == "stop-node":
             self.lab(f"stop {node}")
+        elif action == "restart-node":
+            for words in ("free-disk", "stop", "start"):
+                self.lab(f"{words} {node}")
         elif action == "add-node":
             self.lab("add-node")
         elif action == "rebuild-cluster":

@@ -99,4 +99,21 @@ async def old_incidents_cost_no_later_messages(path: Path) -> None:
                 (await servers.run(backup)).expect(0)
             await follow_triage(servers, "--repo r --context shop")
             assert await read_all(servers) == before
-        (await servers.run("lifeboat triage --sys-context sys --repo r")).expect(0)
+        triage = "lifeboat triage --sys-context sys --repo r"
+        (await servers.run(triage)).expect(11, "--at 1: it lacks 1 message")
+        (await servers.run(f"{triage} --dismiss shop/ORDERS")).expect(0)
+
+
+async def advised_point_stays_if_the_backup_saves_the_loss(path: Path) -> None:
+    async with Servers(path, accounts=("shop",)) as servers:
+        before = await fill(servers, has_copies=False)
+        backup = f"lifeboat backup system --repo r {servers.logins()}"
+        for location in ("r", "r/accounts/shop"):
+            (await servers.run(backup)).expect(0)
+            await (await servers.login("shop")).api("STREAM.PURGE.ORDERS")
+            triage = f"lifeboat triage --repo {location} {servers.logins()} --json"
+            steps = (await servers.run(triage)).expect(10).json["steps"]
+            (await servers.run(backup)).expect(0)
+            for step in steps:
+                (await servers.run(step["command"] or "true")).expect(0)
+            assert await read_all(servers) == before

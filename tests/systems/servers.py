@@ -7,6 +7,7 @@ import contextlib
 import json
 import os
 import shutil
+import signal
 import socket
 import subprocess
 from collections.abc import Sequence
@@ -179,6 +180,11 @@ class Servers(contextlib.AsyncExitStack):
             self.processes[node].wait()
             if wipe:
                 shutil.rmtree(self.directory / node / wipe)
+
+    def stop(self) -> None:
+        for process in self.processes.values():
+            process.send_signal(signal.SIGINT)
+            process.wait()
 
     async def rebuild(self, wipe: str = ".") -> None:
         self.kill(wipe=wipe)

@@ -99,8 +99,7 @@ impl Consumer {
 
     /// Whether a consumer without a position starts with new messages, or the last ones.
     pub fn starts_at_end(&self) -> bool {
-        let policy = self.config.get("deliver_policy").and_then(Value::as_str);
-        policy.is_some_and(|policy| matches!(policy, "new" | "last" | "last_per_subject"))
+        crate::model::starts_at_end(&self.config)
     }
 
     /// Whether the consumer has memory storage, even if its stream has file storage.

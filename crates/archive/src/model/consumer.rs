@@ -68,6 +68,13 @@ pub fn is_durable(config: &Map<String, Value>) -> bool {
     name.is_some_and(|name| !name.is_empty())
 }
 
+/// Whether a consumer with this configuration and without a position starts with new messages, or the last ones.
+#[doc(hidden)]
+pub fn starts_at_end(config: &Map<String, Value>) -> bool {
+    let policy = config.get("deliver_policy").and_then(Value::as_str);
+    policy.is_some_and(|policy| matches!(policy, "new" | "last" | "last_per_subject"))
+}
+
 /// Returns the time after which servers delete a consumer with this configuration if no client uses it.
 pub fn inactive_threshold(config: &Map<String, Value>) -> Option<Duration> {
     let threshold = config.get("inactive_threshold")?.as_u64()?;

@@ -17,7 +17,8 @@ mod upstreams;
 
 pub use config::{Change, consumer_differences, stream_differences};
 pub use consumer::{
-    ConsumerPosition, SequencePair, filter_subjects, inactive_threshold, is_durable, is_short_lived,
+    ConsumerPosition, SequencePair, filter_subjects, inactive_threshold, is_durable,
+    is_short_lived, starts_at_end,
 };
 pub use digest::Digest;
 pub use encoding::decode_text;

@@ -26,11 +26,26 @@ pub(super) struct ManifestFile {
     pub(super) notes: Option<Vec<String>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) salvage: Option<SalvageRecord>,
+    #[serde(flatten)]
+    pub(super) facts: ArchiveFacts,
     #[serde(default)]
     origin: Origin,
     /// A damaged name must not pass for that of another account.
     #[serde(default)]
     origin_sha256: String,
+}
+
+/// What else a manifest says of its archive, for commands that have no time to read that.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[doc(hidden)]
+#[non_exhaustive]
+pub struct ArchiveFacts {
+    /// Those of its consumers that servers delete.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub temporary_consumers: BTreeSet<String>,
+    /// The number of sequences that only its index has. A restored stream can leave them out.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub late_sequences: u64,
 }
 
 fn digest_of(origin: &Origin) -> String {
@@ -163,6 +178,22 @@ impl Manifest {
         self.write_with(origin, staging, notes, None)
     }
 
+    /// Like [`Manifest::write_from`], with further facts.
+    #[doc(hidden)]
+    pub fn write_with_facts(
+        &self,
+        origin: &Origin,
+        staging: &Staging,
+        notes: Vec<String>,
+        facts: ArchiveFacts,
+    ) -> Result<()> {
+        let file = ManifestFile {
+            facts,
+            ..self.to_file(origin, notes)
+        };
+        staging.write_json(MANIFEST_FILE, &file).map(drop)
+    }
+
     pub(super) fn write_with(
         &self,
         origin: &Origin,
@@ -171,13 +202,21 @@ impl Manifest {
         salvage: Option<SalvageRecord>,
     ) -> Result<()> {
         let file = ManifestFile {
-            manifest: self.clone(),
-            notes: Some(notes),
             salvage,
-            origin: origin.clone(),
-            origin_sha256: digest_of(origin),
+            ..self.to_file(origin, notes)
         };
         staging.write_json(MANIFEST_FILE, &file).map(drop)
+    }
+
+    fn to_file(&self, origin: &Origin, notes: Vec<String>) -> ManifestFile {
+        ManifestFile {
+            manifest: self.clone(),
+            notes: Some(notes),
+            salvage: None,
+            facts: ArchiveFacts::default(),
+            origin: origin.clone(),
+            origin_sha256: digest_of(origin),
+        }
     }
 
     /// Whether the manifest proves that the backup is complete. It does not if the backup was converted from one

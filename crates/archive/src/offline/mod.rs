@@ -42,7 +42,9 @@ pub use digest::{DigestWriter, message_digest, sha256};
 pub use error::{OfflineError, Result};
 pub use extract::{ExtractOptions, ExtractSummary, extract};
 pub use info::{BackupInfo, inspect};
-pub use manifest::{BackupMethod, Manifest, SourceArchive, mark_replaced, set_saved_config};
+pub use manifest::{
+    ArchiveFacts, BackupMethod, Manifest, SourceArchive, mark_replaced, set_saved_config,
+};
 pub use messages::{MessageFilter, ReadSummary, read_messages};
 pub use notes::read_notes;
 pub use replace_messages::replace_messages;

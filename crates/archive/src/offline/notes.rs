@@ -7,7 +7,7 @@ use super::account::AccountFiles;
 use super::account_streams::open_streams;
 use super::backup_files::BackupFiles;
 use super::consumers::SaveReason;
-use super::manifest::{BackupMethod, Manifest, ManifestFile};
+use super::manifest::{ArchiveFacts, BackupMethod, Manifest, ManifestFile};
 use super::system_files::SystemFiles;
 use crate::BackupLayout;
 use crate::model::{Origin, Retention, count};
@@ -28,6 +28,14 @@ impl BackupFiles {
     pub fn origin(&self) -> Origin {
         let file = self.manifest.as_ref().and_then(|_| self.manifest_file());
         file.map(|file| file.origin()).unwrap_or_default()
+    }
+
+    /// Returns what else the manifest says of the archive.
+    #[doc(hidden)]
+    pub fn archive_facts(&self) -> ArchiveFacts {
+        self.manifest_file()
+            .map(|file| file.facts)
+            .unwrap_or_default()
     }
 
     fn manifest_file(&self) -> Option<ManifestFile> {

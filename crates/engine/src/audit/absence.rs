@@ -18,6 +18,8 @@ pub enum AbsenceKind {
     MessagesGone,
     /// A stream lacks a consumer.
     ConsumerGone,
+    /// A consumer has lost its position.
+    PositionGone,
 }
 
 impl AbsenceKind {
@@ -34,6 +36,10 @@ impl AbsenceKind {
         (
             Self::ConsumerGone,
             "A durable consumer that a backup has, and its stream does not.",
+        ),
+        (
+            Self::PositionGone,
+            "A consumer that has started again since its backup, so that it repeats or skips messages.",
         ),
     ];
 }
@@ -70,7 +76,9 @@ impl Absence {
         Self {
             severity: match kind {
                 AbsenceKind::StreamGone => Severity::Critical,
-                AbsenceKind::MessagesGone | AbsenceKind::ConsumerGone => Severity::Warning,
+                AbsenceKind::MessagesGone
+                | AbsenceKind::ConsumerGone
+                | AbsenceKind::PositionGone => Severity::Warning,
             },
             kind,
             stream: stream.to_owned(),
@@ -95,9 +103,12 @@ impl Absence {
             .evidence
             .as_ref()
             .map_or(&self.detail, |(_, what)| what);
-        self.consumer
-            .as_ref()
-            .map_or_else(|| what.clone(), |name| format!("it lacks consumer {name}"))
+        match &self.consumer {
+            Some(name) if self.kind == AbsenceKind::ConsumerGone => {
+                format!("it lacks consumer {name}")
+            }
+            Some(_) | None => what.clone(),
+        }
     }
 }
 

@@ -7,10 +7,10 @@ use futures_util::future::BoxFuture;
 use lifeboat_wait::pause_for;
 
 use super::absence::{Absence, AbsenceKind};
-use super::absences::Reader;
 use super::check_cluster::{Resilience, check_cluster};
 use super::collect::{POLL_INTERVAL, SETTLE_TIMEOUT, skip_busy};
 use super::facts::{Facts, StreamFacts};
+use super::reader::Reader;
 use super::system::SystemFinding;
 use super::system_backups::{SavedAccount, SystemBackups};
 use super::upstreams::{MirrorProgress, Upstream, name_of};
@@ -23,8 +23,8 @@ use lifeboat_archive::model::{NameFilter, SystemFilter};
 const SURVEY_WITHIN: Duration = Duration::from_secs(300);
 /// A mirror is counted before and after its upstream.
 const MIN_SURVEYS: usize = 3;
-const UNREAD: &str = "streams that were rolled back and have grown again, and purged queues, because the system account reads no \
-    messages; audit an account with its own login for these";
+const UNREAD: &str = "streams that were rolled back and have grown again, because the system account reads no messages; audit an \
+    account with its own login for these";
 
 /// The state of a system.
 #[derive(Debug, Clone, Default)]

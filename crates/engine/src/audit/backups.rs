@@ -8,7 +8,7 @@ use time::format_description::well_known::Rfc3339;
 
 use super::finding::Kind;
 use crate::backup::Baseline;
-use lifeboat_archive::model::{Identity, Life, Origin, parse_time_ns};
+use lifeboat_archive::model::{Identity, Life, parse_time_ns};
 use lifeboat_archive::offline::BackupFiles;
 
 /// The backups that were found.
@@ -40,7 +40,7 @@ pub(super) struct Ends {
 }
 
 impl Ends {
-    fn of(files: &BackupFiles) -> Option<Self> {
+    pub(super) fn of(files: &BackupFiles) -> Option<Self> {
         let (state, manifest) = (files.state()?, files.manifest.as_ref()?);
         let first = parse_time_ns(&state.first_ts).filter(|_| state.messages > 0);
         let created = manifest.stream_created.as_deref();
@@ -56,22 +56,6 @@ impl Ends {
         later.last_sequence < self.last_sequence
             || self.life.compare(&later.life) == Identity::Another
     }
-}
-
-/// Finds the orphan of a backup among the `older` ones. It reads no archives.
-pub(super) fn find_orphan(
-    newest: &BackupFiles,
-    older: &[Backup],
-    account: &Origin,
-) -> Option<(Backup, Ends)> {
-    let newest = Ends::of(newest)?;
-    let mut older = older.iter().rev().filter(|one| one.messages > 0);
-    older.find_map(|backup| {
-        let files = BackupFiles::open(&backup.path).ok()?;
-        let is_own = files.origin().compare(account) != Identity::Another;
-        let ends = Ends::of(&files).filter(|ends| is_own && ends.is_lost_in(&newest))?;
-        Some((backup.clone(), ends))
-    })
 }
 
 impl BackupContent {
@@ -113,7 +97,7 @@ pub struct AccountBackups {
     pub contents: BTreeMap<String, BackupContent>,
     /// Descriptions of the other accounts whose backups were ignored.
     pub other_accounts: BTreeSet<String>,
-    /// The number of the newest ones whose archives were not read in time.
+    /// The number of archives that were not read in time.
     pub(crate) unread: usize,
 }
 

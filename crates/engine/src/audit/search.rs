@@ -1,6 +1,6 @@
-//! Finds the newest usable backup of each stream, and backups that are rejected. The newest backup of a stream is
-//! read completely and assessed with the code of `verify`.
+//! Lists the backups in directories, and those that are rejected.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::fs;
@@ -10,16 +10,15 @@ use std::time::Instant;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-use super::backups::{AccountBackups, Backup, BackupContent, Backups, RejectedBackup, find_orphan};
+use super::backups::{AccountBackups, Backup, Backups, Ends, RejectedBackup};
+use super::candidates::{Candidate, Candidates, Reading, SALVAGE};
 use super::finding::Kind;
 use crate::backup::Baseline;
-use lifeboat_archive::model::{Identity, NameFilter, Origin};
+use lifeboat_archive::model::{NameFilter, Origin, parse_time_ns};
 use lifeboat_archive::offline::{
-    AccountFiles, BackupFiles, Manifest, OfflineError, PARTIAL_PREFIX, assess,
+    AccountFiles, BackupFiles, Manifest, OfflineError, PARTIAL_PREFIX, SystemFiles, SystemRecord,
 };
-use lifeboat_archive::{BackupLayout, Level, ReadCallback, Sequences, files};
-
-const SALVAGE: &str = "`lifeboat salvage` saves its intact messages";
+use lifeboat_archive::{BackupLayout, ReadCallback, files};
 
 /// The maximum depth of the search: a directory contains accounts, and these contain streams. Users may add a
 /// level, for example one directory per day.
@@ -51,199 +50,126 @@ pub fn find_backups_of(
     let reading = Reading {
         on_read,
         deadline: None,
-        keeps_earlier: false,
     };
-    Ok(Search::of(directories)?.choose(account, names, reading))
-}
-
-/// How archives are read.
-#[derive(Clone, Copy)]
-pub(super) struct Reading<'a> {
-    /// It has to fail after the deadline.
-    pub(super) on_read: Option<&'a ReadCallback>,
-    /// From this time on, manifests stand in for their archives.
-    pub(super) deadline: Option<Instant>,
-    pub(super) keeps_earlier: bool,
-}
-
-impl Reading<'_> {
-    fn outlines(self, older: Vec<Backup>, account: &Origin) -> Vec<(Backup, Baseline)> {
-        let older = older
-            .into_iter()
-            .rev()
-            .filter(|one| self.keeps_earlier && one.messages > 0);
-        let outlines = older.filter_map(|backup| {
-            let files = BackupFiles::open(&backup.path).ok()?;
-            (files.origin().compare(account) != Identity::Another)
-                .then(|| (backup, outline(&files)))
-        });
-        outlines.collect()
-    }
-
-    /// Returns the content of a backup and, if its archive was read, what it lacks. The error says why it is unusable.
-    fn read(self, files: &BackupFiles) -> Result<(Baseline, Option<Vec<String>>), String> {
-        let is_late = || self.deadline.is_some_and(|end| end <= Instant::now());
-        let assessed = (!is_late()).then(|| assess(files, Level::Content, self.on_read));
-        let Some(assessed) = assessed.filter(|_| !is_late()) else {
-            return Ok((outline(files), None));
-        };
-        let assessment = assessed.map_err(|error| error.to_string())?;
-        if let Some(damage) = assessment.defects.first_damage() {
-            return Err(format!("{damage}; {SALVAGE}"));
-        }
-        let missing = assessment.missing();
-        let live = assessment.scan.map(|scan| scan.live).unwrap_or_default();
-        Ok((
-            Baseline::of_backup(files, live, &assessment.consumers, true),
-            Some(missing),
-        ))
-    }
-}
-
-/// Describes a backup without reading its archive.
-fn outline(files: &BackupFiles) -> Baseline {
-    let mut live = Sequences::default();
-    // These are the latest sequences that its messages can have, so no loss is overstated.
-    if let Some(manifest) = files.manifest.as_ref().filter(|one| one.messages > 0) {
-        live.insert_range(
-            manifest.last_sequence.saturating_sub(manifest.messages - 1)..=manifest.last_sequence,
-        );
-    }
-    Baseline::of_backup(files, live, &[], false)
+    Ok(Search::default()
+        .run(directories)?
+        .all()
+        .choose(account, names, reading))
 }
 
 /// Returns the path of the newest backup in a directory. Reads no archives.
 pub fn newest_backup(directory: &Path) -> Option<PathBuf> {
-    let search = list_backups(&[directory.to_owned()]).ok()?;
-    let backups = search.backups.into_values().flatten();
-    let newest = backups.max_by_key(|backup| backup.taken_at)?;
-    Some(newest.path)
+    let mut search = Search::default();
+    search.list(&[directory.to_owned()]).ok()?;
+    let backups = search.sealed.into_iter().map(|one| one.backup);
+    Some(backups.max_by_key(|backup| backup.taken_at)?.path)
 }
 
 /// The backups found so far.
 #[derive(Default)]
 pub(super) struct Search {
-    /// The backups of systems.
-    pub(super) systems: Vec<PathBuf>,
-    found: Backups,
-    /// The sealed backups of each stream, by name.
-    backups: BTreeMap<String, Vec<Backup>>,
+    /// The backups of systems, the newest first.
+    pub(super) systems: Vec<(PathBuf, Result<SystemRecord, OfflineError>)>,
+    /// The first directory that was not listed in time.
+    pub(super) unlisted: Option<PathBuf>,
+    sealed: Vec<Candidate>,
+    rejected: Vec<RejectedBackup>,
     /// The error of the first backup that has a newer format.
     unsupported: Option<OfflineError>,
+    deadline: Option<Instant>,
+    keeps_outlines: bool,
+    is_in_system: bool,
 }
 
-fn list_backups(directories: &[PathBuf]) -> Result<Search, OfflineError> {
-    let mut search = Search::default();
-    for directory in directories {
-        if let Err(error) = fs::read_dir(directory) {
-            return Err(OfflineError::InvalidArgument {
-                what: directory.display().to_string(),
-                reason: error.to_string(),
-            });
-        }
-        search.descend(directory, MAX_DEPTH);
-    }
-    Ok(search)
+fn began_ns(record: &Result<SystemRecord, OfflineError>) -> i64 {
+    record
+        .as_ref()
+        .ok()
+        .and_then(|one| parse_time_ns(&one.began_at))
+        .unwrap_or(i64::MAX)
 }
 
 impl Search {
-    pub(super) fn of(directories: &[PathBuf]) -> Result<Self, OfflineError> {
-        let mut search = list_backups(directories)?;
+    /// Prepares the search of a system, which also compares with earlier backups.
+    pub(super) fn with_outlines(deadline: Option<Instant>) -> Self {
+        Self {
+            deadline,
+            keeps_outlines: true,
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn run(mut self, directories: &[PathBuf]) -> Result<Self, OfflineError> {
+        self.list(directories)?;
         // It may be the newest backup of any stream, so findings about the others could be wrong.
-        search.unsupported.take().map_or(Ok(search), Err)
+        self.unsupported.take().map_or(Ok(self), Err)
+    }
+
+    /// When the time is up, it drops the backups that can be older than one that it has not listed.
+    fn list(&mut self, directories: &[PathBuf]) -> Result<(), OfflineError> {
+        for directory in directories {
+            if let Err(error) = fs::read_dir(directory) {
+                return Err(OfflineError::InvalidArgument {
+                    what: directory.display().to_string(),
+                    reason: error.to_string(),
+                });
+            }
+            self.descend(directory, MAX_DEPTH);
+        }
+        self.systems
+            .sort_by_key(|(_, record)| Reverse(began_ns(record)));
+        let systems = Vec::from_iter(
+            self.systems
+                .iter()
+                .map(|(path, record)| (path.clone(), began_ns(record))),
+        );
+        let mut since_ns = i64::MAX;
+        self.is_in_system = true;
+        for (path, began_ns) in systems {
+            if self.unlisted.is_none() {
+                self.descend(&path, MAX_DEPTH);
+                since_ns = began_ns;
+            }
+        }
+        if self.unlisted.is_some() {
+            // The times of manifests can be rounded down.
+            self.sealed
+                .retain(|one| one.backup.taken_at.unix_timestamp() >= since_ns / 1_000_000_000);
+        }
+        Ok(())
+    }
+
+    fn all(self) -> Candidates {
+        Candidates {
+            sealed: self.sealed,
+            rejected: self.rejected,
+        }
     }
 
     /// Divides the backups by the ids of their accounts.
-    pub(super) fn by_account(self) -> BTreeMap<Option<String>, Self> {
-        let mut accounts = BTreeMap::<_, Self>::new();
-        let account_of = |path: &Path| {
-            BackupFiles::open(path)
-                .ok()
-                .and_then(|files| files.origin().account)
-        };
-        for (stream, backups) in self.backups {
-            for backup in backups {
-                let own = accounts.entry(account_of(&backup.path)).or_default();
-                own.backups.entry(stream.clone()).or_default().push(backup);
-            }
-        }
-        for rejected in self.found.rejected {
+    pub(super) fn by_account(self) -> BTreeMap<Option<String>, Candidates> {
+        let mut accounts = BTreeMap::<_, Candidates>::new();
+        for one in self.sealed {
             accounts
-                .entry(account_of(&rejected.path))
+                .entry(one.origin.account.clone())
                 .or_default()
-                .found
-                .rejected
-                .push(rejected);
+                .sealed
+                .push(one);
+        }
+        for one in self.rejected {
+            let account = BackupFiles::open(&one.path)
+                .ok()
+                .and_then(|files| files.origin().account);
+            accounts.entry(account).or_default().rejected.push(one);
         }
         accounts
     }
 
-    /// Returns the path of each backup that is sealed, or should be.
-    pub(super) fn paths(&self) -> Vec<&Path> {
-        let rejected = self
-            .found
-            .rejected
-            .iter()
-            .filter(|one| matches!(one.kind, Kind::BackupUnusable | Kind::BackupUnsealed));
-        let usable = self.backups.values().flatten().map(|one| &*one.path);
-        usable.chain(rejected.map(|one| &*one.path)).collect()
-    }
-
-    /// Chooses the newest usable backup of each selected stream.
-    pub(super) fn choose(
-        mut self,
-        account: &Origin,
-        names: &NameFilter,
-        reading: Reading<'_>,
-    ) -> AccountBackups {
-        let mut found = AccountBackups::default();
-        self.backups.retain(|stream, _| names.matches(stream));
-        self.found.rejected.retain(|backup| {
-            backup
-                .stream
-                .as_ref()
-                .is_none_or(|stream| names.matches(stream))
-        });
-        for (stream, mut backups) in std::mem::take(&mut self.backups) {
-            backups.sort_by_key(|backup| backup.taken_at);
-            while let Some(mut backup) = backups.pop() {
-                let files = BackupFiles::open(&backup.path).map_err(|error| error.to_string());
-                let origin = files.as_ref().map(BackupFiles::origin).unwrap_or_default();
-                if origin.compare(account) == Identity::Another {
-                    found.other_accounts.insert(origin.to_string());
-                    continue;
-                }
-                let ((baseline, missing), files) =
-                    match files.and_then(|files| Ok((reading.read(&files)?, files))) {
-                        Ok(read) => read,
-                        // An older backup may still be usable.
-                        Err(reason) => {
-                            self.reject(
-                                &backup.path,
-                                Some(stream.clone()),
-                                Kind::BackupUnusable,
-                                &reason,
-                            );
-                            continue;
-                        }
-                    };
-                found.unread += usize::from(missing.is_none());
-                backup.missing = missing.unwrap_or_else(|| files.missing());
-                let content = BackupContent {
-                    orphan: find_orphan(&files, &backups, account),
-                    earlier: reading.outlines(backups, account),
-                    ..BackupContent::new(baseline, origin.compare(account))
-                };
-                found.contents.insert(stream.clone(), content);
-                self.found.newest.insert(stream, backup);
-                break;
-            }
+    fn descend(&mut self, directory: &Path, remaining_depth: usize) {
+        if self.deadline.is_some_and(|end| end <= Instant::now()) {
+            self.unlisted.get_or_insert_with(|| directory.to_owned());
+            return;
         }
-        found.backups = self.found;
-        found
-    }
-
-    fn descend(&mut self, directory: &Path, mut remaining_depth: usize) {
         let name = directory.file_name().unwrap_or_default();
         if name.to_string_lossy().starts_with(PARTIAL_PREFIX) {
             let reason = "the backup was interrupted or is in progress";
@@ -254,14 +180,9 @@ impl Search {
         {
             return self.add(directory, &layout);
         }
-        let is_nested = self
-            .systems
-            .last()
-            .is_some_and(|one| directory.starts_with(one));
-        if !is_nested && files::is_system_backup(directory) {
-            // It has two levels itself.
-            remaining_depth = remaining_depth.max(2);
-            self.systems.push(directory.to_owned());
+        if !self.is_in_system && files::is_system_backup(directory) {
+            let record = SystemFiles::open(directory).map(|files| files.record);
+            return self.systems.push((directory.to_owned(), record));
         }
         if remaining_depth == 0 {
             return;
@@ -322,14 +243,21 @@ impl Search {
             taken_at,
             messages: manifest.messages,
             last_sequence: manifest.last_sequence,
-            missing: Vec::new(),
+            missing: files.missing(),
         };
-        let backups = self.backups.entry(manifest.stream.clone());
-        backups.or_default().push(backup);
+        self.sealed.push(Candidate {
+            stream: manifest.stream.clone(),
+            backup,
+            origin: files.origin(),
+            ends: Ends::of(&files),
+            outline: self
+                .keeps_outlines
+                .then(|| Box::new(Baseline::outline(&files))),
+        });
     }
 
     fn reject(&mut self, path: &Path, stream: Option<String>, kind: Kind, reason: &dyn Display) {
-        self.found.rejected.push(RejectedBackup {
+        self.rejected.push(RejectedBackup {
             path: path.to_owned(),
             stream,
             kind,

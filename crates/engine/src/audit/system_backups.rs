@@ -9,14 +9,16 @@ use std::time::{Duration, Instant};
 use time::OffsetDateTime;
 
 use super::absence::Absence;
-use super::absences::{Reader, find_absences_through};
+use super::absences::find_absences_through;
 use super::backups::{AccountBackups, Backup, BackupContent};
+use super::candidates::Reading;
 use super::facts::Facts;
-use super::search::{Reading, Search};
+use super::reader::Reader;
+use super::search::Search;
 use crate::jetstream::Connection;
 use lifeboat_archive::ReadCallback;
 use lifeboat_archive::model::{Identity, NameFilter, Origin, count, parse_time_ns};
-use lifeboat_archive::offline::{OfflineError, SystemFiles, SystemRecord};
+use lifeboat_archive::offline::{OfflineError, SystemRecord};
 
 /// What the backups and repositories of an account contain.
 #[derive(Debug, Clone, Default)]
@@ -26,6 +28,9 @@ pub struct SavedAccount {
     pub found: AccountBackups,
     /// The open incidents of its repositories.
     pub incidents: Vec<Absence>,
+    /// The number of the newest point of each repository.
+    #[doc(hidden)]
+    pub newest_points: BTreeMap<PathBuf, u64>,
     /// The value of `--at` for the points of streams with incidents, by stream and time. Any value selects the others.
     pub(crate) moments: BTreeMap<(String, OffsetDateTime), String>,
 }
@@ -102,7 +107,8 @@ impl SavedAccount {
 #[derive(Debug, Clone)]
 pub(crate) struct SavedSystem {
     pub(crate) location: PathBuf,
-    pub(crate) is_repository: bool,
+    /// The number of the newest point, if it is a repository.
+    pub(crate) point: Option<u64>,
     pub(crate) record: SystemRecord,
 }
 
@@ -119,7 +125,8 @@ pub struct SystemBackups {
 }
 
 impl SystemBackups {
-    /// Searches directories for backups of streams, accounts and systems. Archives are read for no longer than `within`.
+    /// Searches directories for backups of streams, accounts and systems. It lists them for no longer than `within`, the newest
+    /// first, and reads archives only in the first half of that time.
     ///
     /// # Errors
     /// When one of the directories can't be read, or has a backup in a newer format.
@@ -129,7 +136,7 @@ impl SystemBackups {
         within: Option<Duration>,
         on_read: ReadCallback,
     ) -> Result<Self, OfflineError> {
-        let deadline = within.map(|time| Instant::now() + time);
+        let [end, deadline] = [1, 2].map(|part| Instant::now().checked_add(within? / part));
         let on_read: ReadCallback =
             Arc::new(
                 move |bytes| match deadline.is_some_and(|end| end <= Instant::now()) {
@@ -137,10 +144,16 @@ impl SystemBackups {
                     false => on_read(bytes),
                 },
             );
-        let (search, mut backups) = (Search::of(directories)?, Self::default());
-        for path in &search.systems {
-            match SystemFiles::open(path) {
-                Ok(files) => backups.add_system(system, (files.path, false), files.record),
+        let (mut search, mut backups) = (
+            Search::with_outlines(end).run(directories)?,
+            Self::default(),
+        );
+        backups.ignored.extend(search.unlisted.iter().map(|path| {
+            format!("{} and older backups, for lack of time; name only the newest ones, or raise --time-limit", path.display())
+        }));
+        for (path, record) in std::mem::take(&mut search.systems).into_iter().rev() {
+            match record {
+                Ok(record) => backups.add_system(system, (path, None), record),
                 Err(error) if error.is_unsupported() => return Err(error),
                 Err(error) => backups.ignored.push(error.to_string()),
             }
@@ -155,7 +168,6 @@ impl SystemBackups {
                     Reading {
                         on_read: Some(&on_read),
                         deadline,
-                        keeps_earlier: true,
                     },
                 );
                 backups.accounts.entry(id).or_default().found = found;
@@ -172,13 +184,13 @@ impl SystemBackups {
     pub fn add_system(
         &mut self,
         system: &Origin,
-        (location, is_repository): (PathBuf, bool),
+        (location, point): (PathBuf, Option<u64>),
         record: SystemRecord,
     ) {
         if record.origin.compare(system) != Identity::Another {
             self.systems.push(SavedSystem {
                 location,
-                is_repository,
+                point,
                 record,
             });
             self.systems

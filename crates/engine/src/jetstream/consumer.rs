@@ -9,7 +9,7 @@ use super::connection::Connection;
 use super::error::Result;
 use super::memory::KnownConsumer;
 use super::stream::{ClusterInfo, ConfigResponse};
-use lifeboat_archive::model::{SequencePair, is_durable, is_short_lived};
+use lifeboat_archive::model::{SequencePair, inactive_threshold, is_durable, is_short_lived};
 
 /// The configuration and state of a consumer, as reported by its leader.
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -31,6 +31,13 @@ pub struct ConsumerInfo {
     pub num_pending: u64,
     /// The Raft group of the consumer.
     pub cluster: Option<ClusterInfo>,
+}
+
+/// Whether only a client deletes a consumer. Servers create and delete those of mirrors and sources.
+pub(crate) fn is_lasting(config: &Map<String, Value>) -> bool {
+    is_durable(config)
+        && inactive_threshold(config).is_none()
+        && config.get("sourcing") != Some(&Value::Bool(true))
 }
 
 impl ConsumerInfo {

@@ -63,6 +63,7 @@ pub(crate) use command_line::absolute;
 pub use command_line::{option_words, quote};
 pub use connection::Connection;
 pub(crate) use connection::{Exporter, Membership};
+pub(crate) use consumer::is_lasting;
 pub use consumer::{ConsumerInfo, ConsumerList};
 pub use context::{ContextError, read_context, read_key_file, read_secret, selected_context};
 pub use error::{RequestError, Result};

@@ -114,6 +114,11 @@ impl SeenStream {
         self.info.upstreams().any(|one| one.last_seen().is_none())
     }
 
+    /// Returns the number of replicas that report themselves as its leader.
+    pub(crate) fn leaders(&self) -> usize {
+        self.replicas.values().filter(|one| one.is_leader).count()
+    }
+
     pub(crate) fn quorum(&self, call: &RollCall) -> Quorum {
         let responding = self.peers.iter().filter(|peer| call.server(peer).is_some());
         Quorum::new(self.peers.len(), responding.count())

@@ -13,7 +13,7 @@ use super::logins::{Logins, Sessions};
 use super::options::SystemRestoreOptions;
 use super::readiness::wait_ready;
 use super::roster::{member, take_survey};
-use super::survivors::{check_replaced, check_skipped};
+use super::survivors::{check_groups, check_replaced, check_skipped, note_moves};
 use crate::backup::{
     AccountPlan, Action, BackupError, Result, for_each_account, plan_account, plan_account_offline,
 };
@@ -316,7 +316,9 @@ impl Target<'_> {
             return Err(refusal(plan.exceeded_limits.join("; ")));
         }
         check_replaced(&self.backup.record.origin, &self.system.origin(), &mut plan);
+        check_groups(self.survey, id, &mut plan);
         check_skipped(&connection, &part.files, &mut plan).await?;
+        note_moves(&connection, &self.system.origin(), &mut plan);
         check_imports(self.system, (id, part.entry), &mut plan).await?;
         Ok(plan)
     }

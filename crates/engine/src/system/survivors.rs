@@ -1,12 +1,15 @@
-//! Checks the existing streams that a restore would keep or replace.
+//! Checks the existing streams that a restore would keep or replace, and where it creates the others.
 
 use std::collections::BTreeMap;
 
 use glob::Pattern;
+use serde_json::Value;
 
 use crate::audit::{Facts, StreamFacts, find_absences, find_backups_of};
 use crate::backup::{AccountPlan, Action, BackupError, Result, run_blocking};
+use crate::copies::StreamKey;
 use crate::jetstream::Connection;
+use crate::survey::Survey;
 use lifeboat_archive::model::{Identity, NameFilter, Origin};
 use lifeboat_archive::offline::AccountFiles;
 
@@ -50,7 +53,14 @@ pub(super) async fn check_skipped(
             .leader_info(&name)
             .await
             .map_err(BackupError::request(format!("reading stream {name}")))?;
+        let consumers = connection
+            .list_consumers(&name)
+            .await
+            .map_err(BackupError::request(format!(
+                "listing the consumers of {name}"
+            )))?;
         facts.streams.push(StreamFacts {
+            consumers: consumers.infos,
             name,
             info: Some(info),
             ..StreamFacts::default()
@@ -69,6 +79,21 @@ pub(super) async fn check_skipped(
     Ok(())
 }
 
+/// Rejects the skipped streams with a replica outside of their group, as a killed restore can leave one.
+pub(super) fn check_groups(survey: &Survey, id: &str, plan: &mut AccountPlan) {
+    for stream in streams_with(plan, Action::Skip) {
+        let seen = survey.streams.get(&StreamKey::new(id, &stream));
+        if seen.is_some_and(|one| one.leaders() > 1) {
+            plan.reject(
+                &stream,
+                String::from(
+                    "it exists, but its replicas do not agree on a leader; run `lifeboat triage`",
+                ),
+            );
+        }
+    }
+}
+
 /// Rejects replacements in another system, whose accounts can have the same names.
 pub(super) fn check_replaced(saved: &Origin, target: &Origin, plan: &mut AccountPlan) {
     if saved.compare(target) == Identity::Another {
@@ -77,4 +102,21 @@ pub(super) fn check_replaced(saved: &Origin, target: &Origin, plan: &mut Account
             plan.reject(&stream, reason.to_owned());
         }
     }
+}
+
+/// With gateways, a stream without a placement is created in the cluster of the client, wherever it was before.
+pub(super) fn note_moves(connection: &Connection, target: &Origin, plan: &mut AccountPlan) {
+    let Some(cluster) = connection
+        .cluster_name()
+        .filter(|_| target.clusters.len() > 1)
+    else {
+        return;
+    };
+    let unplaced = plan.streams().filter(|one| {
+        one.action != Action::Skip && one.config.get("placement").is_none_or(Value::is_null)
+    });
+    let names = Vec::from_iter(unplaced.map(|one| one.stream.as_str())).join(", ");
+    plan.notes.extend((!names.is_empty()).then(|| {
+        format!("these streams have no placement, so they are restored in cluster {cluster} of the login, even if they were in another one: {names}; set `placement` to move them")
+    }));
 }

@@ -21,6 +21,13 @@ pub(super) fn line(start: &[&str], rest: &[String]) -> String {
     Vec::from_iter(words.map(quote)).join(" ")
 }
 
+/// Replaces `latest` by its number, because a backup that still runs would make the loss the latest point.
+pub(super) fn pin(at: &str, newest: Option<u64>) -> String {
+    newest
+        .filter(|_| at == "latest")
+        .map_or_else(|| at.to_owned(), |number| number.to_string())
+}
+
 pub(super) fn include(path: &str) -> Vec<String> {
     option_words("--include", &Pattern::escape(path))
 }
@@ -62,13 +69,13 @@ impl<'a> Commands<'a> {
     }
 
     fn restore_system(self, saved: &SavedSystem, at: &str, rest: Vec<String>) -> String {
-        let source = match saved.is_repository {
-            true => [
+        let source = match saved.point {
+            Some(newest) => [
                 option_words("--repo", &saved.location.to_string_lossy()),
-                option_words("--at", at),
+                option_words("--at", &pin(at, Some(newest))),
             ]
             .concat(),
-            false => vec![absolute(&saved.location)],
+            None => vec![absolute(&saved.location)],
         };
         line(
             &["lifeboat", "restore", "system"],

@@ -96,10 +96,10 @@ impl Stream<'_> {
                 "its restore is running, or was killed; wait for it, or repeat it",
             );
         }
+        // A silent replica can have the history, and a restore needs all of them.
         (self.judge_disks(seen))
-            // A silent replica can have the history, and a restore needs all of them.
-.or_else(|| self.judge_group(seen))
-.or_else(|| self.judge_history(seen))
+            .or_else(|| self.judge_group(seen))
+            .or_else(|| self.judge_history(seen))
             .or_else(|| self.judge_progress(seen))
             .or_else(|| {
                 self.find_doubt(seen)
@@ -208,7 +208,7 @@ impl Stream<'_> {
                 Unknown,
                 format!("{slow} has not reported its replica in time"),
             ));
-        } else if seen.replicas.values().filter(|one| one.is_leader).count() != 1 {
+        } else if seen.leaders() != 1 {
             let replicas =
                 Vec::from_iter(seen.replicas.iter().map(|(node, one)| {
                     format!("{node} has {}", count(one.state.messages, "message"))

@@ -4,7 +4,7 @@ use super::finding::{Finding, Findings, list};
 use super::result::Case::{Blocked, Healthy, Repairing, Unknown};
 use super::result::NodeState;
 use super::stream::Stream;
-use crate::audit::{AbsenceKind, Severity, facts_of, is_dismissed};
+use crate::audit::{Absence, AbsenceKind, Severity, facts_of, is_dismissed};
 use crate::backup::restart_source;
 use crate::copies::{UpstreamName, skipped_messages};
 use crate::survey::SeenStream;
@@ -95,7 +95,8 @@ impl Stream<'_> {
             ));
         }
         let upstream = self
-            .mirrored()
+            .situation
+            .mirrored(self.key)
             .filter(|key| !self.situation.absences.contains_key(key));
         let upstream = upstream.and_then(|key| self.situation.last.streams.get(&key));
         // The backup would put the mirror ahead of an upstream that stays as it is.
@@ -153,9 +154,27 @@ impl Stream<'_> {
                 "{node} reports: {error}; if that lasts, back it up, and restart {node}"
             ));
         } else if let Some(absence) = self.absences().next() {
+            // A restore in place would cost the newer messages.
+            let remedy = match absence.kind {
+                AbsenceKind::PositionGone => "",
+                AbsenceKind::ConsumerGone => {
+                    "; create it again at the position that `lifeboat info` shows for the backup"
+                }
+                AbsenceKind::MessagesGone | AbsenceKind::StreamGone => {
+                    "; restore the backup under another name"
+                }
+            };
             return Some(format!(
-                "it differs from its backup: {}; restore it, or {DISMISS}",
-                absence.summary()
+                "it differs from {}: {}{remedy}, or {DISMISS}",
+                absence.evidence.as_ref().map_or_else(
+                    || String::from("its backup"),
+                    |(backup, _)| self.place(backup)
+                ),
+                list(&Vec::from_iter(
+                    self.absences()
+                        .filter(|one| one.kind == absence.kind)
+                        .map(Absence::summary)
+                ))
             ));
         } else if is_dismissed(
             Some(situation.account_name(&key.account)),
@@ -191,6 +210,11 @@ impl Stream<'_> {
 
     fn find_broken_link(self) -> Option<String> {
         let Self { situation, key, .. } = self;
+        if let Some(sequence) = situation.forks.get(key) {
+            return Some(format!(
+                "its message {sequence} is not that of its upstream, which was restored; back it up, delete it, and create it again"
+            ));
+        }
         for (upstream, position) in situation.positions.get(key).into_iter().flatten() {
             let upstream = situation
                 .imports
@@ -240,7 +264,7 @@ impl Stream<'_> {
             .get(key)
             .filter(|_| matches!(findings[key].case, Healthy | Repairing | Blocked))?
             .info;
-        let upstream = self.mirrored()?;
+        let upstream = self.situation.mirrored(self.key)?;
         let end = match findings.get(&upstream)? {
             Finding {
                 backup: Some(backup),

@@ -6,10 +6,12 @@
 //! `observe` collects a `situation`, `diagnosis` and `history` judge each stream, `plan` orders the remedies, and `steps` words them.
 
 mod commands;
+mod comparison;
 mod diagnosis;
 mod disks;
 mod draft;
 mod finding;
+mod forks;
 mod history;
 mod observe;
 mod options;

@@ -13,21 +13,17 @@ use super::finding::list;
 use super::options::TriageOptions;
 use super::result::NodeState;
 use super::situation::Situation;
-use crate::audit::{
-    Absence, AbsenceKind, Facts, LASTING, SystemBackups, account_names, compare_with_backups,
-    facts_of,
-};
+use crate::audit::{LASTING, account_names};
 use crate::backup::{BackupError, Copied, Result, find_position, for_each_account};
 use crate::copies::StreamKey;
 use crate::jetstream::{Connection, StreamInfo};
 use crate::survey::{
     Health, Imports, Resolver, SeenStream, Survey, SystemConnection, is_same_node,
 };
-use lifeboat_archive::model::{NameFilter, did_you_mean, parse_time_ns};
+use lifeboat_archive::model::{did_you_mean, parse_time_ns};
 
-/// The time of a single request.
+/// The least time of a single request, and of the requests after the last survey. Both grow with the time limit.
 const REQUEST_WITHIN: Duration = Duration::from_millis(2500);
-/// The time of the requests after the last survey.
 const END_WITHIN: Duration = Duration::from_secs(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(400);
 
@@ -37,9 +33,13 @@ impl Situation {
         options: &TriageOptions,
     ) -> Result<Self> {
         let (began, connection) = (Instant::now(), &system.connection);
-        let rest = || options.within.saturating_sub(began.elapsed() + END_WITHIN);
+        let (request_within, end_within) = (
+            REQUEST_WITHIN.max(options.within / 6),
+            END_WITHIN.max(options.within / 14),
+        );
+        let rest = || options.within.saturating_sub(began.elapsed() + end_within);
         let survey = |within| Survey::take(connection, &system.roll_call, true, within);
-        let first = survey((rest() / 2).max(END_WITHIN))
+        let first = survey((rest() / 3 * 2).max(end_within))
             .await
             .map_err(BackupError::request("listing the streams of all accounts"))?;
         let (cost, first_at) = (began.elapsed(), Instant::now());
@@ -48,10 +48,10 @@ impl Situation {
             first,
             ..Self::default()
         };
-        own.ask_servers(system, options, rest().min(REQUEST_WITHIN))
+        own.ask_servers(system, options, rest().min(request_within))
             .boxed()
             .await;
-        while rest() > POLL_INTERVAL + cost {
+        while rest() > POLL_INTERVAL + cost * 3 / 2 {
             pause_for(POLL_INTERVAL).await;
             let is_lasting = first_at.elapsed() >= LASTING;
             let Ok(next) = survey(rest()).await else {
@@ -66,14 +66,14 @@ impl Situation {
             if !own.health.streams.is_empty()
                 || own.first.roll_call.meta_leader != own.last.roll_call.meta_leader
             {
-                let later = Health::check(connection, &own.last.roll_call, END_WITHIN).await;
+                let later = Health::check(connection, &own.last.roll_call, end_within).await;
                 own.health.confirm(&later);
                 own.health.unknown_accounts.extend(later.unknown_accounts);
             }
         };
         let ((), imports) = tokio::join!(
             recheck,
-            timeout(END_WITHIN, Imports::read(connection, &own.last, END_WITHIN))
+            timeout(end_within, Imports::read(connection, &own.last, end_within))
         );
         match imports {
             Ok(imports) if imports.0.values().all(Result::is_ok) => own.imports = imports,
@@ -85,7 +85,13 @@ impl Situation {
         own.dismiss_accounts(options);
         own.note_unread_sources();
         own.judge_nodes(system, &options.lost)?;
-        own.compare_with_backups(connection, options).boxed().await;
+        let within = options
+            .within
+            .saturating_sub(began.elapsed())
+            .min(request_within);
+        own.compare_with_backups(connection, options, within)
+            .boxed()
+            .await;
         Ok(own)
     }
 
@@ -258,63 +264,6 @@ impl Situation {
         }
         Ok(())
     }
-
-    async fn compare_with_backups(&mut self, connection: &Connection, options: &TriageOptions) {
-        let Some(backups) = &options.backups else {
-            return;
-        };
-        for (id, name) in &self.names {
-            let mut facts = Facts {
-                streams: self.last.streams_of(id).map(facts_of).collect(),
-                ..Facts::default()
-            };
-            let mut absences = compare_with_backups(
-                (connection, &self.last),
-                (id, &NameFilter::default()),
-                backups,
-                &mut facts,
-            )
-            .await;
-            let is_dismissed = |one: &mut Absence| {
-                one.is_dismissed(Some(name), &options.dismissed) && !is_lost_again(one, id, backups)
-            };
-            for one in absences.extract_if(.., is_dismissed) {
-                self.facts.skip_check(format!(
-                    "{name}/{} is dismissed: {}",
-                    one.stream,
-                    one.summary()
-                ));
-            }
-            for absence in absences {
-                self.absences
-                    .entry(StreamKey::new(id, &absence.stream))
-                    .or_default()
-                    .push(absence);
-            }
-            self.facts.unchecked.extend(facts.unchecked);
-        }
-    }
-}
-
-/// Whether a stream is gone that was saved again after an earlier loss. A pattern for that loss must not hide this one.
-fn is_lost_again(absence: &Absence, id: &str, backups: &SystemBackups) -> bool {
-    let (Some(saved), Some((backup, _))) = (backups.accounts.get(id), &absence.evidence) else {
-        return false;
-    };
-    let has_orphan = saved
-        .found
-        .contents
-        .get(&absence.stream)
-        .is_some_and(|one| one.orphan().is_some());
-    let moment = saved
-        .moments
-        .get(&(absence.stream.clone(), backup.taken_at));
-    let is_current = moment.is_none_or(|at| at == "latest")
-        && backups
-            .systems
-            .last()
-            .is_some_and(|one| backup.path.starts_with(&one.location));
-    absence.kind == AbsenceKind::StreamGone && has_orphan && is_current
 }
 
 /// Returns the sources of a stream with their positions, unless one of them is unknown.

@@ -1,10 +1,12 @@
 //! The steps that restore backups.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use super::commands::pin;
 use super::draft::Plan;
 use super::finding::list;
 use super::result::{Action, NodeState, Step};
+use super::situation::Situation;
 use crate::audit::Backup;
 use crate::copies::{StreamKey, UpstreamName};
 use crate::jetstream::absolute;
@@ -63,6 +65,12 @@ impl Plan<'_> {
             };
             let mut step = self.step_for(Action::Restore, text, &keys);
             step.destructive = !is_everything;
+            if !saved.record.missing.is_empty()
+                || (saved.point.is_some() && !situation.nodes_in(NodeState::Lost).is_empty())
+            {
+                step.text.push_str(" A backup that ran during a failure gives exit code 12: continue if these streams were restored.");
+            }
+            step.text.extend(self.describe_lacking_logins(&keys));
             self.steps
                 .push(step.by(commands.restore_streams((saved, at), &keys, is_everything)));
         }
@@ -70,8 +78,31 @@ impl Plan<'_> {
         self.republish();
     }
 
+    /// Names the accounts that the servers know, and to which none of the given logins belongs.
+    fn describe_lacking_logins(&self, keys: &[&StreamKey]) -> Option<String> {
+        let Situation { logins, jwts, .. } = self.situation;
+        let mut ids = BTreeSet::from_iter(keys.iter().map(|key| &key.account));
+        ids.retain(|id| {
+            !logins.contains_key(*id) && jwts.as_ref().is_none_or(|all| all.contains(*id))
+        });
+        (!logins.is_empty() && !ids.is_empty()).then(|| {
+            let names = list(ids.into_iter().map(|id| self.situation.account_name(id)));
+            format!(" Add a login of {names}. For an account with a new key or name, use `lifeboat restore account` instead, then pass --dismiss.")
+        })
+    }
+
     fn restore_stream(&self, key: &StreamKey, Backup { path, .. }: &Backup, at: &str) -> Step {
         let (directory, location) = (absolute(path), path.to_string_lossy());
+        let saved = self
+            .commands
+            .options
+            .backups
+            .as_ref()
+            .and_then(|all| all.accounts.get(&key.account));
+        let at = &pin(
+            at,
+            saved.and_then(|one| one.newest_points.get(path).copied()),
+        );
         let source = match path.is_dir() && !is_repository(path) {
             true => vec![&*directory],
             false => vec![&*key.name, "--repo", &location, "--at", at],
@@ -101,7 +132,7 @@ impl Plan<'_> {
         if !replaced.is_empty() {
             let text = [
                 "Publish the newer messages of",
-                " again, if you need them; those of a mirror to its upstream. Only the directory with `replaced` in its name has them now, and `lifeboat cat` prints them.",
+                " again, if you need them; those of a mirror to its upstream. `lifeboat cat` prints them from the directory with `replaced` in its name. Leave out those that the backup has too.",
             ];
             self.steps
                 .push(self.step_for(Action::Republish, text, &replaced));

@@ -124,8 +124,11 @@ fn find_unchecked(situation: &Situation, backups: Option<&SystemBackups>) -> Vec
         });
         return facts.unchecked;
     };
-    if backups.is_empty() {
+    if backups.is_empty() && backups.ignored.is_empty() {
         facts.check_unanswered("streams that were lost, because no backup of this system was found within four levels of directories. If the cluster has a new name, use `lifeboat restore system`");
+    }
+    if situation.last.streams.is_empty() && situation.absences.is_empty() && !backups.is_empty() {
+        facts.check_unanswered("whether the system has lost everything: it has no stream, and --dismiss hides all that it had");
     }
     backups
         .ignored
@@ -143,7 +146,10 @@ fn find_unchecked(situation: &Situation, backups: Option<&SystemBackups>) -> Vec
         ));
     }
     if let unread @ 1.. = found().map(|one| one.unread as u64).sum::<u64>() {
-        facts.skip_check(format!("the archives and consumers of {}, for lack of time; `lifeboat audit` and a restore read them", count(unread, "backup")));
+        facts.skip_check(format!(
+            "the archives of {}, for lack of time; `lifeboat audit` and a restore read them",
+            count(unread, "backup")
+        ));
     }
     facts.unchecked
 }

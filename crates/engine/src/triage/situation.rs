@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::result::NodeState;
 use crate::audit::{Absence, Difference, Facts, compare_replicas};
-use crate::copies::StreamKey;
+use crate::copies::{StreamKey, UpstreamName};
 use crate::jetstream::Connection;
 use crate::survey::{Health, Imports, RollCall, SeenStream, Survey, is_same_node};
 
@@ -36,6 +36,8 @@ pub(super) struct Situation {
     /// The streams that the meta leader lists, for the accounts with a login.
     pub(super) listed: BTreeMap<String, Vec<String>>,
     pub(super) absences: BTreeMap<StreamKey, Vec<Absence>>,
+    /// The mirrors that have another message than their upstream, with its sequence.
+    pub(super) forks: BTreeMap<StreamKey, u64>,
     /// Only its checks that were not made are used.
     pub(super) facts: Facts,
 }
@@ -98,6 +100,13 @@ impl Situation {
                 .any(|one| one.version() < Some(RESCUES_SINCE))
         };
         self.lacks_meta_quorum() && self.undecided().is_empty() && is_old()
+    }
+
+    /// Returns the stream of the system that a stream mirrors.
+    pub(super) fn mirrored(&self, key: &StreamKey) -> Option<StreamKey> {
+        let config = &self.last.streams.get(key)?.info.config;
+        self.imports
+            .resolve(&key.account, UpstreamName::of(&config["mirror"])?)
     }
 
     pub(super) fn account_name<'a>(&'a self, id: &'a String) -> &'a String {

@@ -24,7 +24,7 @@ pub(super) fn check_node(node: &str, state: Option<NodeState>) -> Step {
         Some(NodeState::Slow) => (
             Action::CheckNode,
             format!(
-                "{node} runs, but responds too slowly. Check its load and its disk, and do not remove it."
+                "{node} runs, but responds too slowly. Check its load and its disk, and do not remove it. If it has thousands of streams, raise --time-limit."
             ),
         ),
         Some(_) | None => (

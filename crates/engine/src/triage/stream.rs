@@ -9,8 +9,8 @@ use super::finding::Finding;
 use super::options::TriageOptions;
 use super::result::Case::{NeedsRestore, Unknown};
 use super::situation::Situation;
-use crate::audit::{Absence, AccountBackups, Backup, span_text};
-use crate::copies::{StreamKey, UpstreamName};
+use crate::audit::{Absence, AccountBackups, Backup, Severity, span_text};
+use crate::copies::StreamKey;
 use crate::survey::Placement;
 use lifeboat_archive::model::count;
 use lifeboat_archive::offline::BackupFiles;
@@ -42,6 +42,7 @@ impl<'a> Stream<'a> {
         let newest = found.backups.newest.get(name)?;
         let mut lost = self
             .absences()
+            .filter(|one| one.severity == Severity::Critical)
             .filter_map(|one| Some(&one.evidence.as_ref()?.0));
         Some((
             newest,
@@ -72,14 +73,6 @@ impl<'a> Stream<'a> {
             .into_iter()
             .chain(earlier)
             .find(|one| one.last_sequence <= end)
-    }
-
-    /// Returns the stream of the system that it mirrors.
-    pub(super) fn mirrored(self) -> Option<StreamKey> {
-        let config = &self.situation.last.streams.get(self.key)?.info.config;
-        self.situation
-            .imports
-            .resolve(&self.key.account, UpstreamName::of(&config["mirror"])?)
     }
 
     pub(super) fn absences(self) -> impl Iterator<Item = &'a Absence> {

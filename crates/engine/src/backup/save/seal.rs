@@ -12,11 +12,11 @@ use super::repair::Repair;
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::summary::BackupSummary;
-use crate::jetstream::StreamState;
+use crate::jetstream::{StreamState, is_lasting};
 use lifeboat_archive::model::Origin;
 use lifeboat_archive::offline::{
-    BackupFiles, Manifest, RenamedStaging, Resumption, SavedConsumer, Staging, assess_scan,
-    commit_directory, describe_repeated_deliveries,
+    ArchiveFacts, BackupFiles, Manifest, RenamedStaging, Resumption, SavedConsumer, Staging,
+    assess_scan, commit_directory, describe_repeated_deliveries,
 };
 use lifeboat_archive::{Archive, BackupLayout, Level, MANIFEST_FILE, Scan};
 
@@ -56,7 +56,11 @@ pub(super) fn seal(
         taken_at: manifest.taken_at,
         ..found
     };
-    Ok(manifest.write_from(origin, staging, notes)?)
+    let (mut facts, scan) = (ArchiveFacts::default(), &received.scan);
+    let temporary = scan.consumers.iter().filter(|one| !is_lasting(&one.config));
+    facts.temporary_consumers = temporary.map(|one| one.name.clone()).collect();
+    facts.late_sequences = scan.indexed_sequence.saturating_sub(scan.last_sequence);
+    Ok(manifest.write_with_facts(origin, staging, notes, facts)?)
 }
 
 /// A backup that has just got its name.

@@ -9,7 +9,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use time::OffsetDateTime;
 
-use super::losses::{Holdings, Removal};
+use super::holdings::Holdings;
+use super::losses::Removal;
 use crate::backup::error::Result;
 use crate::backup::save::preflight::SourceState;
 use crate::jetstream::{
@@ -17,7 +18,7 @@ use crate::jetstream::{
 };
 use lifeboat_archive::model::{Life, is_short_lived, parse_time_ns};
 use lifeboat_archive::offline::{BackupFiles, sha256};
-use lifeboat_archive::{Consumer, Expiry, Level, Message, Sequences, sequences_as_text};
+use lifeboat_archive::{Expiry, Level, Sequences, sequences_as_text};
 
 /// How much the creation times differ that the servers of a cluster report for one stream.
 const CREATION_JITTER_NS: i64 = 1_000_000_000;
@@ -26,21 +27,21 @@ const CREATION_JITTER_NS: i64 = 1_000_000_000;
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Baseline {
     #[serde(with = "sequences_as_text")]
-    live: Sequences,
+    pub(super) live: Sequences,
     /// The last sequence of the stream before its messages were read.
-    last_sequence: u64,
+    pub(super) last_sequence: u64,
     /// The highest sequence that was saved, and the time of its message.
     newest: Option<(u64, i64)>,
     /// The sequence and time of a mirror's first message.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) oldest: Option<(u64, i64)>,
     /// No message up to the cursor is younger.
-    latest_time_ns: i64,
-    created: Option<String>,
+    pub(super) latest_time_ns: i64,
+    pub(super) created: Option<String>,
     /// The digest of the configuration, the state and the consumers.
     pub(super) fingerprint: String,
     #[serde(default)]
-    holdings: Holdings,
+    pub(super) holdings: Holdings,
     /// The tenure of the leader at the last snapshot, if the gaps were too many to list.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) tenure: Option<String>,
@@ -52,6 +53,9 @@ pub struct Baseline {
     /// When its consumers were created, if its server can change the creation time of a stream.
     #[serde(skip)]
     consumers_created_ns: Vec<i64>,
+    /// For an [outline](Self::outline), the number of gaps between its messages. Their places are unknown.
+    #[serde(skip)]
+    pub(super) gaps: Option<u64>,
 }
 
 /// How a backup relates to the earlier ones of its stream.
@@ -66,24 +70,6 @@ pub enum Continuity {
     Returned,
     /// The backup has all messages, because the stream has lost its history: it was wiped, created again or restored.
     Replaced,
-}
-
-/// Whether a message of a backup has a time to live. The archive is read only if its stream allows that.
-fn find_ttls(files: &BackupFiles) -> Option<bool> {
-    let mut has_ttls = false;
-    if files
-        .config()?
-        .get("allow_msg_ttl")
-        .is_some_and(|allows| allows == true)
-    {
-        let on_message = &mut |message: &Message<'_>| has_ttls |= Expiry::has_own_ttl(message);
-        files
-            .archive
-            .as_ref()?
-            .scan_with(Level::Checksums, on_message)
-            .ok()?;
-    }
-    Some(has_ttls)
 }
 
 /// Removes what servers add to a configuration in some responses, and not in lists.
@@ -118,37 +104,6 @@ impl Baseline {
     /// Replaces the names of the consumers by digests, for a repository that is encrypted.
     pub fn conceal_consumers(&mut self) {
         self.holdings.conceal_consumers();
-    }
-
-    /// Describes a full backup with these messages and consumers.
-    pub(crate) fn of_backup(
-        files: &BackupFiles,
-        live: Sequences,
-        consumers: &[Consumer],
-        reads: bool,
-    ) -> Self {
-        let (state, config) = (files.state().unwrap_or_default(), files.config().cloned());
-        let consumers = consumers.iter().map(Into::into);
-        let mut holdings = Holdings::new(&config.unwrap_or_default(), &json!(state), consumers);
-        holdings.read_at_ns =
-            (files.manifest.as_ref()).and_then(|one| parse_time_ns(&one.taken_at));
-        holdings.has_ttls = reads.then(|| find_ttls(files)).flatten();
-        let last_ns = parse_time_ns(&state.last_ts);
-        let ends = [
-            (state.first_seq, parse_time_ns(&state.first_ts)),
-            (state.last_seq, last_ns),
-        ];
-        for (sequence, time_ns) in ends {
-            time_ns.inspect(|time_ns| holdings.add_message(sequence, *time_ns));
-        }
-        Self {
-            live,
-            last_sequence: state.last_seq,
-            latest_time_ns: last_ns.unwrap_or(0),
-            created: (files.manifest.as_ref()).and_then(|one| one.stream_created.clone()),
-            holdings,
-            ..Self::default()
-        }
     }
 
     pub(super) fn known_sequences(&self) -> KnownSequences {
@@ -217,7 +172,12 @@ impl Baseline {
     }
 
     /// Keeps the earlier consumers that did not respond, and returns those that are gone.
-    pub(super) fn follow_consumers(&mut self, earlier: &Self, list: &ConsumerList) -> Vec<String> {
+    pub(super) fn follow_consumers(&mut self, earlier: &Self, now: &SourceState) -> Vec<String> {
+        let (list, state) = (&now.consumers, &now.info.state);
+        if state.last_seq >= earlier.cursor() && !earlier.precedes(now.info.created.as_deref()) {
+            self.holdings
+                .keep_lost_positions(&earlier.holdings, &list.infos, state);
+        }
         let silent = earlier.holdings.split_consumers(list.unresponsive.iter());
         self.holdings.add_consumers(silent.0);
         let names = list.infos.iter().map(|one| &one.name);
@@ -339,6 +299,7 @@ impl Baseline {
         })?;
         scan.defects.check()?;
         self.last_sequence = self.last_sequence.min(scan.indexed_sequence);
+        self.holdings.add_scan(&scan);
         self.live = scan.live;
         let Some(previous) = previous else {
             return Ok(Continuity::Full);

@@ -250,7 +250,7 @@ impl<'a> Increments<'a> {
         let (mut baseline, info) = (Baseline::of(&before, !has_consumers), before.info.clone());
         let has_all_names = has_consumers && before.unnamed_consumers == 0;
         let lost_consumers = (previous.filter(|_| has_all_names))
-            .map(|previous| baseline.follow_consumers(previous, &before.consumers));
+            .map(|previous| baseline.follow_consumers(previous, &before));
         if let Some(previous) = previous.filter(|_| !has_all_names) {
             baseline.keep_consumers_of(previous);
         }

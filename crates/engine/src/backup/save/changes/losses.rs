@@ -2,23 +2,18 @@
 //!
 //! Points and audits both use it, so they agree.
 
-use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value, json};
+use serde::Deserialize as _;
+use serde_json::{Value, json};
 use time::OffsetDateTime;
 
-use super::worker::{ConsumerSummary, Worker, undelivered};
-use crate::copies::UpstreamName;
-use crate::jetstream::{Connection, StreamInfo};
+use super::holdings::{Holdings, is_set};
+use super::worker::undelivered;
+use crate::jetstream::{Connection, ConsumerInfo, StreamInfo};
 use lifeboat_archive::Sequences;
-use lifeboat_archive::model::{
-    Retention, RetentionPolicy, inactive_threshold, is_durable, parse_time_ns,
-};
-use lifeboat_archive::offline::sha256;
+use lifeboat_archive::model::{Retention, RetentionPolicy, parse_time_ns};
 
-/// The number of messages whose times are kept for each `max_age`.
-const STAMPS_PER_AGE: u64 = 8;
-/// The most times that are kept. Only messages that never expire need more.
-const MAX_STAMPS: usize = 16;
+/// The most objects that clients are taken to be deleting at the moment of a backup.
+const MAX_HALF_DELETED: u64 = 3;
 /// By how much the clock of a server can be ahead of another one's.
 const CLOCK_SKEW_NS: i64 = 5_000_000_000;
 
@@ -32,128 +27,6 @@ pub struct Loss {
     pub consumers: Vec<String>,
     /// Whether the stream is a mirror or has sources, so that a wipe does not change its sequences.
     pub is_copy: bool,
-}
-
-/// What a later backup needs to know to tell a loss from the work of limits.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[serde(default)]
-pub(crate) struct Holdings {
-    /// The consumers that only a client deletes.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    consumers: Vec<String>,
-    /// The digest of the limits. Earlier releases did not record it.
-    limits: String,
-    /// The size of the stream, which no message exceeds, and the number of its subjects.
-    pub(super) bytes: Option<u64>,
-    subjects: Option<u64>,
-    /// Whether a saved message had a time to live. Not set if that is unknown.
-    pub(super) has_ttls: Option<bool>,
-    /// When the stream was read, by the clock of its server.
-    pub(super) read_at_ns: Option<i64>,
-    /// The sequences and times of a few messages, in ascending order. Only for a stream with `max_age`.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    stamps: Vec<(u64, i64)>,
-    /// The stream of the same account that it mirrors.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) mirror_of: Option<String>,
-    /// Only for a queue.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    worker: Option<Worker>,
-    #[serde(skip)]
-    age_ns: Option<u64>,
-}
-
-fn concealed(name: &str) -> String {
-    format!("*{}", &sha256(name.as_bytes())[..12])
-}
-
-fn is_set(config: &Map<String, Value>, field: &str) -> bool {
-    config.get(field) == Some(&Value::Bool(true))
-}
-
-fn digest_of_limits(config: &Map<String, Value>) -> String {
-    let limits = json!(Retention::from_config(config));
-    sha256(limits.to_string().as_bytes())[..12].to_owned()
-}
-
-impl Holdings {
-    pub(super) fn new<'a>(
-        config: &Map<String, Value>,
-        state: &Value,
-        consumers: impl Iterator<Item = ConsumerSummary<'a>>,
-    ) -> Self {
-        // Servers create and delete the consumers of mirrors and sources.
-        let lasting = consumers.filter(|ConsumerSummary { config: own, .. }| {
-            is_durable(own) && inactive_threshold(own).is_none() && !is_set(own, "sourcing")
-        });
-        let (lasting, limits) = (Vec::from_iter(lasting), Retention::from_config(config));
-        let upstream = config.get("mirror").and_then(UpstreamName::of);
-        let worker = lasting.iter().copied().find_map(Worker::of);
-        Self {
-            consumers: lasting.iter().map(|one| one.name.clone()).collect(),
-            mirror_of: upstream.and_then(|one| one.api.is_none().then(|| one.name.to_owned())),
-            worker: worker.filter(|_| limits.policy != RetentionPolicy::Limits),
-            limits: digest_of_limits(config),
-            bytes: state["bytes"].as_u64(),
-            subjects: state["num_subjects"].as_u64(),
-            has_ttls: Some(false),
-            read_at_ns: None,
-            stamps: Vec::new(),
-            age_ns: limits.age_ns,
-        }
-    }
-
-    /// Adds a message. They have to come in the order of their sequences.
-    pub(crate) fn add_message(&mut self, sequence: u64, time_ns: i64) {
-        let Some(age_ns) = self.age_ns else {
-            return;
-        };
-        let is_due = |(last, last_ns): &(u64, i64)| {
-            sequence > *last && time_ns.abs_diff(*last_ns) >= age_ns / STAMPS_PER_AGE
-        };
-        if self.stamps.last().is_none_or(is_due) {
-            if self.stamps.len() == MAX_STAMPS {
-                self.stamps.remove(0);
-            }
-            self.stamps.push((sequence, time_ns));
-        }
-    }
-
-    /// Keeps the times of the earlier messages that the stream has retained.
-    pub(super) fn retain_from(&mut self, earlier: &Self, retained: &Sequences) {
-        let stamps = earlier.stamps.iter();
-        for (sequence, time_ns) in stamps.filter(|(sequence, _)| retained.contains(*sequence)) {
-            self.add_message(*sequence, *time_ns);
-        }
-    }
-
-    pub(super) fn conceal_consumers(&mut self) {
-        for name in self
-            .consumers
-            .iter_mut()
-            .filter(|one| !one.starts_with('*'))
-        {
-            *name = concealed(name);
-        }
-    }
-
-    /// Splits its consumers into those that have one of these names, and the others.
-    pub(crate) fn split_consumers<'a>(
-        &self,
-        names: impl Iterator<Item = &'a String>,
-    ) -> (Vec<String>, Vec<String>) {
-        let names = names.flat_map(|name| [concealed(name), name.clone()]);
-        let names: std::collections::BTreeSet<_> = names.collect();
-        (self.consumers.iter().cloned()).partition(|name| names.contains(name))
-    }
-
-    pub(super) fn keep_consumers_of(&mut self, earlier: &Self) {
-        self.consumers.clone_from(&earlier.consumers);
-    }
-
-    pub(super) fn add_consumers(&mut self, names: Vec<String>) {
-        self.consumers.extend(names);
-    }
 }
 
 /// The messages of an earlier backup that a stream no longer has.
@@ -185,8 +58,13 @@ pub(crate) struct Observation {
 }
 
 impl Removal<'_> {
-    /// Like [`Self::count_unexplained`], without a login. What workers or a rollup can have removed does not count.
-    pub(crate) fn count_observed(&self, info: &StreamInfo, seen: Observation) -> u64 {
+    /// Like [`Self::count_unexplained`], without a login. What a rollup can have removed does not count.
+    pub(crate) fn count_observed(
+        &self,
+        info: &StreamInfo,
+        consumers: &[ConsumerInfo],
+        seen: Observation,
+    ) -> u64 {
         let Observation {
             subjects,
             time_ns,
@@ -198,15 +76,18 @@ impl Removal<'_> {
             && !info.name().starts_with("OBJ_")
             && info.state.messages > 0
             && info.state.first_seq > self.last_sequence;
-        if self.earlier.worker.is_some() || may_be_rollup {
+        if may_be_rollup {
             return 0;
         }
-        self.unexplained(Now {
+        let lost = self.unexplained(Now {
             info,
             subjects,
             has_ttls,
             time_ns,
             max_payload,
+        });
+        self.earlier.worker.map_or(lost, |worker| {
+            undelivered(lost, worker.deliveries_in(consumers))
         })
     }
 
@@ -249,7 +130,7 @@ impl Removal<'_> {
         let mut lost = self.unexplained(now);
         if let Some(worker) = self.earlier.worker.filter(|_| lost > 0) {
             let deliveries = worker.deliveries_since(connection, now.info).await;
-            lost = deliveries.map_or(0, |deliveries| undelivered(lost, deliveries));
+            lost = undelivered(lost, deliveries);
         }
         if lost > 0 && now.info.config["allow_rollup_hdrs"] == true {
             let first = connection
@@ -269,12 +150,10 @@ impl Removal<'_> {
             now.info.state,
             self.earlier,
         );
-        let has_other_limits =
-            !earlier.limits.is_empty() && earlier.limits != digest_of_limits(&config);
         if (limits.policy != RetentionPolicy::Limits && earlier.worker.is_none())
             || is_set(&config, "allow_msg_schedules")
             || (is_set(&config, "allow_msg_ttl") && now.has_ttls)
-            || has_other_limits
+            || earlier.has_other_limits(&config)
         {
             return 0;
         }
@@ -308,11 +187,29 @@ impl Removal<'_> {
         if added > 0 && self.is_full(&limits, now) {
             return 0;
         }
-        let replaced = match (limits.per_subject, is_set(&config, "allow_rollup_hdrs")) {
+        self.unreplaced(&rest, (&limits, is_set(&config, "allow_rollup_hdrs")), now)
+    }
+
+    /// Counts those of the removed messages that no later one of their subject can have replaced.
+    fn unreplaced(
+        &self,
+        rest: &Sequences,
+        (limits, has_rollups): (&Retention, bool),
+        now: Now<'_>,
+    ) -> u64 {
+        let (state, earlier) = (now.info.state, self.earlier);
+        let (added, is_object_store) = (
+            state.last_seq.saturating_sub(self.last_sequence),
+            now.info.name().starts_with("OBJ_"),
+        );
+        let is_few = earlier.subjects.unwrap_or(0).saturating_sub(now.subjects) <= MAX_HALF_DELETED;
+        let replaced = match (limits.per_subject, has_rollups) {
             (Some(history), true) => added.saturating_mul(history),
             (Some(_), false) => added,
             // Clients purge the chunks of an object after they have replaced its description.
-            (None, true) if added > 0 || (is_object_store && state.messages > 0) => u64::MAX,
+            (None, true) if added > 0 || (is_object_store && state.messages > 0 && is_few) => {
+                u64::MAX
+            }
             (None, _) => 0,
         };
         // A replaced message leaves its subject, and a deleted object one of its two.

@@ -1,7 +1,9 @@
 //! Backups of what has changed since earlier ones.
 
+mod audited;
 pub(crate) mod baseline;
 mod cost;
+mod holdings;
 pub(super) mod increments;
 pub(crate) mod limits;
 pub(crate) mod losses;

@@ -14,6 +14,7 @@ pub(super) struct ConsumerSummary<'a> {
     pub(super) config: &'a Map<String, Value>,
     pub(super) created: Option<&'a str>,
     pub(super) delivered: SequencePair,
+    pub(super) ack_floor: SequencePair,
 }
 
 impl<'a> From<&'a ConsumerInfo> for ConsumerSummary<'a> {
@@ -23,6 +24,7 @@ impl<'a> From<&'a ConsumerInfo> for ConsumerSummary<'a> {
             config: &live.config,
             created: live.created.as_deref(),
             delivered: live.delivered,
+            ack_floor: live.ack_floor,
         }
     }
 }
@@ -32,8 +34,10 @@ impl<'a> From<&'a Consumer> for ConsumerSummary<'a> {
         Self {
             name: &saved.name,
             config: &saved.config,
-            created: saved.created.as_deref(),
+            // Message archives lack it, and block archives have another one after a restart.
+            created: None,
             delivered: saved.state.delivered,
+            ack_floor: saved.state.ack_floor,
         }
     }
 }
@@ -42,7 +46,7 @@ impl<'a> From<&'a Consumer> for ConsumerSummary<'a> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Worker {
     /// It identifies the consumer, also among those of the same name.
-    created_ns: i64,
+    pub(super) created_ns: i64,
     /// The last sequence that it has received.
     pub(super) sequence: u64,
     deliveries: u64,
@@ -66,7 +70,10 @@ impl Worker {
         connection: &Connection,
         stream: &StreamInfo,
     ) -> Option<u64> {
-        let consumers = connection.reach_consumers(stream).await.ok()?.0.infos;
+        self.deliveries_in(&connection.reach_consumers(stream).await.ok()?.0.infos)
+    }
+
+    pub(super) fn deliveries_in(self, consumers: &[ConsumerInfo]) -> Option<u64> {
         let led = (consumers.iter()).filter(|one| one.cluster.is_none() || one.leader().is_some());
         let mut workers = led.filter_map(|one| Self::of(one.into()));
         let now = workers.find(|one| one.created_ns == self.created_ns)?;
@@ -76,7 +83,8 @@ impl Worker {
 
 /// Returns how many of the removed jobs were not delivered. A crash loses the count of the last deliveries, so a small difference
 /// proves nothing.
-pub(super) fn undelivered(removed: u64, deliveries: u64) -> u64 {
+pub(super) fn undelivered(removed: u64, deliveries: Option<u64>) -> u64 {
+    let deliveries = deliveries.unwrap_or(u64::MAX);
     let excess = removed.saturating_sub(deliveries);
     if excess > deliveries / 4 { excess } else { 0 }
 }

@@ -1,0 +1,169 @@
+//! Chooses the newest usable backup of each stream. It is read completely and assessed with the code of `verify`.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::time::Instant;
+
+use super::backups::{AccountBackups, Backup, BackupContent, Ends, RejectedBackup};
+use super::finding::Kind;
+use crate::backup::Baseline;
+use lifeboat_archive::model::{Identity, NameFilter, Origin};
+use lifeboat_archive::offline::{BackupFiles, assess};
+use lifeboat_archive::{Level, ReadCallback};
+
+pub(super) const SALVAGE: &str = "`lifeboat salvage` saves its intact messages";
+
+/// A sealed backup whose archive was not read yet.
+pub(super) struct Candidate {
+    pub(super) stream: String,
+    pub(super) backup: Backup,
+    pub(super) origin: Origin,
+    pub(super) ends: Option<Ends>,
+    /// Only the search of a system keeps it.
+    pub(super) outline: Option<Box<Baseline>>,
+}
+
+/// The result of a search.
+#[derive(Default)]
+pub(super) struct Candidates {
+    pub(super) sealed: Vec<Candidate>,
+    pub(super) rejected: Vec<RejectedBackup>,
+}
+
+/// How archives are read.
+#[derive(Clone, Copy)]
+pub(super) struct Reading<'a> {
+    /// It has to fail after the deadline.
+    pub(super) on_read: Option<&'a ReadCallback>,
+    /// From this time on, outlines stand in for their archives.
+    pub(super) deadline: Option<Instant>,
+}
+
+impl Reading<'_> {
+    /// Returns the content of a backup unless the time is up, and records what it lacks. The error says why it is unusable.
+    fn read(self, backup: &mut Backup) -> Result<Option<Baseline>, String> {
+        let is_late = || self.deadline.is_some_and(|end| end <= Instant::now());
+        if is_late() {
+            return Ok(None);
+        }
+        let files = BackupFiles::open(&backup.path).map_err(|error| error.to_string())?;
+        let assessed = assess(&files, Level::Content, self.on_read);
+        if is_late() {
+            return Ok(None);
+        }
+        let assessment = assessed.map_err(|error| error.to_string())?;
+        if let Some(damage) = assessment.defects.first_damage() {
+            return Err(format!("{damage}; {SALVAGE}"));
+        }
+        backup.missing = assessment.missing();
+        Ok(Some(Baseline::of_backup(
+            &files,
+            assessment.scan.unwrap_or_default(),
+            &assessment.consumers,
+        )))
+    }
+}
+
+impl Candidates {
+    /// Returns the path of each backup that is sealed, or should be.
+    pub(super) fn paths(&self) -> Vec<&Path> {
+        let rejected = self
+            .rejected
+            .iter()
+            .filter(|one| matches!(one.kind, Kind::BackupUnusable | Kind::BackupUnsealed));
+        let usable = self.sealed.iter().map(|one| &*one.backup.path);
+        usable.chain(rejected.map(|one| &*one.path)).collect()
+    }
+
+    /// Chooses the newest usable backup of each selected stream.
+    pub(super) fn choose(
+        mut self,
+        account: &Origin,
+        names: &NameFilter,
+        reading: Reading<'_>,
+    ) -> AccountBackups {
+        let (mut found, mut streams) = (AccountBackups::default(), BTreeMap::<_, Vec<_>>::new());
+        self.rejected.retain(|one| {
+            one.stream
+                .as_ref()
+                .is_none_or(|stream| names.matches(stream))
+        });
+        found.backups.rejected = self.rejected;
+        for one in self
+            .sealed
+            .into_iter()
+            .filter(|one| names.matches(&one.stream))
+        {
+            streams.entry(one.stream.clone()).or_default().push(one);
+        }
+        for mut backups in streams.into_values() {
+            backups.sort_by_key(|one| one.backup.taken_at);
+            add_newest(&mut found, backups, account, reading);
+        }
+        found
+    }
+}
+
+/// The backups are those of one stream, the oldest first.
+fn add_newest(
+    found: &mut AccountBackups,
+    mut backups: Vec<Candidate>,
+    account: &Origin,
+    reading: Reading<'_>,
+) {
+    while let Some(mut newest) = backups.pop() {
+        let identity = newest.origin.compare(account);
+        if identity == Identity::Another {
+            found.other_accounts.insert(newest.origin.to_string());
+            continue;
+        }
+        let read = match reading.read(&mut newest.backup) {
+            Ok(read) => read,
+            // An older backup may still be usable.
+            Err(reason) => {
+                found.backups.rejected.push(RejectedBackup {
+                    path: newest.backup.path,
+                    stream: Some(newest.stream),
+                    kind: Kind::BackupUnusable,
+                    reason,
+                });
+                continue;
+            }
+        };
+        found.unread += usize::from(read.is_none());
+        backups.retain(|one| {
+            one.backup.messages > 0 && one.origin.compare(account) != Identity::Another
+        });
+        let orphan = backups.iter().rev().find_map(|one| {
+            let (own, later) = (one.ends.as_ref()?, newest.ends.as_ref()?);
+            own.is_lost_in(later)
+                .then(|| (one.backup.clone(), own.clone()))
+        });
+        let earlier = backups
+            .into_iter()
+            .rev()
+            .filter_map(|one| Some((one.backup, *one.outline?)));
+        let mut earlier = Vec::from_iter(earlier);
+        // Clients allow TTLs for every bucket, and an outline can't tell a purge from their work.
+        let larger = earlier
+            .iter_mut()
+            .find(|(one, _)| one.messages / 2 >= newest.backup.messages);
+        if let Some((backup, outline)) = larger.filter(|(_, outline)| outline.may_have_ttls()) {
+            match reading.read(backup) {
+                Ok(Some(read)) => *outline = read,
+                Ok(None) | Err(_) => found.unread += 1,
+            }
+        }
+        let content = BackupContent {
+            orphan,
+            earlier,
+            ..BackupContent::new(
+                read.unwrap_or_else(|| *newest.outline.unwrap_or_default()),
+                identity,
+            )
+        };
+        found.contents.insert(newest.stream.clone(), content);
+        found.backups.newest.insert(newest.stream, newest.backup);
+        return;
+    }
+}

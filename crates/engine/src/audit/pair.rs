@@ -1,0 +1,374 @@
+//! Compares one stream with its backups.
+
+use super::absence::{Absence, AbsenceKind};
+use super::backups::{Backup, BackupContent, Ends};
+use super::coverage::contradicts;
+use super::facts::StreamFacts;
+use super::finding::Severity;
+use super::reader::{Reader, read_life};
+use crate::backup::Baseline;
+use crate::jetstream::{ConsumerInfo, ConsumerList, StreamInfo};
+use lifeboat_archive::model::{Identity, Retention, count};
+
+/// The most earlier backups of a stream for which a message is read.
+pub(crate) const MAX_EARLIER_READS: usize = 7;
+const UNRELATED: &str = "it was created again or restored since its backup, and has none of its messages, which is harmless if you have restored it";
+const UNKNOWN_ACCOUNT: &str =
+    "whether these backups are of this account, because they or the servers do not name it";
+const UNREAD: &str = "whether these streams were rolled back, because `STREAM.MSG.GET` is denied, has no response or could close a leaf connection";
+
+/// A stream and one of its backups, at first the newest.
+#[derive(Clone, Copy)]
+pub(super) struct Pair<'a> {
+    reader: Reader<'a>,
+    name: &'a str,
+    backup: &'a Backup,
+    baseline: &'a Baseline,
+    content: &'a BackupContent,
+}
+
+#[derive(Default)]
+pub(super) struct Comparison {
+    pub(super) stream: String,
+    pub(super) absences: Vec<Absence>,
+    /// Whether the backup is of another life, which the state of the stream alone does not show.
+    pub(super) is_void: bool,
+    pub(super) unchecked: Option<&'static str>,
+}
+
+impl<'a> Pair<'a> {
+    pub(super) fn new(
+        reader: Reader<'a>,
+        name: &'a str,
+        backup: &'a Backup,
+        content: &'a BackupContent,
+    ) -> Self {
+        Self {
+            reader,
+            name,
+            backup,
+            baseline: &content.baseline,
+            content,
+        }
+    }
+
+    fn absence(self, kind: AbsenceKind, what: &str, is_critical: bool) -> Absence {
+        let (time, path) = (self.backup.taken_at_text(), self.backup.path.display());
+        let detail = format!(
+            "{what}; restore its backup of {time} at {path}, or pass --dismiss if that is intended"
+        );
+        Absence {
+            severity: if is_critical {
+                Severity::Critical
+            } else {
+                Severity::Warning
+            },
+            evidence: Some((self.backup.clone(), what.to_owned())),
+            ..Absence::new(kind, self.name, detail)
+        }
+    }
+
+    pub(super) async fn compare(self, stream: Option<&StreamFacts>) -> Comparison {
+        let (baseline, messages) = (self.baseline, self.backup.messages);
+        let mut result = Comparison {
+            stream: self.name.to_owned(),
+            unchecked: (self.content.account != Identity::Same).then_some(UNKNOWN_ACCOUNT),
+            ..Comparison::default()
+        };
+        let Some(stream) = stream else {
+            let what = format!(
+                "the account lacks this stream, which had {}",
+                count(messages, "message")
+            );
+            result
+                .absences
+                .push(self.absence(AbsenceKind::StreamGone, &what, true));
+            return result;
+        };
+        let Some(info) = stream.info.as_ref().filter(|info| info.is_from_leader()) else {
+            return result;
+        };
+        let (life, read) = read_life(self.reader, info, baseline).await;
+        let (own, last_sequence) = (baseline.life(), info.state.last_seq);
+        let ends = Ends {
+            life,
+            last_sequence,
+        };
+        result.absences.extend(self.find_orphan(&ends));
+        let life = own.compare(&ends.life);
+        if read.is_err() {
+            result.unchecked = Some(UNREAD);
+        } else if life == Identity::Same {
+            result.unchecked = None;
+        }
+        if life == Identity::Another || info.state.last_seq < self.backup.last_sequence {
+            let what = "the stream has lost its history: it was wiped, created again or restored";
+            (result.absences).extend(
+                (messages > 0).then(|| self.absence(AbsenceKind::MessagesGone, what, true)),
+            );
+            result.is_void = !contradicts(self.backup, stream);
+        } else {
+            result
+                .absences
+                .extend(self.find_lost_messages(stream, info).await);
+        }
+        let is_continued = life != Identity::Another && last_sequence >= self.backup.last_sequence;
+        let pairs = if is_continued {
+            self.with_earlier(&ends)
+        } else {
+            vec![self]
+        };
+        if result.absences.is_empty() {
+            result
+                .absences
+                .extend(self.find_earlier_loss(&pairs[1..], stream, info).await);
+        }
+        if result.absences.is_empty() && is_continued {
+            result
+                .absences
+                .extend(Self::find_doubt(&pairs, stream, info));
+        }
+        for consumer in stream.consumers.iter().filter(|_| is_continued) {
+            result.absences.extend(
+                pairs
+                    .iter()
+                    .find_map(|one| one.find_lost_position(consumer, info)),
+            );
+        }
+        // With a login, each backup could cost a request.
+        let is_free = matches!(self.reader, Reader::System(_));
+        for pair in &pairs[..if is_free { pairs.len() } else { 1 }] {
+            result
+                .absences
+                .extend(pair.find_lost_consumers(stream).await);
+        }
+        result
+    }
+
+    /// Adds the earlier backups since the stream last began again. They show the losses that later ones have saved.
+    fn with_earlier(self, stream: &Ends) -> Vec<Self> {
+        let earlier = self
+            .content
+            .earlier
+            .iter()
+            .take_while(|(backup, baseline)| {
+                let (life, last_sequence) = (baseline.life(), backup.last_sequence);
+                !Ends {
+                    life,
+                    last_sequence,
+                }
+                .is_lost_in(stream)
+            });
+        let earlier = earlier.map(|(backup, baseline)| Self {
+            backup,
+            baseline,
+            ..self
+        });
+        [self].into_iter().chain(earlier).collect()
+    }
+
+    /// A backup after a loss must not hide it.
+    fn find_orphan(self, stream: &Ends) -> Option<Absence> {
+        let (backup, ends) = self.content.orphan.as_ref()?;
+        let what = format!(
+            "the stream lost {} before its newest backup: it was wiped, created again or restored",
+            count(backup.messages, "message")
+        );
+        let absence = Self { backup, ..self }.absence(AbsenceKind::MessagesGone, &what, true);
+        ends.is_lost_in(stream).then_some(absence)
+    }
+
+    /// Finds a purge by the counts of the `earlier` backups, or a rollback by their last messages.
+    async fn find_earlier_loss(
+        self,
+        earlier: &[Self],
+        stream: &StreamFacts,
+        info: &StreamInfo,
+    ) -> Option<Absence> {
+        if let Reader::System(observe) = self.reader {
+            let losses = earlier.iter().filter_map(|one| {
+                let lost = one
+                    .baseline
+                    .count_observed(info, &stream.consumers, observe(self.name));
+                (lost > 0).then(|| {
+                    let what = format!(
+                        "before its newest backup, it lost {} that its limits do not remove",
+                        count(lost, "message")
+                    );
+                    one.absence(
+                        AbsenceKind::MessagesGone,
+                        &what,
+                        lost >= one.backup.messages.div_ceil(2),
+                    )
+                })
+            });
+            return losses.min_by_key(|one| one.severity != Severity::Critical);
+        }
+        for one in &earlier[..earlier.len().min(MAX_EARLIER_READS)] {
+            let (life, _) = read_life(self.reader, info, one.baseline).await;
+            if one.baseline.life().compare(&life) == Identity::Another {
+                let what = "before its newest backup, it was rolled back or restored";
+                return Some(one.absence(AbsenceKind::MessagesGone, what, true));
+            }
+        }
+        None
+    }
+
+    async fn find_lost_messages(self, stream: &StreamFacts, info: &StreamInfo) -> Option<Absence> {
+        let (baseline, kind) = (self.baseline, AbsenceKind::MessagesGone);
+        let lost = match self.reader {
+            Reader::Account(connection) => {
+                baseline
+                    .count_lost(connection, info, &stream.consumers)
+                    .await
+            }
+            Reader::System(observe) => {
+                baseline.count_observed(info, &stream.consumers, observe(self.name))
+            }
+        };
+        if lost > 0 {
+            let what = format!(
+                "it has lost {} that its limits do not remove",
+                count(lost, "message")
+            );
+            return Some(self.absence(kind, &what, lost >= self.backup.messages.div_ceil(2)));
+        }
+        let has_none = baseline
+            .live()
+            .max()
+            .is_some_and(|last| last < info.state.first_seq);
+        if !has_none || baseline.has_expired_in(info) || !baseline.precedes(info.created.as_deref())
+        {
+            return None;
+        }
+        let consumers = match self.reader {
+            Reader::Account(connection) => connection
+                .list_consumers(self.name)
+                .await
+                .unwrap_or_default(),
+            Reader::System(_) => listed_consumers(stream),
+        };
+        let created_ns = Baseline::consumer_times(info, &consumers);
+        (!baseline.had_consumer(&created_ns)).then(|| self.absence(kind, UNRELATED, false))
+    }
+
+    /// Finds signs of a loss that its counts do not prove. The newest backup comes first.
+    fn find_doubt(pairs: &[Self], stream: &StreamFacts, info: &StreamInfo) -> Option<Absence> {
+        let mut neighbours = pairs.iter().zip(pairs.iter().skip(1));
+        // Any of the backups can have been restored.
+        let left_out = pairs
+            .iter()
+            .filter_map(|one| one.baseline.holdings().late_sequences)
+            .fold(0, u64::saturating_add);
+        (pairs.iter().find_map(|one| one.find_gaps(info, left_out)))
+            .or_else(|| {
+                neighbours
+                    .find_map(|(later, one)| one.find_new_bucket(later.baseline, stream, info))
+            })
+            .or_else(|| pairs.first()?.find_unread_purge(stream, info))
+    }
+
+    /// A bucket that was created again soon has higher sequences than its backups. Other streams lose all messages by their work.
+    fn find_new_bucket(
+        self,
+        later: &Baseline,
+        stream: &StreamFacts,
+        info: &StreamInfo,
+    ) -> Option<Absence> {
+        let (limits, created) = (
+            Retention::from_config(info.config.as_object()?),
+            info.created.as_deref(),
+        );
+        let is_new = limits.per_subject.is_some()
+            && limits.age_ns.is_none()
+            && self.baseline.precedes(created)
+            && !later.precedes(created)
+            && self.baseline.ends_before(later)
+            && !self
+                .baseline
+                .had_consumer(&Baseline::consumer_times(info, &listed_consumers(stream)));
+        is_new.then(|| self.absence(AbsenceKind::MessagesGone, UNRELATED, false))
+    }
+
+    fn find_unread_purge(self, stream: &StreamFacts, info: &StreamInfo) -> Option<Absence> {
+        let Reader::System(observe) = self.reader else {
+            return None;
+        };
+        let assumed = self
+            .baseline
+            .may_have_ttls()
+            .then(|| self.baseline.without_ttls())?;
+        let lost = assumed.count_observed(info, &stream.consumers, observe(self.name));
+        let what = format!(
+            "it has lost {}, unless they had TTLs, and the archive that shows this was not read",
+            count(lost, "message")
+        );
+        (lost > self.backup.messages / 2)
+            .then(|| self.absence(AbsenceKind::MessagesGone, &what, false))
+    }
+
+    fn find_gaps(self, info: &StreamInfo, left_out: u64) -> Option<Absence> {
+        let gaps = self
+            .baseline
+            .count_new_gaps(info)
+            .checked_sub(left_out)
+            .filter(|gaps| *gaps > 0)?;
+        let what = format!(
+            "it lacks {} between its first and its last one, which its limits do not remove",
+            count(gaps, "message")
+        );
+        Some(self.absence(AbsenceKind::MessagesGone, &what, false))
+    }
+
+    fn find_lost_position(self, consumer: &ConsumerInfo, info: &StreamInfo) -> Option<Absence> {
+        let floor = self
+            .baseline
+            .holdings()
+            .lost_ack_floor(consumer, &info.state)?;
+        let what = format!(
+            "consumer {} had acknowledged up to sequence {floor}, has started again, and is at {} now; create it again with the start sequence {}",
+            consumer.name,
+            consumer.delivered.stream,
+            floor.saturating_add(1)
+        );
+        Some(Absence {
+            consumer: Some(consumer.name.clone()),
+            detail: format!("{what}, or pass --dismiss if that is intended"),
+            ..self.absence(AbsenceKind::PositionGone, &what, false)
+        })
+    }
+
+    async fn find_lost_consumers(self, stream: &StreamFacts) -> Vec<Absence> {
+        let (baseline, listed) = (self.baseline, stream.consumers.iter());
+        let mut lacking = baseline.lacking_consumers(
+            listed
+                .map(|one| &one.name)
+                .chain(&stream.unresponsive_consumers),
+        );
+        if let Reader::Account(connection) = self.reader
+            && !lacking.is_empty()
+        {
+            // The audit reports a list without a response by itself.
+            let names = connection.consumer_names(self.name).await;
+            lacking = names
+                .map(|names| baseline.lacking_consumers(names.iter()))
+                .unwrap_or_default();
+        }
+        let absences = lacking.into_iter().map(|consumer| Absence {
+            consumer: Some(consumer),
+            ..self.absence(
+                AbsenceKind::ConsumerGone,
+                "the stream lacks this consumer",
+                false,
+            )
+        });
+        absences.collect()
+    }
+}
+
+fn listed_consumers(stream: &StreamFacts) -> ConsumerList {
+    ConsumerList {
+        infos: stream.consumers.clone(),
+        unresponsive: stream.unresponsive_consumers.clone(),
+    }
+}

@@ -1,0 +1,169 @@
+//! The baselines that audits make of the files of backups, and what streams have lost of them.
+
+use serde_json::json;
+use time::OffsetDateTime;
+
+use super::baseline::Baseline;
+use super::holdings::{Holdings, is_set};
+use super::losses::{Observation, Removal};
+use crate::jetstream::{Connection, ConsumerInfo, StreamInfo};
+use lifeboat_archive::model::{Retention, parse_time_ns};
+use lifeboat_archive::offline::BackupFiles;
+use lifeboat_archive::{Consumer, Expiry, Level, Message, Scan};
+
+/// Whether a message of a backup has a time to live. The archive is read only if its stream allows that.
+fn find_ttls(files: &BackupFiles) -> Option<bool> {
+    let mut has_ttls = false;
+    if files
+        .config()?
+        .get("allow_msg_ttl")
+        .is_some_and(|allows| allows == true)
+    {
+        let on_message = &mut |message: &Message<'_>| has_ttls |= Expiry::has_own_ttl(message);
+        files
+            .archive
+            .as_ref()?
+            .scan_with(Level::Checksums, on_message)
+            .ok()?;
+    }
+    Some(has_ttls)
+}
+
+impl Baseline {
+    /// Describes a full backup with these messages and consumers.
+    pub(crate) fn of_backup(files: &BackupFiles, scan: Scan, consumers: &[Consumer]) -> Self {
+        let mut own = Self::of_files(files, consumers);
+        own.holdings.add_scan(&scan);
+        own.live = scan.live;
+        own.holdings.has_ttls = find_ttls(files);
+        own
+    }
+
+    /// Describes a backup without reading its archive.
+    pub(crate) fn outline(files: &BackupFiles) -> Self {
+        let mut own = Self::of_files(files, &[]);
+        own.holdings.add_manifest(files);
+        if let Some(manifest) = files.manifest.as_ref().filter(|one| one.messages > 0) {
+            // These are the latest sequences that its messages can have, so no loss is overstated.
+            let first = manifest.last_sequence.saturating_sub(manifest.messages - 1);
+            own.live.insert_range(first..=manifest.last_sequence);
+            own.gaps = Some(first.saturating_sub(manifest.first_sequence));
+        }
+        own
+    }
+
+    /// Whether only its archive shows if its messages can have expired.
+    pub(crate) fn may_have_ttls(&self) -> bool {
+        self.holdings.has_ttls.is_none()
+    }
+
+    /// Returns what it would be if its archive showed no TTLs.
+    pub(crate) fn without_ttls(&self) -> Self {
+        let mut own = self.clone();
+        own.holdings.has_ttls = Some(false);
+        own
+    }
+
+    /// Whether a later backup begins after the end of this one.
+    pub(crate) fn ends_before(&self, later: &Self) -> bool {
+        let first = later
+            .live
+            .min()
+            .map(|first| first.saturating_sub(later.gaps.unwrap_or(0)));
+        first.is_none_or(|first| self.cursor() < first)
+    }
+
+    fn of_files(files: &BackupFiles, consumers: &[Consumer]) -> Self {
+        let (state, config) = (
+            files.state().unwrap_or_default(),
+            files.config().cloned().unwrap_or_default(),
+        );
+        let consumers = consumers.iter().map(Into::into);
+        let mut holdings = Holdings::new(&config, &json!(state), consumers);
+        holdings.read_at_ns =
+            (files.manifest.as_ref()).and_then(|one| parse_time_ns(&one.taken_at));
+        holdings.has_ttls = (!is_set(&config, "allow_msg_ttl")).then_some(false);
+        let last_ns = parse_time_ns(&state.last_ts);
+        let ends = [
+            (state.first_seq, parse_time_ns(&state.first_ts)),
+            (state.last_seq, last_ns),
+        ];
+        for (sequence, time_ns) in ends {
+            time_ns.inspect(|time_ns| holdings.add_message(sequence, *time_ns));
+        }
+        let mut own = Self::default();
+        own.holdings = holdings;
+        (own.last_sequence, own.latest_time_ns) = (state.last_seq, last_ns.unwrap_or(0));
+        own.created = (files.manifest.as_ref()).and_then(|one| one.stream_created.clone());
+        own
+    }
+
+    /// Counts the messages that a stream has lost of it, and that its configuration and its consumers do not explain.
+    pub(crate) async fn count_lost(
+        &self,
+        connection: &Connection,
+        info: &StreamInfo,
+        consumers: &[ConsumerInfo],
+    ) -> u64 {
+        let earlier = &self.holdings.with_worker_among(consumers);
+        self.least_removal(info, earlier)
+            .count_unexplained(connection, info, None)
+            .await
+    }
+
+    /// Like [`Self::count_lost`], without a login.
+    pub(crate) fn count_observed(
+        &self,
+        info: &StreamInfo,
+        consumers: &[ConsumerInfo],
+        seen: Observation,
+    ) -> u64 {
+        let earlier = &self.holdings.with_worker_among(consumers);
+        self.least_removal(info, earlier)
+            .count_observed(info, consumers, seen)
+    }
+
+    fn least_removal<'a>(&'a self, info: &StreamInfo, earlier: &'a Holdings) -> Removal<'a> {
+        let (mut removed, state) = (self.live.clone(), info.state);
+        // A stream with fewer messages lacks some in the middle. Its limits explain the oldest ones best.
+        let before = removed.rank(state.first_seq.saturating_sub(1));
+        if let Some(kept) = removed.select(before.max(removed.len().saturating_sub(state.messages)))
+        {
+            removed.remove_range(kept..);
+        }
+        Removal {
+            earlier,
+            ..self.removal(removed)
+        }
+    }
+
+    /// Whether all of its messages are beyond the `max_age` of a stream, so that a restore would keep none.
+    pub(crate) fn has_expired_in(&self, info: &StreamInfo) -> bool {
+        let age_ns = info
+            .config
+            .as_object()
+            .filter(|config| !self.holdings.has_other_limits(config))
+            .and_then(|config| Retention::from_config(config).age_ns);
+        let now_ns = OffsetDateTime::now_utc().unix_timestamp_nanos();
+        age_ns.is_some_and(|age_ns| i128::from(self.latest_time_ns) + i128::from(age_ns) <= now_ns)
+    }
+
+    /// Counts the new gaps of a stream whose configuration makes none. They can be before or after the end of the backup.
+    pub(crate) fn count_new_gaps(&self, info: &StreamInfo) -> u64 {
+        let (state, config) = (info.state, info.config.as_object());
+        if state.messages == 0 || !config.is_some_and(|config| self.holdings.makes_no_gaps(config))
+        {
+            return 0;
+        }
+        let before = state.first_seq.saturating_sub(1);
+        let common = self.cursor().saturating_sub(before);
+        let known = self
+            .gaps
+            .unwrap_or_else(|| common.saturating_sub(self.live.len() - self.live.rank(before)));
+        let all = state
+            .last_seq
+            .saturating_sub(before)
+            .saturating_sub(state.messages);
+        all.saturating_sub(known.min(common))
+    }
+}

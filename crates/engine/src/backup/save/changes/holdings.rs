@@ -1,0 +1,305 @@
+//! What a backup records of a stream and its consumers, so that later losses can be found.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
+
+use super::worker::{ConsumerSummary, Worker};
+use crate::copies::UpstreamName;
+use crate::jetstream::{ConsumerInfo, StreamState, is_lasting};
+use lifeboat_archive::model::{
+    Retention, RetentionPolicy, SequencePair, filter_subjects, parse_time_ns, starts_at_end,
+};
+use lifeboat_archive::offline::{BackupFiles, sha256};
+use lifeboat_archive::{Scan, Sequences};
+
+/// The number of messages whose times are kept for each `max_age`.
+const STAMPS_PER_AGE: u64 = 8;
+/// The most times that are kept. Only messages that never expire need more.
+const MAX_STAMPS: usize = 16;
+
+/// What a later backup needs to know to tell a loss from the work of limits.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Holdings {
+    /// The consumers that only a client deletes.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    consumers: Vec<String>,
+    /// Those that are at the start have none.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    positions: BTreeMap<String, Position>,
+    /// The last deliveries of a queue's consumers whose creation times are unknown, as in backups.
+    #[serde(skip)]
+    possible_workers: BTreeMap<String, SequencePair>,
+    /// The number of sequences that only the index of the archive has. A restored stream can leave them out.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) late_sequences: Option<u64>,
+    /// The digest of the limits. Earlier releases did not record it.
+    limits: String,
+    /// The size of the stream, which no message exceeds, and the number of its subjects.
+    pub(super) bytes: Option<u64>,
+    pub(super) subjects: Option<u64>,
+    /// Whether a saved message had a time to live. Not set if that is unknown.
+    pub(super) has_ttls: Option<bool>,
+    /// When the stream was read, by the clock of its server.
+    pub(super) read_at_ns: Option<i64>,
+    /// The sequences and times of a few messages, in ascending order. Only for a stream with `max_age`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) stamps: Vec<(u64, i64)>,
+    /// The stream of the same account that it mirrors.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) mirror_of: Option<String>,
+    /// Only for a queue.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) worker: Option<Worker>,
+    #[serde(skip)]
+    age_ns: Option<u64>,
+}
+
+fn concealed(name: &str) -> String {
+    format!("*{}", &sha256(name.as_bytes())[..12])
+}
+
+pub(super) fn is_set(config: &Map<String, Value>, field: &str) -> bool {
+    config.get(field) == Some(&Value::Bool(true))
+}
+
+fn digest_of_limits(config: &Map<String, Value>) -> String {
+    let limits = json!(Retention::from_config(config));
+    sha256(limits.to_string().as_bytes())[..12].to_owned()
+}
+
+/// The consumer sequence and the stream sequence of an ack floor, and the last stream sequence that was delivered.
+type Position = (u64, u64, u64);
+
+fn position_of(
+    name: &str,
+    delivered: SequencePair,
+    floor: SequencePair,
+) -> Option<(String, Position)> {
+    (delivered.stream > 0).then(|| {
+        (
+            name.to_owned(),
+            (floor.consumer, floor.stream, delivered.stream),
+        )
+    })
+}
+
+impl Holdings {
+    pub(super) fn new<'a>(
+        config: &Map<String, Value>,
+        state: &Value,
+        consumers: impl Iterator<Item = ConsumerSummary<'a>>,
+    ) -> Self {
+        let lasting = consumers.filter(|one| is_lasting(one.config));
+        let (lasting, limits) = (Vec::from_iter(lasting), Retention::from_config(config));
+        let upstream = config.get("mirror").and_then(UpstreamName::of);
+        let is_queue = limits.policy != RetentionPolicy::Limits;
+        let undated = lasting
+            .iter()
+            .filter(|one| is_queue && one.created.is_none());
+        let worker = lasting.iter().copied().find_map(Worker::of);
+        Self {
+            consumers: lasting.iter().map(|one| one.name.clone()).collect(),
+            positions: lasting
+                .iter()
+                .filter_map(|one| position_of(one.name, one.delivered, one.ack_floor))
+                .collect(),
+            possible_workers: undated
+                .map(|one| (one.name.clone(), one.delivered))
+                .collect(),
+            mirror_of: upstream.and_then(|one| one.api.is_none().then(|| one.name.to_owned())),
+            worker: worker.filter(|_| is_queue),
+            limits: digest_of_limits(config),
+            bytes: state["bytes"].as_u64(),
+            subjects: state["num_subjects"].as_u64(),
+            has_ttls: Some(false),
+            late_sequences: None,
+            read_at_ns: None,
+            stamps: Vec::new(),
+            age_ns: limits.age_ns,
+        }
+    }
+
+    pub(super) fn add_scan(&mut self, scan: &Scan) {
+        self.late_sequences = scan
+            .indexed_sequence
+            .checked_sub(scan.last_sequence)
+            .filter(|late| *late > 0);
+    }
+
+    /// Adds what the manifest of a backup says of its archive.
+    pub(super) fn add_manifest(&mut self, files: &BackupFiles) {
+        let facts = files.archive_facts();
+        self.late_sequences = Some(facts.late_sequences);
+        let archived = files
+            .manifest
+            .iter()
+            .flat_map(|one| &one.consumers)
+            .filter(|one| !facts.temporary_consumers.contains(&one.name))
+            .map(|one| (&one.name, (one.delivered, one.ack_floor)));
+        let saved = files
+            .saved_consumers
+            .iter()
+            .filter(|one| is_lasting(&one.config));
+        let saved = saved.map(|one| (&one.name, (one.delivered, one.ack_floor)));
+        let is_queue = files
+            .config()
+            .is_some_and(|config| Retention::from_config(config).policy != RetentionPolicy::Limits);
+        for (name, (delivered, floor)) in BTreeMap::from_iter(archived.chain(saved)) {
+            self.consumers.push(name.clone());
+            self.positions.extend(position_of(name, delivered, floor));
+            self.possible_workers
+                .extend(is_queue.then(|| (name.clone(), delivered)));
+        }
+    }
+
+    /// Completes a possible worker with the configuration and the creation time that it has now.
+    pub(super) fn with_worker_among(&self, live: &[ConsumerInfo]) -> Cow<'_, Self> {
+        let worker = live.iter().find_map(|one| {
+            let delivered = *self.possible_workers.get(&one.name)?;
+            Worker::of(ConsumerSummary {
+                delivered,
+                ..one.into()
+            })
+            .filter(|own| Some(own.created_ns) < self.read_at_ns)
+        });
+        worker.map_or(Cow::Borrowed(self), |_| {
+            Cow::Owned(Self {
+                worker,
+                ..self.clone()
+            })
+        })
+    }
+
+    /// Returns the sequence up to which a consumer had acknowledged, if it has started again and so repeats or skips messages.
+    pub(crate) fn lost_ack_floor(&self, now: &ConsumerInfo, stream: &StreamState) -> Option<u64> {
+        let position = self.position(&now.name);
+        let (acks, floor, delivered) = position.unwrap_or_default();
+        // The stream sequence alone proves nothing: a restart takes back how far a filter had skipped.
+        let is_reset = now.delivered.consumer < acks;
+        let repeats = is_reset
+            && now.num_pending > 0
+            && now.delivered.stream < floor
+            && stream.first_seq <= floor;
+        let before = stream.first_seq.saturating_sub(1);
+        let gaps = stream
+            .last_seq
+            .saturating_sub(before)
+            .saturating_sub(stream.messages);
+        let passed = now.delivered.stream.saturating_sub(delivered.max(before));
+        // Only a consumer that gets every message shows a skip by its count. An archive can lack the start of an unused one.
+        let has_too_few = || {
+            (position.is_some() || self.read_at_ns < now.created.as_deref().and_then(parse_time_ns))
+                && filter_subjects(&now.config).all(|filter| filter == ">")
+                && now
+                    .config
+                    .get("deliver_policy")
+                    .is_some_and(|one| one != "last_per_subject")
+                && passed.saturating_sub(gaps) > now.delivered.consumer
+                && !self.split_consumers([&now.name].into_iter()).0.is_empty()
+        };
+        let skips = starts_at_end(&now.config)
+            && passed > now.delivered.consumer
+            && (is_reset || has_too_few());
+        let is_led = now.cluster.is_none() || now.leader().is_some();
+        (is_led && (repeats || skips)).then_some(floor)
+    }
+
+    fn position(&self, name: &str) -> Option<Position> {
+        (self.positions.get(name))
+            .or_else(|| self.positions.get(&concealed(name)))
+            .copied()
+    }
+
+    /// The next point must not hide that a consumer has started again.
+    pub(super) fn keep_lost_positions(
+        &mut self,
+        earlier: &Self,
+        consumers: &[ConsumerInfo],
+        stream: &StreamState,
+    ) {
+        let lost = consumers
+            .iter()
+            .filter(|one| is_lasting(&one.config) && earlier.lost_ack_floor(one, stream).is_some());
+        self.positions.extend(lost.map(|one| {
+            (
+                one.name.clone(),
+                earlier.position(&one.name).unwrap_or_default(),
+            )
+        }));
+    }
+
+    pub(super) fn has_other_limits(&self, config: &Map<String, Value>) -> bool {
+        !self.limits.is_empty() && self.limits != digest_of_limits(config)
+    }
+
+    /// Whether servers remove only the oldest messages of the stream.
+    pub(super) fn makes_no_gaps(&self, config: &Map<String, Value>) -> bool {
+        let limits = Retention::from_config(config);
+        let features = ["allow_rollup_hdrs", "allow_msg_ttl", "allow_msg_schedules"];
+        limits.policy == RetentionPolicy::Limits
+            && limits.per_subject.is_none()
+            && !config.get("mirror").is_some_and(Value::is_object)
+            && !features.iter().any(|field| is_set(config, field))
+            && !self.has_other_limits(config)
+    }
+
+    /// Adds a message. They have to come in the order of their sequences.
+    pub(crate) fn add_message(&mut self, sequence: u64, time_ns: i64) {
+        let Some(age_ns) = self.age_ns else {
+            return;
+        };
+        let is_due = |(last, last_ns): &(u64, i64)| {
+            sequence > *last && time_ns.abs_diff(*last_ns) >= age_ns / STAMPS_PER_AGE
+        };
+        if self.stamps.last().is_none_or(is_due) {
+            if self.stamps.len() == MAX_STAMPS {
+                self.stamps.remove(0);
+            }
+            self.stamps.push((sequence, time_ns));
+        }
+    }
+
+    /// Keeps the times of the earlier messages that the stream has retained.
+    pub(super) fn retain_from(&mut self, earlier: &Self, retained: &Sequences) {
+        let stamps = earlier.stamps.iter();
+        for (sequence, time_ns) in stamps.filter(|(sequence, _)| retained.contains(*sequence)) {
+            self.add_message(*sequence, *time_ns);
+        }
+    }
+
+    pub(super) fn conceal_consumers(&mut self) {
+        for name in self
+            .consumers
+            .iter_mut()
+            .filter(|one| !one.starts_with('*'))
+        {
+            let position = self.positions.remove(name);
+            *name = concealed(name);
+            self.positions
+                .extend(position.map(|one| (name.clone(), one)));
+        }
+    }
+
+    /// Splits its consumers into those that have one of these names, and the others.
+    pub(crate) fn split_consumers<'a>(
+        &self,
+        names: impl Iterator<Item = &'a String>,
+    ) -> (Vec<String>, Vec<String>) {
+        let names = names.flat_map(|name| [concealed(name), name.clone()]);
+        let names: std::collections::BTreeSet<_> = names.collect();
+        (self.consumers.iter().cloned()).partition(|name| names.contains(name))
+    }
+
+    pub(super) fn keep_consumers_of(&mut self, earlier: &Self) {
+        self.consumers.clone_from(&earlier.consumers);
+        self.positions.clone_from(&earlier.positions);
+    }
+
+    pub(super) fn add_consumers(&mut self, names: Vec<String>) {
+        self.consumers.extend(names);
+    }
+}

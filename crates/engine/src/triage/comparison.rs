@@ -1,0 +1,125 @@
+//! Finds what the streams lack of their backups, with the code of the audit.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use tokio::time::{Instant, timeout_at};
+
+use super::finding::list;
+use super::options::TriageOptions;
+use super::situation::Situation;
+use crate::audit::{Absence, AbsenceKind, Facts, SystemBackups, compare_with_backups, facts_of};
+use crate::backup::for_each_account;
+use crate::copies::StreamKey;
+use crate::jetstream::Connection;
+use lifeboat_archive::model::NameFilter;
+
+impl Situation {
+    /// Logins read messages for no longer than `within`.
+    pub(super) async fn compare_with_backups(
+        &mut self,
+        system: &Connection,
+        options: &TriageOptions,
+        within: Duration,
+    ) {
+        let Some(backups) = &options.backups else {
+            return;
+        };
+        let (deadline, mut unread) = (Instant::now() + within, Vec::new());
+        let (mut by_logins, forks) = tokio::join!(
+            self.compare_through_logins(backups, deadline),
+            self.compare_mirrors(backups, deadline)
+        );
+        self.add_forks(forks);
+        for (id, name) in &self.names {
+            let (mut facts, all) = (self.facts_of_account(id), NameFilter::default());
+            let mut absences =
+                compare_with_backups((system, &self.last), (id, &all), backups, &mut facts).await;
+            match by_logins.remove(id) {
+                Some(mut losses) => {
+                    losses.retain(|one| {
+                        !absences.iter().any(|known| {
+                            (&known.stream, known.kind, known.severity)
+                                == (&one.stream, one.kind, one.severity)
+                        })
+                    });
+                    absences.extend(losses);
+                }
+                None => unread.extend((!facts.streams.is_empty()).then_some(name)),
+            }
+            for one in absences {
+                if one.is_dismissed(Some(name), &options.dismissed)
+                    && !is_lost_again(&one, id, backups)
+                {
+                    self.facts.skip_check(format!(
+                        "{name}/{} is dismissed: {}",
+                        one.stream,
+                        one.summary()
+                    ));
+                } else {
+                    self.absences
+                        .entry(StreamKey::new(id, &one.stream))
+                        .or_default()
+                        .push(one);
+                }
+            }
+            self.facts.unchecked.extend(facts.unchecked);
+        }
+        if !unread.is_empty() {
+            self.facts.skip_check(format!(
+                "whether streams of {} were rolled back and have grown again; that needs a login which reads messages in time, and a meta leader",
+                list(unread)
+            ));
+        }
+    }
+
+    fn facts_of_account(&self, id: &str) -> Facts {
+        Facts {
+            streams: self.last.streams_of(id).map(facts_of).collect(),
+            ..Facts::default()
+        }
+    }
+
+    /// Returns the lost messages of each account whose messages were read. Only these show a rollback that a stream has outgrown.
+    async fn compare_through_logins(
+        &self,
+        backups: &SystemBackups,
+        deadline: Instant,
+    ) -> BTreeMap<String, Vec<Absence>> {
+        let logins = self.logins.iter().filter(|_| self.call().is_led());
+        let reads = for_each_account(logins.map(|(id, login)| async move {
+            let saved = backups
+                .accounts
+                .get(id)
+                .filter(|_| Instant::now() < deadline)?;
+            let mut facts = self.facts_of_account(id);
+            let mut losses = timeout_at(deadline, saved.compare(login, &mut facts))
+                .await
+                .ok()?;
+            losses.retain(|one| one.kind == AbsenceKind::MessagesGone);
+            (facts.unchecked.is_empty() || !losses.is_empty()).then(|| (id.clone(), losses))
+        }));
+        reads.await.into_iter().flatten().collect()
+    }
+}
+
+/// Whether a stream is gone that was saved again after an earlier loss. A pattern for that loss must not hide this one.
+fn is_lost_again(absence: &Absence, id: &str, backups: &SystemBackups) -> bool {
+    let (Some(saved), Some((backup, _))) = (backups.accounts.get(id), &absence.evidence) else {
+        return false;
+    };
+    let has_orphan = saved
+        .found
+        .contents
+        .get(&absence.stream)
+        .is_some_and(|one| one.orphan().is_some());
+    let moment = saved
+        .moments
+        .get(&(absence.stream.clone(), backup.taken_at));
+    let is_current = moment.is_none_or(|at| at == "latest")
+        && backups
+            .systems
+            .last()
+            .is_some_and(|one| backup.path.starts_with(&one.location));
+    absence.kind == AbsenceKind::StreamGone && has_orphan && is_current
+}

@@ -1,0 +1,262 @@
+"""Generated streams get work and damage, and `triage` has to tell them apart.
+
+The oracle is the list of what was done. The variable SEED selects other streams.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+import json
+import os
+import random
+import shutil
+from dataclasses import dataclass
+from pathlib import Path
+
+from advice import TRIAGE, cases_of
+from fixtures import fill, follow_triage
+from jwts import Json
+from plain import Plain
+from servers import VERSION, Servers
+
+LOGIN = "--context shop --time-limit 2m"
+HAS_TTLS = not VERSION.startswith("2.10.")
+CONFIGS: dict[str, Json] = {
+    "log": {},
+    "ring": {"max_msgs": 30},
+    "feed": {},
+    "keys": {"max_msgs_per_subject": 4} | ({"allow_msg_ttl": True} if HAS_TTLS else {}),
+    "OBJ_": {"allow_rollup_hdrs": True},
+    "queue": {"retention": "workqueue"},
+    "interest": {"retention": "interest"},
+}
+HARMS = {
+    "log": "purge old-gap new-gap reset no-consumer rollback",
+    "ring": "purge new-gap reset no-consumer",
+    "feed": "skip",
+    "OBJ_": "no-chunks",
+    "keys": "purge no-consumer new",
+    "queue": "purge no-consumer",
+    "interest": "purge",
+}
+
+
+@dataclass
+class Stream:
+    client: Plain
+    name: str
+    kind: str
+    harm: str
+    chance: random.Random
+    last: int = 0
+
+    async def publish(self, least: int, most: int) -> None:
+        for _ in range(self.chance.randint(least, most)):
+            subject = f"{self.name}.{self.chance.randrange(6)}"
+            self.last = (await self.client.request(subject))["seq"]
+
+    async def work(self, least: int, most: int) -> None:
+        pull = f"$JS.API.CONSUMER.MSG.NEXT.{self.name}.worker"
+        connection = self.client.client
+        for _ in range(self.chance.randint(least, most)):
+            body = b'{"no_wait":true}'
+            job = await connection.request(pull, body, 30, old_style=True)
+            if job.reply:
+                await connection.request(job.reply, b"+ACK", 30)
+
+    async def call(self, call: str, rest: str = "", **body: object) -> None:
+        assert await self.client.api(f"{call}.{self.name}{rest}", body)
+
+    async def add_worker(self) -> None:
+        config = {"durable_name": "worker", "ack_policy": "explicit"}
+        config |= {"deliver_policy": "new" if self.kind == "feed" else "all"}
+        await self.call(
+            "CONSUMER.CREATE", ".worker", stream_name=self.name, config=config
+        )
+
+    async def begin(self) -> None:
+        await self.client.create(self.name, **CONFIGS[self.kind])
+        await self.add_worker()
+        await self.publish(12, 15)
+        # A manifest does not say where a gap is, so an evicted one can hide a new one.
+        if self.kind == "log" or (self.kind, self.harm) == ("ring", "none"):
+            await self.call("STREAM.MSG.DELETE", seq=self.chance.randint(2, 5))
+        if self.kind in ("log", "ring"):
+            config = {"ack_policy": "explicit", "inactive_threshold": 10**12}
+            await self.call(
+                "CONSUMER.CREATE", ".guest", stream_name=self.name, config=config
+            )
+        for number in range(5 if self.kind == "OBJ_" else 0):
+            await self.client.request(f"{self.name}.chunks.{number}")
+        await self.work(2, 4)
+
+    async def go_on(self) -> None:
+        if self.kind in ("log", "ring"):
+            await self.call("CONSUMER.DELETE", ".guest")
+        if self.harm == "none":
+            await self.publish(0, 30)
+            await self.work(0, 30)
+        elif self.harm == "purge":
+            await self.work(0, 2)
+            await self.call("STREAM.PURGE")
+        elif self.harm == "no-consumer":
+            await self.call("CONSUMER.DELETE", ".worker")
+        elif self.harm == "no-chunks":
+            await self.call("STREAM.PURGE", filter=f"{self.name}.chunks.*")
+        elif self.harm == "new":
+            await self.call("STREAM.DELETE")
+            await self.begin()
+            await self.publish(150, 200)
+        elif self.harm == "skip":
+            await self.call("CONSUMER.DELETE", ".worker")
+            await self.add_worker()
+            await self.publish(9, 9)
+            await self.work(0, 9)
+        elif self.harm != "reset":
+            await self.publish(20, 30)
+            if gap := {"old-gap": 8, "new-gap": self.last - 3}.get(self.harm):
+                await self.call("STREAM.MSG.DELETE", seq=gap)
+
+
+def make_endless(backup: Path) -> None:
+    """The archive of the first account then takes all the time for archives."""
+    manifest = json.loads((backup / "lifeboat.json").read_text())
+    manifest["archive_bytes"] = 1 << 40
+    (backup / "lifeboat.json").write_text(json.dumps(manifest))
+    os.truncate(next(backup.glob("stream.*")), 1 << 40)
+
+
+async def back_up(servers: Servers, directory: str) -> None:
+    recipient = os.environ["AGE_KEYS"].split()[0]
+    for target in (directory, f"--repo r --recipient {recipient}"):
+        backup = f"lifeboat backup system {target} {servers.logins()}"
+        (await servers.run(backup)).expect(0)
+
+
+async def expect(servers: Servers, options: str, harmed: set[str], *texts: str) -> None:
+    result = (await servers.run(f"{TRIAGE} {options}")).expect(10, *texts).json
+    found = {s["stream"] for s in result["streams"] if s["case"] != "healthy"}
+    assert found == harmed, (options, found ^ harmed, result)
+
+
+async def generated_losses_are_found_and_work_is_not(path: Path) -> None:
+    async def restart() -> None:
+        await servers.start()
+        shop.client = (await servers.login("shop")).client
+
+    chance = random.Random(int(os.environ.get("SEED", "1")))
+    disk = path / "n1/jetstream/shop/streams"
+    async with Servers(path, accounts=("first", "shop")) as servers:
+        await servers.start()
+        await (await servers.login("first")).create("LARGE")
+        shop, numbers = await servers.login("shop"), itertools.count()
+        streams = [
+            Stream(shop, f"{kind}-{harm}-{next(numbers)}", kind, harm, chance)
+            for kind, harms in HARMS.items()
+            for harm in [*harms.split(), "none", "none", "none"]
+        ]
+        for stream in streams:
+            await stream.begin()
+        servers.stop()
+        shutil.copytree(disk, path / "snapshot")
+        await restart()
+        for stream in streams:
+            await stream.publish(1, 9)
+        await back_up(servers, "b/1")
+        servers.stop()
+        for stream in streams:
+            if stream.harm == "reset":
+                (disk / stream.name / "obs/worker/o.dat").unlink()
+            elif stream.harm == "rollback":
+                shutil.rmtree(disk / stream.name)
+                shutil.copytree(path / "snapshot" / stream.name, disk / stream.name)
+        await restart()
+        for stream in streams:
+            await stream.go_on()
+        make_endless(shutil.copytree(path / "b/1", path / "large") / "first/LARGE")
+
+        harmed = {one.name for one in streams if one.harm != "none"}
+        counted = {name for name in harmed if "rollback" not in name}
+        await expect(
+            servers, "--backups b --time-limit 2m", counted, "were rolled back"
+        )
+        await expect(servers, "--backups large", counted, "for lack of time")
+        await expect(servers, f"--backups b {LOGIN}", harmed)
+        await expect(servers, f"--repo r {LOGIN}", harmed)
+        audit = await servers.run("lifeboat audit --context shop --backups b --json")
+        findings = audit.expect(10).json["findings"]
+        found = {one["stream"] for one in findings if one["kind"].endswith("-gone")}
+        assert found == harmed, (found ^ harmed, findings)
+        await back_up(servers, "b/2")
+        await expect(servers, f"--backups b {LOGIN}", harmed)
+        # A message that came and went between two points is no incident.
+        harmed -= {name for name in harmed if "new-gap" in name}
+        await expect(servers, f"--repo r {LOGIN}", harmed)
+
+
+async def newest_of_too_many_backups_is_advised(path: Path) -> None:
+    async with Servers(path, accounts=("shop",)) as servers:
+        await fill(servers, has_copies=False)
+        shop = await servers.login("shop")
+        for target in ("b/a", "b/c", "b/b"):
+            await shop.publish("ORDERS", 1)
+            backup = f"lifeboat backup system {target} {servers.logins()}"
+            (await servers.run(backup)).expect(0)
+        # With these links, each of the older backups has a million streams.
+        for older, number in itertools.product("ac", range(1000)):
+            (path / f"b/{older}/copy{number}").symlink_to("shop")
+            (path / f"b/{older}/shop/COPY{number}").symlink_to("ORDERS")
+        await shop.api("STREAM.DELETE.ORDERS")
+        ran = await servers.run(f"{TRIAGE} --backups b")
+        result = ran.expect(10, "older backups, for lack of time").json
+        assert cases_of(result) == {"shop/ORDERS": "needs-restore"}, result
+        assert result["streams"][0]["backup"]["path"] == "b/b/shop/ORDERS"
+
+
+async def overtaken_mirror_and_moved_consumer_are_found(path: Path) -> None:
+    async with Servers(path) as servers:
+        await fill(servers)
+        shop, billing = await servers.login("shop"), await servers.login("billing")
+        await Stream(billing, "ORDERS", "log", "none", random.Random(1)).work(5, 5)
+        (await servers.run(f"lifeboat backup system b {servers.logins()}")).expect(0)
+        await billing.wait_for("SALES", await shop.publish("ORDERS", 5))
+        triage = f"lifeboat triage {servers.logins()} --backups b --time-limit 2m"
+        (await servers.run(triage)).expect(0)
+        await shop.api("STREAM.DELETE.ORDERS")
+        restore = "lifeboat restore stream b/shop/ORDERS --context shop"
+        (await servers.run(restore)).expect(0)
+        await shop.publish("ORDERS", 5)
+        (await servers.run(triage)).expect(11, "billing/SALES: its message 31 is not")
+        await billing.api("CONSUMER.DELETE.ORDERS.worker")
+        await billing.add_consumer("ORDERS", "worker")
+        resume = f"lifeboat restore system b {servers.logins()} --resume"
+        (await servers.run(resume)).expect(12, "acknowledged up to sequence 5")
+
+
+async def restored_stream_whose_messages_have_expired_is_healthy(path: Path) -> None:
+    async with Servers(path, accounts=("shop",)) as servers:
+        await servers.start()
+        shop = await servers.login("shop")
+        await shop.create("EVENTS", max_age=5 * 10**9)
+        await shop.publish("EVENTS", 5)
+        (await servers.run(f"lifeboat backup system b {servers.logins()}")).expect(0)
+        await servers.rebuild()
+        dismissed = await servers.run(f"{TRIAGE} --backups b --dismiss shop/EVENTS")
+        dismissed.expect(11, "has lost everything")
+        await asyncio.sleep(5)
+        await follow_triage(servers, "--backups b")
+        (await servers.run(f"{TRIAGE} --backups b {LOGIN}")).expect(0)
+
+
+async def sequences_that_a_restore_leaves_out_are_no_loss(path: Path) -> None:
+    """The sample is of a busy stream on 2.12.8. Its index has one more sequence."""
+    async with Servers(path, accounts=("billing",)) as servers:
+        await servers.start()
+        backup = Path(__file__).parent / "late-index"
+        restore = f"lifeboat restore stream {backup} --context billing"
+        (await servers.run(restore)).expect(0)
+        billing = await servers.login("billing")
+        await billing.client.request("o.x", timeout=30)
+        assert (await billing.api("STREAM.INFO.INV"))["state"]["num_deleted"] == 1
+        (await servers.run(f"{TRIAGE} --backups {backup} --context billing")).expect(0)
