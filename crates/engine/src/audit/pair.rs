@@ -128,21 +128,32 @@ impl<'a> Pair<'a> {
                 .absences
                 .extend(Self::find_doubt(&pairs, stream, info));
         }
-        for consumer in stream.consumers.iter().filter(|_| is_continued) {
-            result.absences.extend(
-                pairs
-                    .iter()
-                    .find_map(|one| one.find_lost_position(consumer, info)),
-            );
-        }
+        result.absences.extend(
+            self.compare_consumers(&pairs, stream, Some(info).filter(|_| is_continued))
+                .await,
+        );
+        result
+    }
+
+    /// Positions are compared only in a stream that has `continued` its backups.
+    async fn compare_consumers(
+        self,
+        pairs: &[Self],
+        stream: &StreamFacts,
+        continued: Option<&StreamInfo>,
+    ) -> Vec<Absence> {
+        let find = |consumer| {
+            pairs
+                .iter()
+                .find_map(|one| one.find_lost_position(consumer, continued?))
+        };
+        let mut absences = Vec::from_iter(stream.consumers.iter().filter_map(find));
         // With a login, each backup could cost a request.
         let is_free = matches!(self.reader, Reader::System(_));
         for pair in &pairs[..if is_free { pairs.len() } else { 1 }] {
-            result
-                .absences
-                .extend(pair.find_lost_consumers(stream).await);
+            absences.extend(pair.find_lost_consumers(stream).await);
         }
-        result
+        absences
     }
 
     /// Adds the earlier backups since the stream last began again. They show the losses that later ones have saved.

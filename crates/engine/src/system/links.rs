@@ -98,6 +98,16 @@ pub(super) async fn check_copies(
             check_linked_upstreams(&account.connection, backup, plan, &ends).await?;
         }
     }
+    check_survivors(system, survey, &restored, accounts).await
+}
+
+/// Checks the copies that stay, and whose upstreams in other accounts are restored.
+async fn check_survivors(
+    system: &SystemConnection,
+    survey: &Survey,
+    restored: &BTreeSet<StreamKey>,
+    accounts: &mut BTreeMap<String, PlannedAccount>,
+) -> Result<()> {
     let imports = Imports::read(
         &system.connection,
         survey,
