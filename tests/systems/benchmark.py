@@ -19,8 +19,8 @@ from servers import Servers
 async def measure(servers: Servers, command: str) -> tuple[float, float]:
     """Returns the seconds, and the MiB of the largest process."""
     process = await servers.spawn(f"time -f '%e %M' -o usage sh -ec '{command}'")
-    _, stderr = await process.communicate()
-    assert process.returncode == 0, stderr[-2000:]
+    stdout, stderr = await process.communicate()
+    assert process.returncode == 0, (stdout[-2000:], stderr[-2000:])
     seconds, kibibytes = (servers.directory / "usage").read_text().split()
     return float(seconds), int(kibibytes) / 1024
 
