@@ -101,7 +101,8 @@ impl<'a> Pair<'a> {
         } else if life == Identity::Same {
             result.unchecked = None;
         }
-        if life == Identity::Another || info.state.last_seq < self.backup.last_sequence {
+        let is_continued = life != Identity::Another && last_sequence >= self.backup.last_sequence;
+        if !is_continued {
             let what = "the stream has lost its history: it was wiped, created again or restored";
             (result.absences).extend(
                 (messages > 0).then(|| self.absence(AbsenceKind::MessagesGone, what, true)),
@@ -112,7 +113,6 @@ impl<'a> Pair<'a> {
                 .absences
                 .extend(self.find_lost_messages(stream, info).await);
         }
-        let is_continued = life != Identity::Another && last_sequence >= self.backup.last_sequence;
         let pairs = if is_continued {
             self.with_earlier(&ends)
         } else {

@@ -53,7 +53,7 @@ pub fn find_backups_of(
     };
     Ok(Search::default()
         .run(directories)?
-        .all()
+        .found
         .choose(account, names, reading))
 }
 
@@ -61,7 +61,7 @@ pub fn find_backups_of(
 pub fn newest_backup(directory: &Path) -> Option<PathBuf> {
     let mut search = Search::default();
     search.list(&[directory.to_owned()]).ok()?;
-    let backups = search.sealed.into_iter().map(|one| one.backup);
+    let backups = search.found.sealed.into_iter().map(|one| one.backup);
     Some(backups.max_by_key(|backup| backup.taken_at)?.path)
 }
 
@@ -72,8 +72,7 @@ pub(super) struct Search {
     pub(super) systems: Vec<(PathBuf, Result<SystemRecord, OfflineError>)>,
     /// The first directory that was not listed in time.
     pub(super) unlisted: Option<PathBuf>,
-    sealed: Vec<Candidate>,
-    rejected: Vec<RejectedBackup>,
+    found: Candidates,
     /// The error of the first backup that has a newer format.
     unsupported: Option<OfflineError>,
     deadline: Option<Instant>,
@@ -133,30 +132,24 @@ impl Search {
         }
         if self.unlisted.is_some() {
             // The times of manifests can be rounded down.
-            self.sealed
+            self.found
+                .sealed
                 .retain(|one| one.backup.taken_at.unix_timestamp() >= since_ns / 1_000_000_000);
         }
         Ok(())
     }
 
-    fn all(self) -> Candidates {
-        Candidates {
-            sealed: self.sealed,
-            rejected: self.rejected,
-        }
-    }
-
     /// Divides the backups by the ids of their accounts.
     pub(super) fn by_account(self) -> BTreeMap<Option<String>, Candidates> {
         let mut accounts = BTreeMap::<_, Candidates>::new();
-        for one in self.sealed {
+        for one in self.found.sealed {
             accounts
                 .entry(one.origin.account.clone())
                 .or_default()
                 .sealed
                 .push(one);
         }
-        for one in self.rejected {
+        for one in self.found.rejected {
             let account = BackupFiles::open(&one.path)
                 .ok()
                 .and_then(|files| files.origin().account);
@@ -245,7 +238,7 @@ impl Search {
             last_sequence: manifest.last_sequence,
             missing: files.missing(),
         };
-        self.sealed.push(Candidate {
+        self.found.sealed.push(Candidate {
             stream: manifest.stream.clone(),
             backup,
             origin: files.origin(),
@@ -257,7 +250,7 @@ impl Search {
     }
 
     fn reject(&mut self, path: &Path, stream: Option<String>, kind: Kind, reason: &dyn Display) {
-        self.rejected.push(RejectedBackup {
+        self.found.rejected.push(RejectedBackup {
             path: path.to_owned(),
             stream,
             kind,

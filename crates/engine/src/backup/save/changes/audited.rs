@@ -4,7 +4,7 @@ use serde_json::json;
 use time::OffsetDateTime;
 
 use super::baseline::Baseline;
-use super::holdings::{Holdings, is_set};
+use super::holdings::{Holdings, count_gaps, is_set};
 use super::losses::{Observation, Removal};
 use crate::jetstream::{Connection, ConsumerInfo, StreamInfo};
 use lifeboat_archive::model::{Retention, parse_time_ns};
@@ -160,10 +160,6 @@ impl Baseline {
         let known = self
             .gaps
             .unwrap_or_else(|| common.saturating_sub(self.live.len() - self.live.rank(before)));
-        let all = state
-            .last_seq
-            .saturating_sub(before)
-            .saturating_sub(state.messages);
-        all.saturating_sub(known.min(common))
+        count_gaps(&state).saturating_sub(known.min(common))
     }
 }

@@ -12,7 +12,7 @@ use crate::jetstream::{ConsumerInfo, StreamState, is_lasting};
 use lifeboat_archive::model::{
     Retention, RetentionPolicy, SequencePair, filter_subjects, parse_time_ns, starts_at_end,
 };
-use lifeboat_archive::offline::{BackupFiles, sha256};
+use lifeboat_archive::offline::{BackupFiles, is_mirror, sha256};
 use lifeboat_archive::{Scan, Sequences};
 
 /// The number of messages whose times are kept for each `max_age`.
@@ -64,6 +64,14 @@ fn concealed(name: &str) -> String {
 
 pub(super) fn is_set(config: &Map<String, Value>, field: &str) -> bool {
     config.get(field) == Some(&Value::Bool(true))
+}
+
+/// Counts the sequences without a message between the first and the last one.
+pub(super) fn count_gaps(state: &StreamState) -> u64 {
+    let span = state
+        .last_seq
+        .saturating_sub(state.first_seq.saturating_sub(1));
+    span.saturating_sub(state.messages)
 }
 
 fn digest_of_limits(config: &Map<String, Value>) -> String {
@@ -185,10 +193,6 @@ impl Holdings {
             && now.delivered.stream < floor
             && stream.first_seq <= floor;
         let before = stream.first_seq.saturating_sub(1);
-        let gaps = stream
-            .last_seq
-            .saturating_sub(before)
-            .saturating_sub(stream.messages);
         let passed = now.delivered.stream.saturating_sub(delivered.max(before));
         // Only a consumer that gets every message shows a skip by its count. An archive can lack the start of an unused one.
         let has_too_few = || {
@@ -198,7 +202,7 @@ impl Holdings {
                     .config
                     .get("deliver_policy")
                     .is_some_and(|one| one != "last_per_subject")
-                && passed.saturating_sub(gaps) > now.delivered.consumer
+                && passed.saturating_sub(count_gaps(stream)) > now.delivered.consumer
                 && !self.split_consumers([&now.name].into_iter()).0.is_empty()
         };
         let skips = starts_at_end(&now.config)
@@ -242,7 +246,7 @@ impl Holdings {
         let features = ["allow_rollup_hdrs", "allow_msg_ttl", "allow_msg_schedules"];
         limits.policy == RetentionPolicy::Limits
             && limits.per_subject.is_none()
-            && !config.get("mirror").is_some_and(Value::is_object)
+            && !is_mirror(config)
             && !features.iter().any(|field| is_set(config, field))
             && !self.has_other_limits(config)
     }
