@@ -68,7 +68,7 @@ pub(crate) struct Triage {
     /// Accept that matching streams were deleted, purged or left empty, such as shop/ORDERS; can be repeated
     #[arg(long, value_name = "PATTERN", value_parser = pattern)]
     pub dismiss: Vec<glob::Pattern>,
-    /// Answer within this time, from 10s to 1h; what was not read by then is unknown
+    /// Answer within this time, from 10s to 1h; what was not read by then is listed as not checked
     #[arg(long, value_name = "TIME", default_value = "15s", value_parser = triage_limit)]
     pub time_limit: Duration,
     /// Print the result as a JSON object
