@@ -56,6 +56,7 @@ cases! {
     resumed_restore_accepts_no_stream_that_was_created_again,
     newer_and_foreign_jwts_are_not_replaced,
     permissions_in_the_manual_suffice,
+    streams_return_to_their_clusters,
 }
 
 cases! {

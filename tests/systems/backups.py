@@ -214,3 +214,35 @@ async def permissions_in_the_manual_suffice(path: Path) -> None:
         restore = f"lifeboat restore system b {system} --creds-dir creds"
         (await servers.run(restore)).expect(0)
         assert "Violation" not in (path / "n1.log").read_text()
+
+
+async def streams_return_to_their_clusters(path: Path) -> None:
+    async def read_places() -> dict[str, tuple[str, object]]:
+        shop = await servers.login("shop")
+        infos = {name: await shop.api(f"STREAM.INFO.{name}") for name in homes}
+        return {
+            name: (info["cluster"]["name"], info["config"].get("placement"))
+            for name, info in infos.items()
+        }
+
+    async with Servers(path, nodes=4, accounts=("shop",)) as servers:
+        servers.clusters = {"n1": "east", "n2": "east", "n3": "west", "n4": "west"}
+        await servers.start()
+        shop, homes = await servers.login("shop"), {"A": "east", "B": "west"}
+        for name, cluster in homes.items():
+            await shop.create(name, num_replicas=2, placement={"cluster": cluster})
+            await shop.publish(name, 5)
+            config = (await shop.api(f"STREAM.INFO.{name}"))["config"]
+            await shop.api(f"STREAM.UPDATE.{name}", config | {"placement": None})
+        places, before = await read_places(), await read_all(servers)
+        assert places == {name: (cluster, None) for name, cluster in homes.items()}
+        for place in ("b", "--repo r"):
+            await servers.expect(0, f"backup system {place} {servers.logins()}")
+        for place in ("b", "--repo r"):
+            await servers.rebuild()
+            await servers.expect(0, f"restore system {place} {servers.logins()}")
+            assert (await read_places(), await read_all(servers)) == (places, before)
+        servers.clusters = dict.fromkeys(servers.nodes, "east")
+        await servers.rebuild()
+        await servers.expect(0, f"restore system b {servers.logins()}", "B (from west)")
+        assert await read_all(servers) == before

@@ -76,6 +76,8 @@ class Servers(contextlib.AsyncExitStack):
         self.ports = {n: (self.reserve_port(), self.reserve_port()) for n in self.nodes}
         self.processes: dict[str, subprocess.Popen[bytes]] = {}
         self.jetstream: Json = {}
+        self.clusters = dict.fromkeys(self.nodes, "c")
+        self.gateways = {node: self.reserve_port() for node in self.nodes}
         self.urls = [f"nats://127.0.0.1:{port}" for port, _ in self.ports.values()]
         self.binary = subprocess.check_output(
             [LIFEBOAT, "servers", "fetch", VERSION], text=True
@@ -130,6 +132,18 @@ class Servers(contextlib.AsyncExitStack):
             ],
         }
 
+    def gateway_config(self, node: str) -> Json:
+        urls: dict[str, list[str]] = {}
+        for one, cluster in self.clusters.items():
+            urls.setdefault(cluster, []).append(
+                f"nats://127.0.0.1:{self.gateways[one]}"
+            )
+        return {
+            "name": self.clusters[node],
+            "listen": f"127.0.0.1:{self.gateways[node]}",
+            "gateways": [{"name": name, "urls": own} for name, own in urls.items()],
+        }
+
     def start_node(self, node: str) -> None:
         (client, route), disk = self.ports[node], self.directory / node
         config: Json = {
@@ -140,9 +154,12 @@ class Servers(contextlib.AsyncExitStack):
             "authorization": {"timeout": 60},
         }
         if len(self.nodes) > 1:
-            routes = [f"nats://127.0.0.1:{port}" for _, port in self.ports.values()]
-            listen = f"127.0.0.1:{route}"
-            config["cluster"] = {"name": "c", "listen": listen, "routes": routes}
+            name, listen = self.clusters[node], f"127.0.0.1:{route}"
+            peers = [one for one in self.nodes if self.clusters[one] == name]
+            routes = [f"nats://127.0.0.1:{self.ports[one][1]}" for one in peers]
+            config["cluster"] = {"name": name, "listen": listen, "routes": routes}
+        if len(set(self.clusters.values())) > 1:
+            config["gateway"] = self.gateway_config(node)
         if self.has_operator:
             config["operator"] = self.operator.issue(self.operator, "op", {})
             config["system_account"] = self.keys["sys"].public
@@ -221,6 +238,9 @@ class Servers(contextlib.AsyncExitStack):
         )
         self.callback(lambda: process.kill() if process.returncode is None else None)
         return process
+
+    async def expect(self, code: int, arguments: str, *texts: str) -> Result:
+        return (await self.run(f"lifeboat {arguments}")).expect(code, *texts)
 
     async def run(self, command: str) -> Result:
         process = await self.spawn(command)

@@ -50,6 +50,9 @@ pub struct AccountEntry {
     pub login: Option<LoginSource>,
     /// The streams of other accounts that it copies.
     pub imports: Vec<ImportedStream>,
+    /// In a system with gateways, the cluster of each stream that has no placement.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub clusters: BTreeMap<String, String>,
 }
 
 /// Where a login is kept. It has no secret.

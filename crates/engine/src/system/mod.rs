@@ -18,6 +18,7 @@
 //! ```
 
 mod backup;
+mod homes;
 mod jwts;
 mod links;
 mod logins;

@@ -7,13 +7,14 @@ use std::collections::BTreeMap;
 
 use futures_util::future::BoxFuture;
 
+use super::homes::plan_homes;
 use super::jwts::{JwtAction, refusal, restore_jwts};
 use super::links::{PlannedAccount, check_copies, check_imports};
 use super::logins::{Logins, Sessions};
 use super::options::SystemRestoreOptions;
 use super::readiness::wait_ready;
 use super::roster::{member, take_survey};
-use super::survivors::{check_groups, check_replaced, check_skipped, note_moves};
+use super::survivors::{check_groups, check_replaced, check_skipped};
 use crate::backup::{
     AccountPlan, Action, BackupError, Result, for_each_account, plan_account, plan_account_offline,
 };
@@ -318,7 +319,7 @@ impl Target<'_> {
         check_replaced(&self.backup.record.origin, &self.system.origin(), &mut plan);
         check_groups(self.survey, id, &mut plan);
         check_skipped(&connection, &part.files, &mut plan).await?;
-        note_moves(&connection, &self.system.origin(), &mut plan);
+        plan_homes(&connection, part.entry, &self.survey.roll_call, &mut plan);
         check_imports(self.system, (id, part.entry), &mut plan).await?;
         Ok(plan)
     }

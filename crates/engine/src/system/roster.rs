@@ -6,6 +6,7 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 
+use super::homes::find_homes;
 use super::logins::{Logins, Sessions};
 use super::options::SystemOptions;
 use crate::backup::{AccountOptions, BackupError, Result, for_each_account, now};
@@ -174,6 +175,7 @@ impl Roster {
             entry
                 .imports
                 .extend(imports.0.get(&id).into_iter().flatten().flatten().cloned());
+            entry.clusters = find_homes(&survey, &id, &streams);
             if let Some(connection) = member(&sessions, (&id, &entry), &survey) {
                 let options = AccountOptions {
                     names: streams,

@@ -1,9 +1,8 @@
-//! Checks the existing streams that a restore would keep or replace, and where it creates the others.
+//! Checks the existing streams that a restore would keep or replace.
 
 use std::collections::BTreeMap;
 
 use glob::Pattern;
-use serde_json::Value;
 
 use crate::audit::{Facts, StreamFacts, find_absences, find_backups_of};
 use crate::backup::{AccountPlan, Action, BackupError, Result, run_blocking};
@@ -102,21 +101,4 @@ pub(super) fn check_replaced(saved: &Origin, target: &Origin, plan: &mut Account
             plan.reject(&stream, reason.to_owned());
         }
     }
-}
-
-/// With gateways, a stream without a placement is created in the cluster of the client, wherever it was before.
-pub(super) fn note_moves(connection: &Connection, target: &Origin, plan: &mut AccountPlan) {
-    let Some(cluster) = connection
-        .cluster_name()
-        .filter(|_| target.clusters.len() > 1)
-    else {
-        return;
-    };
-    let unplaced = plan.streams().filter(|one| {
-        one.action != Action::Skip && one.config.get("placement").is_none_or(Value::is_null)
-    });
-    let names = Vec::from_iter(unplaced.map(|one| one.stream.as_str())).join(", ");
-    plan.notes.extend((!names.is_empty()).then(|| {
-        format!("these streams have no placement, so they are restored in cluster {cluster} of the login, even if they were in another one: {names}; set `placement` to move them")
-    }));
 }

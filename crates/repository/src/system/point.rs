@@ -87,7 +87,7 @@ impl SystemPoint {
             entry.directory.clone_from(&earlier.directory);
             entry.login = entry.login.take().or_else(|| earlier.login.clone());
             entry.jwt = entry.jwt.take().or_else(|| earlier.jwt.clone());
-            // `last-good` can bring back a deleted mirror.
+            // `last-good` can bring back a deleted stream.
             for import in &earlier.imports {
                 if !entry
                     .imports
@@ -97,6 +97,8 @@ impl SystemPoint {
                     entry.imports.push(import.clone());
                 }
             }
+            let clusters = std::mem::replace(&mut entry.clusters, earlier.clusters.clone());
+            entry.clusters.extend(clusters);
             self.points
                 .extend(previous.points.get(id).map(|number| (id.clone(), *number)));
         }

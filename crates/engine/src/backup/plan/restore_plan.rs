@@ -23,6 +23,8 @@ pub struct RestorePlan {
     pub(crate) lifts_consumer_limit: bool,
     /// Whether `first_seq` is set only after the restore, because servers 2.10 purge a stream that they load with it.
     pub(crate) delays_first_sequence: bool,
+    /// The cluster in which a stream without a placement is created.
+    pub(crate) cluster: Option<String>,
     /// Configuration of the restored stream.
     pub config: Map<String, Value>,
     /// Format of the archive that is sent.
@@ -95,6 +97,7 @@ impl RestorePlan {
             has_placeholder: false,
             lifts_consumer_limit: false,
             delays_first_sequence: false,
+            cluster: None,
             format: ArchiveFormat::Block,
             rewrite_reason: None,
             consumers: Vec::new(),

@@ -9,7 +9,7 @@
 use std::time::Duration;
 
 use lifeboat_wait::{Probe, until};
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 use tokio::sync::Mutex;
 
 use crate::backup::Progress;
@@ -49,6 +49,9 @@ pub(super) fn staged_config(
     }
     if plan.delays_first_sequence {
         config.remove("first_seq");
+    }
+    if let Some(cluster) = &plan.cluster {
+        config.insert(String::from("placement"), json!({ "cluster": cluster }));
     }
     plan.sources.set_starts(&mut config);
     if plan.has_sources_on_one_replica() {
@@ -136,6 +139,10 @@ pub(super) async fn activate(
                     String::from("max_consumers"),
                     planned.unwrap_or(Value::from(-1)),
                 );
+            }
+            // The stream stays in its cluster. A killed restore can have left the temporary placement too.
+            if plan.config.get("placement").is_none_or(Value::is_null) {
+                config.remove("placement");
             }
             for field in ["retention", "first_seq"] {
                 config.extend(
