@@ -71,6 +71,9 @@ cases! {
     restored_stream_whose_messages_have_expired_is_healthy,
     sequences_that_a_restore_leaves_out_are_no_loss,
     newest_of_too_many_backups_is_advised,
+    backup_after_a_restore_shows_that_a_queue_continues,
+    dismissed_loss_hides_no_later_one,
+    login_that_reads_no_messages_in_time_is_unknown,
 }
 
 cases! {

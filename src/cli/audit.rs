@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::builder::PossibleValuesParser;
 use clap::{ArgGroup, Args};
 
-use super::shared::pattern;
+use super::shared::dismissal;
 use super::{Connect, EXIT_CODES, Names, Output};
 
 #[derive(Debug, Args)]
@@ -39,8 +39,9 @@ pub(crate) struct Audit {
     pub max_age: Option<Duration>,
     /// Do not report what the backups have and the account lacks of these streams; can be repeated
     ///
-    /// STREAM/CONSUMER dismisses a consumer. Both parts can be patterns.
-    #[arg(long, value_name = "PATTERN", requires = "sources", value_parser = pattern)]
+    /// STREAM/CONSUMER dismisses a consumer. Both parts can be patterns. STREAM@TIME ignores only the backups of the stream
+    /// up to that time, so later losses are still reported.
+    #[arg(long, value_name = "PATTERN", requires = "sources", value_parser = dismissal)]
     pub dismiss: Vec<glob::Pattern>,
     /// Maximum number of operations that a replica may be behind its leader
     #[arg(long, value_name = "OPERATIONS", default_value_t = 0)]

@@ -29,6 +29,20 @@ pub(super) fn pattern(text: &str) -> Result<glob::Pattern, String> {
     glob::Pattern::new(text).map_err(|error| error.msg.to_owned())
 }
 
+/// A name can contain `@`, so only what begins like a date is taken for a time.
+pub(super) fn dismissal(text: &str) -> Result<glob::Pattern, String> {
+    let time = text.rsplit_once('@').map_or("", |(_, time)| time);
+    let is_date = time
+        .split_once('-')
+        .is_some_and(|(year, _)| year.len() == 4 && year.parse::<u16>().is_ok());
+    if is_date && lifeboat_archive::model::parse_time_ns(time).is_none() {
+        return Err(String::from(
+            "the time after @ needs a date, a time and a zone, such as ORDERS@2026-03-01T02:00:00Z",
+        ));
+    }
+    pattern(text)
+}
+
 #[derive(Debug, Args)]
 pub(crate) struct Output {
     /// Print the result as a JSON object, and events as JSON lines on standard error

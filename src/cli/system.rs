@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::{ArgGroup, Args};
 
 use super::audit::SystemLogin;
-use super::shared::pattern;
+use super::shared::{dismissal, pattern};
 
 /// The servers and the logins. The `NATS_*` variables and the selected context describe one account, so they do not apply.
 #[derive(Debug, Args)]
@@ -66,7 +66,9 @@ pub(crate) struct Triage {
     #[arg(long, value_name = "LOCATION")]
     pub repo: Vec<String>,
     /// Accept that matching streams were deleted, purged or left empty, such as shop/ORDERS; can be repeated
-    #[arg(long, value_name = "PATTERN", value_parser = pattern)]
+    ///
+    /// shop/ORDERS@TIME ignores only the backups of the stream up to that time, so later losses are still reported.
+    #[arg(long, value_name = "PATTERN", value_parser = dismissal)]
     pub dismiss: Vec<glob::Pattern>,
     /// Answer within this time, from 10s to 1h; what was not read by then is listed as not checked
     #[arg(long, value_name = "TIME", default_value = "15s", value_parser = triage_limit)]

@@ -34,11 +34,9 @@ pub(super) async fn run(arguments: Triage) -> Outcome {
             opened => opened?,
         };
     if let Some(sources) = Sources::new(&arguments.backups, &arguments.repo, true) {
-        options.backups = Some(
-            sources
-                .read_system(system.origin(), Incidents::AreBackups, Some(limit / 3))
-                .await?,
-        );
+        let reading = sources.read_system(system.origin(), Incidents::AreBackups, Some(limit / 3));
+        let backups = options.backups.insert(reading.await?);
+        backups.dismiss(&system, &arguments.dismiss);
     }
     (options.logins, options.system_words) = (logins, arguments.connect.words());
     (options.lost, options.dismissed) = (arguments.lost, arguments.dismiss);

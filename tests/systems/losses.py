@@ -6,10 +6,12 @@ The oracle is the list of what was done. The variable SEED selects other streams
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import itertools
 import json
 import os
 import random
+import re
 import shutil
 from dataclasses import dataclass
 from pathlib import Path
@@ -33,12 +35,12 @@ CONFIGS: dict[str, Json] = {
 }
 HARMS = {
     "log": "purge old-gap new-gap reset no-consumer rollback",
-    "ring": "purge new-gap reset no-consumer",
+    "ring": "purge new-gap reset no-consumer new",
     "feed": "skip",
     "OBJ_": "no-chunks",
     "keys": "purge no-consumer new",
-    "queue": "purge no-consumer",
-    "interest": "purge",
+    "queue": "purge no-consumer new",
+    "interest": "purge new",
 }
 
 
@@ -108,6 +110,7 @@ class Stream:
             await self.call("STREAM.DELETE")
             await self.begin()
             await self.publish(150, 200)
+            await self.work(40, 50)
         elif self.harm == "skip":
             await self.call("CONSUMER.DELETE", ".worker")
             await self.add_worker()
@@ -260,3 +263,86 @@ async def sequences_that_a_restore_leaves_out_are_no_loss(path: Path) -> None:
         await billing.client.request("o.x", timeout=30)
         assert (await billing.api("STREAM.INFO.INV"))["state"]["num_deleted"] == 1
         (await servers.run(f"{TRIAGE} --backups {backup} --context billing")).expect(0)
+
+
+async def backup_after_a_restore_shows_that_a_queue_continues(path: Path) -> None:
+    async with Servers(path, accounts=("shop",)) as servers:
+        await servers.start()
+        client = await servers.login("shop")
+        queue = Stream(client, "JOBS", "queue", "none", random.Random(1))
+        await queue.begin()
+        await back_up(servers, "b/1")
+        await servers.rebuild()
+        await follow_triage(servers, "--backups b")
+        await back_up(servers, "b/2")
+        queue.client = await servers.login("shop")
+        await queue.publish(20, 20)
+        await queue.work(25, 25)
+        for directory in ("b/3", "b/4"):
+            for source in ("--backups b", "--repo r"):
+                await servers.expect(0, f"triage --sys-context sys {source} {LOGIN}")
+            await back_up(servers, directory)
+
+
+async def dismissed_loss_hides_no_later_one(path: Path) -> None:
+    async def read_advice(command: str, code: int) -> str:
+        output = (await servers.expect(code, command)).stdout
+        advice = re.search("pass (--dismiss .*?Z'?) if that is intended", output)
+        assert advice, output
+        return advice[1]
+
+    async with Servers(path, accounts=("shop",)) as servers:
+        await servers.start()
+        shop, name = await servers.login("shop"), "a'$(id)[x]@1"
+        commands = [
+            f"triage --sys-context sys --backups b {LOGIN}",
+            "audit --sys-context sys --backups b --fail-on critical",
+        ]
+        await shop.create(name)
+        await shop.publish(name, 20)
+        await back_up(servers, "b/1")
+        await shop.api(f"STREAM.DELETE.{name}")
+        await shop.create(name)
+        await shop.publish(name, 10)
+        commands = [f"{one} {await read_advice(one, 10)}" for one in commands]
+        await servers.expect(0, commands[0], "all of its backups are dismissed")
+        await back_up(servers, "b/2")
+        for command in commands:
+            await servers.expect(0, command)
+        await shop.api(f"STREAM.PURGE.{name}")
+        await back_up(servers, "b/3")
+        for command in commands:
+            await servers.expect(10, command, "b/2/shop/")
+        invalid = f"{commands[0]} --dismiss ORDERS@2026-03-01"
+        await servers.expect(2, invalid, "a date, a time and a zone")
+
+
+async def login_that_reads_no_messages_in_time_is_unknown(path: Path) -> None:
+    """The login reaches its server through a relay that drops requests for messages."""
+
+    async def forward(source: asyncio.StreamReader, sink: asyncio.StreamWriter) -> None:
+        with contextlib.closing(sink), contextlib.suppress(OSError):
+            while data := await source.read(65536):
+                sink.write(
+                    data.replace(b"$JS.API.STREAM.MSG.GET", b"silent".ljust(22, b"_"))
+                )
+
+    async def relay(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        port = servers.ports["n1"][0]
+        server = await asyncio.open_connection("127.0.0.1", port)
+        await asyncio.gather(forward(reader, server[1]), forward(server[0], writer))
+
+    async with Servers(path, accounts=("shop",)) as servers:
+        await fill(servers, has_copies=False)
+        await servers.expect(0, f"backup system b {servers.logins()}")
+        shop = await servers.login("shop")
+        await shop.client.subscribe("silent".ljust(22, "_") + ".>")
+        await shop.client.flush()
+        listener = await asyncio.start_server(relay, "127.0.0.1", 0)
+        servers.callback(listener.close)
+        context = json.loads((path / "nats/context/shop.json").read_text())
+        context["url"] = f"nats://127.0.0.1:{listener.sockets[0].getsockname()[1]}"
+        servers.write("nats/context/slow.json", json.dumps(context))
+        triage = "triage --sys-context sys --backups b"
+        await servers.expect(0, f"{triage} {LOGIN}")
+        await servers.expect(11, f"{triage} --context slow", "were not read in time")

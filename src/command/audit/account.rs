@@ -53,7 +53,10 @@ pub(super) async fn run(
         facts.check_unanswered(format!("replica states of each server: {error}"));
     }
     let mut absences = match backups {
-        Some(saved) => saved.compare(&connection, &mut facts).await,
+        Some(mut saved) => {
+            saved.dismiss(None, &options.dismiss);
+            saved.compare(&connection, &mut facts).await
+        }
         None => {
             facts.skip_check("backups; use --backups to check them");
             Vec::new()

@@ -22,11 +22,14 @@ pub(super) async fn run(
     let system = SystemConnection::open(settings, None).await?;
     let filter = SystemFilter::from(NameFilter::from(&options.names));
     let sources = Sources::new(&options.backups, &options.repo, options.output.no_progress);
-    let backups = OptionFuture::from(
+    let mut backups = OptionFuture::from(
         sources.map(|all| all.read_system(system.origin(), Incidents::AreFindings, None)),
     )
     .await
     .transpose()?;
+    if let Some(backups) = &mut backups {
+        backups.dismiss(&system, &options.dismiss);
+    }
     let mut audit = audit_system(&system, &filter, backups.as_ref()).await?;
     if filter.streams.has_patterns()
         && audit

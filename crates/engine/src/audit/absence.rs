@@ -5,6 +5,7 @@ use std::fmt;
 use serde::Serialize;
 
 use super::backups::Backup;
+use super::dismissal::is_dismissed;
 use super::finding::Severity;
 
 /// What an account lacks of its backups. These findings are beside those of [`Kind`](super::Kind).
@@ -110,11 +111,4 @@ impl Absence {
             Some(_) | None => what.clone(),
         }
     }
-}
-
-pub(crate) fn is_dismissed(account: Option<&str>, path: &str, patterns: &[glob::Pattern]) -> bool {
-    let full = account.map(|account| format!("{account}/{path}"));
-    patterns
-        .iter()
-        .any(|one| one.matches(path) || full.as_ref().is_some_and(|full| one.matches(full)))
 }

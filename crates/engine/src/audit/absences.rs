@@ -6,9 +6,9 @@ use futures_util::StreamExt as _;
 
 use super::absence::Absence;
 use super::backups::{BackupContent, RejectedBackup};
-use super::facts::Facts;
+use super::facts::{Facts, Unchecked};
 use super::finding::Kind;
-use super::pair::Pair;
+use super::pair::{Pair, UNANSWERED};
 use super::reader::Reader;
 use super::text::names;
 use crate::backup::PLACEMENT_PROBE_PREFIX;
@@ -61,10 +61,10 @@ pub(super) async fn find_absences_through(
         }
     }
     for (what, streams) in unchecked {
-        facts.skip_check(format!(
-            "{what}: {}",
-            names(streams.iter().map(String::as_str), "")
-        ));
+        facts.unchecked.push(Unchecked {
+            what: format!("{what}: {}", names(streams.iter().map(String::as_str), "")),
+            no_response: what == UNANSWERED,
+        });
     }
     facts.backups = Some(backups);
     all

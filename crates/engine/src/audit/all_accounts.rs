@@ -209,6 +209,20 @@ pub(crate) fn account_names(
     unique_names(names.into_iter().chain(survey.accounts.clone()))
 }
 
+impl SystemBackups {
+    /// Calls [`SavedAccount::dismiss`] for each account.
+    pub fn dismiss(&mut self, system: &SystemConnection, patterns: &[glob::Pattern]) {
+        let known = Survey {
+            accounts: system.roll_call.accounts(),
+            ..Survey::default()
+        };
+        let names = account_names(&known, &Health::default(), Some(self));
+        for (id, saved) in &mut self.accounts {
+            saved.dismiss(names.get(id).map(String::as_str), patterns);
+        }
+    }
+}
+
 /// Returns what the selected streams of an account lack of their backups.
 pub(crate) async fn compare_with_backups(
     (system, survey): (&Connection, &Survey),

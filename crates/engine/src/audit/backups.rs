@@ -99,6 +99,8 @@ pub struct AccountBackups {
     pub other_accounts: BTreeSet<String>,
     /// The number of archives that were not read in time.
     pub(crate) unread: usize,
+    /// The streams whose backups are all dismissed.
+    pub(super) dismissed: Vec<String>,
 }
 
 /// A sealed backup.

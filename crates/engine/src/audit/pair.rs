@@ -3,19 +3,22 @@
 use super::absence::{Absence, AbsenceKind};
 use super::backups::{Backup, BackupContent, Ends};
 use super::coverage::contradicts;
+use super::dismissal::dismissal_of;
 use super::facts::StreamFacts;
 use super::finding::Severity;
 use super::reader::{Reader, read_life};
 use crate::backup::Baseline;
-use crate::jetstream::{ConsumerInfo, ConsumerList, StreamInfo};
-use lifeboat_archive::model::{Identity, Retention, count};
+use crate::jetstream::{ConsumerInfo, ConsumerList, RequestError, StreamInfo};
+use lifeboat_archive::model::{Identity, count};
 
 /// The most earlier backups of a stream for which a message is read.
 pub(crate) const MAX_EARLIER_READS: usize = 7;
 const UNRELATED: &str = "it was created again or restored since its backup, and has none of its messages, which is harmless if you have restored it";
 const UNKNOWN_ACCOUNT: &str =
     "whether these backups are of this account, because they or the servers do not name it";
-const UNREAD: &str = "whether these streams were rolled back, because `STREAM.MSG.GET` is denied, has no response or could close a leaf connection";
+const UNREAD: &str = "whether these streams were rolled back, because `STREAM.MSG.GET` is denied or could close a leaf connection";
+pub(super) const UNANSWERED: &str =
+    "whether these streams were rolled back, because `STREAM.MSG.GET` has no response";
 
 /// A stream and one of its backups, at first the newest.
 #[derive(Clone, Copy)]
@@ -36,6 +39,14 @@ pub(super) struct Comparison {
     pub(super) unchecked: Option<&'static str>,
 }
 
+fn describe_unread(error: &RequestError) -> &'static str {
+    if error.is_transient() {
+        UNANSWERED
+    } else {
+        UNREAD
+    }
+}
+
 impl<'a> Pair<'a> {
     pub(super) fn new(
         reader: Reader<'a>,
@@ -54,8 +65,14 @@ impl<'a> Pair<'a> {
 
     fn absence(self, kind: AbsenceKind, what: &str, is_critical: bool) -> Absence {
         let (time, path) = (self.backup.taken_at_text(), self.backup.path.display());
+        let dismissal = match kind {
+            AbsenceKind::StreamGone | AbsenceKind::MessagesGone => {
+                dismissal_of(self.name, self.backup)
+            }
+            AbsenceKind::ConsumerGone | AbsenceKind::PositionGone => String::from("--dismiss"),
+        };
         let detail = format!(
-            "{what}; restore its backup of {time} at {path}, or pass --dismiss if that is intended"
+            "{what}; restore its backup of {time} at {path}, or pass {dismissal} if that is intended"
         );
         Absence {
             severity: if is_critical {
@@ -96,8 +113,8 @@ impl<'a> Pair<'a> {
         };
         result.absences.extend(self.find_orphan(&ends));
         let life = own.compare(&ends.life);
-        if read.is_err() {
-            result.unchecked = Some(UNREAD);
+        if let Err(error) = &read {
+            result.unchecked = Some(describe_unread(error));
         } else if life == Identity::Same {
             result.unchecked = None;
         }
@@ -119,9 +136,10 @@ impl<'a> Pair<'a> {
             vec![self]
         };
         if result.absences.is_empty() {
-            result
-                .absences
-                .extend(self.find_earlier_loss(&pairs[1..], stream, info).await);
+            match self.find_earlier_loss(&pairs[1..], stream, info).await {
+                Ok(loss) => result.absences.extend(loss),
+                Err(error) => result.unchecked = Some(describe_unread(&error)),
+            }
         }
         if result.absences.is_empty() && is_continued {
             result
@@ -195,7 +213,7 @@ impl<'a> Pair<'a> {
         earlier: &[Self],
         stream: &StreamFacts,
         info: &StreamInfo,
-    ) -> Option<Absence> {
+    ) -> Result<Option<Absence>, RequestError> {
         if let Reader::System(observe) = self.reader {
             let losses = earlier.iter().filter_map(|one| {
                 let lost = one
@@ -213,16 +231,17 @@ impl<'a> Pair<'a> {
                     )
                 })
             });
-            return losses.min_by_key(|one| one.severity != Severity::Critical);
+            return Ok(losses.min_by_key(|one| one.severity != Severity::Critical));
         }
         for one in &earlier[..earlier.len().min(MAX_EARLIER_READS)] {
-            let (life, _) = read_life(self.reader, info, one.baseline).await;
+            let (life, read) = read_life(self.reader, info, one.baseline).await;
             if one.baseline.life().compare(&life) == Identity::Another {
                 let what = "before its newest backup, it was rolled back or restored";
-                return Some(one.absence(AbsenceKind::MessagesGone, what, true));
+                return Ok(Some(one.absence(AbsenceKind::MessagesGone, what, true)));
             }
+            read?;
         }
-        None
+        Ok(None)
     }
 
     async fn find_lost_messages(self, stream: &StreamFacts, info: &StreamInfo) -> Option<Absence> {
@@ -248,8 +267,7 @@ impl<'a> Pair<'a> {
             .live()
             .max()
             .is_some_and(|last| last < info.state.first_seq);
-        if !has_none || baseline.has_expired_in(info) || !baseline.precedes(info.created.as_deref())
-        {
+        if !has_none || !self.is_older_than(info) {
             return None;
         }
         let consumers = match self.reader {
@@ -259,8 +277,7 @@ impl<'a> Pair<'a> {
                 .unwrap_or_default(),
             Reader::System(_) => listed_consumers(stream),
         };
-        let created_ns = Baseline::consumer_times(info, &consumers);
-        (!baseline.had_consumer(&created_ns)).then(|| self.absence(kind, UNRELATED, false))
+        self.unless_continued(info, &consumers)
     }
 
     /// Finds signs of a loss that its counts do not prove. The newest backup comes first.
@@ -274,31 +291,34 @@ impl<'a> Pair<'a> {
         (pairs.iter().find_map(|one| one.find_gaps(info, left_out)))
             .or_else(|| {
                 neighbours
-                    .find_map(|(later, one)| one.find_new_bucket(later.baseline, stream, info))
+                    .find_map(|(later, one)| one.find_new_stream(later.baseline, stream, info))
             })
             .or_else(|| pairs.first()?.find_unread_purge(stream, info))
     }
 
-    /// A bucket that was created again soon has higher sequences than its backups. Other streams lose all messages by their work.
-    fn find_new_bucket(
+    /// A queue, a bucket or a stream with limits that was created again soon has higher sequences than its backups.
+    fn find_new_stream(
         self,
         later: &Baseline,
         stream: &StreamFacts,
         info: &StreamInfo,
     ) -> Option<Absence> {
-        let (limits, created) = (
-            Retention::from_config(info.config.as_object()?),
-            info.created.as_deref(),
-        );
-        let is_new = limits.per_subject.is_some()
-            && limits.age_ns.is_none()
-            && self.baseline.precedes(created)
-            && !later.precedes(created)
-            && self.baseline.ends_before(later)
-            && !self
-                .baseline
-                .had_consumer(&Baseline::consumer_times(info, &listed_consumers(stream)));
-        is_new.then(|| self.absence(AbsenceKind::MessagesGone, UNRELATED, false))
+        let is_new = self.is_older_than(info)
+            && !later.precedes(info.created.as_deref())
+            && self.baseline.ends_before(later);
+        is_new.then(|| self.unless_continued(info, &listed_consumers(stream)))?
+    }
+
+    /// Whether the stream was created after the backup, and that has messages which a restore would keep.
+    fn is_older_than(self, info: &StreamInfo) -> bool {
+        self.baseline.precedes(info.created.as_deref()) && !self.baseline.has_expired_in(info)
+    }
+
+    /// Reports a stream that shares no message with the backup, unless it has a consumer from that time.
+    fn unless_continued(self, info: &StreamInfo, consumers: &ConsumerList) -> Option<Absence> {
+        let created_ns = Baseline::consumer_times(info, consumers);
+        (!self.baseline.had_consumer(&created_ns))
+            .then(|| self.absence(AbsenceKind::MessagesGone, UNRELATED, false))
     }
 
     fn find_unread_purge(self, stream: &StreamFacts, info: &StreamInfo) -> Option<Absence> {

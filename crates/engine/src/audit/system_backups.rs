@@ -63,6 +63,11 @@ impl SavedAccount {
         }
     }
 
+    /// Forgets the backups that patterns such as `ORDERS@2026-03-01T02:00:00Z` name: those of the stream up to that time.
+    pub fn dismiss(&mut self, account: Option<&str>, patterns: &[glob::Pattern]) {
+        self.found.dismiss(account, patterns);
+    }
+
     /// Adds the backups to the facts, and returns what the account lacks of them.
     pub async fn compare(&self, connection: &Connection, facts: &mut Facts) -> Vec<Absence> {
         self.compare_through(Reader::Account(connection), facts, &NameFilter::default())
@@ -78,6 +83,11 @@ impl SavedAccount {
         for other in &self.found.other_accounts {
             facts.skip_check(format!(
                 "the backups of {other}, because this is another account"
+            ));
+        }
+        for stream in &self.found.dismissed {
+            facts.skip_check(format!(
+                "what {stream} has lost, because all of its backups are dismissed"
             ));
         }
         let backups = facts.backups.insert(self.found.backups.clone());
@@ -202,6 +212,6 @@ impl SystemBackups {
     pub(crate) fn is_empty(&self) -> bool {
         self.accounts
             .values()
-            .all(|one| one.found.backups.newest.is_empty())
+            .all(|one| one.found.backups.newest.is_empty() && one.found.dismissed.is_empty())
     }
 }

@@ -336,6 +336,12 @@ impl RollCall {
             .is_none_or(|group| group.survives.is_some() && self.meta_leader.is_some())
     }
 
+    /// Returns the names of the accounts that have JetStream and are loaded, by id.
+    pub(crate) fn accounts(&self) -> BTreeMap<String, String> {
+        let servers = self.servers.values();
+        servers.flat_map(|one| one.accounts.clone()).collect()
+    }
+
     pub(crate) fn origin(&self) -> Origin {
         let mut origin = Origin::default();
         origin.domain = Some(self.domain.clone());

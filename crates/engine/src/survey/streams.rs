@@ -153,10 +153,10 @@ impl Survey {
                 .min(system.request_timeout())
         };
         let call = RollCall::take(system, Some(earlier), rest()).await?;
-        let mut survey = Self::default();
-        survey
-            .accounts
-            .extend(call.servers.values().flat_map(|one| one.accounts.clone()));
+        let mut survey = Self {
+            accounts: call.accounts(),
+            ..Self::default()
+        };
         let requests = survey.accounts.keys().cloned().map(|id| {
             let call = &call;
             async move {

@@ -8,11 +8,21 @@ use tokio::time::{Instant, timeout_at};
 use super::finding::list;
 use super::options::TriageOptions;
 use super::situation::Situation;
-use crate::audit::{Absence, AbsenceKind, Facts, SystemBackups, compare_with_backups, facts_of};
+use crate::audit::{
+    Absence, AbsenceKind, Facts, SystemBackups, compare_with_backups, facts_of, find_absences,
+};
 use crate::backup::for_each_account;
 use crate::copies::StreamKey;
 use crate::jetstream::Connection;
 use lifeboat_archive::model::NameFilter;
+
+/// What the login of an account has found.
+#[derive(Default)]
+struct Read {
+    losses: Vec<Absence>,
+    is_complete: bool,
+    is_late: bool,
+}
 
 impl Situation {
     /// Logins read messages for no longer than `within`.
@@ -25,7 +35,7 @@ impl Situation {
         let Some(backups) = &options.backups else {
             return;
         };
-        let (deadline, mut unread) = (Instant::now() + within, Vec::new());
+        let (deadline, mut unread, mut late) = (Instant::now() + within, Vec::new(), Vec::new());
         let (mut by_logins, forks) = tokio::join!(
             self.compare_through_logins(backups, deadline),
             self.compare_mirrors(backups, deadline)
@@ -35,17 +45,18 @@ impl Situation {
             let (mut facts, all) = (self.facts_of_account(id), NameFilter::default());
             let mut absences =
                 compare_with_backups((system, &self.last), (id, &all), backups, &mut facts).await;
-            match by_logins.remove(id) {
-                Some(mut losses) => {
-                    losses.retain(|one| {
-                        !absences.iter().any(|known| {
-                            (&known.stream, known.kind, known.severity)
-                                == (&one.stream, one.kind, one.severity)
-                        })
-                    });
-                    absences.extend(losses);
-                }
-                None => unread.extend((!facts.streams.is_empty()).then_some(name)),
+            let mut read = by_logins.remove(id).unwrap_or_default();
+            read.losses.retain(|one| {
+                !absences.iter().any(|known| {
+                    (&known.stream, known.kind, known.severity)
+                        == (&one.stream, one.kind, one.severity)
+                })
+            });
+            absences.extend(read.losses);
+            if read.is_late {
+                late.push(name);
+            } else if !read.is_complete && !facts.streams.is_empty() {
+                unread.push(name);
             }
             for one in absences {
                 if one.is_dismissed(Some(name), &options.dismissed)
@@ -67,8 +78,14 @@ impl Situation {
         }
         if !unread.is_empty() {
             self.facts.skip_check(format!(
-                "whether streams of {} were rolled back and have grown again; that needs a login which reads messages in time, and a meta leader",
+                "whether streams of {} were rolled back and have grown again; that needs a login which can read messages, and a meta leader",
                 list(unread)
+            ));
+        }
+        if !late.is_empty() {
+            self.facts.check_unanswered(format!(
+                "whether streams of {} were rolled back and have grown again, because their messages were not read in time; raise --time-limit",
+                list(late)
             ));
         }
     }
@@ -80,24 +97,31 @@ impl Situation {
         }
     }
 
-    /// Returns the lost messages of each account whose messages were read. Only these show a rollback that a stream has outgrown.
+    /// Only messages show a rollback that a stream has outgrown.
     async fn compare_through_logins(
         &self,
         backups: &SystemBackups,
         deadline: Instant,
-    ) -> BTreeMap<String, Vec<Absence>> {
+    ) -> BTreeMap<String, Read> {
         let logins = self.logins.iter().filter(|_| self.call().is_led());
         let reads = for_each_account(logins.map(|(id, login)| async move {
-            let saved = backups
-                .accounts
-                .get(id)
-                .filter(|_| Instant::now() < deadline)?;
-            let mut facts = self.facts_of_account(id);
-            let mut losses = timeout_at(deadline, saved.compare(login, &mut facts))
-                .await
-                .ok()?;
+            let (found, mut facts) = (&backups.accounts.get(id)?.found, self.facts_of_account(id));
+            facts.backups = Some(found.backups.clone());
+            let mut losses = None;
+            if Instant::now() < deadline {
+                losses = timeout_at(deadline, find_absences(login, &mut facts, &found.contents))
+                    .await
+                    .ok();
+            }
+            let is_late = losses.is_none() || facts.unchecked.iter().any(|one| one.no_response);
+            let mut losses = losses.unwrap_or_default();
             losses.retain(|one| one.kind == AbsenceKind::MessagesGone);
-            (facts.unchecked.is_empty() || !losses.is_empty()).then(|| (id.clone(), losses))
+            let read = Read {
+                losses,
+                is_complete: facts.unchecked.is_empty(),
+                is_late,
+            };
+            Some((id.clone(), read))
         }));
         reads.await.into_iter().flatten().collect()
     }

@@ -4,15 +4,24 @@ use super::finding::{Finding, Findings, list};
 use super::result::Case::{Blocked, Healthy, Repairing, Unknown};
 use super::result::NodeState;
 use super::stream::Stream;
-use crate::audit::{Absence, AbsenceKind, Severity, facts_of, is_dismissed};
+use crate::audit::{Absence, AbsenceKind, Severity, dismissal_of, facts_of, is_dismissed};
 use crate::backup::restart_source;
 use crate::copies::{UpstreamName, skipped_messages};
 use crate::survey::SeenStream;
 use lifeboat_archive::model::{count, parse_time_ns};
 
-const DISMISS: &str = "pass --dismiss if that is intended";
-
 impl Stream<'_> {
+    /// Says how to accept a loss without hiding later ones.
+    fn dismissal(self, absence: Option<&Absence>) -> String {
+        let of_stream = absence.filter(|one| one.consumer.is_none());
+        let evidence = of_stream.and_then(|one| one.evidence.as_ref());
+        let option = evidence.map_or_else(
+            || String::from("--dismiss"),
+            |(backup, _)| dismissal_of(&self.situation.label(self.key), backup),
+        );
+        format!("pass {option} if that is intended")
+    }
+
     pub(super) fn judge_unseen(self) -> Finding {
         let Self {
             situation,
@@ -63,7 +72,10 @@ impl Stream<'_> {
         let reason = match is_listed {
             Some(true) if !lost.is_empty() => format!("all of its replicas were on {}", list(lost)),
             Some(true) => String::from("it is assigned to servers that were removed"),
-            Some(false) | None => format!("no server has it: it was lost or deleted ({DISMISS})"),
+            Some(false) | None => format!(
+                "no server has it: it was lost or deleted ({})",
+                self.dismissal(self.absences().next())
+            ),
         };
         match self.best_backup() {
             Some(backup) => self.restore(backup, &reason),
@@ -105,15 +117,17 @@ impl Stream<'_> {
         }) {
             return None;
         }
+        let dismiss = self.dismissal(Some(loss));
         Some(match self.newest_and_orphan()? {
             (newest, Some(orphan)) if newest.messages > 0 => Finding::new(
                 Unknown,
                 format!(
-                    "its backups have two histories, and it can have only one: {} has {}, and the later {} has {}; restore the right one, then pass --dismiss",
+                    "its backups have two histories, and it can have only one: {} has {}, and the later {} has {}; restore the right one, take a backup, then pass {}",
                     self.place(orphan),
                     count(orphan.messages, "message"),
                     self.place(newest),
-                    newest.messages
+                    newest.messages,
+                    dismissal_of(&self.situation.label(self.key), newest)
                 ),
             ),
             _ if seen.info.state.messages >= self.best_backup()?.messages => {
@@ -121,7 +135,7 @@ impl Stream<'_> {
                 Finding::new(
                     Unknown,
                     format!(
-                        "{}, but it has {} now, and {} only {}; restore that under another name, or {DISMISS}",
+                        "{}, but it has {} now, and {} only {}; restore that under another name, or {dismiss}",
                         loss.summary(),
                         count(seen.info.state.messages, "message"),
                         self.place(backup),
@@ -133,7 +147,7 @@ impl Stream<'_> {
                 let now = count(seen.info.state.messages, "message");
                 self.restore(
                     self.best_backup()?,
-                    &format!("{}, and has {now} now ({DISMISS})", loss.summary()),
+                    &format!("{}, and has {now} now ({dismiss})", loss.summary()),
                 )
             }
         })
@@ -164,8 +178,9 @@ impl Stream<'_> {
                     "; restore the backup under another name"
                 }
             };
+            let dismiss = self.dismissal(Some(absence));
             return Some(format!(
-                "it differs from {}: {}{remedy}, or {DISMISS}",
+                "it differs from {}: {}{remedy}, or {dismiss}",
                 absence.evidence.as_ref().map_or_else(
                     || String::from("its backup"),
                     |(backup, _)| self.place(backup)

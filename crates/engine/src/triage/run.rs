@@ -67,7 +67,7 @@ fn triage_boxed<'a>(
         if verdict != Verdict::Healthy {
             let stops = steps.iter().any(|one| one.action == Action::StopClients);
             let then = if stops {
-                " Then start the clients and the backups again."
+                " Then take a backup, which shows later triages that the streams were restored, and start the clients."
             } else {
                 ""
             };

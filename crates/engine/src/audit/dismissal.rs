@@ -1,0 +1,52 @@
+//! The losses that users accept. `ORDERS` accepts all of a stream, and `ORDERS@TIME` only those of its backups up to that time.
+
+use glob::Pattern;
+use lifeboat_archive::model::parse_time_ns;
+
+use super::backups::{AccountBackups, Backup};
+use crate::jetstream::{option_words, quote};
+
+/// Whether a pattern matches a stream or a consumer, alone or after `ACCOUNT/`.
+pub(crate) fn is_dismissed(account: Option<&str>, path: &str, patterns: &[Pattern]) -> bool {
+    let full = account.map(|account| format!("{account}/{path}"));
+    patterns
+        .iter()
+        .any(|one| one.matches(path) || full.as_ref().is_some_and(|full| one.matches(full)))
+}
+
+/// Returns the option that accepts what a stream has lost of a backup, and no later loss.
+pub(crate) fn dismissal_of(stream: &str, backup: &Backup) -> String {
+    let pattern = format!("{}@{}", Pattern::escape(stream), backup.taken_at_text());
+    let words = option_words("--dismiss", &pattern);
+    Vec::from_iter(words.iter().map(|word| quote(word))).join(" ")
+}
+
+impl AccountBackups {
+    /// Forgets the backups that patterns with a time dismiss.
+    pub(super) fn dismiss(&mut self, account: Option<&str>, patterns: &[Pattern]) {
+        for pattern in patterns {
+            let Some((streams, until_ns)) = split_time(pattern) else {
+                continue;
+            };
+            let is_kept = |name: &str, backup: &Backup| {
+                backup.taken_at.unix_timestamp_nanos() > until_ns.into()
+                    || !is_dismissed(account, name, std::slice::from_ref(&streams))
+            };
+            let newest = &mut self.backups.newest;
+            let dismissed = newest.extract_if(.., |name, backup| !is_kept(name, backup));
+            self.dismissed.extend(dismissed.map(|(name, _)| {
+                account.map_or_else(|| name.clone(), |account| format!("{account}/{name}"))
+            }));
+            self.contents.retain(|name, content| {
+                content.earlier.retain(|(one, _)| is_kept(name, one));
+                content.orphan.take_if(|(one, _)| !is_kept(name, one));
+                newest.contains_key(name)
+            });
+        }
+    }
+}
+
+fn split_time(pattern: &Pattern) -> Option<(Pattern, i64)> {
+    let (streams, time) = pattern.as_str().rsplit_once('@')?;
+    Some((Pattern::new(streams).ok()?, parse_time_ns(time)?))
+}
