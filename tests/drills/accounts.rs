@@ -72,6 +72,25 @@ fn steps_restore_all_accounts() {
 }
 
 #[test]
+fn mirror_of_a_bucket_with_few_keys_passes() {
+    let text = r#"
+name = "bucket"
+guarantee = "account-restore"
+about = "A bucket has a mirror in another account."
+cluster = { nodes = 1 }
+expect = { lost = "nothing" }
+stream = [
+  { name = "KV_FLAGS", subjects = ["$KV.FLAGS.>"], keys = 5, config = { max_msgs_per_subject = 1 } },
+  { name = "COPY", account = "B", mirror = "KV_FLAGS" },
+]
+step = [{ publish = { stream = "KV_FLAGS", messages = 200 } }]
+"#;
+    let lifeboat = Lifeboat::new();
+    let run = run(&lifeboat, &lifeboat.scenario("bucket", text), 0);
+    assert_eq!(run["result"], "pass");
+}
+
+#[test]
 fn scripts_restore_the_accounts_of_an_operator_and_log_no_seed() {
     let backup = format!("cat \"$NATS_CREDS\"; lifeboat backup system b {LOGINS}");
     let restore = exec("restores", &format!("lifeboat restore system b {LOGINS}"));

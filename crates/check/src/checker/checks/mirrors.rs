@@ -194,8 +194,10 @@ impl<'a> StreamCheck<'a> {
             // The limits of a defined stream are not the choice of the scenario.
             let is_defined = self.stream.settings.created.is_some() && compared > 0;
             rules.is_none_or(|rules| {
+                // A bucket stores no more than the history of its keys, however long the workload runs.
+                let is_bucket = rules.retention.per_subject.is_some() && compared > 0;
                 rules.retention.policy == RetentionPolicy::Limits
-                    && !(is_defined && rules.retention.removes_messages())
+                    && !(is_bucket || (is_defined && rules.retention.removes_messages()))
             })
         };
         let mut names = self.stream_rules.source.upstreams().iter();
