@@ -74,6 +74,20 @@ cases! {
     backup_after_a_restore_shows_that_a_queue_continues,
     dismissed_loss_hides_no_later_one,
     login_that_reads_no_messages_in_time_is_unknown,
+    new_history_that_outgrows_the_old_one_is_found,
+}
+
+cases! {
+    copies:
+    copies_that_have_skipped_messages_are_found,
+    copies_that_were_created_again_are_not_taken_back,
+    empty_upstream_gets_its_sequences_back,
+}
+
+cases! {
+    records:
+    streams_that_a_backup_lacks_are_missed,
+    jwt_that_was_rolled_back_is_pushed_again,
 }
 
 cases! {

@@ -35,10 +35,20 @@ pub(super) fn dismissal(text: &str) -> Result<glob::Pattern, String> {
     let is_date = time
         .split_once('-')
         .is_some_and(|(year, _)| year.len() == 4 && year.parse::<u16>().is_ok());
-    if is_date && lifeboat_archive::model::parse_time_ns(time).is_none() {
-        return Err(String::from(
-            "the time after @ needs a date, a time and a zone, such as ORDERS@2026-03-01T02:00:00Z",
-        ));
+    // The machine that took the backup can have another time.
+    let latest = time::OffsetDateTime::now_utc() + time::Duration::hours(1);
+    match lifeboat_archive::model::parse_time_ns(time) {
+        None if is_date => {
+            return Err(String::from(
+                "the time after @ needs a date, a time and a zone, such as ORDERS@2026-03-01T02:00:00Z",
+            ));
+        }
+        Some(time_ns) if i128::from(time_ns) > latest.unix_timestamp_nanos() => {
+            return Err(String::from(
+                "the time after @ is in the future, and would hide later losses; use that of the last backup before the loss",
+            ));
+        }
+        Some(_) | None => {}
     }
     pattern(text)
 }

@@ -169,6 +169,7 @@ async fn add_accounts(
         let read = read.map_err(|failure| backups.ignored.push(failure.to_string()));
         backups.accounts.extend(read);
     }
+    backups.reject_absent(location.as_ref());
     Ok(())
 }
 

@@ -79,9 +79,12 @@ async def busy(servers: Servers) -> AsyncIterator[Content]:
         await publishers
 
 
-async def follow_triage(servers: Servers, options: str) -> list[str]:
+async def follow_triage(
+    servers: Servers, options: str, codes: tuple[int, ...] = (0,)
+) -> list[str]:
     """Runs the commands of the plan, and returns its actions."""
     triage = await servers.run(f"lifeboat triage --sys-context sys --json {options}")
     for step in triage.expect(10).json["steps"]:
-        (await servers.run(step["command"] or "true")).expect(0)
+        result = await servers.run(step["command"] or "true")
+        assert result.code in codes, result
     return [step["action"] for step in triage.json["steps"]]

@@ -39,8 +39,8 @@ HARMS = {
     "feed": "skip",
     "OBJ_": "no-chunks",
     "keys": "purge no-consumer new",
-    "queue": "purge no-consumer new",
-    "interest": "purge new",
+    "queue": "purge no-consumer new new-worker",
+    "interest": "purge new new-worker",
 }
 
 
@@ -111,6 +111,10 @@ class Stream:
             await self.begin()
             await self.publish(150, 200)
             await self.work(40, 50)
+        elif self.harm == "new-worker":
+            await self.call("CONSUMER.DELETE", ".worker")
+            await self.call("STREAM.PURGE")
+            await self.add_worker()
         elif self.harm == "skip":
             await self.call("CONSUMER.DELETE", ".worker")
             await self.add_worker()
@@ -195,6 +199,8 @@ async def generated_losses_are_found_and_work_is_not(path: Path) -> None:
         await expect(servers, f"--backups b {LOGIN}", harmed)
         # A message that came and went between two points is no incident.
         harmed -= {name for name in harmed if "new-gap" in name}
+        # Nor are jobs that a replaced consumer can have received.
+        harmed -= {name for name in harmed if "new-worker" in name}
         await expect(servers, f"--repo r {LOGIN}", harmed)
 
 
@@ -230,7 +236,7 @@ async def overtaken_mirror_and_moved_consumer_are_found(path: Path) -> None:
         restore = "lifeboat restore stream b/shop/ORDERS --context shop"
         (await servers.run(restore)).expect(0)
         await shop.publish("ORDERS", 5)
-        (await servers.run(triage)).expect(11, "billing/SALES: its message 31 is not")
+        (await servers.run(triage)).expect(11, "SALES: its copy of message 31 is not")
         await billing.api("CONSUMER.DELETE.ORDERS.worker")
         await billing.add_consumer("ORDERS", "worker")
         resume = f"lifeboat restore system b {servers.logins()} --resume"
@@ -273,6 +279,7 @@ async def backup_after_a_restore_shows_that_a_queue_continues(path: Path) -> Non
         await queue.begin()
         await back_up(servers, "b/1")
         await servers.rebuild()
+        await back_up(servers, "b/lost")
         await follow_triage(servers, "--backups b")
         await back_up(servers, "b/2")
         queue.client = await servers.login("shop")
@@ -287,7 +294,7 @@ async def backup_after_a_restore_shows_that_a_queue_continues(path: Path) -> Non
 async def dismissed_loss_hides_no_later_one(path: Path) -> None:
     async def read_advice(command: str, code: int) -> str:
         output = (await servers.expect(code, command)).stdout
-        advice = re.search("pass (--dismiss .*?Z'?) if that is intended", output)
+        advice = re.search("pass (--dismiss .?shop/.*?Z.?) if that is intended", output)
         assert advice, output
         return advice[1]
 
@@ -315,6 +322,9 @@ async def dismissed_loss_hides_no_later_one(path: Path) -> None:
             await servers.expect(10, command, "b/2/shop/")
         invalid = f"{commands[0]} --dismiss ORDERS@2026-03-01"
         await servers.expect(2, invalid, "a date, a time and a zone")
+        await servers.expect(
+            2, f"{invalid}T00:00:00Z".replace("2026-03", "2200-03"), "future"
+        )
 
 
 async def login_that_reads_no_messages_in_time_is_unknown(path: Path) -> None:
@@ -346,3 +356,20 @@ async def login_that_reads_no_messages_in_time_is_unknown(path: Path) -> None:
         triage = "triage --sys-context sys --backups b"
         await servers.expect(0, f"{triage} {LOGIN}")
         await servers.expect(11, f"{triage} --context slow", "were not read in time")
+
+
+async def new_history_that_outgrows_the_old_one_is_found(path: Path) -> None:
+    async with Servers(path, accounts=("shop",)) as servers:
+        configs: dict[str, Json] = {"LOG": {}, "RING": {"max_msgs": 10}}
+        for directory, rounds in (("b/1", [20]), ("b/2", [5, 40])):
+            await (servers.rebuild() if servers.processes else servers.start())
+            shop = await servers.login("shop")
+            for name, config in configs.items():
+                await shop.create(name, **config)
+            for messages in rounds:
+                for name in configs:
+                    await shop.publish(name, messages)
+                await back_up(servers, f"{directory}-{messages}")
+        for source in ("--backups b", "--repo r"):
+            result = (await servers.run(f"{TRIAGE} {source} {LOGIN}")).expect(11).json
+            assert set(cases_of(result).values()) == {"unknown"}, result

@@ -1,6 +1,6 @@
 //! The record of a system's backup (`lifeboat-system.json`): its accounts, their JWTs, and the streams that they import.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
@@ -46,6 +46,12 @@ pub struct AccountEntry {
     pub began_at: Option<String>,
     /// Its JWT, which has public keys only.
     pub jwt: Option<String>,
+    /// When its JWT was issued, in seconds since 1970. Repositories can encrypt the JWT itself.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub jwt_issued_at: Option<u64>,
+    /// The streams that had to be saved. A point has them only if the account had no login.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub streams: BTreeSet<String>,
     /// Where its login came from.
     pub login: Option<LoginSource>,
     /// The streams of other accounts that it copies.
@@ -151,8 +157,6 @@ impl SystemRecord {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
-
     use super::*;
 
     #[test]

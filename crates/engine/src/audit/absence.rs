@@ -69,6 +69,9 @@ pub struct Absence {
     /// The backup that has it, and a description without advice.
     #[serde(skip)]
     pub(crate) evidence: Option<(Backup, String)>,
+    /// Whether it relies on what the servers list now. An incident does not.
+    #[serde(skip)]
+    pub(super) is_observed: bool,
 }
 
 impl Absence {
@@ -86,6 +89,7 @@ impl Absence {
             consumer: None,
             detail,
             evidence: None,
+            is_observed: false,
         }
     }
 

@@ -17,7 +17,9 @@ use super::upstreams::{MirrorProgress, Upstream, name_of};
 use crate::backup::Observation;
 use crate::copies::StreamKey;
 use crate::jetstream::{Connection, RequestError, ServerReport};
-use crate::survey::{Health, Imports, Quorum, SeenStream, Survey, SystemConnection, unique_names};
+use crate::survey::{
+    Health, Imports, Quorum, Resolver, SeenStream, Survey, SystemConnection, unique_names,
+};
 use lifeboat_archive::model::{NameFilter, SystemFilter};
 
 const SURVEY_WITHIN: Duration = Duration::from_secs(300);
@@ -108,7 +110,7 @@ fn audit_system_boxed<'a>(
             if let Some(backups) = backups {
                 let absences = compare_with_backups(
                     (connection, &survey),
-                    (id, &selected),
+                    (id, name, &selected),
                     backups,
                     &mut account.facts,
                 );
@@ -118,6 +120,20 @@ fn audit_system_boxed<'a>(
             audit.accounts.insert(name.clone(), account);
         }
         audit.findings = check_cluster(&survey, &health, &names, filter);
+        let mut saved = backups.map(SystemBackups::jwt_times).unwrap_or_default();
+        saved.retain(|id, _| {
+            names
+                .get(id)
+                .is_some_and(|name| audit.accounts.contains_key(name))
+        });
+        match Resolver::find_outdated(system, saved, connection.request_timeout()).await {
+            Ok(ids) => audit
+                .findings
+                .extend(ids.iter().map(|id| SystemFinding::jwt_outdated(&names[id]))),
+            Err(error) => audit.facts.check_unanswered(format!(
+                "whether the servers have older JWTs than the backups: {error}"
+            )),
+        }
         Ok(audit)
     })
 }
@@ -141,7 +157,7 @@ impl AccountAudit {
             let stopped = is_stopped.then(|| String::from("its servers have not started it"));
             let reason = stopped
                 .or_else(|| unseen.clone())
-                .filter(|_| absence.evidence.is_some());
+                .filter(|_| absence.is_observed);
             let known = self.facts.streams.iter_mut().find(|one| one.name == name);
             match (reason, absence.kind, known) {
                 (Some(no_response_reason), AbsenceKind::StreamGone, None) => {
@@ -226,7 +242,7 @@ impl SystemBackups {
 /// Returns what the selected streams of an account lack of their backups.
 pub(crate) async fn compare_with_backups(
     (system, survey): (&Connection, &Survey),
-    (id, names): (&str, &NameFilter),
+    (id, account, names): (&str, &str, &NameFilter),
     backups: &SystemBackups,
     facts: &mut Facts,
 ) -> Vec<Absence> {
@@ -243,7 +259,14 @@ pub(crate) async fn compare_with_backups(
         .accounts
         .get(id)
         .unwrap_or(&none)
-        .compare_through(Reader::System(&observe), facts, names)
+        .compare_through(
+            Reader::System {
+                account,
+                observe: &observe,
+            },
+            facts,
+            names,
+        )
         .await
 }
 

@@ -18,6 +18,7 @@ pub(super) struct Candidate {
     pub(super) stream: String,
     pub(super) backup: Backup,
     pub(super) origin: Origin,
+    pub(super) first_sequence: u64,
     pub(super) ends: Option<Ends>,
     /// Only the search of a system keeps it.
     pub(super) outline: Option<Box<Baseline>>,
@@ -134,11 +135,7 @@ fn add_newest(
         backups.retain(|one| {
             one.backup.messages > 0 && one.origin.compare(account) != Identity::Another
         });
-        let orphan = backups.iter().rev().find_map(|one| {
-            let (own, later) = (one.ends.as_ref()?, newest.ends.as_ref()?);
-            own.is_lost_in(later)
-                .then(|| (one.backup.clone(), own.clone()))
-        });
+        let orphan = find_orphan(&backups, &newest);
         let earlier = backups
             .into_iter()
             .rev()
@@ -166,4 +163,17 @@ fn add_newest(
         found.backups.newest.insert(newest.stream, newest.backup);
         return;
     }
+}
+
+/// Returns the newest of the `earlier` backups whose history has ended. The last later backup with evidence decides: limits
+/// and workers soon remove the messages that show it.
+fn find_orphan(earlier: &[Candidate], newest: &Candidate) -> Option<(Backup, Ends)> {
+    (0..earlier.len()).rev().find_map(|index| {
+        let (backup, own) = (&earlier[index].backup, earlier[index].ends.as_ref()?);
+        let later = earlier[index + 1..].iter().chain([newest]).rev();
+        let mut later = later.filter_map(|one| Some((one.ends.as_ref()?, one.first_sequence)));
+        let (ends, _) =
+            later.find(|(ends, first)| own.is_lost_in(ends) || *first <= own.last_sequence)?;
+        own.is_lost_in(ends).then(|| (backup.clone(), own.clone()))
+    })
 }

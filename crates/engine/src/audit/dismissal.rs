@@ -34,9 +34,7 @@ impl AccountBackups {
             };
             let newest = &mut self.backups.newest;
             let dismissed = newest.extract_if(.., |name, backup| !is_kept(name, backup));
-            self.dismissed.extend(dismissed.map(|(name, _)| {
-                account.map_or_else(|| name.clone(), |account| format!("{account}/{name}"))
-            }));
+            self.dismissed.extend(dismissed.map(|(name, _)| name));
             self.contents.retain(|name, content| {
                 content.earlier.retain(|(one, _)| is_kept(name, one));
                 content.orphan.take_if(|(one, _)| !is_kept(name, one));

@@ -1,5 +1,8 @@
 //! Compares one stream with its backups.
 
+mod doubts;
+
+use self::doubts::listed_consumers;
 use super::absence::{Absence, AbsenceKind};
 use super::backups::{Backup, BackupContent, Ends};
 use super::coverage::contradicts;
@@ -8,12 +11,11 @@ use super::facts::StreamFacts;
 use super::finding::Severity;
 use super::reader::{Reader, read_life};
 use crate::backup::Baseline;
-use crate::jetstream::{ConsumerInfo, ConsumerList, RequestError, StreamInfo};
+use crate::jetstream::{ConsumerInfo, RequestError, StreamInfo};
 use lifeboat_archive::model::{Identity, count};
 
 /// The most earlier backups of a stream for which a message is read.
 pub(crate) const MAX_EARLIER_READS: usize = 7;
-const UNRELATED: &str = "it was created again or restored since its backup, and has none of its messages, which is harmless if you have restored it";
 const UNKNOWN_ACCOUNT: &str =
     "whether these backups are of this account, because they or the servers do not name it";
 const UNREAD: &str = "whether these streams were rolled back, because `STREAM.MSG.GET` is denied or could close a leaf connection";
@@ -67,7 +69,7 @@ impl<'a> Pair<'a> {
         let (time, path) = (self.backup.taken_at_text(), self.backup.path.display());
         let dismissal = match kind {
             AbsenceKind::StreamGone | AbsenceKind::MessagesGone => {
-                dismissal_of(self.name, self.backup)
+                dismissal_of(&self.reader.label(self.name), self.backup)
             }
             AbsenceKind::ConsumerGone | AbsenceKind::PositionGone => String::from("--dismiss"),
         };
@@ -81,6 +83,7 @@ impl<'a> Pair<'a> {
                 Severity::Warning
             },
             evidence: Some((self.backup.clone(), what.to_owned())),
+            is_observed: true,
             ..Absence::new(kind, self.name, detail)
         }
     }
@@ -111,7 +114,7 @@ impl<'a> Pair<'a> {
             life,
             last_sequence,
         };
-        result.absences.extend(self.find_orphan(&ends));
+        result.absences.extend(self.find_orphan(&ends, info));
         let life = own.compare(&ends.life);
         if let Err(error) = &read {
             result.unchecked = Some(describe_unread(error));
@@ -120,10 +123,7 @@ impl<'a> Pair<'a> {
         }
         let is_continued = life != Identity::Another && last_sequence >= self.backup.last_sequence;
         if !is_continued {
-            let what = "the stream has lost its history: it was wiped, created again or restored";
-            (result.absences).extend(
-                (messages > 0).then(|| self.absence(AbsenceKind::MessagesGone, what, true)),
-            );
+            result.absences.extend(self.find_lost_history(info));
             result.is_void = !contradicts(self.backup, stream);
         } else {
             result
@@ -153,6 +153,14 @@ impl<'a> Pair<'a> {
         result
     }
 
+    /// Even a backup without messages has a last sequence, on which the copies and consumers of its stream rely.
+    fn find_lost_history(self, info: &StreamInfo) -> Option<Absence> {
+        let what = "the stream has lost its history: it was wiped, created again or restored";
+        let is_critical = self.backup.messages > 0 || info.state.last_seq == 0;
+        (self.backup.last_sequence > 0)
+            .then(|| self.absence(AbsenceKind::MessagesGone, what, is_critical))
+    }
+
     /// Positions are compared only in a stream that has `continued` its backups.
     async fn compare_consumers(
         self,
@@ -167,7 +175,7 @@ impl<'a> Pair<'a> {
         };
         let mut absences = Vec::from_iter(stream.consumers.iter().filter_map(find));
         // With a login, each backup could cost a request.
-        let is_free = matches!(self.reader, Reader::System(_));
+        let is_free = matches!(self.reader, Reader::System { .. });
         for pair in &pairs[..if is_free { pairs.len() } else { 1 }] {
             absences.extend(pair.find_lost_consumers(stream).await);
         }
@@ -197,14 +205,20 @@ impl<'a> Pair<'a> {
     }
 
     /// A backup after a loss must not hide it.
-    fn find_orphan(self, stream: &Ends) -> Option<Absence> {
+    fn find_orphan(self, stream: &Ends, info: &StreamInfo) -> Option<Absence> {
         let (backup, ends) = self.content.orphan.as_ref()?;
         let what = format!(
             "the stream lost {} before its newest backup: it was wiped, created again or restored",
             count(backup.messages, "message")
         );
-        let absence = Self { backup, ..self }.absence(AbsenceKind::MessagesGone, &what, true);
-        ends.is_lost_in(stream).then_some(absence)
+        let is_certain = ends.is_lost_in(stream);
+        let mut earlier = self.content.earlier.iter();
+        // Without a message from that time, it can also have been restored since.
+        let is_possible = self.backup.last_sequence > 0
+            && info.state.first_seq > backup.last_sequence
+            && !earlier.any(|(one, baseline)| one == backup && baseline.has_expired_in(info));
+        (is_certain || is_possible)
+            .then(|| Self { backup, ..self }.absence(AbsenceKind::MessagesGone, &what, is_certain))
     }
 
     /// Finds a purge by the counts of the `earlier` backups, or a rollback by their last messages.
@@ -214,7 +228,7 @@ impl<'a> Pair<'a> {
         stream: &StreamFacts,
         info: &StreamInfo,
     ) -> Result<Option<Absence>, RequestError> {
-        if let Reader::System(observe) = self.reader {
+        if let Reader::System { observe, .. } = self.reader {
             let losses = earlier.iter().filter_map(|one| {
                 let lost = one
                     .baseline
@@ -252,7 +266,7 @@ impl<'a> Pair<'a> {
                     .count_lost(connection, info, &stream.consumers)
                     .await
             }
-            Reader::System(observe) => {
+            Reader::System { observe, .. } => {
                 baseline.count_observed(info, &stream.consumers, observe(self.name))
             }
         };
@@ -275,80 +289,9 @@ impl<'a> Pair<'a> {
                 .list_consumers(self.name)
                 .await
                 .unwrap_or_default(),
-            Reader::System(_) => listed_consumers(stream),
+            Reader::System { .. } => listed_consumers(stream),
         };
         self.unless_continued(info, &consumers)
-    }
-
-    /// Finds signs of a loss that its counts do not prove. The newest backup comes first.
-    fn find_doubt(pairs: &[Self], stream: &StreamFacts, info: &StreamInfo) -> Option<Absence> {
-        let mut neighbours = pairs.iter().zip(pairs.iter().skip(1));
-        // Any of the backups can have been restored.
-        let left_out = pairs
-            .iter()
-            .filter_map(|one| one.baseline.holdings().late_sequences)
-            .fold(0, u64::saturating_add);
-        (pairs.iter().find_map(|one| one.find_gaps(info, left_out)))
-            .or_else(|| {
-                neighbours
-                    .find_map(|(later, one)| one.find_new_stream(later.baseline, stream, info))
-            })
-            .or_else(|| pairs.first()?.find_unread_purge(stream, info))
-    }
-
-    /// A queue, a bucket or a stream with limits that was created again soon has higher sequences than its backups.
-    fn find_new_stream(
-        self,
-        later: &Baseline,
-        stream: &StreamFacts,
-        info: &StreamInfo,
-    ) -> Option<Absence> {
-        let is_new = self.is_older_than(info)
-            && !later.precedes(info.created.as_deref())
-            && self.baseline.ends_before(later);
-        is_new.then(|| self.unless_continued(info, &listed_consumers(stream)))?
-    }
-
-    /// Whether the stream was created after the backup, and that has messages which a restore would keep.
-    fn is_older_than(self, info: &StreamInfo) -> bool {
-        self.baseline.precedes(info.created.as_deref()) && !self.baseline.has_expired_in(info)
-    }
-
-    /// Reports a stream that shares no message with the backup, unless it has a consumer from that time.
-    fn unless_continued(self, info: &StreamInfo, consumers: &ConsumerList) -> Option<Absence> {
-        let created_ns = Baseline::consumer_times(info, consumers);
-        (!self.baseline.had_consumer(&created_ns))
-            .then(|| self.absence(AbsenceKind::MessagesGone, UNRELATED, false))
-    }
-
-    fn find_unread_purge(self, stream: &StreamFacts, info: &StreamInfo) -> Option<Absence> {
-        let Reader::System(observe) = self.reader else {
-            return None;
-        };
-        let assumed = self
-            .baseline
-            .may_have_ttls()
-            .then(|| self.baseline.without_ttls())?;
-        let lost = assumed.count_observed(info, &stream.consumers, observe(self.name));
-        let what = format!(
-            "it has lost {}, unless they had TTLs, and the archive that shows this was not read",
-            count(lost, "message")
-        );
-        (lost > self.backup.messages / 2)
-            .then(|| self.absence(AbsenceKind::MessagesGone, &what, false))
-    }
-
-    fn find_gaps(self, info: &StreamInfo, left_out: u64) -> Option<Absence> {
-        let gaps = self
-            .baseline
-            .count_new_gaps(info)
-            .checked_sub(left_out)
-            .filter(|gaps| *gaps > 0)?;
-        let what = format!(
-            "it lacks {} between its first and its last one, which its limits do not remove",
-            count(gaps, "message")
-        );
-        Some(self.absence(AbsenceKind::MessagesGone, &what, false))
     }
 
     fn find_lost_position(self, consumer: &ConsumerInfo, info: &StreamInfo) -> Option<Absence> {
@@ -394,12 +337,5 @@ impl<'a> Pair<'a> {
             )
         });
         absences.collect()
-    }
-}
-
-fn listed_consumers(stream: &StreamFacts) -> ConsumerList {
-    ConsumerList {
-        infos: stream.consumers.clone(),
-        unresponsive: stream.unresponsive_consumers.clone(),
     }
 }

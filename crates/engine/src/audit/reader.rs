@@ -9,7 +9,21 @@ use lifeboat_archive::model::Life;
 pub(super) enum Reader<'a> {
     Account(&'a Connection),
     /// The system account reads no messages.
-    System(&'a (dyn Fn(&str) -> Observation + Sync)),
+    System {
+        /// The name of the account of the streams.
+        account: &'a str,
+        observe: &'a (dyn Fn(&str) -> Observation + Sync),
+    },
+}
+
+impl Reader<'_> {
+    /// Returns the name of a stream in options.
+    pub(super) fn label(self, stream: &str) -> String {
+        match self {
+            Self::Account(_) => stream.to_owned(),
+            Self::System { account, .. } => format!("{account}/{stream}"),
+        }
+    }
 }
 
 /// Describes a stream by its first message, and by its last one that the backup can have. Also returns whether that was read.
@@ -33,7 +47,7 @@ pub(super) async fn read_life(
                 .message_up_to(info.name(), last)
                 .await
         }
-        (None, _) | (_, Reader::System(_)) => Ok(None),
+        (None, _) | (_, Reader::System { .. }) => Ok(None),
     };
     let witness = (last.iter().flatten()).map(|one| (one.sequence, one.time_ns));
     let life = Life::new(info.created.as_deref(), state.last_seq, None);

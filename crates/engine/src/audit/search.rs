@@ -242,6 +242,7 @@ impl Search {
             stream: manifest.stream.clone(),
             backup,
             origin: files.origin(),
+            first_sequence: manifest.first_sequence,
             ends: Ends::of(&files),
             outline: self
                 .keeps_outlines

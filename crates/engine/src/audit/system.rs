@@ -38,6 +38,8 @@ pub enum SystemKind {
     QuorumAtRisk,
     /// No server can replace a replica.
     NoSpare,
+    /// Servers have an older JWT of an account than its backup.
+    JwtOutdated,
 }
 
 impl SystemKind {
@@ -74,6 +76,10 @@ impl SystemKind {
         (
             Self::NoSpare,
             "Replicated streams for which no further server meets the placement.",
+        ),
+        (
+            Self::JwtOutdated,
+            "An account of which the servers have an older JWT than a backup.",
         ),
     ];
 }
@@ -163,6 +169,19 @@ impl SystemFinding {
             account: None,
             stream: None,
             detail,
+        }
+    }
+
+    pub(super) fn jwt_outdated(account: &str) -> Self {
+        let detail = "the servers have an older JWT than a backup, so it can lack limits, imports and revocations; run `lifeboat triage`";
+        Self {
+            account: Some(account.to_owned()),
+            ..Self::new(
+                Severity::Critical,
+                SystemKind::JwtOutdated,
+                "",
+                detail.to_owned(),
+            )
         }
     }
 

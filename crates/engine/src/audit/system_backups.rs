@@ -2,17 +2,18 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use time::OffsetDateTime;
 
-use super::absence::Absence;
+use super::absence::{Absence, AbsenceKind};
 use super::absences::find_absences_through;
-use super::backups::{AccountBackups, Backup, BackupContent};
+use super::backups::{AccountBackups, Backup, BackupContent, Backups, RejectedBackup};
 use super::candidates::Reading;
 use super::facts::Facts;
+use super::finding::Kind;
 use super::reader::Reader;
 use super::search::Search;
 use crate::jetstream::Connection;
@@ -87,12 +88,20 @@ impl SavedAccount {
         }
         for stream in &self.found.dismissed {
             facts.skip_check(format!(
-                "what {stream} has lost, because all of its backups are dismissed"
+                "what {} has lost, because all of its backups are dismissed",
+                reader.label(stream)
             ));
         }
         let backups = facts.backups.insert(self.found.backups.clone());
         backups.newest.retain(|name, _| names.matches(name));
+        backups
+            .rejected
+            .retain(|one| one.stream.as_ref().is_none_or(|name| names.matches(name)));
         let mut absences = find_absences_through(reader, facts, &self.found.contents).await;
+        // Only the search of a system knows whose a rejected backup is.
+        if let Reader::System { .. } = reader {
+            absences.extend(self.find_unsaved_losses(facts, names));
+        }
         absences.extend(
             self.incidents
                 .iter()
@@ -110,6 +119,30 @@ impl SavedAccount {
         };
         let unique = BTreeMap::from_iter(absences.into_iter().rev().map(|one| (key(&one), one)));
         unique.into_values().collect()
+    }
+
+    /// Finds the streams that are gone, and whose only backups are unusable.
+    fn find_unsaved_losses(&self, facts: &Facts, names: &NameFilter) -> Vec<Absence> {
+        let Backups { newest, rejected } = &self.found.backups;
+        let unusable = rejected
+            .iter()
+            .filter(|one| one.kind == Kind::BackupUnusable);
+        let losses = unusable.filter_map(|one| {
+            let name = one.stream.as_ref().filter(|name| names.matches(name))?;
+            let is_known = newest.contains_key(name)
+                || self.found.dismissed.contains(name)
+                || facts.streams.iter().any(|own| own.name == *name);
+            let detail = format!(
+                "the account lacks this stream, and {} can't restore it: {}; pass --dismiss if you have deleted it",
+                one.path.display(),
+                one.reason
+            );
+            (!is_known).then(|| Absence {
+                is_observed: true,
+                ..Absence::new(AbsenceKind::StreamGone, name, detail)
+            })
+        });
+        losses.collect()
     }
 }
 
@@ -168,6 +201,7 @@ impl SystemBackups {
                 Err(error) => backups.ignored.push(error.to_string()),
             }
         }
+        let is_listed = search.unlisted.is_none();
         for (id, search) in search.by_account() {
             let mut origin = system.clone();
             origin.account.clone_from(&id);
@@ -185,6 +219,10 @@ impl SystemBackups {
                 let (number, first) = (count(paths.len() as u64, "backup"), first.display());
                 backups.ignored.push(format!("{number} of an unknown account, such as {first}; use `lifeboat audit --context` for them"));
             }
+        }
+        let complete = Vec::from_iter(backups.systems.iter().rev().map(|one| one.location.clone()));
+        for location in complete.iter().filter(|_| is_listed) {
+            backups.reject_absent(location);
         }
         Ok(backups)
     }
@@ -206,6 +244,50 @@ impl SystemBackups {
             self.systems
                 .sort_by_key(|one| parse_time_ns(&one.record.began_at));
         }
+    }
+
+    /// Rejects the streams that the record at a location lists, and of which neither it nor a later backup has a copy. Its
+    /// streams have to be added before.
+    #[doc(hidden)]
+    pub fn reject_absent(&mut self, location: &Path) {
+        for system in self.systems.iter().filter(|one| one.location == location) {
+            // The times of manifests can be rounded down.
+            let began = parse_time_ns(&system.record.began_at).unwrap_or(0) / 1_000_000_000;
+            let listed = system.record.accounts.iter();
+            for (id, stream) in
+                listed.flat_map(|(id, one)| one.streams.iter().map(move |name| (id, name)))
+            {
+                let Backups { newest, rejected } =
+                    &mut self.accounts.entry(id.clone()).or_default().found.backups;
+                let is_known = newest
+                    .get(stream)
+                    .is_some_and(|one| one.taken_at.unix_timestamp() >= began)
+                    || rejected.iter().any(|one| {
+                        one.stream.as_ref() == Some(stream) && one.kind == Kind::BackupUnusable
+                    });
+                rejected.extend((!is_known).then(|| RejectedBackup {
+                    path: location.to_owned(),
+                    stream: Some(stream.clone()),
+                    kind: Kind::BackupUnusable,
+                    reason: format!(
+                        "it lacks stream {}/{stream}, which was not saved or was removed",
+                        system.record.accounts[id].name
+                    ),
+                }));
+            }
+        }
+    }
+
+    /// Returns when the newest saved JWT of each account was issued, by id.
+    pub(crate) fn jwt_times(&self) -> BTreeMap<String, u64> {
+        let mut times = BTreeMap::<_, u64>::new();
+        for (id, entry) in self.systems.iter().flat_map(|one| &one.record.accounts) {
+            if let Some(issued_at) = entry.jwt_issued_at {
+                let newest = times.entry(id.clone()).or_default();
+                *newest = issued_at.max(*newest);
+            }
+        }
+        times
     }
 
     /// Whether no stream of this system has a backup.

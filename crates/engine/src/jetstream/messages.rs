@@ -194,6 +194,18 @@ impl Connection {
         self.read_message(stream, &body).await
     }
 
+    /// Returns the first message that a stream has stored from a time on. Servers before 2.11 reject the request.
+    pub(crate) async fn message_since(
+        &self,
+        stream: &str,
+        time_ns: i64,
+    ) -> Result<Option<StoredMessage>> {
+        let time = time::OffsetDateTime::UNIX_EPOCH + time::Duration::nanoseconds(time_ns);
+        let time = time.format(&time::format_description::well_known::Rfc3339);
+        self.read_message(stream, &json!({ "start_time": time.unwrap_or_default() }))
+            .await
+    }
+
     /// Returns the last message of a stream up to a sequence, if there is one. It needs at most 65 requests.
     pub(crate) async fn message_up_to(
         &self,

@@ -1,8 +1,9 @@
 //! Reads and stores the JWTs of accounts. Each server has its own copies, which can differ.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use futures_util::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
@@ -13,6 +14,7 @@ use lifeboat_archive::is_valid_name;
 
 const LIST: &str = "$SYS.REQ.CLAIMS.LIST";
 const UPDATE: &str = "$SYS.REQ.CLAIMS.UPDATE";
+const PARALLEL_LOOKUPS: usize = 16;
 
 /// The resolvers of a system with an operator.
 pub(crate) struct Resolver<'a> {
@@ -93,6 +95,40 @@ impl<'a> Resolver<'a> {
             );
         }
         Ok((Some(own.accounts), expired))
+    }
+
+    /// Returns the accounts whose newest JWT on the servers was issued before their time in `saved`.
+    pub(crate) async fn find_outdated(
+        system: &'a SystemConnection,
+        saved: BTreeMap<String, u64>,
+        within: Duration,
+    ) -> Result<BTreeSet<String>> {
+        if saved.is_empty() {
+            return Ok(BTreeSet::new());
+        }
+        let Some(own) = &Self::open(system, within).await?.filter(Self::can_store) else {
+            return Ok(BTreeSet::new());
+        };
+        let known = saved
+            .into_iter()
+            .filter(|(id, _)| own.accounts.contains(id));
+        let reads = known.map(|(id, issued_at)| {
+            async move {
+                let is_outdated = own
+                    .newest(&id)
+                    .await?
+                    .is_some_and(|jwt| jwt.issued_at < issued_at);
+                Ok(is_outdated.then_some(id))
+            }
+            .boxed()
+        });
+        let found = stream::iter(Vec::from_iter(reads)).buffer_unordered(PARALLEL_LOOKUPS);
+        Ok(found
+            .try_collect::<Vec<_>>()
+            .await?
+            .into_iter()
+            .flatten()
+            .collect())
     }
 
     pub(crate) fn can_store(&self) -> bool {

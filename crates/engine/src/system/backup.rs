@@ -14,6 +14,7 @@ use crate::backup::{
     AccountJob, AccountProgress, AccountSummary, BackupError, Result, back_up_accounts,
 };
 use crate::survey::SystemConnection;
+use lifeboat_archive::offline::StreamRecord::{Failed, Saved};
 use lifeboat_archive::offline::{Staging, SystemRecord};
 
 /// The result of a system's backup.
@@ -103,6 +104,10 @@ fn back_up_system_boxed<'a>(
             match result {
                 Ok(mut summary) => {
                     entry.began_at = Some(summary.record.began_at.clone());
+                    let tried = summary.record.streams.iter();
+                    let tried =
+                        tried.filter(|(_, one)| matches!(one, Saved { .. } | Failed { .. }));
+                    entry.streams.extend(tried.map(|(name, _)| name.clone()));
                     for (name, stream) in &mut summary.streams {
                         stream.directory = directory.join(name);
                     }
@@ -111,6 +116,7 @@ fn back_up_system_boxed<'a>(
                 }
                 Err(error) => {
                     entry.directory = None;
+                    entry.streams.extend(account.seen_streams().cloned());
                     record
                         .missing
                         .push(format!("account {} was not saved: {error}", account.name));

@@ -4,9 +4,10 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::backup::{
-    AccountPlan, BackupError, Result, TargetAccount, check_foreign_copy, check_linked_upstreams,
+    AccountPlan, Action, BackupError, Copied, Result, TargetAccount, check_foreign_copy,
+    check_linked_upstreams, find_position,
 };
-use crate::copies::{StreamKey, UpstreamName};
+use crate::copies::{StreamKey, UpstreamName, skipped_messages};
 use crate::jetstream::Connection;
 use crate::survey::{Imports, Survey, SystemConnection, find_imports};
 use lifeboat_archive::model::copy_configs;
@@ -98,27 +99,83 @@ pub(super) async fn check_copies(
             check_linked_upstreams(&account.connection, backup, plan, &ends).await?;
         }
     }
-    check_survivors(system, survey, &restored, accounts).await
-}
-
-/// Checks the copies that stay, and whose upstreams in other accounts are restored.
-async fn check_survivors(
-    system: &SystemConnection,
-    survey: &Survey,
-    restored: &BTreeSet<StreamKey>,
-    accounts: &mut BTreeMap<String, PlannedAccount>,
-) -> Result<()> {
-    let imports = Imports::read(
-        &system.connection,
-        survey,
-        system.connection.request_timeout(),
-    )
-    .await;
+    let connection = &system.connection;
+    let imports = Imports::read(connection, survey, connection.request_timeout()).await;
     if let Some(Err(error)) = imports.0.values().find(|one| one.is_err()) {
         return Err(BackupError::request("reading the imports of the accounts")(
             error.clone(),
         ));
     }
+    check_copies_of_skipped((survey, &imports), &restored, accounts).await?;
+    check_survivors((survey, &imports), &restored, accounts).await
+}
+
+/// Checks the copies that stay, and whose upstreams are skipped. A repeated restore must not hide what the first has reported.
+async fn check_copies_of_skipped(
+    (survey, imports): (&Survey, &Imports),
+    restored: &BTreeSet<StreamKey>,
+    accounts: &mut BTreeMap<String, PlannedAccount>,
+) -> Result<()> {
+    let mut harms = Vec::new();
+    for (key, copy) in survey
+        .streams
+        .iter()
+        .filter(|(key, _)| !restored.contains(key))
+    {
+        for config in copy.config().into_iter().flat_map(copy_configs) {
+            let upstream =
+                UpstreamName::of(config).and_then(|one| imports.resolve(&key.account, one));
+            let Some((account, upstream)) =
+                upstream.and_then(|one| Some((accounts.get(&one.account)?, one)))
+            else {
+                continue;
+            };
+            let mut planned = account.plan.streams();
+            if !planned.any(|one| one.stream == upstream.name && one.action == Action::Skip) {
+                continue;
+            }
+            let label = format!("{}/{}", survey.accounts[&key.account], key.name);
+            let failed = || BackupError::request(format!("comparing {label} with its upstream"));
+            let position = match accounts.get(&key.account) {
+                _ if copy.info.mirror.is_some() => copy.info.state.last_seq,
+                Some(own) => match find_position(&own.connection, &copy.info, config, &[])
+                    .await
+                    .map_err(failed())?
+                {
+                    Copied::UpTo(position) => position.sequence,
+                    Copied::Nothing | Copied::Unknown => continue,
+                },
+                None => continue,
+            };
+            // The upstream can grow, so it is read last.
+            let info = account
+                .connection
+                .leader_info(&upstream.name)
+                .await
+                .map_err(failed())?;
+            harms.extend(skipped_messages(position, info.state.last_seq).map(|harm| {
+                let text = format!(
+                    "stream {label} is ahead of its upstream {}, so {harm}; run `lifeboat triage`",
+                    upstream.name
+                );
+                (upstream.account, text)
+            }));
+        }
+    }
+    for (id, text) in harms {
+        accounts
+            .entry(id)
+            .and_modify(|one| one.plan.missing.push(text));
+    }
+    Ok(())
+}
+
+/// Checks the copies that stay, and whose upstreams in other accounts are restored.
+async fn check_survivors(
+    (survey, imports): (&Survey, &Imports),
+    restored: &BTreeSet<StreamKey>,
+    accounts: &mut BTreeMap<String, PlannedAccount>,
+) -> Result<()> {
     let mut survivors = Vec::new();
     for (key, copy) in survey
         .streams

@@ -170,7 +170,10 @@ impl Roster {
         for (id, streams) in selected {
             let mut entry = AccountEntry::default();
             entry.name.clone_from(&names[&id]);
-            entry.jwt = jwts.remove(&id).map(|jwt| jwt.text);
+            (entry.jwt, entry.jwt_issued_at) = jwts
+                .remove(&id)
+                .map(|jwt| (jwt.text, jwt.issued_at))
+                .unzip();
             entry.login = sessions.by_account.get(&id).map(|one| one.source.clone());
             entry
                 .imports
@@ -193,6 +196,7 @@ impl Roster {
             } else if let Some(lack) =
                 describe_unsaved((&id, &streams), &survey, &health, &sessions)
             {
+                entry.streams = known_streams((&id, &streams), &survey, &health);
                 roster
                     .record
                     .missing
@@ -265,6 +269,19 @@ fn begin_record(
     record
 }
 
+/// Returns the selected streams of an account that servers have, also those that they have not started.
+fn known_streams(
+    (id, names): (&String, &NameFilter),
+    survey: &Survey,
+    health: &Health,
+) -> BTreeSet<String> {
+    let started = survey.streams_of(id).map(|one| one.info.name());
+    let all = started.chain(health.streams_of(id).map(String::as_str));
+    all.filter(|name| names.matches(name))
+        .map(str::to_owned)
+        .collect()
+}
+
 /// Describes an account without a connection, unless it is known to have no selected stream.
 fn describe_unsaved(
     (id, names): (&String, &NameFilter),
@@ -277,12 +294,7 @@ fn describe_unsaved(
             "has streams, but the servers lack its JWT or its configuration, or that has no JetStream; run `lifeboat triage`",
         ));
     }
-    let stopped = health.streams_of(id).map(String::as_str);
-    let streams = survey
-        .streams_of(id)
-        .map(|one| one.info.name())
-        .chain(stopped);
-    let content = match BTreeSet::from_iter(streams.filter(|name| names.matches(name))).len() {
+    let content = match known_streams((id, names), survey, health).len() {
         // Every server loads an account that has a stream anywhere in the cluster.
         0 if !survey.accounts.contains_key(id) => return None,
         0 => format!(

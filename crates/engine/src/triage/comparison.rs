@@ -38,13 +38,14 @@ impl Situation {
         let (deadline, mut unread, mut late) = (Instant::now() + within, Vec::new(), Vec::new());
         let (mut by_logins, forks) = tokio::join!(
             self.compare_through_logins(backups, deadline),
-            self.compare_mirrors(backups, deadline)
+            self.compare_copies(backups, deadline)
         );
         self.add_forks(forks);
         for (id, name) in &self.names {
             let (mut facts, all) = (self.facts_of_account(id), NameFilter::default());
             let mut absences =
-                compare_with_backups((system, &self.last), (id, &all), backups, &mut facts).await;
+                compare_with_backups((system, &self.last), (id, name, &all), backups, &mut facts)
+                    .await;
             let mut read = by_logins.remove(id).unwrap_or_default();
             read.losses.retain(|one| {
                 !absences.iter().any(|known| {

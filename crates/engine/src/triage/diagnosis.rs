@@ -9,7 +9,7 @@ use super::result::Case::{Blocked, Healthy, Repairing, Unknown};
 use super::result::{Condition, NodeState};
 use super::situation::Situation;
 use super::stream::Stream;
-use crate::audit::{Difference, Kind, is_dismissed};
+use crate::audit::Difference;
 use crate::backup::{PLACEMENT_PROBE_PREFIX, has_marker};
 use crate::copies::StreamKey;
 use crate::survey::{Placement, SeenStream};
@@ -27,19 +27,6 @@ pub(super) fn diagnose(situation: &Situation, options: &TriageOptions) -> Findin
     keys.extend(situation.health.streams.keys().cloned());
     for (id, names) in &situation.listed {
         keys.extend(names.iter().map(|name| StreamKey::new(id, name)));
-    }
-    for (id, saved) in options.backups.iter().flat_map(|all| &all.accounts) {
-        let damaged = saved
-            .found
-            .backups
-            .rejected
-            .iter()
-            .filter(|one| one.kind == Kind::BackupUnusable);
-        let names = damaged.filter_map(|one| one.stream.as_ref());
-        let names = names.filter(|name| {
-            !is_dismissed(Some(situation.account_name(id)), name, &options.dismissed)
-        });
-        keys.extend(names.map(|name| StreamKey::new(id, name)));
     }
     keys.retain(|key| {
         NameFilter::default().matches(&key.name) && !key.name.starts_with(PLACEMENT_PROBE_PREFIX)

@@ -1,4 +1,4 @@
-//! Finds the mirrors that a restored upstream has overtaken. Their counts are equal again, but not their messages.
+//! Finds the copies that a restored upstream has overtaken. Their positions are equal again, but not their messages.
 
 use std::collections::BTreeSet;
 
@@ -9,51 +9,71 @@ use super::finding::list;
 use super::situation::Situation;
 use crate::audit::{MAX_EARLIER_READS, SystemBackups};
 use crate::backup::for_each_account;
-use crate::copies::StreamKey;
-use crate::jetstream::{Connection, StreamInfo};
+use crate::copies::{SOURCE_HEADER, SourcePosition, StreamKey, UpstreamName};
+use crate::jetstream::{Connection, RequestError, StreamInfo};
 
-/// Why a mirror was not compared with its upstream.
+/// The most sequences that are searched for a message of one source.
+const MAX_SEARCHED: u64 = 16;
+
+/// Why a copy was not compared with its upstream.
 #[derive(Clone, Copy)]
 pub(super) enum Unread {
-    /// A backup, a login, a permission or a leader is missing.
+    /// A backup, a login, a permission, a leader or a message is missing.
     NotPossible,
     Late,
 }
 
-/// The first sequence at which a mirror was found to have another message than its upstream.
+impl From<RequestError> for Unread {
+    fn from(error: RequestError) -> Self {
+        match error.is_transient() {
+            true => Self::Late,
+            false => Self::NotPossible,
+        }
+    }
+}
+
+/// A sequence of the upstream of which the copy has another message.
 type Fork = Result<Option<u64>, Unread>;
 
+struct Readable<'a> {
+    login: Connection,
+    info: &'a StreamInfo,
+}
+
 impl Situation {
-    pub(super) async fn compare_mirrors(
+    /// Returns each copy with each of its upstreams.
+    pub(super) async fn compare_copies(
         &self,
         backups: &SystemBackups,
         deadline: Instant,
-    ) -> Vec<(StreamKey, Fork)> {
-        let pairs = self
-            .last
-            .streams
-            .keys()
-            .filter_map(|key| Some((key, self.mirrored(key)?)));
-        let pairs = pairs.filter(|(_, upstream)| self.last.streams.contains_key(upstream));
-        for_each_account(pairs.map(|(mirror, upstream)| async move {
-            let search = self.find_fork(mirror, &upstream, backups, deadline);
-            (mirror.clone(), search.await)
+    ) -> Vec<(StreamKey, StreamKey, Fork)> {
+        let copies = self.last.streams.keys();
+        let links = copies.flat_map(|key| self.upstreams(key).map(move |link| (key, link)));
+        let links = links.filter(|(_, (_, upstream))| self.last.streams.contains_key(upstream));
+        for_each_account(links.map(|(copy, (name, upstream))| async move {
+            let search = self.find_fork(copy, (name, &upstream), backups, deadline);
+            let fork = timeout_at(deadline, search)
+                .await
+                .unwrap_or(Err(Unread::Late));
+            (copy.clone(), upstream, fork)
         }))
         .await
     }
 
-    pub(super) fn add_forks(&mut self, forks: Vec<(StreamKey, Fork)>) {
-        let (mut unread, mut late) = (Vec::new(), Vec::new());
-        for (mirror, fork) in forks {
+    pub(super) fn add_forks(&mut self, forks: Vec<(StreamKey, StreamKey, Fork)>) {
+        let (mut unread, mut late) = (BTreeSet::new(), BTreeSet::new());
+        for (copy, upstream, fork) in forks {
             match fork {
-                Ok(sequence) => self.forks.extend(sequence.map(|one| (mirror, one))),
-                Err(Unread::NotPossible) => unread.push(self.label(&mirror)),
-                Err(Unread::Late) => late.push(self.label(&mirror)),
+                Ok(sequence) => self
+                    .forks
+                    .extend(sequence.map(|one| (copy, (upstream, one)))),
+                Err(Unread::NotPossible) => unread.extend([self.label(&copy)]),
+                Err(Unread::Late) => late.extend([self.label(&copy)]),
             }
         }
         if !unread.is_empty() {
             self.facts.skip_check(format!(
-                "whether a restored upstream has overtaken these mirrors, which needs its backups and the logins of both: {}",
+                "whether a restored upstream has overtaken these copies, which needs its backups, the logins of both, and for a source nats-server 2.11: {}",
                 list(&unread)
             ));
         }
@@ -65,40 +85,57 @@ impl Situation {
         }
     }
 
-    /// Two histories part after the end of the backup that was restored. A mirror keeps the times of its messages.
+    /// Two histories part after the end of the backup that was restored, or at the start.
     async fn find_fork(
         &self,
-        mirror: &StreamKey,
-        upstream: &StreamKey,
+        copy: &StreamKey,
+        (name, upstream): (UpstreamName<'_>, &StreamKey),
         backups: &SystemBackups,
         deadline: Instant,
     ) -> Fork {
-        let (Some(own), Some(other), Some(sequences)) = (
-            self.readable(mirror),
-            self.readable(upstream),
-            first_after_backups(upstream, backups),
-        ) else {
-            return Err(Unread::NotPossible);
-        };
+        let mut sequences = first_after_backups(upstream, backups).ok_or(Unread::NotPossible)?;
+        let (own, other) = (
+            self.readable(copy, deadline).await?,
+            self.readable(upstream, deadline).await?,
+        );
+        let is_mirror = own.info.mirror.is_some();
+        sequences.insert(
+            other
+                .info
+                .state
+                .first_seq
+                .max(if is_mirror {
+                    own.info.state.first_seq
+                } else {
+                    1
+                })
+                .max(1),
+        );
         for sequence in sequences {
-            if deadline <= Instant::now() {
-                return Err(Unread::Late);
-            }
-            let reads = try_join(read_time(own, sequence), read_time(other, sequence));
-            let (own, other) = timeout_at(deadline, reads)
-                .await
-                .map_err(|_| Unread::Late)??;
-            if own.zip(other).is_some_and(|(own, other)| own != other) {
-                return Ok(Some(sequence));
+            let fork = match is_mirror {
+                true => compare_mirror(&own, &other, sequence).await?,
+                false => compare_source(&own, (name, &other), sequence).await?,
+            };
+            if fork.is_some() {
+                return Ok(fork);
             }
         }
         Ok(None)
     }
 
-    fn readable(&self, key: &StreamKey) -> Option<(&Connection, &StreamInfo)> {
-        let info = &self.last.streams.get(key)?.info;
-        let login = self.logins.get(&key.account)?;
-        (self.call().is_led() && info.is_from_leader()).then_some((login, info))
+    async fn readable(&self, key: &StreamKey, deadline: Instant) -> Result<Readable<'_>, Unread> {
+        let info = self.last.streams.get(key).map(|one| &one.info);
+        let info = info.filter(|info| self.call().is_led() && info.is_from_leader());
+        let (login, info) = self
+            .logins
+            .get(&key.account)
+            .zip(info)
+            .ok_or(Unread::NotPossible)?;
+        if deadline <= Instant::now() {
+            return Err(Unread::Late);
+        }
+        let login = login.guarded(info).await;
+        Ok(Readable { login, info })
     }
 }
 
@@ -116,15 +153,43 @@ fn first_after_backups(key: &StreamKey, backups: &SystemBackups) -> Option<BTree
     )
 }
 
-/// Returns no time if the stream lacks the message.
-async fn read_time(
-    (login, info): (&Connection, &StreamInfo),
-    sequence: u64,
-) -> Result<Option<i64>, Unread> {
-    let login = login.guarded(info).await;
-    match login.message_at(info.name(), sequence).await {
-        Ok(message) => Ok(message.map(|one| one.time_ns)),
-        Err(error) if error.is_transient() => Err(Unread::Late),
-        Err(_) => Err(Unread::NotPossible),
+/// A mirror keeps the sequences and times of its messages.
+async fn compare_mirror(mirror: &Readable<'_>, upstream: &Readable<'_>, sequence: u64) -> Fork {
+    let [own, other] =
+        [mirror, upstream].map(|one| one.login.message_at(one.info.name(), sequence));
+    let (own, other) = try_join(own, other).await?;
+    let differs = own
+        .zip(other)
+        .is_some_and(|(own, other)| own.time_ns != other.time_ns);
+    Ok(differs.then_some(sequence))
+}
+
+/// Compares the last message that was sourced before the upstream stored its message `from`. The clocks only select it.
+async fn compare_source(
+    copy: &Readable<'_>,
+    (name, upstream): (UpstreamName<'_>, &Readable<'_>),
+    from: u64,
+) -> Fork {
+    let (own, other, state) = (copy.info.name(), upstream.info.name(), copy.info.state);
+    let Some(first) = upstream.login.next_message(other, from).await? else {
+        return Ok(None);
+    };
+    let later = copy.login.message_since(own, first.time_ns).await?;
+    let end = later.map_or(state.last_seq.saturating_add(1), |one| one.sequence);
+    let (start, key) = (state.first_seq.max(1), name.header_key());
+    for sequence in (start.max(end.saturating_sub(MAX_SEARCHED))..end).rev() {
+        let Some(message) = copy.login.message_at(own, sequence).await? else {
+            continue;
+        };
+        let header = message.header(SOURCE_HEADER);
+        if let Some(position) = header.and_then(|text| SourcePosition::parse(text, &key)) {
+            let original = upstream.login.message_at(other, position.sequence).await?;
+            let differs = original.is_some_and(|one| one.payload != message.payload);
+            return Ok(differs.then_some(position.sequence));
+        }
+    }
+    match end.saturating_sub(start) <= MAX_SEARCHED {
+        true => Ok(None),
+        false => Err(Unread::NotPossible),
     }
 }

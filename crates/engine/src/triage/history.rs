@@ -4,7 +4,7 @@ use super::finding::{Finding, Findings, list};
 use super::result::Case::{Blocked, Healthy, Repairing, Unknown};
 use super::result::NodeState;
 use super::stream::Stream;
-use crate::audit::{Absence, AbsenceKind, Severity, dismissal_of, facts_of, is_dismissed};
+use crate::audit::{Absence, AbsenceKind, Backup, Severity, dismissal_of, facts_of, is_dismissed};
 use crate::backup::restart_source;
 use crate::copies::{UpstreamName, skipped_messages};
 use crate::survey::SeenStream;
@@ -122,20 +122,23 @@ impl Stream<'_> {
             (newest, Some(orphan)) if newest.messages > 0 => Finding::new(
                 Unknown,
                 format!(
-                    "its backups have two histories, and it can have only one: {} has {}, and the later {} has {}; restore the right one, take a backup, then pass {}",
+                    "its backups have two histories, and it can have only one: {} has {}, and the later {} has {}; to keep the later one, pass {}; or restore the earlier one, take a backup, and pass {}",
                     self.place(orphan),
                     count(orphan.messages, "message"),
                     self.place(newest),
                     newest.messages,
+                    dismissal_of(&self.situation.label(self.key), orphan),
                     dismissal_of(&self.situation.label(self.key), newest)
                 ),
             ),
-            _ if seen.info.state.messages >= self.best_backup()?.messages => {
+            _ if seen.info.state.messages >= self.best_backup()?.messages.max(1)
+                || self.is_new_copy(seen) =>
+            {
                 let backup = self.best_backup()?;
                 Finding::new(
                     Unknown,
                     format!(
-                        "{}, but it has {} now, and {} only {}; restore that under another name, or {dismiss}",
+                        "{}, but it has {} now, and {} has {}; restore that under another name, or {dismiss}",
                         loss.summary(),
                         count(seen.info.state.messages, "message"),
                         self.place(backup),
@@ -151,6 +154,23 @@ impl Stream<'_> {
                 )
             }
         })
+    }
+
+    /// Whether it was created after its backup, and has copied upstreams that need no restore. That is the remedy for a copy
+    /// that is ahead, and a restore would undo it.
+    fn is_new_copy(self, seen: &SeenStream) -> bool {
+        let Self { situation, key, .. } = self;
+        let upstreams = Vec::from_iter(situation.upstreams(key));
+        let created_ns = seen.info.created.as_deref().and_then(parse_time_ns);
+        let is_later = |backup: &Backup| {
+            created_ns.map(i128::from) > Some(backup.taken_at.unix_timestamp_nanos())
+        };
+        seen.info.state.messages > 0
+            && !upstreams.is_empty()
+            && upstreams
+                .iter()
+                .all(|(_, one)| !situation.absences.contains_key(one))
+            && self.best_backup().is_some_and(is_later)
     }
 
     /// Says why a stream that works may still have lost something.
@@ -225,9 +245,10 @@ impl Stream<'_> {
 
     fn find_broken_link(self) -> Option<String> {
         let Self { situation, key, .. } = self;
-        if let Some(sequence) = situation.forks.get(key) {
+        if let Some((upstream, sequence)) = situation.forks.get(key) {
             return Some(format!(
-                "its message {sequence} is not that of its upstream, which was restored; back it up, delete it, and create it again"
+                "its copy of message {sequence} is not that of {}, which was restored or created again, so it has skipped messages; back it up, delete it, and create it again, or pass --dismiss",
+                situation.label(upstream)
             ));
         }
         for (upstream, position) in situation.positions.get(key).into_iter().flatten() {

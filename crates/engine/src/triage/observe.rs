@@ -13,7 +13,7 @@ use super::finding::list;
 use super::options::TriageOptions;
 use super::result::NodeState;
 use super::situation::Situation;
-use crate::audit::{LASTING, account_names};
+use crate::audit::{LASTING, SystemBackups, account_names};
 use crate::backup::{BackupError, Copied, Result, find_position, for_each_account};
 use crate::copies::StreamKey;
 use crate::jetstream::{Connection, StreamInfo};
@@ -89,7 +89,7 @@ impl Situation {
             .within
             .saturating_sub(began.elapsed())
             .min(request_within);
-        own.compare_with_backups(connection, options, within)
+        own.compare_with_backups(connection, options, within.max(rest()))
             .boxed()
             .await;
         Ok(own)
@@ -111,9 +111,15 @@ impl Situation {
         let accounts = accounts.into_keys().collect();
         let mut found = Self::default();
         let listing = found.ask_accounts((system, options), &self.first, &accounts);
-        let (settings, resolver, _listed, health) = tokio::join!(
+        let saved = options
+            .backups
+            .iter()
+            .flat_map(SystemBackups::jwt_times)
+            .collect();
+        let (settings, resolver, outdated, _listed, health) = tokio::join!(
             join_all(settings),
             timeout(within, Resolver::list(system, &accounts, within)),
+            timeout(within, Resolver::find_outdated(system, saved, within)),
             timeout(within, listing),
             Health::check(connection, call, within),
         );
@@ -126,9 +132,16 @@ impl Situation {
             .zip(starts)
             .filter_map(|(node, start)| Some((node.clone(), start?)))
             .collect();
-        match resolver {
-            Ok(Ok(lists)) => (self.jwts, self.expired) = lists,
-            Ok(Err(_)) | Err(_) => self
+        match (resolver, outdated) {
+            (Ok(Ok(lists)), Ok(Ok(outdated))) => {
+                ((self.jwts, self.expired), self.outdated) = (lists, outdated)
+            }
+            (Ok(Ok(lists)), Ok(Err(_)) | Err(_)) => {
+                (self.jwts, self.expired) = lists;
+                self.facts
+                    .check_unanswered("whether the servers have older JWTs than the backups");
+            }
+            (Ok(Err(_)) | Err(_), _) => self
                 .facts
                 .check_unanswered("whether the servers have the JWTs of all accounts"),
         }

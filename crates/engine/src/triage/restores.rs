@@ -7,8 +7,8 @@ use super::draft::Plan;
 use super::finding::list;
 use super::result::{Action, NodeState, Step};
 use super::situation::Situation;
-use crate::audit::Backup;
-use crate::copies::{StreamKey, UpstreamName};
+use crate::audit::{Backup, SavedSystem};
+use crate::copies::StreamKey;
 use crate::jetstream::absolute;
 use lifeboat_archive::files::is_repository;
 
@@ -57,6 +57,7 @@ impl Plan<'_> {
         if !is_everything {
             self.push_saved_jwts();
         }
+        self.push_newer_jwts();
         for ((_, at), (saved, keys)) in by_system {
             let text = if is_everything {
                 ["Restore", "."]
@@ -164,6 +165,32 @@ impl Plan<'_> {
         }
     }
 
+    /// An older JWT can lack limits, imports and revocations.
+    fn push_newer_jwts(&mut self) {
+        let mut by_backup = BTreeMap::<_, (_, Vec<_>)>::new();
+        for id in &self.situation.outdated {
+            let name = self.situation.account_name(id);
+            let issued_at = |one: &&SavedSystem| one.record.accounts.get(id)?.jwt_issued_at;
+            if let Some(saved) = self.commands.systems().max_by_key(issued_at)
+                && !self.commands.options.dismisses_account(name)
+            {
+                by_backup
+                    .entry(&saved.location)
+                    .or_insert((saved, Vec::new()))
+                    .1
+                    .push(name);
+            }
+        }
+        for (saved, names) in by_backup.into_values() {
+            let text = format!(
+                "Push the JWTs of {}, because the servers have older ones than this backup. If `nsc` has newer ones, use `nsc push --all` instead.",
+                list(names)
+            );
+            self.steps
+                .push(Step::new(Action::PushJwts, text).by(self.commands.push_jwts(saved)));
+        }
+    }
+
     /// Servers do not report how far a stream has copied its sources.
     fn warn_about_sources(&mut self) {
         let is_restored = |key: &StreamKey| {
@@ -172,20 +199,13 @@ impl Plan<'_> {
                 .is_some_and(|one| one.backup.is_some())
         };
         let survivors = self.situation.last.streams.iter().filter(|(key, one)| {
-            let mut upstreams = one.config().into_iter().flat_map(UpstreamName::all_of);
-            let is_harmed = upstreams.any(|name| {
-                self.situation
-                    .imports
-                    .resolve(&key.account, name)
-                    .is_some_and(|key| is_restored(&key))
-            });
-            is_harmed && !is_restored(key)
+            self.situation
+                .upstreams(key)
+                .any(|(_, one)| is_restored(&one))
+                && one.info.mirror.is_none()
+                && !is_restored(key)
         });
-        let survivors = Vec::from_iter(
-            survivors
-                .filter(|(_, one)| one.info.mirror.is_none())
-                .map(|(key, _)| key),
-        );
+        let survivors = Vec::from_iter(survivors.map(|(key, _)| key));
         if !survivors.is_empty() {
             let text = [
                 "Run the restore with --dry-run first, and follow what it says about",

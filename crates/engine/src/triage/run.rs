@@ -125,7 +125,7 @@ fn find_unchecked(situation: &Situation, backups: Option<&SystemBackups>) -> Vec
         return facts.unchecked;
     };
     if backups.is_empty() && backups.ignored.is_empty() {
-        facts.check_unanswered("streams that were lost, because no backup of this system was found within four levels of directories. If the cluster has a new name, use `lifeboat restore system`");
+        facts.check_unanswered("streams that were lost, because no backup of this system was found in a repository, or within four levels of directories. If the cluster has a new name, use `lifeboat restore system`");
     }
     if situation.last.streams.is_empty() && situation.absences.is_empty() && !backups.is_empty() {
         facts.check_unanswered("whether the system has lost everything: it has no stream, and --dismiss hides all that it had");

@@ -30,14 +30,16 @@ pub(super) struct Situation {
     /// The accounts that the resolvers have, if they list them.
     pub(super) jwts: Option<BTreeSet<String>>,
     pub(super) expired: BTreeSet<String>,
+    /// The accounts of which a backup has a newer JWT than the servers.
+    pub(super) outdated: BTreeSet<String>,
     /// How far the streams have copied each of their sources, before the last survey. That needs a login.
     pub(super) positions: BTreeMap<StreamKey, Vec<(Value, u64)>>,
     pub(super) logins: BTreeMap<String, Connection>,
     /// The streams that the meta leader lists, for the accounts with a login.
     pub(super) listed: BTreeMap<String, Vec<String>>,
     pub(super) absences: BTreeMap<StreamKey, Vec<Absence>>,
-    /// The mirrors that have another message than their upstream, with its sequence.
-    pub(super) forks: BTreeMap<StreamKey, u64>,
+    /// The copies that have another message than an upstream, with that and its sequence.
+    pub(super) forks: BTreeMap<StreamKey, (StreamKey, u64)>,
     /// Only its checks that were not made are used.
     pub(super) facts: Facts,
 }
@@ -107,6 +109,16 @@ impl Situation {
         let config = &self.last.streams.get(key)?.info.config;
         self.imports
             .resolve(&key.account, UpstreamName::of(&config["mirror"])?)
+    }
+
+    /// Returns the streams of the system that a stream mirrors or sources, each after its name in that stream.
+    pub(super) fn upstreams<'a>(
+        &'a self,
+        key: &'a StreamKey,
+    ) -> impl Iterator<Item = (UpstreamName<'a>, StreamKey)> {
+        let config = self.last.streams.get(key).and_then(SeenStream::config);
+        let names = config.into_iter().flat_map(UpstreamName::all_of);
+        names.filter_map(|name| Some((name, self.imports.resolve(&key.account, name)?)))
     }
 
     pub(super) fn account_name<'a>(&'a self, id: &'a String) -> &'a String {

@@ -86,7 +86,19 @@ impl SystemPoint {
             let entry = self.record.accounts.entry(id.clone()).or_default();
             entry.directory.clone_from(&earlier.directory);
             entry.login = entry.login.take().or_else(|| earlier.login.clone());
-            entry.jwt = entry.jwt.take().or_else(|| earlier.jwt.clone());
+            if entry.jwt.is_some() && entry.jwt_issued_at < earlier.jwt_issued_at {
+                entry.jwt = None;
+                self.record.notes.push(format!(
+                    "the servers have an older JWT of account {} than an earlier point, which is kept; run `lifeboat triage`",
+                    entry.name
+                ));
+            }
+            if entry.jwt.is_none() {
+                (entry.jwt, entry.jwt_issued_at) = (earlier.jwt.clone(), earlier.jwt_issued_at);
+            }
+            if entry.login.is_none() && entry.streams.is_empty() {
+                entry.streams.clone_from(&earlier.streams);
+            }
             // `last-good` can bring back a deleted stream.
             for import in &earlier.imports {
                 if !entry

@@ -6,8 +6,9 @@ use time::OffsetDateTime;
 use super::baseline::Baseline;
 use super::holdings::{Holdings, count_gaps, is_set};
 use super::losses::{Observation, Removal};
+use super::worker::undelivered;
 use crate::jetstream::{Connection, ConsumerInfo, StreamInfo};
-use lifeboat_archive::model::{Retention, parse_time_ns};
+use lifeboat_archive::model::{Retention, RetentionPolicy, parse_time_ns};
 use lifeboat_archive::offline::BackupFiles;
 use lifeboat_archive::{Consumer, Expiry, Level, Message, Scan};
 
@@ -64,13 +65,14 @@ impl Baseline {
         own
     }
 
-    /// Whether a later backup begins after the end of this one.
+    /// Whether a later backup, and the points that it continues, begin after the end of this one.
     pub(crate) fn ends_before(&self, later: &Self) -> bool {
         let first = later
             .live
             .min()
             .map(|first| first.saturating_sub(later.gaps.unwrap_or(0)));
-        first.is_none_or(|first| self.cursor() < first)
+        let saved = later.first_saved.map(|(sequence, _)| sequence);
+        saved.or(first).is_none_or(|first| self.cursor() < first)
     }
 
     fn of_files(files: &BackupFiles, consumers: &[Consumer]) -> Self {
@@ -121,6 +123,29 @@ impl Baseline {
         let earlier = &self.holdings.with_worker_among(consumers);
         self.least_removal(info, earlier)
             .count_observed(info, consumers, seen)
+    }
+
+    /// Counts the removed jobs of a queue that only consumers can have received which were deleted since.
+    pub(crate) fn count_unaccounted_jobs(
+        &self,
+        info: &StreamInfo,
+        consumers: &[ConsumerInfo],
+    ) -> u64 {
+        let is_queue = (info.config.as_object())
+            .is_some_and(|config| Retention::from_config(config).policy != RetentionPolicy::Limits);
+        // A restore creates all consumers again.
+        let has_own_consumers = is_queue && !self.precedes(info.created.as_deref());
+        let Some((worker, deliveries)) =
+            (self.holdings.work_of_replaced(consumers)).filter(|_| has_own_consumers)
+        else {
+            return 0;
+        };
+        let mut earlier = self.holdings.clone();
+        earlier.worker = Some(worker);
+        undelivered(
+            self.least_removal(info, &earlier).count_jobs(info),
+            Some(deliveries),
+        )
     }
 
     fn least_removal<'a>(&'a self, info: &StreamInfo, earlier: &'a Holdings) -> Removal<'a> {

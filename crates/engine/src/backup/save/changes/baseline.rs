@@ -35,6 +35,10 @@ pub struct Baseline {
     /// The sequence and time of a mirror's first message.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) oldest: Option<(u64, i64)>,
+    /// The sequence and time of the first message that was saved since the stream last began again. It shows whose history
+    /// the stream continues, also after the message is gone.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) first_saved: Option<(u64, i64)>,
     /// No message up to the cursor is younger.
     pub(super) latest_time_ns: i64,
     pub(super) created: Option<String>,
@@ -116,7 +120,8 @@ impl Baseline {
 
     pub(crate) fn life(&self) -> Life {
         let created = self.created.as_deref();
-        Life::new(created, self.last_sequence, Some(self.latest_time_ns)).with_messages(self.newest)
+        Life::new(created, self.last_sequence, Some(self.latest_time_ns))
+            .with_messages(self.first_saved.into_iter().chain(self.newest))
     }
 
     /// Whether a stream was created after this one was read. After a restore or an update, servers can report several
@@ -291,6 +296,7 @@ impl Baseline {
             if first == Some(sequence) {
                 self.oldest = Some((sequence, time_ns));
             }
+            self.first_saved.get_or_insert((sequence, time_ns));
             self.newest = self.newest.max(Some((sequence, time_ns)));
             self.latest_time_ns = self.latest_time_ns.max(time_ns);
             if previous.is_some_and(|previous| previous.is_contradicted_by(sequence, time_ns)) {
@@ -319,6 +325,13 @@ impl Baseline {
             && !previous.had_consumer(&self.consumers_created_ns)
         {
             return Ok(Continuity::Replaced);
+        }
+        if continuity != Continuity::Replaced {
+            self.first_saved = self
+                .first_saved
+                .into_iter()
+                .chain(previous.first_saved)
+                .min();
         }
         if continuity == Continuity::Continued {
             self.newest = self.newest.max(previous.newest);

@@ -182,6 +182,32 @@ impl Holdings {
         })
     }
 
+    /// If one of its consumers is gone or was created again, returns how far all had come, and the most deliveries that the
+    /// `live` ones have made since.
+    pub(super) fn work_of_replaced(&self, live: &[ConsumerInfo]) -> Option<(Worker, u64)> {
+        let is_old =
+            |one: &&ConsumerInfo| one.created.as_deref().and_then(parse_time_ns) < self.read_at_ns;
+        let (_, replaced) = self.split_consumers(live.iter().filter(is_old).map(|one| &one.name));
+        let deliveries = live.iter().map(|one| {
+            let (acks, ..) = self
+                .position(&one.name)
+                .filter(|_| is_old(&one))
+                .unwrap_or_default();
+            one.delivered.consumer.saturating_sub(acks)
+        });
+        let furthest = self
+            .positions
+            .values()
+            .map(|(.., delivered)| *delivered)
+            .max();
+        (!replaced.is_empty()).then(|| {
+            (
+                Worker::up_to(furthest.unwrap_or(0)),
+                deliveries.fold(0, u64::saturating_add),
+            )
+        })
+    }
+
     /// Returns the sequence up to which a consumer had acknowledged, if it has started again and so repeats or skips messages.
     pub(crate) fn lost_ack_floor(&self, now: &ConsumerInfo, stream: &StreamState) -> Option<u64> {
         let position = self.position(&now.name);

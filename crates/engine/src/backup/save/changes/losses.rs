@@ -57,6 +57,13 @@ pub(crate) struct Observation {
     pub(crate) max_payload: u64,
 }
 
+fn own_time_ns() -> Option<i64> {
+    OffsetDateTime::now_utc()
+        .unix_timestamp_nanos()
+        .try_into()
+        .ok()
+}
+
 impl Removal<'_> {
     /// Like [`Self::count_unexplained`], without a login. What a rollup can have removed does not count.
     pub(crate) fn count_observed(
@@ -91,6 +98,17 @@ impl Removal<'_> {
         })
     }
 
+    /// Counts the jobs that the worker had not received, and that the limits of the queue do not explain.
+    pub(super) fn count_jobs(&self, info: &StreamInfo) -> u64 {
+        self.unexplained(Now {
+            info,
+            subjects: u64::MAX,
+            has_ttls: self.earlier.has_ttls != Some(false),
+            time_ns: own_time_ns().unwrap_or(i64::MAX),
+            max_payload: u64::MAX,
+        })
+    }
+
     /// Counts the messages that the configuration does not explain. `info` and a `later` backup can be older than the removal.
     pub(crate) async fn count_unexplained(
         &self,
@@ -121,11 +139,10 @@ impl Removal<'_> {
         now.subjects =
             (response["state"]["num_subjects"].as_u64().or(subjects)).unwrap_or(u64::MAX);
         // Messages expire by the clock of their server.
-        let own_ns = i64::try_from(OffsetDateTime::now_utc().unix_timestamp_nanos());
         now.time_ns = (response["ts"]
             .as_str()
             .and_then(parse_time_ns)
-            .or(own_ns.ok()))
+            .or_else(own_time_ns))
         .unwrap_or(0);
         let mut lost = self.unexplained(now);
         if let Some(worker) = self.earlier.worker.filter(|_| lost > 0) {

@@ -64,6 +64,15 @@ impl Worker {
         })
     }
 
+    /// Stands for all consumers of a queue, of which none had received a later sequence.
+    pub(super) fn up_to(sequence: u64) -> Self {
+        Self {
+            created_ns: 0,
+            sequence,
+            deliveries: 0,
+        }
+    }
+
     /// Returns the number of deliveries since then, if the consumer still exists and has not been set back.
     pub(super) async fn deliveries_since(
         self,

@@ -1,0 +1,117 @@
+//! Finds signs of losses that the work of clients can explain too. They are warnings, for which no restore in place is advised.
+
+use super::Pair;
+use crate::audit::absence::{Absence, AbsenceKind};
+use crate::audit::facts::StreamFacts;
+use crate::audit::reader::Reader;
+use crate::backup::Baseline;
+use crate::jetstream::{ConsumerList, StreamInfo};
+use lifeboat_archive::model::count;
+
+const UNRELATED: &str = "it was created again or restored since its backup, and has none of its messages, which is harmless if you have restored it";
+
+impl Pair<'_> {
+    /// Finds signs of a loss that its counts do not prove. The newest backup comes first.
+    pub(super) fn find_doubt(
+        pairs: &[Self],
+        stream: &StreamFacts,
+        info: &StreamInfo,
+    ) -> Option<Absence> {
+        let mut neighbours = pairs.iter().zip(pairs.iter().skip(1));
+        // Any of the backups can have been restored.
+        let left_out = pairs
+            .iter()
+            .filter_map(|one| one.baseline.holdings().late_sequences)
+            .fold(0, u64::saturating_add);
+        (pairs.iter().find_map(|one| one.find_gaps(info, left_out)))
+            .or_else(|| {
+                neighbours
+                    .find_map(|(later, one)| one.find_new_stream(later.baseline, stream, info))
+            })
+            .or_else(|| pairs.first()?.find_unread_purge(stream, info))
+            .or_else(|| {
+                pairs
+                    .iter()
+                    .find_map(|one| one.find_dropped_jobs(stream, info))
+            })
+    }
+
+    /// A queue, a bucket or a stream with limits that was created again soon has higher sequences than its backups.
+    fn find_new_stream(
+        self,
+        later: &Baseline,
+        stream: &StreamFacts,
+        info: &StreamInfo,
+    ) -> Option<Absence> {
+        let is_new = self.is_older_than(info)
+            && !later.precedes(info.created.as_deref())
+            && self.baseline.ends_before(later);
+        is_new.then(|| self.unless_continued(info, &listed_consumers(stream)))?
+    }
+
+    /// Whether the stream was created after the backup, and that has messages which a restore would keep.
+    pub(super) fn is_older_than(self, info: &StreamInfo) -> bool {
+        self.baseline.precedes(info.created.as_deref()) && !self.baseline.has_expired_in(info)
+    }
+
+    /// Reports a stream that shares no message with the backup, unless it has a consumer from that time.
+    pub(super) fn unless_continued(
+        self,
+        info: &StreamInfo,
+        consumers: &ConsumerList,
+    ) -> Option<Absence> {
+        let created_ns = Baseline::consumer_times(info, consumers);
+        (!self.baseline.had_consumer(&created_ns))
+            .then(|| self.absence(AbsenceKind::MessagesGone, UNRELATED, false))
+    }
+
+    fn find_unread_purge(self, stream: &StreamFacts, info: &StreamInfo) -> Option<Absence> {
+        let Reader::System { observe, .. } = self.reader else {
+            return None;
+        };
+        let assumed = self
+            .baseline
+            .may_have_ttls()
+            .then(|| self.baseline.without_ttls())?;
+        let lost = assumed.count_observed(info, &stream.consumers, observe(self.name));
+        let what = format!(
+            "it has lost {}, unless they had TTLs, and the archive that shows this was not read",
+            count(lost, "message")
+        );
+        (lost > self.backup.messages / 2)
+            .then(|| self.absence(AbsenceKind::MessagesGone, &what, false))
+    }
+
+    fn find_gaps(self, info: &StreamInfo, left_out: u64) -> Option<Absence> {
+        let gaps = self
+            .baseline
+            .count_new_gaps(info)
+            .checked_sub(left_out)
+            .filter(|gaps| *gaps > 0)?;
+        let what = format!(
+            "it lacks {} between its first and its last one, which its limits do not remove",
+            count(gaps, "message")
+        );
+        Some(self.absence(AbsenceKind::MessagesGone, &what, false))
+    }
+
+    /// An interest stream drops its jobs with their last consumer, and a new consumer has no count of the earlier deliveries.
+    fn find_dropped_jobs(self, stream: &StreamFacts, info: &StreamInfo) -> Option<Absence> {
+        let jobs = self
+            .baseline
+            .count_unaccounted_jobs(info, &stream.consumers);
+        let what = format!(
+            "it has lost {}, unless a consumer that was deleted since has received them",
+            count(jobs, "message")
+        );
+        (jobs > 0 && stream.unresponsive_consumers.is_empty())
+            .then(|| self.absence(AbsenceKind::MessagesGone, &what, false))
+    }
+}
+
+pub(super) fn listed_consumers(stream: &StreamFacts) -> ConsumerList {
+    ConsumerList {
+        infos: stream.consumers.clone(),
+        unresponsive: stream.unresponsive_consumers.clone(),
+    }
+}

@@ -1,0 +1,58 @@
+"""Cases in which only the record of a system's backup shows a loss."""
+
+from __future__ import annotations
+
+import shutil
+from pathlib import Path
+
+from advice import TRIAGE, cases_of
+from fixtures import fill, follow_triage
+from servers import Servers
+
+
+async def streams_that_a_backup_lacks_are_missed(path: Path) -> None:
+    async with Servers(path) as servers:
+        await fill(servers, has_copies=False)
+        logins = servers.logins("shop", "stats")
+        for place in ("b", "--repo r"):
+            await servers.expect(12, f"backup system {place} {logins}")
+        shutil.rmtree(path / "b/shop")
+        await servers.expect(0, "triage --sys-context sys --backups b", "it lacks")
+        await servers.rebuild()
+        await servers.run(f"lifeboat backup system --repo r {logins}")
+        await follow_triage(servers, "--backups b", codes=(0, 12))
+        cases = cases_of((await servers.run(f"{TRIAGE} --backups b")).expect(10).json)
+        assert cases == {
+            "billing/ORDERS": "needs-salvage",
+            "shop/ORDERS": "needs-salvage",
+            "stats/ORDERS": "healthy",
+        }
+        cases = cases_of((await servers.run(f"{TRIAGE} --repo r")).expect(10).json)
+        assert cases["billing/ORDERS"] == "needs-salvage", cases
+        gone = [f"stream-gone {name}/ORDERS" for name in ("shop", "billing")]
+        await servers.expect(10, "audit --sys-context sys --backups b", *gone)
+        dismissed = "--dismiss shop/ORDERS --dismiss billing/ORDERS"
+        await servers.expect(0, f"triage --sys-context sys --backups b {dismissed}")
+
+
+async def jwt_that_was_rolled_back_is_pushed_again(path: Path) -> None:
+    async with Servers(path, has_operator=True, accounts=("shop",)) as servers:
+        await fill(servers, has_copies=False)
+        system, newer = await servers.login("sys"), servers.issue("shop")
+        lookup = f"$SYS.REQ.ACCOUNT.{servers.keys['shop'].public}.CLAIMS.LOOKUP"
+
+        async def push(jwt: str) -> None:
+            await system.client.request("$SYS.REQ.CLAIMS.UPDATE", jwt.encode(), 30)
+
+        await push(newer)
+        for place in ("b", "--repo r"):
+            await servers.expect(0, f"backup system {place} {servers.logins()}")
+        for source in ("--backups b", "--repo r"):
+            await push(servers.jwts["shop"])
+            backup = f"backup system --repo r {servers.logins()}"
+            await servers.expect(0, backup, "an older JWT of account shop")
+            audit = f"audit --sys-context sys {source}"
+            await servers.expect(10, audit, "jwt-outdated shop")
+            assert await follow_triage(servers, source) == ["push-jwts", "triage-again"]
+            assert (await system.client.request(lookup, b"", 30)).data.decode() == newer
+            await servers.expect(0, f"triage --sys-context sys {source}")
