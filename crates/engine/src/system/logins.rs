@@ -52,6 +52,15 @@ pub(crate) struct Sessions {
 }
 
 impl Sessions {
+    /// Describes the failed logins whose account is unknown.
+    pub(crate) fn describe_unclaimed(&self) -> impl Iterator<Item = String> {
+        let unclaimed = self
+            .failures
+            .iter()
+            .filter(|(account, _)| account.is_none());
+        unclaimed.map(|(_, reason)| reason.clone())
+    }
+
     /// Says why an account has no connection.
     pub(crate) fn describe_lack(&self, id: &str) -> String {
         let mut failures = self.failures.iter();

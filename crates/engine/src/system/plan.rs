@@ -301,14 +301,9 @@ impl Target<'_> {
             if part.lacks_jwt && logins.may_have(id) {
                 return plan_account_offline(&part.files.path, &options).await;
             }
-            let unclaimed = self
-                .sessions
-                .failures
-                .iter()
-                .filter(|(account, _)| account.is_none());
             let reasons = [self.sessions.describe_lack(id)]
                 .into_iter()
-                .chain(unclaimed.map(|one| one.1.clone()))
+                .chain(self.sessions.describe_unclaimed())
                 .chain([String::from(NEW_KEY)]);
             return Err(refusal(Vec::from_iter(reasons).join("; ")));
         };

@@ -155,13 +155,7 @@ impl Roster {
             .filter_map(|(id, name)| Some((id.clone(), options.filter.streams_of(id, name)?)));
         let selected = BTreeMap::from_iter(selected);
         let sessions = log_in(system, logins, selected.keys().cloned().collect(), &survey).await;
-        let unclaimed = sessions
-            .failures
-            .iter()
-            .filter(|(account, _)| account.is_none());
-        record
-            .missing
-            .extend(unclaimed.map(|(_, reason)| reason.clone()));
+        record.missing.extend(sessions.describe_unclaimed());
         let imports = Imports::read(connection, &survey, connection.request_timeout()).await;
         let mut roster = Self {
             record,
