@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::json;
 
-use crate::support::{Lifeboat, entries};
+use crate::support::{Called, Lifeboat, entries};
 
 fn define(lifeboat: &Lifeboat, streams: &[serde_json::Value]) {
     let directory = lifeboat.home.path().join("our streams");
@@ -147,4 +147,63 @@ fn the_upgrade_changes_the_version() {
         assert_eq!(drill["cluster"]["node_servers"]["n1"].as_str(), Some(from));
         assert_eq!(drill["step"][1]["upgrade"]["to"].as_str(), Some(&*newest));
     }
+}
+
+#[test]
+fn scripts_get_no_kubernetes_cluster_and_its_tools_are_named() {
+    let lifeboat = Lifeboat::new();
+    define(
+        &lifeboat,
+        &[json!({ "name": "A", "subjects": ["a"], "num_replicas": 1 })],
+    );
+    let _written = lifeboat
+        .call(&["drill", "init", "d", "--definitions", "our streams"])
+        .expect_code(0);
+    let check = |file| {
+        lifeboat
+            .call(&["drill", "check", file])
+            .expect_code(0)
+            .stderr
+    };
+    assert!(!check("d/lost-cluster.toml").contains("warning"));
+
+    let directory = lifeboat.home.path().join("d");
+    let append = |name: &str, text: &str| {
+        let path = directory.join(name);
+        fs::write(&path, fs::read_to_string(&path).unwrap_or_default() + text).unwrap();
+    };
+    for script in ["backup.sh", "restore.sh"] {
+        append(
+            script,
+            "# helm is only in a comment\n. \"$(dirname \"$0\")/lib/pods.sh\"\n",
+        );
+    }
+    fs::create_dir(directory.join("lib")).unwrap();
+    let library = "restart() { /usr/bin/kubectl delete pod nats-0; . lib/pods.sh; }\necho \"$KUBECONFIG:$KUBERNETES_SERVICE_HOST\" >>seen\n";
+    append("lib/pods.sh", library);
+    let warnings = check("d/lost-cluster.toml");
+    assert!(
+        warnings.contains("lib/pods.sh names `kubectl`, which has no cluster"),
+        "{warnings}"
+    );
+    assert!(!warnings.contains("helm"), "{warnings}");
+
+    let mut run = lifeboat.command(&["drill", "run", "d/lost-cluster.toml"]);
+    run.env("KUBECONFIG", directory.join("production"))
+        .env("KUBERNETES_SERVICE_HOST", "127.0.0.1");
+    let _passed = Called::from(run.output().unwrap()).expect_code(0);
+    assert_eq!(
+        fs::read_to_string(directory.join("seen")).unwrap(),
+        "/dev/null:\n".repeat(2)
+    );
+
+    append(
+        "own.toml",
+        "name = 'own'\nguarantee = 'x'\nabout = 'x'\nstream = [{ name = 'A', subjects = ['a'] }]\nexpect = { lost = 'nothing' }\nstep = [{ exec = { command = 'true && helm upgrade nats .' } }]\n",
+    );
+    let warnings = check("d/own.toml");
+    assert!(
+        warnings.contains("a command names `helm`, which reaches your own"),
+        "{warnings}"
+    );
 }

@@ -71,6 +71,9 @@ async fn check_one(catalog: &Catalog, name: &str, server: &ServerArgs) -> Result
         lines.extend(steps.map(|(index, step)| format!("  {}. {step}", index + 1)));
         lines.extend(describe_definitions(scenario));
         ui::print(&lines.join("\n"))?;
+        for warning in scenario.warn_of_kubernetes_tools() {
+            ui::status(&format!("warning: {}: {warning}", scenario.name));
+        }
     }
     Ok(())
 }

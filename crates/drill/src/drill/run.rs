@@ -255,7 +255,7 @@ impl Stage<'_> {
         // Errors do not end the drill: the logs are still copied, and the disks are read.
         let abort = |reason| history.record(Event::DrillAborted { reason });
         let has_other_clients =
-            self.on_hang == OnHang::Continue || self.scenario.effects.runs_commands;
+            self.on_hang == OnHang::Continue || !self.scenario.effects.commands.is_empty();
         let mut streams = match Box::pin(prepare_streams(&context)).await {
             Ok(()) => tokio::select! {
                 // It subscribes before the first step runs.

@@ -5,6 +5,7 @@ mod account_tests;
 mod catalog;
 mod documentation;
 mod file;
+mod kubernetes_tools;
 mod negative_control;
 mod recorder;
 mod starter;

@@ -9,6 +9,7 @@ use semver::Version;
 use toml::Value;
 
 use super::file::load_unfinished;
+use super::kubernetes_tools::NO_KUBERNETES;
 use crate::model::StreamSource;
 use crate::spec::{Diagnostic, StreamSpec};
 pub use capacity::StoreLimits;
@@ -128,7 +129,9 @@ fn run() -> String {
 }
 
 fn back_up() -> [String; 5] {
-    let exec = r#"exec = { command = './backup.sh "$LIFEBOAT_WORK/nightly"', backup = "nightly" }"#;
+    let exec = format!(
+        r#"exec = {{ command = '{NO_KUBERNETES} ./backup.sh "$LIFEBOAT_WORK/nightly"', backup = "nightly" }}"#
+    );
     let comment = "What was acknowledged before this script began has to survive.";
     let stop = step(
         "The backup needs a backlog. An empty queue would not show that a runbook forgets it.",
@@ -138,14 +141,19 @@ fn back_up() -> [String; 5] {
         run(),
         stop,
         step("", "run = \"2s\""),
-        step(comment, exec),
+        step(comment, &exec),
         step("", "run = \"1s\""),
     ]
 }
 
 fn restore() -> String {
-    let exec = r#"exec = { command = './restore.sh "$LIFEBOAT_WORK/nightly"', restores = "nightly", within = "5m" }"#;
-    step("", exec)
+    let exec = format!(
+        r#"exec = {{ command = '{NO_KUBERNETES} ./restore.sh "$LIFEBOAT_WORK/nightly"', restores = "nightly", within = "5m" }}"#
+    );
+    step(
+        "The variables keep kubectl and helm away from your cluster.",
+        &exec,
+    )
 }
 
 fn lose(node: &str) -> String {

@@ -29,7 +29,8 @@ use lifeboat_archive::model::did_you_mean;
 pub(crate) struct Effects {
     pub injects_faults: bool,
     pub restores: bool,
-    pub runs_commands: bool,
+    /// The shell commands of the steps.
+    pub commands: Vec<String>,
     pub needs_repository: bool,
     pub rolls_back: bool,
     pub cuts_power: bool,

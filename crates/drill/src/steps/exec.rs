@@ -45,7 +45,7 @@ impl fmt::Display for Exec {
 
 impl Action for Exec {
     fn check(&self, scope: &mut Scope) -> Result<()> {
-        scope.effects.runs_commands = true;
+        scope.effects.commands.push((*self.command).clone());
         if self.command.trim().is_empty() || self.command.contains('\0') {
             return Err(self.command.error("expected a shell command"));
         }

@@ -1,0 +1,104 @@
+//! Finds `kubectl` and `helm` in the commands of a scenario, and in their scripts. They reach the user's cluster, not the drill.
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::Read as _;
+use std::path::{Path, PathBuf};
+
+use super::file::Scenario;
+
+/// The start of a command that hides the user's cluster. Without a kubeconfig, the tools use the cluster of their pod.
+pub(super) const NO_KUBERNETES: &str = "export KUBECONFIG=/dev/null KUBERNETES_SERVICE_HOST=;";
+const TOOLS: [&str; 2] = ["kubectl", "helm"];
+/// The most scripts of one command that are read, and the most bytes of each.
+const MAX_SCRIPTS: usize = 64;
+const MAX_BYTES: u64 = 1 << 20;
+
+impl Scenario {
+    /// Describes each command or script that names `kubectl` or `helm`.
+    #[doc(hidden)]
+    pub fn warn_of_kubernetes_tools(&self) -> BTreeSet<String> {
+        let apps = self.setup.apps.iter().map(|app| &app.command);
+        let mut warnings = BTreeSet::new();
+        for command in self.effects.commands.iter().chain(apps) {
+            let effect = match command.trim_start().starts_with(NO_KUBERNETES) {
+                true => String::from("which has no cluster in this drill; replace that call"),
+                false => format!(
+                    "which reaches your own Kubernetes cluster, not this drill; replace that call, and begin the command with `{NO_KUBERNETES}`"
+                ),
+            };
+            for (script, tool) in find_tools(command, &self.setup.directory) {
+                let place = script.map_or_else(
+                    || String::from("a command"),
+                    |path| {
+                        path.strip_prefix(&self.setup.directory)
+                            .unwrap_or(&path)
+                            .display()
+                            .to_string()
+                    },
+                );
+                warnings.insert(format!("{place} names `{tool}`, {effect}"));
+            }
+        }
+        warnings
+    }
+}
+
+/// Returns each tool, after the script that names it.
+fn find_tools(command: &str, directory: &Path) -> Vec<(Option<PathBuf>, &'static str)> {
+    let (mut open, mut seen, mut found) = (
+        vec![(None::<PathBuf>, command.to_owned())],
+        BTreeSet::new(),
+        Vec::new(),
+    );
+    while let Some((script, text)) = open.pop() {
+        let own = script
+            .as_deref()
+            .and_then(Path::parent)
+            .unwrap_or(directory);
+        for word in words(&text) {
+            let name = word.rsplit('/').next();
+            if let Some(tool) = TOOLS.into_iter().find(|tool| name == Some(tool)) {
+                found.push((script.clone(), tool));
+                continue;
+            }
+            // `$(dirname "$0")/other.sh` leaves a word that begins with a slash.
+            let relative = word.trim_start_matches("./");
+            for path in [
+                directory.join(relative),
+                own.join(relative.trim_start_matches('/')),
+            ] {
+                if seen.len() < MAX_SCRIPTS
+                    && path.is_file()
+                    && path.canonicalize().is_ok_and(|real| seen.insert(real))
+                {
+                    open.extend(read_script(&path).map(|text| (Some(path), text)));
+                }
+            }
+        }
+    }
+    found
+}
+
+fn words(text: &str) -> BTreeSet<&str> {
+    let is_separator = |one: char| !one.is_alphanumeric() && !"_./-".contains(one);
+    let lines = text
+        .lines()
+        .filter(|line| !line.trim_start().starts_with('#'));
+    lines.flat_map(|line| line.split(is_separator)).collect()
+}
+
+/// Returns nothing for data and for compiled programs.
+fn read_script(path: &Path) -> Option<String> {
+    let mut bytes = Vec::new();
+    File::open(path)
+        .ok()?
+        .take(MAX_BYTES)
+        .read_to_end(&mut bytes)
+        .ok()?;
+    let has_extension = path
+        .extension()
+        .is_some_and(|own| ["sh", "bash", "py"].iter().any(|one| own == *one));
+    (has_extension || bytes.starts_with(b"#!"))
+        .then(|| String::from_utf8_lossy(&bytes).into_owned())
+}
