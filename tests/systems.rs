@@ -75,6 +75,7 @@ cases! {
     dismissed_loss_hides_no_later_one,
     login_that_reads_no_messages_in_time_is_unknown,
     new_history_that_outgrows_the_old_one_is_found,
+    work_and_limits_before_a_restore_are_no_loss,
 }
 
 cases! {

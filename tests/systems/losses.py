@@ -373,3 +373,40 @@ async def new_history_that_outgrows_the_old_one_is_found(path: Path) -> None:
         for source in ("--backups b", "--repo r"):
             result = (await servers.run(f"{TRIAGE} {source} {LOGIN}")).expect(11).json
             assert set(cases_of(result).values()) == {"unknown"}, result
+
+
+async def work_and_limits_before_a_restore_are_no_loss(path: Path) -> None:
+    async def back_up_and_triage() -> None:
+        await servers.expect(0, f"backup system b/{next(numbers)} {servers.logins()}")
+        await servers.expect(0, f"triage --sys-context sys --backups b {LOGIN}")
+
+    async def limit(messages: int) -> None:
+        config = (await shop.api("STREAM.INFO.LOG"))["config"]
+        await shop.api("STREAM.UPDATE.LOG", config | {"max_msgs": messages})
+
+    async with Servers(path, accounts=("shop",)) as servers:
+        await servers.start()
+        shop, numbers = await servers.login("shop"), itertools.count()
+        queue = Stream(shop, "JOBS", "queue", "none", random.Random(1))
+        await queue.begin()
+        await shop.create("LOG")
+        await shop.create("KEY", max_msgs_per_subject=1)
+        for name in ("LOG", "KEY"):
+            await shop.publish(name, 10)
+        await back_up_and_triage()
+        servers.stop()
+        await servers.start()
+        shop = queue.client = await servers.login("shop")
+        await limit(8)
+        await queue.work(15, 15)
+        for name in ("LOG", "KEY"):
+            await shop.publish(name, 10)
+        await back_up_and_triage()
+        await limit(-1)
+        await back_up_and_triage()
+        await servers.rebuild()
+        await follow_triage(servers, "--backups b")
+        await back_up_and_triage()
+        queue.client = await servers.login("shop")
+        await queue.publish(3, 3)
+        await back_up_and_triage()

@@ -30,6 +30,8 @@ pub struct BackupContent {
     pub(super) orphan: Option<(Backup, Ends)>,
     /// The earlier backups with messages, the newest first. Only the search of a system keeps them.
     pub(crate) earlier: Vec<(Backup, Baseline)>,
+    /// The times of those whose next backup, which can be an empty one, is of a stream that was not created since.
+    pub(super) continued: BTreeSet<OffsetDateTime>,
 }
 
 /// The first message and the end of a stream.
@@ -83,6 +85,7 @@ impl BackupContent {
             account,
             orphan: None,
             earlier: Vec::new(),
+            continued: BTreeSet::new(),
         }
     }
 }

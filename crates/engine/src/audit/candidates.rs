@@ -1,8 +1,10 @@
 //! Chooses the newest usable backup of each stream. It is read completely and assessed with the code of `verify`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::Instant;
+
+use time::OffsetDateTime;
 
 use super::backups::{AccountBackups, Backup, BackupContent, Ends, RejectedBackup};
 use super::finding::Kind;
@@ -132,9 +134,9 @@ fn add_newest(
             }
         };
         found.unread += usize::from(read.is_none());
-        backups.retain(|one| {
-            one.backup.messages > 0 && one.origin.compare(account) != Identity::Another
-        });
+        backups.retain(|one| one.origin.compare(account) != Identity::Another);
+        let continued = find_continued(&backups, &newest);
+        backups.retain(|one| one.backup.messages > 0);
         let orphan = find_orphan(&backups, &newest);
         let earlier = backups
             .into_iter()
@@ -154,6 +156,7 @@ fn add_newest(
         let content = BackupContent {
             orphan,
             earlier,
+            continued,
             ..BackupContent::new(
                 read.unwrap_or_else(|| *newest.outline.unwrap_or_default()),
                 identity,
@@ -176,4 +179,17 @@ fn find_orphan(earlier: &[Candidate], newest: &Candidate) -> Option<(Backup, End
             later.find(|(ends, first)| own.is_lost_in(ends) || *first <= own.last_sequence)?;
         own.is_lost_in(ends).then(|| (backup.clone(), own.clone()))
     })
+}
+
+/// Returns the times of the `earlier` backups after which the stream was not created again before the next one.
+fn find_continued(earlier: &[Candidate], newest: &Candidate) -> BTreeSet<OffsetDateTime> {
+    let neighbours = earlier.iter().zip(earlier.iter().chain([newest]).skip(1));
+    let continued = neighbours.filter_map(|(one, next)| {
+        let is_new = one
+            .outline
+            .as_ref()?
+            .precedes_stream_of(next.outline.as_ref()?);
+        (!is_new).then_some(one.backup.taken_at)
+    });
+    continued.collect()
 }

@@ -136,7 +136,7 @@ impl<'a> Pair<'a> {
             vec![self]
         };
         if result.absences.is_empty() {
-            match self.find_earlier_loss(&pairs[1..], stream, info).await {
+            match self.find_earlier_loss(&pairs, stream, info).await {
                 Ok(loss) => result.absences.extend(loss),
                 Err(error) => result.unchecked = Some(describe_unread(&error)),
             }
@@ -221,33 +221,45 @@ impl<'a> Pair<'a> {
             .then(|| Self { backup, ..self }.absence(AbsenceKind::MessagesGone, &what, is_certain))
     }
 
-    /// Finds a purge by the counts of the `earlier` backups, or a rollback by their last messages.
+    /// Returns the newest backups that can be compared by counts. Other limits in between can have removed anything.
+    fn under_same_limits<'p>(
+        pairs: &'p [Self],
+        info: &'p StreamInfo,
+    ) -> impl Iterator<Item = &'p Self> {
+        pairs
+            .iter()
+            .take_while(|one| !one.baseline.has_other_limits_than(info))
+    }
+
+    /// Finds a purge by the counts of the backups before the newest, or a rollback by their last messages.
     async fn find_earlier_loss(
         self,
-        earlier: &[Self],
+        pairs: &[Self],
         stream: &StreamFacts,
         info: &StreamInfo,
     ) -> Result<Option<Absence>, RequestError> {
         if let Reader::System { observe, .. } = self.reader {
-            let losses = earlier.iter().filter_map(|one| {
-                let lost = one
-                    .baseline
-                    .count_observed(info, &stream.consumers, observe(self.name));
-                (lost > 0).then(|| {
-                    let what = format!(
-                        "before its newest backup, it lost {} that its limits do not remove",
-                        count(lost, "message")
-                    );
-                    one.absence(
-                        AbsenceKind::MessagesGone,
-                        &what,
-                        lost >= one.backup.messages.div_ceil(2),
-                    )
-                })
-            });
+            let losses = Self::under_same_limits(pairs, info)
+                .skip(1)
+                .filter_map(|one| {
+                    let lost =
+                        one.baseline
+                            .count_observed(info, &stream.consumers, observe(self.name));
+                    (lost > 0).then(|| {
+                        let what = format!(
+                            "before its newest backup, it lost {} that its limits do not remove",
+                            count(lost, "message")
+                        );
+                        one.absence(
+                            AbsenceKind::MessagesGone,
+                            &what,
+                            lost >= one.backup.messages.div_ceil(2),
+                        )
+                    })
+                });
             return Ok(losses.min_by_key(|one| one.severity != Severity::Critical));
         }
-        for one in &earlier[..earlier.len().min(MAX_EARLIER_READS)] {
+        for one in pairs.iter().skip(1).take(MAX_EARLIER_READS) {
             let (life, read) = read_life(self.reader, info, one.baseline).await;
             if one.baseline.life().compare(&life) == Identity::Another {
                 let what = "before its newest backup, it was rolled back or restored";

@@ -247,7 +247,7 @@ impl Stream<'_> {
         let Self { situation, key, .. } = self;
         if let Some((upstream, sequence)) = situation.forks.get(key) {
             return Some(format!(
-                "its copy of message {sequence} is not that of {}, which was restored or created again, so it has skipped messages; back it up, delete it, and create it again, or pass --dismiss",
+                "its copy of message {sequence} is not that of {}, which was restored or created again, so it has skipped or repeated messages; back it up, delete it, and create it again, or pass --dismiss",
                 situation.label(upstream)
             ));
         }

@@ -23,17 +23,14 @@ impl Pair<'_> {
             .iter()
             .filter_map(|one| one.baseline.holdings().late_sequences)
             .fold(0, u64::saturating_add);
-        (pairs.iter().find_map(|one| one.find_gaps(info, left_out)))
+        let counted = || Self::under_same_limits(pairs, info);
+        (counted().find_map(|one| one.find_gaps(info, left_out)))
             .or_else(|| {
                 neighbours
                     .find_map(|(later, one)| one.find_new_stream(later.baseline, stream, info))
             })
             .or_else(|| pairs.first()?.find_unread_purge(stream, info))
-            .or_else(|| {
-                pairs
-                    .iter()
-                    .find_map(|one| one.find_dropped_jobs(stream, info))
-            })
+            .or_else(|| counted().find_map(|one| one.find_dropped_jobs(stream, info)))
     }
 
     /// A queue, a bucket or a stream with limits that was created again soon has higher sequences than its backups.
@@ -44,7 +41,8 @@ impl Pair<'_> {
         info: &StreamInfo,
     ) -> Option<Absence> {
         let is_new = self.is_older_than(info)
-            && !later.precedes(info.created.as_deref())
+            && !self.content.continued.contains(&self.backup.taken_at)
+            && self.baseline.precedes_stream_of(later)
             && self.baseline.ends_before(later);
         is_new.then(|| self.unless_continued(info, &listed_consumers(stream)))?
     }

@@ -65,6 +65,17 @@ impl Baseline {
         own
     }
 
+    /// Whether the stream of a later backup was created after this one.
+    pub(crate) fn precedes_stream_of(&self, later: &Self) -> bool {
+        self.precedes(later.created.as_deref())
+    }
+
+    /// Whether a stream has other limits now.
+    pub(crate) fn has_other_limits_than(&self, info: &StreamInfo) -> bool {
+        let config = info.config.as_object();
+        config.is_some_and(|config| self.holdings.has_other_limits(config))
+    }
+
     /// Whether a later backup, and the points that it continues, begin after the end of this one.
     pub(crate) fn ends_before(&self, later: &Self) -> bool {
         let first = later
