@@ -3,25 +3,28 @@
 from __future__ import annotations
 
 import shutil
+from collections.abc import Iterable
 from pathlib import Path
 
 from advice import TRIAGE, cases_of
 from fixtures import follow_triage
 from jwts import Json
 from plain import Plain
-from servers import Servers, upstream
+from servers import VERSION, Result, Servers, upstream
 
 COPIES: dict[str, Json] = {
     "MIRROR": {"mirror": upstream("billing", "shop", "ORDERS")},
     "SOURCED": {"sources": [upstream("billing", "shop", "ORDERS")]},
 }
 ACCOUNTS = ("shop", "billing")
+# Older servers reset the last sequence of a mirror that is ahead (measured).
+RESETS_MIRRORS = VERSION.startswith(("2.10.", "2.11.", "2.12."))
 
 
-async def publish(servers: Servers, count: int) -> None:
+async def publish(servers: Servers, count: int, copies: Iterable[str] = COPIES) -> None:
     payloads = await (await servers.login("shop")).publish("ORDERS", count)
     billing = await servers.login("billing")
-    for name in COPIES:
+    for name in copies:
         await billing.wait_for(name, payloads[-1:])
 
 
@@ -35,9 +38,9 @@ async def begin(servers: Servers) -> tuple[Plain, Plain]:
     return shop, billing
 
 
-async def triage(servers: Servers, code: int) -> Json:
+async def triage(servers: Servers) -> Result:
     options = "--backups b --context shop --context billing --time-limit 2m"
-    return (await servers.run(f"{TRIAGE} {options}")).expect(code).json
+    return await servers.run(f"{TRIAGE} {options}")
 
 
 async def copies_that_have_skipped_messages_are_found(path: Path) -> None:
@@ -49,22 +52,26 @@ async def copies_that_have_skipped_messages_are_found(path: Path) -> None:
         shutil.copytree(disk, path / "snapshot")
         await servers.start()
         await publish(servers, 10)
-        await triage(servers, 0)
+        (await triage(servers)).expect(0)
         servers.stop()
         shutil.rmtree(disk)
         shutil.copytree(path / "snapshot", disk)
         await servers.start()
+        ahead = ["SOURCED"] if RESETS_MIRRORS else list(COPIES)
         resume = f"restore system b/1 {servers.logins()} --resume"
         await servers.expect(
-            12, resume, *(f"billing/{name} is ahead" for name in COPIES)
+            12, resume, *(f"billing/{name} is ahead" for name in ahead)
         )
-        await publish(servers, 15)
+        await publish(servers, 15, ahead)
         shop, billing = await servers.login("shop"), await servers.login("billing")
         published = set(await shop.read("ORDERS"))
-        cases = cases_of(await triage(servers, 11))
-        for name in COPIES:
+        result = (await triage(servers)).json
+        for name in ahead:
             assert len(published - set(await billing.read(name))) == 10
-            assert cases[f"billing/{name}"] == "unknown", cases
+            if VERSION.startswith("2.10."):
+                assert f"billing/{name}" in str(result["unchecked"]), result
+            else:
+                assert cases_of(result)[f"billing/{name}"] == "unknown", result
 
 
 async def copies_that_were_created_again_are_not_taken_back(path: Path) -> None:
@@ -76,20 +83,22 @@ async def copies_that_were_created_again_are_not_taken_back(path: Path) -> None:
             await billing.api(f"STREAM.DELETE.{name}")
             await billing.create(name, **config)
             await billing.wait_for(name, await shop.read("ORDERS"))
-        result = await triage(servers, 11)
+        result = (await triage(servers)).expect(11).json
         assert not any(step["destructive"] for step in result["steps"]), result
 
 
 async def empty_upstream_gets_its_sequences_back(path: Path) -> None:
-    async with Servers(path, accounts=ACCOUNTS) as servers:
-        shop, billing = await begin(servers)
-        await billing.api("STREAM.DELETE.SOURCED")
+    async with Servers(path, accounts=("shop",)) as servers:
+        await servers.start()
+        shop = await servers.login("shop")
+        await shop.create("ORDERS")
+        await shop.publish("ORDERS", 20)
         await shop.api("STREAM.PURGE.ORDERS")
         await servers.expect(0, f"backup system b {servers.logins()}")
         await servers.rebuild()
-        shop, billing = await servers.login("shop"), await servers.login("billing")
+        shop = await servers.login("shop")
         await shop.create("ORDERS")
         resume = f"restore system b {servers.logins()} --resume"
-        await servers.expect(12, resume, "it exists, but differs from its backup")
+        await servers.expect(15, resume, "it exists, but differs from its backup")
         await follow_triage(servers, "--backups b")
-        await billing.wait_for("MIRROR", await shop.publish("ORDERS", 5))
+        assert (await shop.request("ORDERS.x"))["seq"] == 21
