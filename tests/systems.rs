@@ -99,11 +99,13 @@ cases! {
     old_incidents_cost_no_later_messages,
 }
 
-#[test]
-fn the_first_formats_open() {
+#[rstest::rstest]
+#[case("system-1")]
+#[case("system-1-optional-keys")]
+fn the_first_formats_open(#[case] sample: &str) {
     let (lifeboat, samples) = (
         Lifeboat::new(),
-        root().join("tests/compat/samples/system-1"),
+        root().join("tests/compat/samples").join(sample),
     );
     let [backup, repository] =
         ["backup", "repository"].map(|name| samples.join(name).display().to_string());
