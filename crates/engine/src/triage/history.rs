@@ -109,7 +109,7 @@ impl Stream<'_> {
         let upstream = self
             .situation
             .mirrored(self.key)
-            .filter(|key| !self.situation.absences.contains_key(key));
+            .filter(|key| !self.situation.has_certain_loss(key));
         let upstream = upstream.and_then(|key| self.situation.last.streams.get(&key));
         // The backup would put the mirror ahead of an upstream that stays as it is.
         if upstream.is_some_and(|one| {
@@ -169,7 +169,7 @@ impl Stream<'_> {
             && !upstreams.is_empty()
             && upstreams
                 .iter()
-                .all(|(_, one)| !situation.absences.contains_key(one))
+                .all(|(_, one)| !situation.has_certain_loss(one))
             && self.best_backup().is_some_and(is_later)
     }
 

@@ -6,7 +6,7 @@ use semver::Version;
 use serde_json::Value;
 
 use super::result::NodeState;
-use crate::audit::{Absence, Difference, Facts, compare_replicas};
+use crate::audit::{Absence, Difference, Facts, Severity, compare_replicas};
 use crate::copies::{StreamKey, UpstreamName};
 use crate::jetstream::Connection;
 use crate::survey::{Health, Imports, RollCall, SeenStream, Survey, is_same_node};
@@ -119,6 +119,12 @@ impl Situation {
         let config = self.last.streams.get(key).and_then(SeenStream::config);
         let names = config.into_iter().flat_map(UpstreamName::all_of);
         names.filter_map(|name| Some((name, self.imports.resolve(&key.account, name)?)))
+    }
+
+    /// Whether a stream can need a restore. A doubt leaves it as it is.
+    pub(super) fn has_certain_loss(&self, key: &StreamKey) -> bool {
+        let mut absences = self.absences.get(key).into_iter().flatten();
+        absences.any(|one| one.severity == Severity::Critical)
     }
 
     pub(super) fn account_name<'a>(&'a self, id: &'a String) -> &'a String {

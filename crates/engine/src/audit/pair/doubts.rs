@@ -43,6 +43,8 @@ impl Pair<'_> {
         let is_new = self.is_older_than(info)
             && !self.content.continued.contains(&self.backup.taken_at)
             && self.baseline.precedes_stream_of(later)
+            // Otherwise it can have been restored from this backup since.
+            && !later.precedes(info.created.as_deref())
             && self.baseline.ends_before(later);
         is_new.then(|| self.unless_continued(info, &listed_consumers(stream)))?
     }
