@@ -287,7 +287,7 @@ fn backup_of(stream: &StreamAtPoint, location: &str) -> Backup {
 fn absence_of(incident: &Incident, location: &str) -> Absence {
     let kind = if incident.kind == IncidentKind::Deleted {
         AbsenceKind::StreamGone
-    } else if incident.is_severe() || incident.lost_messages > 0 {
+    } else if incident.is_severe() || incident.lost_messages > 0 || incident.doubtful_messages > 0 {
         AbsenceKind::MessagesGone
     } else {
         AbsenceKind::ConsumerGone

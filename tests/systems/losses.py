@@ -199,8 +199,6 @@ async def generated_losses_are_found_and_work_is_not(path: Path) -> None:
         await expect(servers, f"--backups b {LOGIN}", harmed)
         # A message that came and went between two points is no incident.
         harmed -= {name for name in harmed if "new-gap" in name}
-        # Nor are jobs that a replaced consumer can have received.
-        harmed -= {name for name in harmed if "new-worker" in name}
         await expect(servers, f"--repo r {LOGIN}", harmed)
 
 

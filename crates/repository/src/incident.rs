@@ -29,9 +29,16 @@ pub struct Incident {
     /// The least number of these that it has lost, if it was emptied or reduced.
     #[serde(default)]
     pub lost_messages: u64,
+    /// The jobs that it has lost then, unless a consumer had received them that was deleted and created again.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub doubtful_messages: u64,
     /// The consumers that it has lost then. An encrypted repository has a digest of each name, after a `*`.
     #[serde(default)]
     pub lost_consumers: Vec<String>,
+}
+
+fn is_zero(number: &u64) -> bool {
+    *number == 0
 }
 
 /// What a stream has lost.
@@ -63,6 +70,10 @@ impl Incident {
             all => count(all.len() as u64, "consumer"),
         };
         match (self.lost_messages, self.lost_consumers.len()) {
+            (0, 0) => format!(
+                "has lost {}, unless a consumer that was created again since had received them",
+                count(self.doubtful_messages, "message")
+            ),
             (0, _) => format!("has lost {consumers}"),
             (_, 0) => format!("has lost {messages}"),
             _ => format!("has lost {consumers} and {messages}"),

@@ -201,7 +201,7 @@ fn classify(loss: &Loss, messages_before: u64, open: &[&Incident]) -> Option<Inc
         return Some(IncidentKind::Emptied);
     }
     let is_largest = open.iter().all(|one| one.lost_messages < loss.messages);
-    let is_loss = loss.messages > 0 || !loss.consumers.is_empty();
+    let is_loss = loss.messages > 0 || loss.doubtful_messages > 0 || !loss.consumers.is_empty();
     (is_loss && (open.len() < MAX_INCIDENTS || is_largest)).then_some(IncidentKind::Reduced)
 }
 
@@ -254,6 +254,7 @@ fn carry_over(point: &mut Point, (state, previous): (&State, &Point), changes: &
                     point_before: previous.number,
                     messages_before,
                     lost_messages: loss.messages,
+                    doubtful_messages: loss.doubtful_messages,
                     lost_consumers: loss.consumers,
                 }),
         );

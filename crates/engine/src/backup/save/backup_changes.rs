@@ -311,6 +311,7 @@ fn compare(
         notes: Vec::new(),
         loss: Loss {
             messages: 0,
+            doubtful_messages: capture.doubtful_messages,
             consumers: capture.lost_consumers,
             is_copy: capture.info.mirror.is_some() || !capture.info.sources.is_empty(),
         },

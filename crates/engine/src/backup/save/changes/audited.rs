@@ -1,11 +1,10 @@
 //! The baselines that audits make of the files of backups, and what streams have lost of them.
 
 use serde_json::json;
-use time::OffsetDateTime;
 
 use super::baseline::Baseline;
 use super::holdings::{Holdings, count_gaps, is_set};
-use super::losses::{Observation, Removal};
+use super::losses::{Observation, Removal, own_time_ns};
 use super::worker::undelivered;
 use crate::jetstream::{Connection, ConsumerInfo, StreamInfo};
 use lifeboat_archive::model::{Retention, RetentionPolicy, parse_time_ns};
@@ -175,13 +174,11 @@ impl Baseline {
 
     /// Whether all of its messages are beyond the `max_age` of a stream, so that a restore would keep none.
     pub(crate) fn has_expired_in(&self, info: &StreamInfo) -> bool {
-        let age_ns = info
-            .config
-            .as_object()
-            .filter(|config| !self.holdings.has_other_limits(config))
-            .and_then(|config| Retention::from_config(config).age_ns);
-        let now_ns = OffsetDateTime::now_utc().unix_timestamp_nanos();
-        age_ns.is_some_and(|age_ns| i128::from(self.latest_time_ns) + i128::from(age_ns) <= now_ns)
+        let config = (info.config.as_object()).filter(|_| !self.has_other_limits_than(info));
+        let age_ns = config.and_then(|config| Retention::from_config(config).age_ns);
+        (age_ns.zip(own_time_ns())).is_some_and(|(age_ns, now_ns)| {
+            self.latest_time_ns.saturating_add_unsigned(age_ns) <= now_ns
+        })
     }
 
     /// Counts the new gaps of a stream whose configuration makes none. They can be before or after the end of the backup.

@@ -50,6 +50,8 @@ pub(crate) struct Capture {
     pub(crate) info: StreamInfo,
     /// The consumers of its earlier backup that are gone.
     pub(crate) lost_consumers: Vec<String>,
+    /// The jobs of its earlier backup that only a consumer can have received which was created again.
+    pub(crate) doubtful_messages: u64,
     seen_at: String,
     /// The messages that the backup leaves out, unless it is a snapshot.
     pub(crate) retained: Option<Sequences>,
@@ -251,6 +253,11 @@ impl<'a> Increments<'a> {
         let has_all_names = has_consumers && before.unnamed_consumers == 0;
         let lost_consumers = (previous.filter(|_| has_all_names))
             .map(|previous| baseline.follow_consumers(previous, &before));
+        let has_all = lost_consumers.as_ref().is_some_and(Vec::is_empty)
+            && before.consumers.unresponsive.is_empty();
+        let doubtful_messages = (previous.filter(|_| has_all)).map_or(0, |one| {
+            one.count_unaccounted_jobs(&info, &before.consumers.infos)
+        });
         if let Some(previous) = previous.filter(|_| !has_all_names) {
             baseline.keep_consumers_of(previous);
         }
@@ -260,6 +267,7 @@ impl<'a> Increments<'a> {
                 baseline: baseline.clone(),
                 info: info.clone(),
                 lost_consumers: lost_consumers.clone().unwrap_or_default(),
+                doubtful_messages,
                 seen_at: now(),
                 retained,
                 unchanged,

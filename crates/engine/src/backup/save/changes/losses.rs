@@ -23,6 +23,8 @@ const CLOCK_SKEW_NS: i64 = 5_000_000_000;
 pub struct Loss {
     /// The least number of messages.
     pub messages: u64,
+    /// The jobs that are gone, unless a consumer has received them that was deleted and created again since.
+    pub doubtful_messages: u64,
     /// The durable consumers. A name that begins with `*` was [concealed](super::baseline::Baseline::conceal_consumers).
     pub consumers: Vec<String>,
     /// Whether the stream is a mirror or has sources, so that a wipe does not change its sequences.
@@ -57,7 +59,7 @@ pub(crate) struct Observation {
     pub(crate) max_payload: u64,
 }
 
-fn own_time_ns() -> Option<i64> {
+pub(super) fn own_time_ns() -> Option<i64> {
     OffsetDateTime::now_utc()
         .unix_timestamp_nanos()
         .try_into()
