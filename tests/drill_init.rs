@@ -206,4 +206,9 @@ fn scripts_get_no_kubernetes_cluster_and_its_tools_are_named() {
         warnings.contains("a command names `helm`, which reaches your own"),
         "{warnings}"
     );
+    for number in 0..70 {
+        append("lib/pods.sh", &format!(". lib/{number}.sh\n"));
+        append(&format!("lib/{number}.sh"), "true\n");
+    }
+    assert!(check("d/lost-cluster.toml").contains("more than 64 scripts"));
 }

@@ -27,7 +27,13 @@ impl Scenario {
                     "which reaches your own Kubernetes cluster, not this drill; replace that call, and begin the command with `{NO_KUBERNETES}`"
                 ),
             };
-            for (script, tool) in find_tools(command, &self.setup.directory) {
+            let (tools, is_complete) = find_tools(command, &self.setup.directory);
+            if !is_complete {
+                warnings.insert(format!(
+                    "a command uses more than {MAX_SCRIPTS} scripts, and the others were not searched for `kubectl` and `helm`; begin it with `{NO_KUBERNETES}`"
+                ));
+            }
+            for (script, tool) in tools {
                 let place = script.map_or_else(
                     || String::from("a command"),
                     |path| {
@@ -44,8 +50,9 @@ impl Scenario {
     }
 }
 
-/// Returns each tool, after the script that names it.
-fn find_tools(command: &str, directory: &Path) -> Vec<(Option<PathBuf>, &'static str)> {
+/// Returns each tool, after the script that names it, and whether all scripts were read.
+fn find_tools(command: &str, directory: &Path) -> (Vec<(Option<PathBuf>, &'static str)>, bool) {
+    let mut scripts = 0;
     let (mut open, mut seen, mut found) = (
         vec![(None::<PathBuf>, command.to_owned())],
         BTreeSet::new(),
@@ -68,16 +75,18 @@ fn find_tools(command: &str, directory: &Path) -> Vec<(Option<PathBuf>, &'static
                 directory.join(relative),
                 own.join(relative.trim_start_matches('/')),
             ] {
-                if seen.len() < MAX_SCRIPTS
+                if scripts <= MAX_SCRIPTS
                     && path.is_file()
                     && path.canonicalize().is_ok_and(|real| seen.insert(real))
+                    && let Some(text) = read_script(&path)
                 {
-                    open.extend(read_script(&path).map(|text| (Some(path), text)));
+                    scripts += 1;
+                    open.push((Some(path), text));
                 }
             }
         }
     }
-    found
+    (found, scripts <= MAX_SCRIPTS)
 }
 
 fn words(text: &str) -> BTreeSet<&str> {
