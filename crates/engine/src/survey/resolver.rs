@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use futures_util::future::{BoxFuture, ready};
 use futures_util::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
@@ -73,62 +74,47 @@ impl<'a> Resolver<'a> {
         }))
     }
 
-    /// Returns the accounts that the resolvers list, if they do, and those of the `expected` others whose JWT has expired.
-    pub(crate) async fn list(
+    /// Like [`Self::open`], but returns nothing for resolvers that list no accounts.
+    pub(crate) async fn open_full(
         system: &'a SystemConnection,
-        expected: &BTreeSet<String>,
         within: Duration,
-    ) -> Result<(Option<BTreeSet<String>>, BTreeSet<String>)> {
-        let mut expired = BTreeSet::new();
-        let Some(own) = Self::open(system, within).await?.filter(Self::can_store) else {
-            return Ok((None, expired));
-        };
-        for id in expected
-            .difference(&own.accounts)
-            .filter(|id| is_valid_name(id))
-        {
-            expired.extend(
-                own.newest(id)
-                    .await?
-                    .filter(|jwt| jwt.is_expired)
-                    .map(|jwt| jwt.account),
-            );
-        }
-        Ok((Some(own.accounts), expired))
+    ) -> Result<Option<Self>> {
+        Ok(Self::open(system, within).await?.filter(Self::can_store))
+    }
+
+    /// Returns those of the `expected` accounts that are not listed because their JWT has expired.
+    pub(crate) async fn find_expired(
+        &self,
+        expected: &BTreeSet<String>,
+    ) -> Result<BTreeSet<String>> {
+        let unlisted = expected.difference(&self.accounts);
+        self.select(unlisted.filter(|id| is_valid_name(id)), &|jwt| {
+            jwt.is_expired
+        })
+        .await
     }
 
     /// Returns the accounts whose newest JWT on the servers was issued before their time in `saved`.
     pub(crate) async fn find_outdated(
-        system: &'a SystemConnection,
-        saved: BTreeMap<String, u64>,
-        within: Duration,
+        &self,
+        saved: &BTreeMap<String, u64>,
     ) -> Result<BTreeSet<String>> {
-        if saved.is_empty() {
-            return Ok(BTreeSet::new());
-        }
-        let Some(own) = &Self::open(system, within).await?.filter(Self::can_store) else {
-            return Ok(BTreeSet::new());
-        };
-        let known = saved
-            .into_iter()
-            .filter(|(id, _)| own.accounts.contains(id));
-        let reads = known.map(|(id, issued_at)| {
-            async move {
-                let is_outdated = own
-                    .newest(&id)
-                    .await?
-                    .is_some_and(|jwt| jwt.issued_at < issued_at);
-                Ok(is_outdated.then_some(id))
-            }
+        let known = saved.keys().filter(|id| self.accounts.contains(*id));
+        self.select(known, &|jwt| Some(&jwt.issued_at) < saved.get(&jwt.account))
+            .await
+    }
+
+    /// Returns the accounts whose newest JWT meets a condition.
+    fn select<'s>(
+        &'s self,
+        ids: impl Iterator<Item = &'s String>,
+        condition: &'s (dyn Fn(&Jwt) -> bool + Sync),
+    ) -> BoxFuture<'s, Result<BTreeSet<String>>> {
+        let lookups = Vec::from_iter(ids.map(|id| self.newest(id).boxed()));
+        let jwts = stream::iter(lookups).buffer_unordered(PARALLEL_LOOKUPS);
+        jwts.try_filter_map(move |jwt| ready(Ok(jwt.filter(condition).map(|jwt| jwt.account))))
+            .try_collect()
             .boxed()
-        });
-        let found = stream::iter(Vec::from_iter(reads)).buffer_unordered(PARALLEL_LOOKUPS);
-        Ok(found
-            .try_collect::<Vec<_>>()
-            .await?
-            .into_iter()
-            .flatten()
-            .collect())
     }
 
     pub(crate) fn can_store(&self) -> bool {

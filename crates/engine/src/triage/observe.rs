@@ -1,6 +1,6 @@
 //! Collects the evidence of a triage within its time.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use futures_util::FutureExt as _;
@@ -109,17 +109,19 @@ impl Situation {
         );
         let accounts = account_names(&self.first, &Health::default(), options.backups.as_ref());
         let accounts = accounts.into_keys().collect();
-        let mut found = Self::default();
+        let (mut found, mut resolved) = (Self::default(), Self::default());
         let listing = found.ask_accounts((system, options), &self.first, &accounts);
         let saved = options
             .backups
             .iter()
             .flat_map(SystemBackups::jwt_times)
             .collect();
-        let (settings, resolver, outdated, _listed, health) = tokio::join!(
+        let (settings, jwts, _listed, health) = tokio::join!(
             join_all(settings),
-            timeout(within, Resolver::list(system, &accounts, within)),
-            timeout(within, Resolver::find_outdated(system, saved, within)),
+            timeout(
+                within,
+                resolved.read_jwts(system, (&accounts, &saved), within)
+            ),
             timeout(within, listing),
             Health::check(connection, call, within),
         );
@@ -132,22 +134,32 @@ impl Situation {
             .zip(starts)
             .filter_map(|(node, start)| Some((node.clone(), start?)))
             .collect();
-        match (resolver, outdated) {
-            (Ok(Ok(lists)), Ok(Ok(outdated))) => {
-                ((self.jwts, self.expired), self.outdated) = (lists, outdated)
-            }
-            (Ok(Ok(lists)), Ok(Err(_)) | Err(_)) => {
-                (self.jwts, self.expired) = lists;
-                self.facts
-                    .check_unanswered("whether the servers have older JWTs than the backups");
-            }
-            (Ok(Err(_)) | Err(_), _) => self
-                .facts
-                .check_unanswered("whether the servers have the JWTs of all accounts"),
+        if !matches!(jwts, Ok(Ok(()))) {
+            self.facts.check_unanswered(match resolved.jwts {
+                Some(_) => "whether the servers have older JWTs than the backups",
+                None => "whether the servers have the JWTs of all accounts",
+            });
         }
+        (self.jwts, self.expired, self.outdated) =
+            (resolved.jwts, resolved.expired, resolved.outdated);
         (self.logins, self.listed) = (found.logins, found.listed);
         (self.health, self.positions) = (health, found.positions);
         self.facts.unchecked.extend(found.facts.unchecked);
+    }
+
+    /// What it has found stays if it is cancelled.
+    async fn read_jwts(
+        &mut self,
+        system: &SystemConnection,
+        (accounts, saved): (&BTreeSet<String>, &BTreeMap<String, u64>),
+        within: Duration,
+    ) -> crate::jetstream::Result<()> {
+        if let Some(resolver) = Resolver::open_full(system, within).await? {
+            self.expired = resolver.find_expired(accounts).await?;
+            self.jwts = Some(resolver.accounts.clone());
+            self.outdated = resolver.find_outdated(saved).await?;
+        }
+        Ok(())
     }
 
     /// What it has found stays if it is cancelled.
