@@ -81,6 +81,8 @@ cases! {
 cases! {
     copies:
     copies_that_have_skipped_messages_are_found,
+    sources_with_unknown_positions_are_named,
+    copies_of_removed_messages_are_not_checked,
     copies_that_were_created_again_are_not_taken_back,
     empty_upstream_gets_its_sequences_back,
 }

@@ -70,7 +70,7 @@ pub(crate) struct Triage {
     /// shop/ORDERS@TIME ignores only the backups of the stream up to that time, so later losses are still reported.
     #[arg(long, value_name = "PATTERN", value_parser = dismissal)]
     pub dismiss: Vec<glob::Pattern>,
-    /// Answer within this time, from 10s to 1h; what was not read by then is listed as not checked
+    /// Answer within this time, from 10s to 1h; what was not read by then is listed as not checked, and can cause exit code 11
     #[arg(long, value_name = "TIME", default_value = "15s", value_parser = triage_limit)]
     pub time_limit: Duration,
     /// Print the result as a JSON object

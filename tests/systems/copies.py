@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import shutil
 from collections.abc import Iterable
 from pathlib import Path
@@ -17,7 +18,7 @@ COPIES: dict[str, Json] = {
     "SOURCED": {"sources": [upstream("billing", "shop", "ORDERS")]},
 }
 ACCOUNTS = ("shop", "billing")
-# Older servers reset the last sequence of a mirror that is ahead (measured).
+# Older servers reset the last sequence of a mirror that is ahead, and damage it.
 RESETS_MIRRORS = VERSION.startswith(("2.10.", "2.11.", "2.12."))
 
 
@@ -57,21 +58,54 @@ async def copies_that_have_skipped_messages_are_found(path: Path) -> None:
         shutil.rmtree(disk)
         shutil.copytree(path / "snapshot", disk)
         await servers.start()
-        ahead = ["SOURCED"] if RESETS_MIRRORS else list(COPIES)
+        # That happens when it has connected.
+        await asyncio.sleep(2 * RESETS_MIRRORS)
         resume = f"restore system b/1 {servers.logins()} --resume"
         await servers.expect(
-            12, resume, *(f"billing/{name} is ahead" for name in ahead)
+            12, resume, *(f"billing/{name} is ahead" for name in COPIES)
         )
+        cases = cases_of((await triage(servers)).json)
+        assert cases["billing/MIRROR"] == "needs-restore", cases
+        ahead = ["SOURCED"] if RESETS_MIRRORS else list(COPIES)
         await publish(servers, 15, ahead)
         shop, billing = await servers.login("shop"), await servers.login("billing")
         published = set(await shop.read("ORDERS"))
         result = (await triage(servers)).json
         for name in ahead:
-            assert len(published - set(await billing.read(name))) == 10
+            skipped = published - set(await billing.read(name))
+            assert len(skipped) == 10, (name, len(skipped))
             if VERSION.startswith("2.10."):
                 assert f"billing/{name}" in str(result["unchecked"]), result
             else:
                 assert cases_of(result)[f"billing/{name}"] == "unknown", result
+
+
+async def sources_with_unknown_positions_are_named(path: Path) -> None:
+    async with Servers(path, accounts=ACCOUNTS) as servers:
+        _, billing = await begin(servers)
+        await billing.api("STREAM.DELETE.MIRROR")
+        await billing.api("STREAM.PURGE.SOURCED")
+        await servers.expect(0, f"backup system b {servers.logins()}")
+        resume, unknown = "restore system b --resume", "its position is unknown"
+        await servers.expect(0, f"{resume} {servers.logins()}")
+        alone = f"{resume} {servers.logins('shop')} --include 'shop/*'"
+        await servers.expect(12, alone, unknown)
+        await publish(servers, 5, ["SOURCED"])
+        await servers.expect(0, f"{resume} {servers.logins()}")
+        await billing.api("STREAM.PURGE.SOURCED")
+        await servers.expect(12, f"{resume} {servers.logins()}", unknown)
+
+
+async def copies_of_removed_messages_are_not_checked(path: Path) -> None:
+    async with Servers(path, accounts=ACCOUNTS) as servers:
+        shop, _ = await begin(servers)
+        await servers.expect(0, f"backup system b {servers.logins()}")
+        await publish(servers, 10)
+        unchecked = str((await triage(servers)).json["unchecked"])
+        assert "billing/MIRROR" not in unchecked, unchecked
+        await shop.api("STREAM.PURGE.ORDERS", {"keep": 5})
+        unchecked = str((await triage(servers)).json["unchecked"])
+        assert all(f"billing/{name}" in unchecked for name in COPIES), unchecked
 
 
 async def copies_that_were_created_again_are_not_taken_back(path: Path) -> None:

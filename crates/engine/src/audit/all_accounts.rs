@@ -126,7 +126,7 @@ fn audit_system_boxed<'a>(
                 .get(id)
                 .is_some_and(|name| audit.accounts.contains_key(name))
         });
-        match Resolver::find_outdated(system, saved, connection.request_timeout()).await {
+        match find_outdated_jwts(system, &saved).await {
             Ok(ids) => audit
                 .findings
                 .extend(ids.iter().map(|id| SystemFinding::jwt_outdated(&names[id]))),
@@ -136,6 +136,19 @@ fn audit_system_boxed<'a>(
         }
         Ok(audit)
     })
+}
+
+async fn find_outdated_jwts(
+    system: &SystemConnection,
+    saved: &BTreeMap<String, u64>,
+) -> crate::jetstream::Result<BTreeSet<String>> {
+    if !saved.is_empty()
+        && let Some(resolver) =
+            Resolver::open_full(system, system.connection.request_timeout()).await?
+    {
+        return resolver.find_outdated(saved).await;
+    }
+    Ok(BTreeSet::new())
 }
 
 impl AccountAudit {
@@ -306,9 +319,9 @@ async fn observe(
             .streams
             .iter()
             .filter(|(_, one)| one.info.is_from_leader());
-        ends.push(BTreeMap::from_iter(
-            led.map(|(key, one)| (key.clone(), one.info.state.last_seq)),
-        ));
+        ends.push(BTreeMap::from_iter(led.map(|(key, one)| {
+            (key.clone(), one.info.state.reached_sequence())
+        })));
         ends.drain(..ends.len().saturating_sub(MIN_SURVEYS));
         let is_unsettled = |one: &StreamFacts| {
             one.is_unsettled(Some(&responding))
@@ -334,7 +347,7 @@ async fn observe(
                             .map(|(&upstream, &before)| MirrorProgress {
                                 upstream,
                                 before,
-                                after: copy.state.last_seq,
+                                after: copy.state.reached_sequence(),
                             });
                     // The copy of a deleted stream is an archive.
                     if upstream.is_none_or(|one| survey.streams.contains_key(&one)) {

@@ -60,7 +60,7 @@ async fn compare(
     let after = connection.stream_info(&copy.name).await?;
     Ok(Some(MirrorProgress {
         upstream: last,
-        before: before.state.last_seq,
-        after: after.state.last_seq,
+        before: before.state.reached_sequence(),
+        after: after.state.reached_sequence(),
     }))
 }

@@ -82,6 +82,21 @@ pub struct StreamState {
     pub first_ts: Option<OffsetDateTime>,
 }
 
+impl StreamState {
+    /// Returns the sequence that its messages reach at least. Servers up to 2.12 set the last sequence of a mirror back to
+    /// that of its upstream, and keep the later messages.
+    pub(crate) fn reached_sequence(&self) -> u64 {
+        let counted = self
+            .first_seq
+            .saturating_sub(1)
+            .saturating_add(self.messages);
+        match self.messages {
+            0 => self.last_seq,
+            _ => self.last_seq.max(counted),
+        }
+    }
+}
+
 /// The Raft group of a stream or consumer.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct ClusterInfo {

@@ -3,12 +3,15 @@
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
+use serde_json::Value;
+use tokio::time::Instant;
+
 use crate::backup::{
-    AccountPlan, Action, BackupError, Copied, Result, TargetAccount, check_foreign_copy,
-    check_linked_upstreams, find_position,
+    AccountPlan, BackupError, CHECK_TIMEOUT, Result, TargetAccount, check_foreign_copy,
+    check_linked_upstreams, find_position_until,
 };
 use crate::copies::{StreamKey, UpstreamName, skipped_messages};
-use crate::jetstream::Connection;
+use crate::jetstream::{Connection, StreamInfo};
 use crate::survey::{Imports, Survey, SystemConnection, find_imports};
 use lifeboat_archive::model::copy_configs;
 use lifeboat_archive::offline::AccountEntry;
@@ -116,7 +119,7 @@ async fn check_copies_of_skipped(
     restored: &BTreeSet<StreamKey>,
     accounts: &mut BTreeMap<String, PlannedAccount>,
 ) -> Result<()> {
-    let mut harms = Vec::new();
+    let (mut harms, deadline) = (Vec::new(), Instant::now() + CHECK_TIMEOUT);
     for (key, copy) in survey
         .streams
         .iter()
@@ -130,36 +133,20 @@ async fn check_copies_of_skipped(
             else {
                 continue;
             };
-            let mut planned = account.plan.streams();
-            if !planned.any(|one| one.stream == upstream.name && one.action == Action::Skip) {
+            if account.plan.skipped(&upstream.name).is_none() {
                 continue;
             }
             let label = format!("{}/{}", survey.accounts[&key.account], key.name);
-            let failed = || BackupError::request(format!("comparing {label} with its upstream"));
-            let position = match accounts.get(&key.account) {
-                _ if copy.info.mirror.is_some() => copy.info.state.last_seq,
-                Some(own) => match find_position(&own.connection, &copy.info, config, &[])
-                    .await
-                    .map_err(failed())?
-                {
-                    Copied::UpTo(position) => position.sequence,
-                    Copied::Nothing | Copied::Unknown => continue,
-                },
-                None => continue,
+            let copy = StayingCopy {
+                account: accounts.get(&key.account),
+                info: &copy.info,
+                config,
             };
-            // The upstream can grow, so it is read last.
-            let info = account
-                .connection
-                .leader_info(&upstream.name)
-                .await
-                .map_err(failed())?;
-            harms.extend(skipped_messages(position, info.state.last_seq).map(|harm| {
-                let text = format!(
-                    "stream {label} is ahead of its upstream {}, so {harm}; run `lifeboat triage`",
-                    upstream.name
-                );
-                (upstream.account, text)
-            }));
+            let harm = copy.harm((account, &upstream.name), deadline).await;
+            let harm = harm.map_err(BackupError::request(format!(
+                "comparing {label} with its upstream"
+            )))?;
+            harms.extend(harm.map(|harm| (upstream.account, format!("stream {label} {harm}"))));
         }
     }
     for (id, text) in harms {
@@ -168,6 +155,55 @@ async fn check_copies_of_skipped(
             .and_modify(|one| one.plan.missing.push(text));
     }
     Ok(())
+}
+
+/// A mirror, or a stream with a source, that is not restored.
+struct StayingCopy<'a> {
+    /// Its account, unless that is left out of the restore.
+    account: Option<&'a PlannedAccount>,
+    info: &'a StreamInfo,
+    /// The configuration of the mirror or the source.
+    config: &'a Value,
+}
+
+impl StayingCopy<'_> {
+    /// Says how it is, or can be, ahead of an upstream that exists.
+    async fn harm(
+        &self,
+        (account, upstream): (&PlannedAccount, &str),
+        deadline: Instant,
+    ) -> crate::jetstream::Result<Option<String>> {
+        let (info, reader) = (self.info, self.account.map(|own| &own.connection));
+        let copied = match info.mirror {
+            Some(_) => None,
+            None => Some(find_position_until(reader, (info, self.config), &[], deadline).await),
+        };
+        // The upstream can grow, so it is read last.
+        let end = account
+            .connection
+            .leader_info(upstream)
+            .await?
+            .state
+            .last_seq;
+        let position = match copied {
+            Some(copied) => copied.decisive_position(info, end),
+            None => Some(info.state.reached_sequence()),
+        };
+        if let Some(position) = position {
+            return Ok(skipped_messages(position, end).map(|harm| {
+                format!("is ahead of its upstream {upstream}, so {harm}; run `lifeboat triage`")
+            }));
+        }
+        // No copy in a backup is ahead of its upstream in that backup.
+        let saved = self.account.and_then(|own| own.plan.skipped(info.name()));
+        let has_more = saved.is_none_or(|saved| saved.last_sequence() < info.state.last_seq);
+        Ok(has_more.then(|| {
+            format!(
+                "sources {upstream}, and its position is unknown: if it has copied sequences after {end}, it will skip as \
+                 many new messages; check that the next message of {upstream} arrives"
+            )
+        }))
+    }
 }
 
 /// Checks the copies that stay, and whose upstreams in other accounts are restored.
@@ -190,7 +226,7 @@ async fn check_survivors(
             survivors.extend(upstream.map(|upstream| (key, &copy.info, config, upstream)));
         }
     }
-    let (began, mut targets) = (tokio::time::Instant::now(), BTreeMap::new());
+    let (began, mut targets) = (Instant::now(), BTreeMap::new());
     for (key, info, config, upstream) in survivors {
         let label = format!("{}/{}", survey.accounts[&key.account], key.name);
         let reader = accounts.get(&key.account).map(|one| one.connection.clone());

@@ -40,6 +40,12 @@ struct Readable<'a> {
     info: &'a StreamInfo,
 }
 
+impl Readable<'_> {
+    fn ends_before(&self, sequence: u64) -> bool {
+        self.info.state.last_seq < sequence
+    }
+}
+
 impl Situation {
     /// Returns each copy with each of its upstreams.
     pub(super) async fn compare_copies(
@@ -73,7 +79,7 @@ impl Situation {
         }
         if !unread.is_empty() {
             self.facts.skip_check(format!(
-                "whether a restored upstream has overtaken these copies, which needs its backups, the logins of both, and for a source nats-server 2.11: {}",
+                "whether a restored upstream has overtaken these copies, which needs its backups, the messages that followed them, the logins of both, and for a source nats-server 2.11: {}",
                 list(&unread)
             ));
         }
@@ -111,16 +117,20 @@ impl Situation {
                 })
                 .max(1),
         );
+        let mut outcome = Ok(None);
         for sequence in sequences {
             let fork = match is_mirror {
-                true => compare_mirror(&own, &other, sequence).await?,
-                false => compare_source(&own, (name, &other), sequence).await?,
+                true => compare_mirror(&own, &other, sequence).await,
+                false => compare_source(&own, (name, &other), sequence).await,
             };
-            if fork.is_some() {
-                return Ok(fork);
+            match fork {
+                Ok(None) => {}
+                // Another sequence can still show a fork.
+                Err(Unread::NotPossible) => outcome = fork,
+                Ok(Some(_)) | Err(Unread::Late) => return fork,
             }
         }
-        Ok(None)
+        outcome
     }
 
     async fn readable(&self, key: &StreamKey, deadline: Instant) -> Result<Readable<'_>, Unread> {
@@ -158,10 +168,11 @@ async fn compare_mirror(mirror: &Readable<'_>, upstream: &Readable<'_>, sequence
     let [own, other] =
         [mirror, upstream].map(|one| one.login.message_at(one.info.name(), sequence));
     let (own, other) = try_join(own, other).await?;
-    let differs = own
-        .zip(other)
-        .is_some_and(|(own, other)| own.time_ns != other.time_ns);
-    Ok(differs.then_some(sequence))
+    match own.zip(other) {
+        Some((own, other)) => Ok((own.time_ns != other.time_ns).then_some(sequence)),
+        None if mirror.ends_before(sequence) || upstream.ends_before(sequence) => Ok(None),
+        None => Err(Unread::NotPossible),
+    }
 }
 
 /// Compares the last message that was sourced before the upstream stored its message `from`. The clocks only select it.
@@ -172,7 +183,10 @@ async fn compare_source(
 ) -> Fork {
     let (own, other, state) = (copy.info.name(), upstream.info.name(), copy.info.state);
     let Some(first) = upstream.login.next_message(other, from).await? else {
-        return Ok(None);
+        return upstream
+            .ends_before(from)
+            .then_some(None)
+            .ok_or(Unread::NotPossible);
     };
     let later = copy.login.message_since(own, first.time_ns).await?;
     let end = later.map_or(state.last_seq.saturating_add(1), |one| one.sequence);
@@ -183,9 +197,12 @@ async fn compare_source(
         };
         let header = message.header(SOURCE_HEADER);
         if let Some(position) = header.and_then(|text| SourcePosition::parse(text, &key)) {
-            let original = upstream.login.message_at(other, position.sequence).await?;
-            let differs = original.is_some_and(|one| one.payload != message.payload);
-            return Ok(differs.then_some(position.sequence));
+            return match upstream.login.message_at(other, position.sequence).await? {
+                Some(one) => Ok((one.payload != message.payload).then_some(position.sequence)),
+                // A copy that is still ahead is found by its position.
+                None if upstream.ends_before(position.sequence) => Ok(None),
+                None => Err(Unread::NotPossible),
+            };
         }
     }
     match end.saturating_sub(start) <= MAX_SEARCHED {

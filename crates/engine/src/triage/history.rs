@@ -311,7 +311,7 @@ impl Stream<'_> {
             }
             _ => return None,
         };
-        let harm = skipped_messages(mirror.state.last_seq, end)?;
+        let harm = skipped_messages(mirror.state.reached_sequence(), end)?;
         let reason = format!(
             "it is ahead of sequence {end} of {}, so {harm}, and it has the only copy of the later ones",
             situation.label(&upstream)

@@ -8,7 +8,7 @@ use futures_util::{FutureExt as _, StreamExt as _};
 
 use super::permissions::check_permissions;
 use super::plan_stream::{describe_accounts, detect_publisher, plan_offline, plan_restore_into};
-use super::restore_plan::RestorePlan;
+use super::restore_plan::{Action, RestorePlan};
 use super::stream_backup::StreamBackup;
 use super::surroundings::check_surroundings;
 use super::target_account::TargetAccount;
@@ -76,6 +76,14 @@ impl AccountPlan {
             .flatten()
             .filter(|one| one.plan.sends_messages());
         sent.map(|one| (&one.backup, &mut one.plan)).collect()
+    }
+
+    /// Returns the backup of a stream that exists, and is skipped.
+    pub(crate) fn skipped(&self, stream: &str) -> Option<&StreamBackup> {
+        let mut planned = self.groups.iter().flatten();
+        let own = planned.find(|one| one.plan.stream == stream);
+        own.filter(|one| one.plan.action == Action::Skip)
+            .map(|one| &one.backup)
     }
 
     /// Moves some streams to a plan of their own.

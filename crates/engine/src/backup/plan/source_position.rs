@@ -2,6 +2,7 @@
 //! the header of the newest message from that source.
 
 use serde_json::Value;
+use tokio::time::{Instant, timeout_at};
 
 use crate::copies::{SOURCE_HEADER, SourcePosition, UpstreamName};
 use crate::jetstream::{Connection, RequestError, StreamInfo};
@@ -19,6 +20,37 @@ pub(crate) enum Copied {
     UpTo(SourcePosition),
     /// The messages from the source were removed, are too far from the end, or cannot be read.
     Unknown,
+}
+
+impl Copied {
+    /// Returns the position, if it shows whether `copy` is beyond the sequence `end` of the source. Consumers may have
+    /// removed later messages from a queue.
+    pub(crate) fn decisive_position(&self, copy: &StreamInfo, end: u64) -> Option<u64> {
+        let is_queue = copy.config["retention"] != "limits";
+        match self {
+            Self::Nothing => Some(0),
+            Self::UpTo(found) => Some(found.sequence).filter(|own| !is_queue || *own > end),
+            Self::Unknown => None,
+        }
+    }
+}
+
+/// Like [`find_position`], but the position is unknown without a `reader` for the account of the copy, after an error, and
+/// after the deadline.
+pub(crate) async fn find_position_until(
+    reader: Option<&Connection>,
+    (copy, source): (&StreamInfo, &Value),
+    subjects: &[&str],
+    deadline: Instant,
+) -> Copied {
+    match reader {
+        _ if copy.state.last_seq == 0 => Copied::Nothing,
+        Some(reader) => {
+            let search = timeout_at(deadline, find_position(reader, copy, source, subjects));
+            (search.await.ok().and_then(Result::ok)).unwrap_or(Copied::Unknown)
+        }
+        None => Copied::Unknown,
+    }
 }
 
 /// Searches `copy` for its newest message from `source`, a stream with these subjects.

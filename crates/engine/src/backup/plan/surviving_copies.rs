@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::StreamExt as _;
 use serde_json::Value;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::Instant;
 
 use super::restore_plan::RestorePlan;
-use super::source_position::{Copied, find_position};
+use super::source_position::{Copied, find_position_until};
 use super::stream_backup::StreamBackup;
 use super::surviving_upstreams::{CHECK_TIMEOUT, MAX_CONCURRENT, RECREATE_MIRROR, restart_source};
 use super::target_account::TargetAccount;
@@ -113,7 +113,7 @@ impl Survivor<'_> {
     /// Describes the harm and its remedy. Returns `None` if there is no harm.
     async fn harm(&self, deadline: Instant) -> Option<String> {
         let (copy, end) = (self.label, self.end);
-        let last = self.copy.state.last_seq;
+        let last = self.copy.state.reached_sequence();
         if self.copy.config["mirror"].is_object() {
             let harm = skipped_messages(last, end)?;
             return Some(format!(
@@ -126,23 +126,15 @@ impl Survivor<'_> {
         if self.plan.config.contains_key("sources") {
             subjects.clear();
         }
-        let search = async {
-            match self.reader {
-                Some(reader) => find_position(reader, self.copy, self.config, &subjects).await,
-                None => Ok(Copied::Unknown),
-            }
+        let copy = (self.copy, self.config);
+        let copied = find_position_until(self.reader, copy, &subjects, deadline).await;
+        let position = copied.decisive_position(self.copy, end);
+        let identity = match copied {
+            Copied::Nothing => return None,
+            Copied::UpTo(found) => found.identity,
+            Copied::Unknown => None,
         };
-        let found = match timeout_at(deadline, search).await {
-            Ok(Ok(Copied::UpTo(position))) => Some(position),
-            Ok(Ok(Copied::Nothing)) => return None,
-            _ if last == 0 => return None,
-            Ok(Ok(Copied::Unknown) | Err(_)) | Err(_) => None,
-        };
-        let (position, identity) = found.map(|found| (found.sequence, found.identity)).unzip();
-        // Consumers may have removed later messages from a queue.
-        let is_queue = self.copy.config["retention"] != "limits";
-        let position = position.filter(|position| !is_queue || *position > end);
-        if self.notices_new_stream(identity.flatten()) {
+        if self.notices_new_stream(identity) {
             self.duplicates(position)
         } else {
             self.gap(position)

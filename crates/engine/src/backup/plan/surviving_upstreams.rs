@@ -17,7 +17,7 @@ use lifeboat_archive::offline::is_mirror;
 
 pub(super) const MAX_CONCURRENT: usize = 16;
 /// How long the requests of one check may take together. A lost region must not delay a restore for long.
-pub(super) const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The remedy for a mirror that is ahead. A mirror cannot be moved back.
 pub(super) const RECREATE_MIRROR: &str = "delete the mirror and create it again";
