@@ -73,10 +73,12 @@ async def copies_that_have_skipped_messages_are_found(path: Path) -> None:
         result = (await triage(servers)).json
         for name in ahead:
             skipped = published - set(await billing.read(name))
-            assert len(skipped) == 10, (name, len(skipped))
             if VERSION.startswith("2.10."):
+                # Such a source can resume at the end of its upstream.
+                assert len(skipped) in (0, 10), (name, len(skipped))
                 assert f"billing/{name}" in str(result["unchecked"]), result
             else:
+                assert len(skipped) == 10, (name, len(skipped))
                 assert cases_of(result)[f"billing/{name}"] == "unknown", result
 
 
