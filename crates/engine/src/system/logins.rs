@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crate::backup::{BackupError, Result, for_each_account};
-use crate::jetstream::{ConnectSettings, Connection, KeyFile, Login, absolute};
+use crate::jetstream::{ConnectSettings, Connection, KeyFile, Login, RequestError, absolute};
 use crate::survey::SystemConnection;
 use lifeboat_archive::offline::LoginSource;
 
@@ -202,7 +202,7 @@ impl Logins {
         mut users: Vec<&Candidate>,
     ) -> Result<(String, Session), (Option<String>, String)> {
         users.sort_by_key(|one| (!self.open().contains_key(&one.label), one.rank));
-        let (mut reasons, mut chosen) = (Vec::new(), None);
+        let (mut reasons, mut chosen) = (Vec::new(), None::<(Access, _, _, _)>);
         for user in users.iter().take(MAX_ATTEMPTS) {
             let known = self
                 .open()
@@ -210,18 +210,24 @@ impl Logins {
                 .filter(Connection::is_connected);
             let is_chosen = known.is_some() || users.len() == 1 || user.rank == 0;
             match user.log_in(system, known).await {
-                Ok((id, session)) if is_chosen || may_read_streams(&session.connection).await => {
-                    chosen = Some((&user.label, id, session));
-                    break;
+                Ok((id, session)) => {
+                    let access = match is_chosen {
+                        true => Access::Allowed,
+                        false => Access::of(&session.connection).await,
+                    };
+                    if chosen.as_ref().is_none_or(|(best, ..)| access > *best) {
+                        chosen = Some((access, &user.label, id, session));
+                    }
+                    if access == Access::Allowed {
+                        break;
+                    }
                 }
-                // Its permissions can be limited to single streams.
-                Ok((id, session)) => chosen = chosen.or(Some((&user.label, id, session))),
                 Err(reason) => {
                     reasons.push(format!("the login of {} has failed: {reason}", user.label))
                 }
             }
         }
-        let (label, id, session) =
+        let (_, label, id, session) =
             chosen.ok_or_else(|| (users[0].claimed.clone(), reasons.join("; ")))?;
         self.open()
             .insert(label.clone(), session.connection.clone());
@@ -257,13 +263,28 @@ fn context_of(source: &LoginSource) -> Option<&str> {
     }
 }
 
-async fn may_read_streams(connection: &Connection) -> bool {
-    let subjects =
-        ["STREAM.NAMES", "STREAM.SNAPSHOT.lifeboat-probe"].map(|call| connection.api_subject(call));
-    connection
-        .denied_subjects(&subjects)
-        .await
-        .is_ok_and(|denied| denied.is_empty())
+/// Whether a user may read all streams, from the worst to the best.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Access {
+    /// It is still used if there is no other, because its permissions can be limited to single streams.
+    Denied,
+    /// JetStream does not respond yet for an account whose JWT was just pushed.
+    Unknown,
+    Allowed,
+}
+
+impl Access {
+    async fn of(connection: &Connection) -> Self {
+        let subjects = ["STREAM.NAMES", "STREAM.SNAPSHOT.lifeboat-probe"]
+            .map(|call| connection.api_subject(call));
+        match connection.denied_subjects(&subjects).await {
+            Ok(denied) if denied.is_empty() => Self::Allowed,
+            Ok(_) | Err(RequestError::PublishDenied(_) | RequestError::RepliesDenied(_)) => {
+                Self::Denied
+            }
+            Err(_) => Self::Unknown,
+        }
+    }
 }
 
 fn find_files(directory: &Path, depth: usize, found: &mut BTreeSet<PathBuf>) -> Result<()> {
