@@ -253,11 +253,7 @@ impl<'a> Increments<'a> {
         let has_all_names = has_consumers && before.unnamed_consumers == 0;
         let lost_consumers = (previous.filter(|_| has_all_names))
             .map(|previous| baseline.follow_consumers(previous, &before));
-        let has_all = lost_consumers.as_ref().is_some_and(Vec::is_empty)
-            && before.consumers.unresponsive.is_empty();
-        let doubtful_messages = (previous.filter(|_| has_all)).map_or(0, |one| {
-            one.count_unaccounted_jobs(&info, &before.consumers.infos)
-        });
+        let doubtful_messages = count_doubtful(previous, &before, lost_consumers.as_deref());
         if let Some(previous) = previous.filter(|_| !has_all_names) {
             baseline.keep_consumers_of(previous);
         }
@@ -315,6 +311,14 @@ impl<'a> Increments<'a> {
         });
         Ok(Attempt::Saved(Box::new(summary)))
     }
+}
+
+/// Counts the jobs that a consumer of the same name can't account for. A consumer that is gone is a loss already.
+fn count_doubtful(previous: Option<&Baseline>, now: &SourceState, lost: Option<&[String]>) -> u64 {
+    let has_all = lost.is_some_and(<[_]>::is_empty) && now.consumers.unresponsive.is_empty();
+    (previous.filter(|_| has_all)).map_or(0, |one| {
+        one.count_unaccounted_jobs(&now.info, &now.consumers.infos)
+    })
 }
 
 fn prepare_consumers(before: &mut SourceState, earlier: &[ConsumerInfo], has_consumers: bool) {
