@@ -126,7 +126,7 @@ async fn prepare(builder: ClusterBuilder) -> Result<Cluster> {
         settings,
         builder.extra_config,
         binary,
-        host,
+        Some(host),
         thread,
         hub_proxies,
     )?;
@@ -242,7 +242,7 @@ fn new_user(account: &str) -> Credentials {
     }
 }
 
-fn new_password() -> String {
+pub(crate) fn new_password() -> String {
     random_hex() + &random_hex()
 }
 

@@ -169,7 +169,7 @@ impl Cluster {
             .iter()
             .map(|node| (node.key, node.name.clone()))
             .collect();
-        let host = self.topology.host();
+        let host = self.topology.host()?;
         let mut result = Ok(());
         for (key, name) in nodes {
             let copied = host.copy_artifacts(key, &directory.join(name)).await;
@@ -185,7 +185,7 @@ impl Cluster {
     pub fn keep(&mut self) -> Result<&Path> {
         self.temp_dir.keep()?;
         let directory = self.temp_dir.path();
-        self.topology.host().keep_artifacts(directory);
+        self.topology.host()?.keep_artifacts(directory);
         Ok(directory)
     }
 }

@@ -50,7 +50,7 @@ async fn power_off(topology: &Topology, nodes: &[Node<'_>]) -> Result<()> {
     // A server that runs on would see errors of its disk, and the others would see it disappear.
     let freezes = nodes.iter().zip(&keys).map(|(node, key)| async move {
         if node.state()? == NodeState::Running {
-            topology.host().deliver(*key, Signal::Pause).await?;
+            topology.host()?.deliver(*key, Signal::Pause).await?;
             topology.set_state(*key, NodeState::Paused);
         }
         Ok(())
@@ -60,14 +60,14 @@ async fn power_off(topology: &Topology, nodes: &[Node<'_>]) -> Result<()> {
         .into_iter()
         .collect::<Result<()>>()?;
     for key in &keys {
-        if let Some(disk) = topology.host().block_disk(*key).await {
+        if let Some(disk) = topology.host()?.block_disk(*key).await {
             disk.fail(Unsynced::Lost).await?;
         }
     }
     topology.lose_traffic(&keys);
     let reboots = nodes.iter().zip(&keys).map(|(node, key)| async move {
         node.kill_any_state().await?;
-        topology.host().remount_failed_disk(*key).await
+        topology.host()?.remount_failed_disk(*key).await
     });
     join_all(reboots).await.into_iter().collect()
 }
@@ -88,7 +88,7 @@ impl Node<'_> {
     pub async fn sync_disk(&self) -> Result<()> {
         let key = self.require(Capability::DiskFailure)?;
         let _guard = self.topology.lock_operations().await;
-        match self.topology.host().block_disk(key).await {
+        match self.topology.host()?.block_disk(key).await {
             Some(disk) => disk.sync().await,
             None => Ok(()),
         }
@@ -120,7 +120,7 @@ impl Node<'_> {
         self.require(Capability::SlowDisk)?;
         let _guard = self.topology.lock_operations().await;
         let key = self.expect("slow down the disk of", &[NodeState::Running])?;
-        let server = self.topology.host().server_process(key).await?;
+        let server = self.topology.host()?.server_process(key).await?;
         let disk = self.block_disk(key).await?;
         disk.slow_down(server, bytes_per_second).await
     }
@@ -133,8 +133,8 @@ impl Node<'_> {
     pub async fn repair_disk(&self) -> Result<bool> {
         let _guard = self.topology.lock_operations().await;
         let key = self.topology.node(self.name(), |node| node.key)?;
-        let disk = self.topology.host().block_disk(key).await;
-        self.topology.host().speed_up_disk(key).await?;
+        let disk = self.topology.host()?.block_disk(key).await;
+        self.topology.host()?.speed_up_disk(key).await?;
         if !disk.is_some_and(|disk| disk.has_failed()) {
             return Ok(false);
         }
@@ -166,7 +166,7 @@ impl Node<'_> {
         let key = self.require(Capability::FullDisk)?;
         let _guard = self.topology.lock_operations().await;
         self.check_disk_speed(key).await?;
-        self.topology.host().fill_disk(key).await
+        self.topology.host()?.fill_disk(key).await
     }
 
     /// Frees the space that [`Node::fill_disk`] filled.
@@ -177,7 +177,7 @@ impl Node<'_> {
         let key = self.require(Capability::FullDisk)?;
         let _guard = self.topology.lock_operations().await;
         self.check_disk_speed(key).await?;
-        self.topology.host().free_disk(key).await
+        self.topology.host()?.free_disk(key).await
     }
 
     /// Makes the store of a stopped node read-only or writable.
@@ -190,18 +190,18 @@ impl Node<'_> {
         self.require(Capability::ReadOnlyStore)?;
         let _guard = self.topology.lock_operations().await;
         let key = self.expect("change the store of", &[NodeState::Stopped])?;
-        self.topology.host().set_read_only(key, read_only).await
+        self.topology.host()?.set_read_only(key, read_only).await
     }
 
     async fn block_disk(&self, key: NodeKey) -> Result<Arc<BlockDisk>> {
-        let disk = self.topology.host().block_disk(key).await;
+        let disk = self.topology.host()?.block_disk(key).await;
         let missing = io_error(format!("finding the disk of `{}`", self.name()));
         disk.ok_or_else(|| missing(io::ErrorKind::NotFound.into()))
     }
 
     /// A write of the harness could wait for a stalled write of the server, and nothing could interrupt it.
     async fn check_disk_speed(&self, key: NodeKey) -> Result<()> {
-        match self.topology.host().block_disk(key).await {
+        match self.topology.host()?.block_disk(key).await {
             Some(disk) if disk.is_slow() => {
                 let what = format!("writing to the disk of `{}`", self.name());
                 Err(io_error(what)(io::Error::other(

@@ -74,8 +74,11 @@ mod monitor;
 mod node;
 mod node_state;
 mod node_store;
+#[doc(hidden)]
+pub mod observed;
 mod operator;
 mod partition;
+mod process_group;
 mod proxy;
 mod readiness;
 mod region;

@@ -89,7 +89,7 @@ impl<'a> Node<'a> {
     /// [`Error::UnknownNode`], or an error if the log can't be read.
     pub async fn log(&self) -> Result<String> {
         let key = self.topology.node(&self.name, |node| node.key)?;
-        let log = self.topology.host().log(key).await?;
+        let log = self.topology.host()?.log(key).await?;
         Ok(String::from_utf8_lossy(&log).into_owned())
     }
 
@@ -181,7 +181,7 @@ impl<'a> Node<'a> {
     pub(crate) async fn destroy(&self) -> Result<()> {
         self.kill_any_state().await?;
         let key = self.topology.node(&self.name, |node| node.key)?;
-        self.topology.host().wipe(key, &StoreArea::All).await
+        self.topology.host()?.wipe(key, &StoreArea::All).await
     }
 
     /// Freezes the server (SIGSTOP). Its connections stay open, but it does not respond.
@@ -191,7 +191,7 @@ impl<'a> Node<'a> {
     pub async fn pause(&self) -> Result<()> {
         let _guard = self.topology.lock_operations().await;
         let key = self.expect("pause", &[NodeState::Running])?;
-        self.topology.host().deliver(key, Signal::Pause).await?;
+        self.topology.host()?.deliver(key, Signal::Pause).await?;
         self.topology.set_state(key, NodeState::Paused);
         Ok(())
     }
@@ -203,7 +203,7 @@ impl<'a> Node<'a> {
     pub async fn resume(&self) -> Result<()> {
         let _guard = self.topology.lock_operations().await;
         let key = self.expect("resume", &[NodeState::Paused])?;
-        self.topology.host().deliver(key, Signal::Resume).await?;
+        self.topology.host()?.deliver(key, Signal::Resume).await?;
         self.topology.set_state(key, NodeState::Running);
         Ok(())
     }
@@ -293,7 +293,7 @@ impl<'a> Node<'a> {
     pub async fn limit_memory(&self, bytes: Option<u64>) -> Result<()> {
         let key = self.require(Capability::MemoryLimit)?;
         let _guard = self.topology.lock_operations().await;
-        self.topology.host().limit_memory(key, bytes).await
+        self.topology.host()?.limit_memory(key, bytes).await
     }
 
     /// Returns the key of the node if the runtime has a capability.
@@ -319,13 +319,13 @@ impl<'a> Node<'a> {
     }
 
     async fn signal_and_wait(&self, key: NodeKey, signal: Signal, within: Duration) -> Result<()> {
-        self.topology.host().deliver(key, signal).await?;
+        self.topology.host()?.deliver(key, signal).await?;
         self.wait_stopped(key, within).await.map(drop)
     }
 
     /// Waits until the server has exited. Returns its exit status.
     async fn wait_stopped(&self, key: NodeKey, within: Duration) -> Result<String> {
-        let host = self.topology.host();
+        let host = self.topology.host()?;
         let status = until(within, || async {
             match host.exit_status(key).await {
                 Ok(Some(status)) => Probe::Ready(Ok(status)),

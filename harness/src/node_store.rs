@@ -26,7 +26,7 @@ impl Node<'_> {
         let _guard = self.topology.lock_operations().await;
         let key = self.expect("wipe", &[NodeState::Stopped])?;
         let area = &area.in_cluster(&self.topology.settings);
-        self.topology.host().wipe(key, area).await
+        self.topology.host()?.wipe(key, area).await
     }
 
     /// Copies a part of the store to a local directory. Returns `false` if the part does not exist.
@@ -39,7 +39,7 @@ impl Node<'_> {
         let states = [NodeState::Stopped, NodeState::Paused];
         let key = self.expect("copy the store of", &states)?;
         let area = &area.in_cluster(&self.topology.settings);
-        self.topology.host().copy_store(key, area, to).await
+        self.topology.host()?.copy_store(key, area, to).await
     }
 
     /// Like [`Node::copy_store`], for a stopped node that no longer needs this part. It is moved if that is possible.
@@ -49,7 +49,7 @@ impl Node<'_> {
     pub async fn take_store(&self, area: &StoreArea, to: &Path) -> Result<bool> {
         let key = self.expect("take the store of", &[NodeState::Stopped])?;
         let area = &area.in_cluster(&self.topology.settings);
-        self.topology.host().take_store(key, area, to).await
+        self.topology.host()?.take_store(key, area, to).await
     }
 
     /// Replaces a part of the store of a stopped node with the content of a local directory. Use it to corrupt a
@@ -61,6 +61,6 @@ impl Node<'_> {
         let _guard = self.topology.lock_operations().await;
         let key = self.expect("replace the store of", &[NodeState::Stopped])?;
         let area = &area.in_cluster(&self.topology.settings);
-        self.topology.host().replace_store(key, area, from).await
+        self.topology.host()?.replace_store(key, area, from).await
     }
 }

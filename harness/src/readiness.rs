@@ -96,7 +96,10 @@ impl Cluster {
             .filter(|node| node.state == NodeState::Running)
             .map(|node| (node.key, node.name.clone()))
             .collect();
-        let host = self.topology.host();
+        // Another system starts its servers again.
+        let Ok(host) = self.topology.host() else {
+            return Ok(Vec::new());
+        };
         let mut exits = Vec::new();
         for (key, node) in running {
             if let Some(status) = host.exit_status(key).await? {

@@ -47,9 +47,9 @@ impl Cluster {
         let key = topology.node(node.name(), |node| node.key)?;
         let before: Varz = monitor.get("/varz").await?;
         let logged = node.log().await?.len();
-        let settings = topology.node_settings(key);
+        let settings = topology.node_settings(topology.host()?, key);
         topology
-            .host()
+            .host()?
             .reload(key, &topology.settings, &settings)
             .await?;
         let reloaded = until(TIMEOUT, || async {

@@ -30,7 +30,7 @@ pub(crate) fn panic_message(log_tail: &str) -> Option<&str> {
 
 /// Whether the Go runtime reports in this line that it aborts the process. A lack of memory or threads does not
 /// count: that is a problem of the machine, not of the server.
-fn is_panic(line: &str) -> bool {
+pub(crate) fn is_panic(line: &str) -> bool {
     let lacks_resources = line.contains("out of memory") || line.contains("newosproc");
     line.starts_with("panic: ") || (line.starts_with("fatal error: ") && !lacks_resources)
 }

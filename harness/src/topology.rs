@@ -5,8 +5,10 @@
 //! one region connect by routes and all others by gateways, through the same proxies.
 
 mod launch;
+mod observe;
+mod partitions;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -76,8 +78,8 @@ pub(crate) struct Topology {
     rules: Mutex<BTreeMap<(NodeKey, NodeKey), TrafficRule>>,
     /// Held by every operation that changes a node, so that operations do not interleave.
     operations: tokio::sync::Mutex<()>,
-    /// Declared before `thread`, so that the servers are stopped before their parent thread ends.
-    host: Box<dyn Host>,
+    /// Declared before `thread`, so that the servers are stopped before their parent thread ends. An observed cluster has none.
+    host: Option<Box<dyn Host>>,
     thread: RuntimeThread,
 }
 
@@ -87,7 +89,7 @@ impl Topology {
         settings: ClusterSettings,
         extra_config: String,
         binary: ServerBinary,
-        host: Box<dyn Host>,
+        host: Option<Box<dyn Host>>,
         thread: RuntimeThread,
         hub_proxies: Vec<Proxy>,
     ) -> Result<Self> {
@@ -115,8 +117,9 @@ impl Topology {
         &self.binary
     }
 
-    pub(crate) fn host(&self) -> &dyn Host {
-        &*self.host
+    pub(crate) fn host(&self) -> Result<&dyn Host> {
+        let is_observed = || Error::BadCluster(String::from("another system runs its servers"));
+        self.host.as_deref().ok_or_else(is_observed)
     }
 
     /// Waits until no other operation changes a node, and blocks others until the guard is dropped.
@@ -126,7 +129,7 @@ impl Topology {
 
     /// Checks whether a fault can be injected.
     pub(crate) fn check_capability(&self, capability: Capability) -> Result<()> {
-        let checked = self.host.check_capability(capability);
+        let checked = self.host()?.check_capability(capability);
         checked.map_err(|reason| Error::Unsupported { capability, reason })
     }
 
@@ -228,8 +231,8 @@ impl Topology {
         let others: Vec<_> = self.nodes().iter().map(|node| node.key).collect();
         let key = NodeKey(others.len() + 1);
         let loopback = IpAddr::V4(Ipv4Addr::LOCALHOST);
-        let server_network = self.host.server_network();
-        if matches!(self.host.routing(), Routing::Proxied(_)) {
+        let server_network = self.host().map_or(loopback, Host::server_network);
+        if (self.host()).is_ok_and(|host| matches!(host.routing(), Routing::Proxied(_))) {
             let both_ways = others
                 .iter()
                 .flat_map(|other| [(key, *other), (*other, key)]);
@@ -334,56 +337,5 @@ impl Topology {
                 );
             }
         }
-    }
-
-    /// Returns the nodes in the largest partition. If two partitions have the same size, the one with the oldest
-    /// node is chosen.
-    ///
-    /// Only running nodes count that clients can reach. Requests go to this partition, because isolated nodes
-    /// respond with outdated state.
-    pub(crate) fn largest_partition(&self) -> BTreeSet<NodeKey> {
-        let partitions = self.partitions().into_iter().rev();
-        partitions.max_by_key(BTreeSet::len).unwrap_or_default()
-    }
-
-    /// Returns the running nodes that clients can reach, grouped by partition. The partition with the oldest node is
-    /// the first one.
-    pub(crate) fn partitions(&self) -> Vec<BTreeSet<NodeKey>> {
-        let rules = self.rules();
-        let is_open =
-            |from: NodeKey, to: NodeKey| rules.get(&(from, to)).is_none_or(TrafficRule::forwards);
-        let nodes = self.nodes();
-        let mut remaining: BTreeSet<NodeKey> = nodes
-            .iter()
-            .filter(|node| node.state == NodeState::Running && is_open(node.key, node.key))
-            .map(|node| node.key)
-            .collect();
-        let mut partitions = Vec::new();
-        while let Some(first) = remaining.pop_first() {
-            let mut partition = BTreeSet::from([first]);
-            let mut unvisited = vec![first];
-            while let Some(node) = unvisited.pop() {
-                let reached: Vec<_> = remaining
-                    .iter()
-                    .copied()
-                    .filter(|other| is_open(node, *other) && is_open(*other, node))
-                    .collect();
-                remaining.retain(|key| !reached.contains(key));
-                partition.extend(&reached);
-                unvisited.extend(reached);
-            }
-            partitions.push(partition);
-        }
-        partitions
-    }
-
-    /// Returns the client addresses of all nodes, except paused ones, and running ones outside of the largest partition.
-    pub(crate) fn reachable_addresses(&self) -> Vec<SocketAddr> {
-        let partition = self.largest_partition();
-        let nodes = self.nodes();
-        let reachable = nodes
-            .iter()
-            .filter(|node| node.state == NodeState::Stopped || partition.contains(&node.key));
-        reachable.map(|node| node.client_proxy.address()).collect()
     }
 }

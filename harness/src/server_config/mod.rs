@@ -19,6 +19,17 @@ pub(crate) use file_settings::FileSettings;
 pub(crate) use settings::{Key, Kind, Settings, is_plain, write_lines};
 pub(crate) use value::quote;
 
+/// Reads all settings of a file, with its logins and keys. A variable without a value gives null.
+///
+/// # Errors
+/// If a file can't be read, or has a syntax error.
+pub fn read_config(
+    path: &Path,
+    environment: &dyn Fn(&str) -> Option<String>,
+) -> Result<serde_json::Value, ConfigError> {
+    Ok(value::Value::Map(parser::parse_file(path, environment)?).into_json())
+}
+
 /// The settings of a `nats-server` configuration file that affect behaviour, such as limits and timing. Pass it to
 /// [`ClusterBuilder::server_config`](crate::ClusterBuilder::server_config).
 ///

@@ -54,6 +54,20 @@ impl Value {
         }
     }
 
+    pub(super) fn into_json(self) -> serde_json::Value {
+        match self {
+            Self::Text(text) | Self::Verbatim(text) => text.into(),
+            Self::Integer(number) => number.into(),
+            Self::Boolean(is_on) => is_on.into(),
+            Self::List(values) => values.into_iter().map(Self::into_json).collect(),
+            Self::Map(map) => (map
+                .into_iter()
+                .map(|(key, entry)| (key, entry.value.into_json())))
+            .collect(),
+            Self::Unknown(_) => serde_json::Value::Null,
+        }
+    }
+
     /// Writes the value on one line. A map loses its entries, because their keys are not known to be safe.
     ///
     /// # Errors

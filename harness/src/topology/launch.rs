@@ -13,7 +13,7 @@ use crate::error::{Error, Result};
 use crate::monitor::Monitor;
 use crate::node_state::NodeState;
 use crate::proxy::ProxyTarget;
-use crate::runtime::host::{Addresses, NodeKey, Routing};
+use crate::runtime::host::{Addresses, Host, NodeKey, Routing};
 
 /// How long a new server may need until it responds.
 const RESPONDS_WITHIN: Duration = Duration::from_secs(30);
@@ -44,9 +44,10 @@ impl Topology {
         key: NodeKey,
         is_open: impl Fn(NodeKey, NodeKey) -> bool,
     ) -> Result<()> {
-        let settings = self.node_settings(key);
-        self.host.remount_failed_disk(key).await?;
-        let addresses = self.host.launch(key, &self.settings, &settings).await?;
+        let host = self.host()?;
+        let settings = self.node_settings(host, key);
+        host.remount_failed_disk(key).await?;
+        let addresses = host.launch(key, &self.settings, &settings).await?;
         // Set before the next await, so that a cancelled start leaves no running server of a stopped node.
         self.change_node(key, |node| {
             node.state = NodeState::Running;
@@ -125,7 +126,7 @@ impl Topology {
         }
     }
 
-    pub(crate) fn node_settings(&self, key: NodeKey) -> NodeSettings {
+    pub(crate) fn node_settings(&self, host: &dyn Host, key: NodeKey) -> NodeSettings {
         let nodes = self.nodes();
         let own = nodes
             .iter()
@@ -139,7 +140,7 @@ impl Topology {
         let mut gateways: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for node in far {
             let addresses = gateways.entry(node.region.clone()).or_default();
-            addresses.extend(self.server_address(key, node));
+            addresses.extend(self.server_address(host, key, node));
         }
         let routes = near.into_iter();
         NodeSettings {
@@ -147,12 +148,12 @@ impl Topology {
             tags: own.tags.clone(),
             region: own.region.clone(),
             routes: routes
-                .filter_map(|node| self.server_address(key, node))
+                .filter_map(|node| self.server_address(host, key, node))
                 .collect(),
             gateways,
-            advertise: match self.host.routing() {
+            advertise: match host.routing() {
                 Routing::Proxied(_) => own.advertised.address().to_string(),
-                Routing::Direct => self.host.peer_address(key),
+                Routing::Direct => host.peer_address(key),
             },
             binary: own.binary.as_ref().map(|binary| binary.path.clone()),
             encryption_key: own.encryption_key.clone(),
@@ -161,14 +162,14 @@ impl Topology {
     }
 
     /// Returns the address at which one server reaches another.
-    fn server_address(&self, from: NodeKey, to: &NodeEntry) -> Option<String> {
-        match self.host.routing() {
+    fn server_address(&self, host: &dyn Host, from: NodeKey, to: &NodeEntry) -> Option<String> {
+        match host.routing() {
             Routing::Proxied(_) => {
                 let proxies = self.proxies();
                 let proxy = proxies.get(&(from, to.key));
                 proxy.map(|proxy| proxy.address().to_string())
             }
-            Routing::Direct => Some(self.host.peer_address(to.key)),
+            Routing::Direct => Some(host.peer_address(to.key)),
         }
     }
 }

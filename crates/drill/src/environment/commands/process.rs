@@ -1,13 +1,11 @@
-//! The process group of a command. No process of it survives the drill.
-//!
-//! The leader of the group waits on a pipe, and kills the group when that closes.
+//! A command in a process group of its own. No process of it survives the drill.
 
 use std::io;
 use std::path::Path;
 use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 
-use rustix::process::{Pid, Signal, kill_process_group};
+use lifeboat_harness::observed::ProcessGroup;
 use tokio::net::unix::pipe;
 use tokio::process::{Child, Command};
 use tokio::sync::oneshot;
@@ -19,8 +17,6 @@ use super::variables::Surroundings;
 use lifeboat_wait::pause_for;
 
 const SHELL: &str = "/bin/sh";
-/// The leader of the group kills it when its input ends, which also happens if this program is killed.
-const LEADER: &str = "trap '' HUP INT TERM; read -r line; kill -s KILL 0";
 /// How long the output may continue after the group has ended. A process that left the group can keep it open.
 const OUTPUT_WITHIN: Duration = Duration::from_secs(2);
 
@@ -34,42 +30,6 @@ pub(crate) struct RunningCommand {
     _surroundings: Surroundings,
 }
 
-struct ProcessGroup {
-    id: Pid,
-    /// The id is not reused as long as this process is not reaped.
-    _leader: Child,
-}
-
-impl ProcessGroup {
-    fn create() -> io::Result<Self> {
-        let leader = Command::new(SHELL)
-            .args(["-c", LEADER])
-            .stdin(Stdio::piped())
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .process_group(0)
-            .spawn()?;
-        let id = leader
-            .id()
-            .and_then(|id| Pid::from_raw(id.try_into().ok()?));
-        Ok(Self {
-            id: id.ok_or(io::ErrorKind::NotFound)?,
-            _leader: leader,
-        })
-    }
-
-    fn signal(&self, signal: Signal) {
-        // All processes may have exited.
-        let _sent = kill_process_group(self.id, signal);
-    }
-}
-
-impl Drop for ProcessGroup {
-    fn drop(&mut self) {
-        self.signal(Signal::KILL);
-    }
-}
-
 impl RunningCommand {
     pub(super) fn start(
         text: &str,
@@ -80,7 +40,7 @@ impl RunningCommand {
         let group = ProcessGroup::create()?;
         let (reader, writer) = io::pipe()?;
         let reader = pipe::Receiver::from_owned_fd(reader.into())?;
-        let shell = Command::new(SHELL)
+        let shell = (group.add(&mut Command::new(SHELL)))
             .args(["-c", text])
             .current_dir(directory)
             .env_clear()
@@ -88,7 +48,6 @@ impl RunningCommand {
             .stdin(Stdio::null())
             .stdout(writer.try_clone()?)
             .stderr(writer)
-            .process_group(group.id.as_raw_nonzero().get())
             .spawn()?;
         let (is_running, ended) = oneshot::channel();
         let output = tokio::spawn(async move {
@@ -119,7 +78,7 @@ impl RunningCommand {
     /// Sends SIGTERM to the group, and SIGKILL as soon as the shell has exited or `grace` has passed. Returns the last
     /// lines of the output.
     pub(crate) async fn end(mut self, grace: Duration) -> Vec<String> {
-        self.group.signal(Signal::TERM);
+        self.group.terminate();
         let _exited = timeout(grace, self.shell.wait()).await;
         drop((self.group, self.is_running));
         self.output.await.unwrap_or_default()

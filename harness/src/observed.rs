@@ -1,0 +1,127 @@
+//! Clusters whose servers another system runs, such as Kubernetes. They have no host: requests and monitoring work as in any
+//! cluster, and everything that starts, stops or reads a node fails.
+//!
+//! This module serves the other crates of Lifeboat, and can change in any release.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+
+pub use crate::process_group::ProcessGroup;
+pub use crate::server_config::read_config;
+
+use crate::api_client::ApiClient;
+use crate::binary::ServerBinary;
+use crate::cluster::Cluster;
+use crate::config::ClusterSettings;
+use crate::credentials::Credentials;
+use crate::error::{Result, io_error};
+use crate::imports::Imports;
+use crate::monitor::{Monitor, http_client};
+use crate::runtime_thread::RuntimeThread;
+use crate::server_config::FileSettings;
+use crate::temp_dir::{TempDir, temp_dir, write_private};
+use crate::topology::Topology;
+
+impl Cluster {
+    /// Creates an observed cluster without nodes, with the users of an account and of the system account.
+    #[doc(hidden)]
+    pub fn observed(
+        name: &str,
+        binary: ServerBinary,
+        [user, system]: [Credentials; 2],
+        is_standalone: bool,
+    ) -> Result<Self> {
+        let thread = RuntimeThread::start().map_err(io_error("starting a thread"))?;
+        let client = |user: &Credentials| ApiClient::new(user.clone(), thread.handle().clone());
+        let (system_client, users) = (client(&system), vec![client(&user)]);
+        let settings = ClusterSettings {
+            name: name.to_owned(),
+            node_prefix: String::new(),
+            standalone: is_standalone,
+            system,
+            accounts: vec![user],
+            imports: Imports::default(),
+            stream_accounts: BTreeMap::new(),
+            operator: None,
+            route_password: String::new(),
+            sync_interval: None,
+            domain: None,
+            accepts_leaf_nodes: false,
+            hub: Vec::new(),
+            unique_tag: None,
+            encryption_key: None,
+            storage_limits: None,
+            file: FileSettings::default(),
+        };
+        Ok(Self {
+            system: system_client,
+            users,
+            topology: Topology::new(settings, String::new(), binary, None, thread, Vec::new())?,
+            temp_dir: TempDir::create(&temp_dir())?,
+        })
+    }
+
+    /// Sets the name of an observed node, and its addresses for clients and monitoring if its server runs. The next index
+    /// adds a node.
+    #[doc(hidden)]
+    pub async fn observe(
+        &self,
+        index: usize,
+        name: &str,
+        addresses: Option<(SocketAddr, SocketAddr)>,
+    ) -> Result<()> {
+        self.topology.observe(index, name, addresses).await
+    }
+
+    /// Returns the index of the node that has a name, or else had it.
+    #[doc(hidden)]
+    pub fn index_of(&self, name: &str) -> Option<usize> {
+        self.topology.index_of(name)
+    }
+}
+
+/// A directory that only this user can read. It is removed with this value, or with this program.
+#[derive(Debug)]
+pub struct PrivateDirectory(TempDir);
+
+impl PrivateDirectory {
+    pub fn create() -> Result<Self> {
+        TempDir::create(&temp_dir()).map(Self)
+    }
+
+    pub fn path(&self) -> &Path {
+        self.0.path()
+    }
+
+    /// Writes a file, and returns its path.
+    pub fn write(&self, name: &str, text: &str) -> io::Result<PathBuf> {
+        let path = self.path().join(name);
+        write_private(&path, text).map(|()| path)
+    }
+}
+
+pub fn credentials(account: &str, user: &str, password: &str) -> Credentials {
+    Credentials {
+        account: account.to_owned(),
+        account_id: account.to_owned(),
+        user: user.to_owned(),
+        password: password.to_owned(),
+        creds: None,
+    }
+}
+
+/// Returns 128 random bits in hexadecimal.
+pub fn new_password() -> String {
+    crate::bootstrap::new_password()
+}
+
+pub fn monitor_at(node: &str, address: SocketAddr) -> Monitor {
+    Monitor::new(node, address, http_client())
+}
+
+/// Returns the first message of a panic in a log.
+pub fn find_panic(log: &str) -> Option<&str> {
+    log.lines().find(|line| crate::server_log::is_panic(line))
+}
