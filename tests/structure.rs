@@ -10,12 +10,13 @@ use module_graph::cycles;
 /// The longest file of product code.
 const MAX_LINES: usize = 400;
 
-const CRATES: [&str; 8] = [
+const CRATES: [&str; 9] = [
     "crates/archive",
     "crates/check",
     "crates/drill",
     "crates/engine",
     "harness",
+    "crates/kubernetes",
     "crates/repository",
     "crates/wait",
     ".",

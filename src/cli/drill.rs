@@ -1,7 +1,9 @@
 //! `lifeboat drill`: its arguments.
 
+use std::ffi::OsString;
 use std::path::PathBuf;
 
+use clap::builder::PossibleValuesParser;
 use clap::{Args, Subcommand};
 
 use super::explore::{DrillExplore, EXPLORE_HELP};
@@ -21,6 +23,9 @@ pub(crate) enum Drill {
     /// It reads the streams and consumers from a live system, which it does not change, or from --definitions. It writes
     /// drills for a lost node, a lost single replica, a lost cluster and an upgrade, as far as they apply, with scripts to
     /// replace by your own, and a workflow for GitHub.
+    ///
+    /// With --helm-chart, it writes drills for that release: a lost pod, a rolling restart, an upgrade, and the loss of all
+    /// volumes. It then reads a live system only with --context or --server.
     Init(Box<DrillInit>),
     /// List the built-in drills
     List {
@@ -40,7 +45,7 @@ pub(crate) enum Drill {
     },
     /// Check scenario files without running them
     ///
-    /// A nats-server is needed only to check the `config` of a cluster.
+    /// A nats-server is needed only to check the `config` of a cluster, and Helm only to check a chart.
     Check {
         /// Scenario files, or built-in drills by name, group, guarantee or pattern
         #[arg(required = true)]
@@ -65,6 +70,27 @@ pub(crate) enum Drill {
     /// The state is saved after each run. The same command continues an interrupted exploration.
     #[command(after_help = EXPLORE_HELP)]
     Explore(DrillExplore),
+    /// Delete the Kubernetes namespaces that killed drills have left
+    ///
+    /// A running drill changes its namespace every ten seconds. The sweep watches for 40 seconds, deletes the
+    /// namespaces of drills that stay silent, and waits until they are gone. It deletes nothing else.
+    Sweep {
+        /// Context of the cluster in your kubeconfig
+        #[arg(long, value_name = "NAME")]
+        kube_context: String,
+        /// Only print what it would delete
+        #[arg(long)]
+        dry_run: bool,
+    },
+    /// Run Helm for a script of a drill
+    #[command(hide = true)]
+    Helm {
+        /// File of the drill
+        guard: PathBuf,
+        /// Arguments of Helm
+        #[arg(last = true)]
+        arguments: Vec<OsString>,
+    },
 }
 
 #[derive(Debug, Args)]
@@ -81,13 +107,42 @@ pub(crate) struct DrillInit {
     /// The nats-server version in production [default: that of the live system, or the newest]
     #[arg(long, value_name = "VERSION")]
     pub server_version: Option<String>,
+    /// Write drills for a release of this Helm chart: a path, or a reference such as nats/nats
+    #[arg(long, value_name = "CHART", conflicts_with_all = ["server_config", "server_version"])]
+    pub helm_chart: Option<String>,
+    /// Version of a chart in a repository
+    #[arg(long, value_name = "VERSION", requires = "helm_chart")]
+    pub chart_version: Option<String>,
+    /// File with values of the release; can be repeated
+    #[arg(long, value_name = "FILE", requires = "helm_chart")]
+    pub values: Vec<PathBuf>,
     #[command(flatten)]
     pub names: Names,
     #[command(flatten)]
     pub connect: Connect,
 }
 
+/// Only this command can run on Kubernetes.
+fn allow_kubernetes(runtime: clap::Arg) -> clap::Arg {
+    let help = "Run nodes as local processes, as containers on a private network, or as a Helm release on Kubernetes";
+    let details = runtime
+        .get_long_help()
+        .map(ToString::to_string)
+        .unwrap_or_default();
+    let details = details.split_once("\n\n").unwrap_or_default().1;
+    (runtime.value_parser(PossibleValuesParser::new([
+        "process",
+        "container",
+        "kubernetes",
+    ])))
+    .long_help(format!(
+        "{help}\n\n{details} Kubernetes needs --kube-context, helm and kubectl."
+    ))
+    .help(help)
+}
+
 #[derive(Debug, Args)]
+#[command(mut_args(|one| if one.get_id() == "runtime" { allow_kubernetes(one) } else { one }))]
 pub(crate) struct DrillRun {
     /// Built-in drills by name, group (damage), guarantee (restore-r1) or pattern ('nats-*'), or scenario files
     pub scenarios: Vec<String>,
@@ -95,7 +150,10 @@ pub(crate) struct DrillRun {
     pub server: ServerArgs,
     #[command(flatten)]
     pub runtime: RuntimeArgs,
-    /// Number of drills to run in parallel [default: depends on idle CPU time and free memory]
+    /// Context in your kubeconfig, for --runtime kubernetes; the current one is never used by default
+    #[arg(long, value_name = "NAME")]
+    pub kube_context: Option<String>,
+    /// Number of drills to run in parallel [default: depends on idle CPU time and free memory; 1 on Kubernetes]
     #[arg(long, short, value_parser = clap::value_parser!(u8).range(1..=64))]
     pub jobs: Option<u8>,
     /// Number of runs of each drill

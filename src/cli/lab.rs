@@ -166,8 +166,11 @@ impl Subcommand for LabStep {
         let written = LabName::augment_args(written)
             .about("Run a step that is written as in a scenario file");
         let command = command.subcommand(written.hide(true));
-        describe_steps().iter().fold(command, |command, step| {
-            command.subcommand(step_command(step))
+        let steps = describe_steps()
+            .into_iter()
+            .filter(|step| !step.kind.needs_kubernetes());
+        steps.fold(command, |command, step| {
+            command.subcommand(step_command(&step))
         })
     }
 

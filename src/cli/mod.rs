@@ -135,7 +135,7 @@ pub(crate) enum Command {
     Drill(Drill),
     /// Start a cluster to break and repair step by step
     ///
-    /// Every step of a scenario is also a command, such as `lifeboat lab kill n1`. Their fields are in the documentation
+    /// Every step of a scenario without Kubernetes is also a command, such as `lifeboat lab kill n1`. Their fields are in the documentation
     /// of scenario files.
     #[command(subcommand)]
     Lab(Box<Lab>),

@@ -5,6 +5,7 @@ use std::io;
 use std::io::ErrorKind::{FileTooLarge, QuotaExceeded, StorageFull};
 
 use lifeboat_harness::{BinaryError, Error as HarnessError};
+use lifeboat_kubernetes::Error as KubernetesError;
 use lifeboat_repository::RepositoryError;
 use tokio::task::JoinError;
 
@@ -81,6 +82,18 @@ impl From<Diagnostic> for Failure {
             Exit::Unsupported
         } else {
             Exit::Usage
+        };
+        Self::new(exit, error)
+    }
+}
+
+impl From<KubernetesError> for Failure {
+    fn from(error: KubernetesError) -> Self {
+        let exit = match error {
+            KubernetesError::Input(_) => Exit::Usage,
+            KubernetesError::Refused(_) => Exit::Refused,
+            KubernetesError::Release(_) => Exit::Inconclusive,
+            KubernetesError::MissingTool(_) | KubernetesError::Failed(_) | _ => Exit::NotReady,
         };
         Self::new(exit, error)
     }

@@ -165,6 +165,11 @@ async fn run_drills(drill: Drill) -> Outcome {
         Drill::Check { scenarios, server } => drill::scenarios::check(&scenarios, &server).await,
         Drill::Matrix(options) => drill::matrix::run(options).await,
         Drill::Explore(options) => drill::explore::run(options).await,
+        Drill::Sweep {
+            kube_context,
+            dry_run,
+        } => drill::kubernetes::sweep(&kube_context, dry_run).await,
+        Drill::Helm { guard, arguments } => drill::kubernetes::helm(&guard, &arguments).await,
     }
 }
 

@@ -1,5 +1,6 @@
 //! The report of a drill run.
 
+use lifeboat_drill::summary::{KUBERNETES, port_forward_note};
 use maud::{Markup, html};
 
 use super::artifacts::RunArtifacts;
@@ -7,7 +8,7 @@ use super::cluster_timeline::ClusterTimeline;
 use super::document::{Document, badge, command_line, fact, table};
 use super::format::{date, optional_seconds, parse_time, pluralize, result_class, seconds};
 use super::timeline::{StepSpan, Timeline};
-use super::{apps, logs, losses, metrics, replicas, timeline_panels};
+use super::{apps, kubernetes_events, logs, losses, metrics, replicas, timeline_panels};
 use crate::checker::{
     CheckReport, Coverage, Finding, HistoryIndex, Model, RunRecord, StreamIndex, judge,
     losses as find_losses,
@@ -65,6 +66,7 @@ pub(super) fn render(run: &RunArtifacts) -> Markup {
         (replicas::section(&index))
         (steps(&timeline))
         (logs::section(&run.logs, started_at, ready_us(&run.events), &timeline))
+        @if info.runtime == KUBERNETES { (kubernetes_events::section(&run.directory, started_at)) }
         (scenario(run))
         (run_again(run, &info))
     };
@@ -136,6 +138,7 @@ fn head(run: &RunArtifacts, info: &RunInfo, timeline: &Timeline) -> Markup {
                 "The run was interrupted before its history was checked."
             }
         }
+        @if let Some(note) = port_forward_note(&info.runtime) { p .muted { (note) } }
         dl .facts {
             (fact("Server", &html! { "nats-server " (info.server) }))
             (fact("Runtime", &html! { (info.runtime) }))
@@ -309,6 +312,8 @@ fn run_again(run: &RunArtifacts, info: &RunInfo) -> Markup {
     ];
     if info.runtime == "container" {
         arguments.extend(["--runtime", "container"]);
+    } else if info.runtime == KUBERNETES {
+        arguments.splice(3..5, ["--runtime", KUBERNETES, "--kube-context", "NAME"]);
     }
     html! {
         section id="run-again" {
@@ -321,6 +326,7 @@ fn run_again(run: &RunArtifacts, info: &RunInfo) -> Markup {
                     @if run.scenario.as_ref().is_some_and(|scenario| scenario.setup.has_config()) {
                         "Its server configuration is not: name the original scenario file instead. "
                     }
+                    @if info.runtime == KUBERNETES { "Its chart and values are not: name the original scenario file instead. " }
                 } @else { "The server version and the seed are unknown. " }
                 "All artifacts, including " (pluralize(run.events.len(), "event")) ", are in "
                 code { (directory.display()) } "."

@@ -14,6 +14,7 @@ mod drill;
 mod error;
 mod exploration;
 mod format;
+mod kubernetes_events;
 mod logs;
 mod losses;
 mod matrix;

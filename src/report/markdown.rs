@@ -4,7 +4,7 @@ use comfy_table::presets::ASCII_MARKDOWN;
 use comfy_table::{ContentArrangement, Row, Table};
 
 use lifeboat_drill::summary::{
-    counts, recovery_time, remarks, restore_test_table, runs_table, unchecked,
+    counts, port_forward_note, recovery_time, remarks, restore_test_table, runs_table, unchecked,
 };
 
 use super::text::retested;
@@ -18,6 +18,11 @@ pub fn runs_markdown(runs: &[RunRecord]) -> String {
         markdown_table(&runs_table(runs)),
     ];
     parts.extend(markdown_list(&retested(runs)));
+    parts.extend(
+        runs.iter()
+            .find_map(|run| port_forward_note(&run.runtime))
+            .map(str::to_owned),
+    );
     let gaps = runs.iter().flat_map(|run| {
         let gaps = unchecked(run, &Details::read(&run.artifacts).coverage).into_iter();
         gaps.map(|gap| format!("{} on {}: not checked: {gap}", run.scenario, run.server))

@@ -61,6 +61,14 @@ fn step(step: &StepDocumentation) -> String {
     if !step.details.is_empty() {
         text.extend([&step.details, "\n\n"]);
     }
+    match (
+        step.kind.needs_kubernetes(),
+        step.kind.works_on_kubernetes(),
+    ) {
+        (true, _) => text += "Works only on Kubernetes.\n\n",
+        (false, true) => text += "Also works on Kubernetes.\n\n",
+        (false, false) => {}
+    }
     if let Some(capability) = step.kind.requires {
         // Writing to a `String` never fails.
         let _ = write!(text, "Requires a runtime that supports {capability}.\n\n");

@@ -9,5 +9,6 @@ pub use lifeboat_drill::scenario::{
 };
 
 pub(crate) use lifeboat_drill::scenario::{
-    Control, StarterFile, StoreLimits, System, load_unfinished, starter_files,
+    Control, StarterFile, StarterRelease, StoreLimits, System, load_unfinished, release_files,
+    starter_files,
 };

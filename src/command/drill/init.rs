@@ -9,6 +9,7 @@ use std::sync::Arc;
 use lifeboat_archive::model::NameFilter;
 use lifeboat_engine::config_files::{SaveOptions, save};
 use lifeboat_harness::{DEFAULT_VERSION, KNOWN_VERSIONS, ServerConfig, choose_version};
+use lifeboat_kubernetes::{Chart, check_chart};
 use semver::Version;
 
 use crate::cli::DrillInit;
@@ -16,7 +17,9 @@ use crate::command::output::{report_missing, report_notes};
 use crate::command::{Failure, Outcome, connect};
 use crate::exit::Exit;
 use crate::model::quote_path;
-use crate::scenario::{Source, StarterFile, StoreLimits, System, starter_files};
+use crate::scenario::{
+    Source, StarterFile, StarterRelease, StoreLimits, System, release_files, starter_files,
+};
 use crate::ui;
 
 /// The directory for the definitions of a live system.
@@ -27,12 +30,11 @@ pub(crate) async fn run(options: DrillInit) -> Outcome {
     let path = &options.directory;
     let requested = options.server_version.as_deref().map(choose_version);
     let mut version = requested.transpose()?;
-    let server_config = options.server_config.as_ref();
-    let server_config = server_config.map(|file| relative(file, path)).transpose()?;
     let definitions = options.definitions.iter().map(|file| relative(file, path));
     let mut definitions = definitions.collect::<Result<Vec<_>, _>>()?;
     let mut missing = Vec::new();
-    if definitions.is_empty() {
+    let names_system = options.connect.context.is_some() || !options.connect.server.is_empty();
+    if definitions.is_empty() && (names_system || options.helm_chart.is_none()) {
         let connection = connect::open(&options.connect).await?;
         let what = SaveOptions {
             names: NameFilter::from(&options.names),
@@ -49,20 +51,12 @@ pub(crate) async fn run(options: DrillInit) -> Outcome {
         version = version.or(connection.server_version());
         definitions.push(STREAMS.to_owned());
     }
-    let version = version.unwrap_or(DEFAULT_VERSION);
-    let command = format!(
-        "drill run {}/*.toml --server-version {version}",
-        quote_path(path)
-    );
-    let system = System {
-        definitions,
-        server_config,
-        store_limits: store_limits(options.server_config.as_deref()),
-        upgrade: upgrade(&version),
-        version,
+    let (files, command) = match &options.helm_chart {
+        Some(chart) => for_release(&options, chart, definitions).await?,
+        None => for_servers(&options, version.unwrap_or(DEFAULT_VERSION), definitions)?,
     };
     let mut lines = Vec::new();
-    for file in starter_files(&system, path, &command)? {
+    for file in files {
         let target = path.join(&file.name);
         let about = match target.extension().is_some_and(|one| one == "toml") {
             true => Source::parse(&target, file.text.clone())?.scenario.about,
@@ -81,6 +75,64 @@ pub(crate) async fn run(options: DrillInit) -> Outcome {
         "\nRun them, then replace the scripts with your own:\n  lifeboat {command}"
     ));
     Ok(report_missing(&missing))
+}
+
+/// Returns the files for drills on this machine, and the command that runs them.
+fn for_servers(
+    options: &DrillInit,
+    version: Version,
+    definitions: Vec<String>,
+) -> Result<(Vec<StarterFile>, String), Failure> {
+    let (path, server_config) = (&options.directory, options.server_config.as_deref());
+    let command = format!(
+        "drill run {}/*.toml --server-version {version}",
+        quote_path(path)
+    );
+    let system = System {
+        definitions,
+        server_config: server_config.map(|file| relative(file, path)).transpose()?,
+        store_limits: store_limits(server_config),
+        upgrade: upgrade(&version),
+        version,
+    };
+    Ok((starter_files(&system, path, &command)?, command))
+}
+
+/// Like [`for_servers`], for Kubernetes. The chart is checked now, because the drills need its number of pods.
+async fn for_release(
+    options: &DrillInit,
+    name: &str,
+    definitions: Vec<String>,
+) -> Result<(Vec<StarterFile>, String), Failure> {
+    let (path, mut release, mut chart) = (
+        &options.directory,
+        StarterRelease::default(),
+        Chart::default(),
+    );
+    release.chart = match Path::new(name).exists() {
+        true => relative(Path::new(name), path)?,
+        false => name.to_owned(),
+    };
+    release.values = options
+        .values
+        .iter()
+        .map(|file| relative(file, path))
+        .collect::<Result<_, _>>()?;
+    (release.version, release.definitions) = (options.chart_version.clone(), definitions);
+    (chart.directory, chart.chart) = (path.clone(), release.chart.clone());
+    (chart.version, chart.values) = (release.version.clone(), release.values.clone());
+    let summary = check_chart(&chart).await?;
+    if !summary.has_volumes {
+        report_notes(&[String::from(
+            "the release has no volumes, so the loss of all pods loses every stream",
+        )]);
+    }
+    release.pods = summary.pods;
+    let command = format!(
+        "drill run {}/*.toml --runtime kubernetes --kube-context NAME",
+        quote_path(path)
+    );
+    Ok((release_files(&release, path)?, command))
 }
 
 /// An unreadable file is no error yet, because it can need variables that only the runs of the drills have.

@@ -3,6 +3,7 @@
 pub(super) mod docs;
 pub(super) mod explore;
 pub(super) mod init;
+pub(super) mod kubernetes;
 pub(super) mod matrix;
 mod matrix_files;
 pub(super) mod merge;

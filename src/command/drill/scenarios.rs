@@ -8,6 +8,7 @@ use lifeboat_harness::{
     BinaryError, ContainerEngine, Runtime, ServerBinary, ServerRequest, choose_version,
     identify_image, parse_version,
 };
+use lifeboat_kubernetes::Context;
 use semver::Version;
 use serde_json::Value;
 
@@ -17,7 +18,7 @@ use crate::cli::{RuntimeArgs, ServerArgs};
 use crate::command::output::print_result;
 use crate::command::{Failure, Outcome};
 use crate::compat::drill_data::documents::{DRILLS, RUNS};
-use crate::drill::{ResourceCost, ResourcePool, check_requirements, run_drill};
+use crate::drill::{ResourceCost, ResourcePool, check_requirements, run_drill, run_on_kubernetes};
 use crate::environment::{DrillSettings, check_configs};
 use crate::exit::Exit;
 use crate::model::TestResult;
@@ -65,6 +66,8 @@ async fn check_one(catalog: &Catalog, name: &str, server: &ServerArgs) -> Result
             let notes = check_configs(&scenario.setup, &binary, server.offline).await?;
             lines.extend(notes.iter().map(|note| format!("  {note}")));
         }
+        let release = super::kubernetes::describe_release(scenario, None).await?;
+        lines.extend(release.map(|text| format!("  {text}")));
         let apps = scenario.setup.apps.iter();
         lines.extend(apps.map(|app| format!("  app {}: {}", app.name, app.command)));
         let steps = scenario.steps.iter().enumerate();
@@ -107,6 +110,26 @@ impl Runner {
         };
         let listener = Arc::new(self.progress.start(name, &source.scenario.about));
         let record = run_drill(source, &settings, Arc::clone(&listener) as _).await?;
+        listener.finish(&record);
+        Ok(record)
+    }
+
+    /// Like [`Self::run`], in a new namespace.
+    pub(crate) async fn run_on_kubernetes(
+        &self,
+        source: &Source,
+        context: &Context,
+        name: &str,
+    ) -> Result<RunRecord, Failure> {
+        let _permit = self.pool.acquire(ResourceCost::of(&source.scenario)).await;
+        let listener = Arc::new(self.progress.start(name, &source.scenario.about));
+        let record = run_on_kubernetes(
+            source,
+            context,
+            (&self.artifacts, self.seed),
+            Arc::clone(&listener) as _,
+        )
+        .await?;
         listener.finish(&record);
         Ok(record)
     }

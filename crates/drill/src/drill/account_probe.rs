@@ -275,7 +275,7 @@ impl Prober<'_, '_> {
     /// Waits until all replicas have the probe message. In a stream with limits, it evicts the oldest one.
     async fn settle(&self, stream: &SettledStream) {
         let (context, spec) = (self.context, &stream.spec);
-        if spec.in_memory {
+        if !context.clusters.is_on_readable_disks(spec) {
             // Its replicas were read before.
             return;
         }

@@ -148,7 +148,7 @@ async fn find_copies(context: &DrillContext<'_>, stream: &str) -> Vec<String> {
 /// Whether a stream is in memory, and no server has it. The disks decide this for the other streams, after the servers have
 /// stopped.
 async fn is_in_no_memory(context: &DrillContext<'_>, stream: &StreamSpec) -> bool {
-    if !stream.in_memory {
+    if context.clusters.is_on_readable_disks(stream) {
         return false;
     }
     for cluster in context.clusters.all() {

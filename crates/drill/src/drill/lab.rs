@@ -12,8 +12,9 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::placement::{Nodes, PlacementRecorder};
-use super::run::{DrillError, OnHang, run};
+use super::run::{DrillError, run};
 use super::script::Script;
+use super::stage::OnHang;
 use super::step_sequence::{heal_network, run_step};
 use crate::checker::RunRecord;
 use crate::environment::{DrillContext, DrillSettings, LoadCounters, ProgressListener, Publisher};

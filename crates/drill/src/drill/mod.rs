@@ -9,6 +9,8 @@ mod consumer_probe;
 mod drain;
 mod final_read;
 mod free_space;
+#[cfg(feature = "kubernetes")]
+mod kubernetes;
 mod lab;
 mod machine;
 mod placement;
@@ -18,9 +20,12 @@ mod rules;
 mod run;
 mod scheduler;
 mod script;
+mod stage;
 mod step_sequence;
 mod task_scope;
 
+#[cfg(feature = "kubernetes")]
+pub use kubernetes::{check_release, run_on_kubernetes};
 pub use lab::{LabAccess, LabChannels, LabCommand, LabState, StepStatus, run_lab};
 pub use rules::rules;
 pub use run::{DrillError, check_requirements, run_drill, run_skipping_steps};

@@ -9,7 +9,6 @@ use std::path::Path;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
-use lifeboat_harness::{Cluster, StoreArea};
 use serde_json::{Map, Value};
 
 use super::final_read::SettledStream;
@@ -61,11 +60,14 @@ pub(super) async fn read_replicas(
 /// say so without a meta leader.
 async fn search_disks(context: &DrillContext<'_>, stream: &str) {
     for cluster in context.clusters.all() {
-        let area = stream_area(cluster, stream);
         for node in cluster.nodes() {
             let name = node.name();
             let target = context.artifacts.store(stream, name);
-            match node.copy_store(&area, &target).await {
+            match context
+                .clusters
+                .take_replica((cluster, name), stream, &target)
+                .await
+            {
                 Ok(false) => {}
                 Ok(true) => {
                     return context.note(format!(
@@ -85,13 +87,6 @@ async fn search_disks(context: &DrillContext<'_>, stream: &str) {
     context.record(Event::StreamMissing { stream });
 }
 
-fn stream_area(cluster: &Cluster, stream: &str) -> StoreArea {
-    StoreArea::Stream {
-        account: cluster.stream_credentials(stream).account.clone(),
-        stream: stream.to_owned(),
-    }
-}
-
 /// Records the messages of a replica. Returns their number, and its defects.
 async fn read_replica(
     context: &DrillContext<'_>,
@@ -100,10 +95,11 @@ async fn read_replica(
     probes: &[Digest],
 ) -> Result<(u64, Vec<String>), String> {
     let (stream, cluster) = (spec.name.clone(), context.cluster());
-    let area = stream_area(cluster, &stream);
     let target = context.artifacts.store(&stream, node);
-    let taken = cluster.node(node).take_store(&area, &target).await;
-    if !taken.map_err(|error| error.to_string())? {
+    let taken = context
+        .clusters
+        .take_replica((cluster, node), &stream, &target);
+    if !taken.await? {
         // A member without files is an empty replica.
         return Ok((0, Vec::new()));
     }

@@ -2,24 +2,31 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
+use std::rc::Rc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use lifeboat_harness::{
     Cluster, ClusterBuilder, Error as HarnessError, ServerBinary, ServerRequest, ServerSource,
+    StoreArea,
 };
 use semver::Version;
 use serde_json::{Value, json};
 
 use super::artifacts::Artifacts;
+use super::release::Release;
 use super::server_config::{FIRST_DOMAIN, configured};
 use super::settings::DrillSettings;
 use crate::spec::{ClusterSpec, Setup, StreamSpec};
+
+pub(crate) const NEEDS_KUBERNETES: &str = "a scenario with [kubernetes] runs only with `drill run --runtime kubernetes --kube-context NAME`";
 
 pub(crate) struct Clusters {
     first: Cluster,
     recovery: Option<Cluster>,
     has_failed_over: AtomicBool,
     servers: Servers,
+    /// On Kubernetes, it runs the servers of the first cluster.
+    release: Option<Rc<Release>>,
 }
 
 /// Server binaries of the versions that a scenario names.
@@ -80,6 +87,9 @@ impl Clusters {
         artifacts: &Artifacts,
         may_have_apps: bool,
     ) -> Result<Self, String> {
+        if setup.is_on_kubernetes() {
+            return Err(String::from(NEEDS_KUBERNETES));
+        }
         let first = builder(setup, &setup.cluster, &setup.streams, settings, &servers)?;
         let first = start(first, artifacts).await?;
         let recovery = match &setup.recovery_cluster {
@@ -100,7 +110,50 @@ impl Clusters {
             recovery,
             has_failed_over: AtomicBool::new(false),
             servers,
+            release: None,
         })
+    }
+
+    #[cfg(feature = "kubernetes")]
+    pub(crate) fn of_release(cluster: Cluster, release: Rc<Release>) -> Self {
+        Self {
+            first: cluster,
+            recovery: None,
+            has_failed_over: AtomicBool::new(false),
+            servers: Servers {
+                binaries: BTreeMap::new(),
+                offline: true,
+            },
+            release: Some(release),
+        }
+    }
+
+    pub(crate) fn release(&self) -> Option<&Release> {
+        self.release.as_deref()
+    }
+
+    /// Whether a stream can be read after its servers have stopped.
+    pub(crate) fn is_on_readable_disks(&self, stream: &StreamSpec) -> bool {
+        !stream.in_memory && self.release().is_none_or(Release::has_readable_volumes)
+    }
+
+    /// Copies or moves the replica of a stream from a stopped node. Returns `false` if its disk has none.
+    pub(crate) async fn take_replica(
+        &self,
+        (cluster, node): (&Cluster, &str),
+        stream: &str,
+        to: &Path,
+    ) -> Result<bool, String> {
+        let account = cluster.stream_credentials(stream).account.clone();
+        if let Some((release, ordinal)) = self.release().zip(cluster.index_of(node)) {
+            let directory = Path::new(&account).join("streams").join(stream);
+            return release.copy_store(ordinal, &directory, to).await;
+        }
+        let area = StoreArea::Stream {
+            account,
+            stream: stream.to_owned(),
+        };
+        (cluster.node(node).take_store(&area, to).await).map_err(|error| error.to_string())
     }
 
     pub(crate) fn first(&self) -> &Cluster {
@@ -142,12 +195,15 @@ impl Clusters {
     }
 
     /// Stops all servers. Only the current cluster has to stop gracefully, because its stores are read.
-    pub(crate) async fn stop_all(&self) -> Result<(), HarnessError> {
+    pub(crate) async fn stop_all(&self) -> Result<(), String> {
+        if let Some(release) = self.release() {
+            return release.stop().await;
+        }
         let mut outcome = Ok(());
         for cluster in self.all() {
             let stopped = cluster.stop_all().await;
             if std::ptr::eq(cluster, self.current()) {
-                outcome = stopped;
+                outcome = stopped.map_err(|error| error.to_string());
             }
         }
         outcome
@@ -155,7 +211,8 @@ impl Clusters {
 
     pub(crate) async fn copy_artifacts(&self, directory: &Path) -> Result<(), HarnessError> {
         let mut outcome = Ok(());
-        for cluster in self.all() {
+        // A release has saved its logs all the time.
+        for cluster in self.all().filter(|_| self.release.is_none()) {
             outcome = outcome.and(cluster.copy_artifacts(directory).await);
         }
         outcome

@@ -19,8 +19,11 @@ mod leadership;
 mod locked;
 mod node_selection;
 mod observation;
+mod operation;
 mod outside_state;
 mod progress_checker;
+#[cfg_attr(not(feature = "kubernetes"), path = "no_release.rs")]
+mod release;
 mod server_config;
 mod settings;
 mod state;
@@ -35,7 +38,7 @@ pub use artifacts::ArtifactsError;
 pub(crate) use background_transfers::{Transfer, TransferResult};
 pub(crate) use backups::restore_options;
 pub use clusters::find_server;
-pub(crate) use clusters::{Clusters, Servers, upstream_in_first_cluster};
+pub(crate) use clusters::{Clusters, NEEDS_KUBERNETES, Servers, upstream_in_first_cluster};
 pub(crate) use commands::RunningCommand;
 pub use commands::{CliContext, write_contexts};
 pub use config_check::{ConfigCheckError, check_configs, checked_config};
@@ -48,7 +51,10 @@ pub(crate) use observation::{
     has_copied_all, have_same_end, holders, is_caught_up, is_complete, leader_state,
     newest_in_first_cluster, replicas_complete, replicas_equal, running_members,
 };
+pub(crate) use operation::Operation;
 pub(crate) use progress_checker::ProgressChecker;
+#[cfg(feature = "kubernetes")]
+pub(crate) use release::{KubeContext, Release, check_charts};
 pub(crate) use server_config::{ConfiguredSetup, another_key, encryption_key, store_keys};
 pub use settings::DrillSettings;
 pub(crate) use state::NamedBackup;

@@ -15,7 +15,9 @@ impl DrillContext<'_> {
     /// Finds the name of the node that a selector means now.
     pub(crate) async fn select(&self, selector: &NodeSelector) -> Outcome<String> {
         match selector {
-            NodeSelector::Name(name) => Ok(self.names.node(name)),
+            NodeSelector::Name(name) => Ok(self
+                .pod_server(name)
+                .unwrap_or_else(|| self.names.node(name))),
             NodeSelector::LeaderOf(stream) => {
                 let members = self.members(stream).await?;
                 let leader = members.leader;
@@ -52,6 +54,17 @@ impl DrillContext<'_> {
             .await
             .map_err(|timed_out| not_run(format!("the meta leader: {timed_out}"))),
         }
+    }
+
+    /// On Kubernetes, `n1` is the server in the first pod, whatever its name is now.
+    fn pod_server(&self, name: &str) -> Option<String> {
+        self.clusters.release()?;
+        let index = name
+            .strip_prefix('n')?
+            .parse::<usize>()
+            .ok()?
+            .checked_sub(1)?;
+        Some(self.cluster().nodes().get(index)?.name().to_owned())
     }
 
     async fn consumer_leader(&self, stream: &str, consumer: &str) -> Outcome<String> {

@@ -11,8 +11,8 @@ use serde::Deserialize;
 use super::upgrade::{self, Upgraded};
 use crate::spec::{
     AppTable, At, ClusterTable, ContextTarget, Definitions, Diagnostic, Effects, ExpectTable,
-    Expectations, MAX_REPLICAS, Paths, Result, Scope, Setup, SpecError, StreamTable, WorkloadTable,
-    resolve_contexts, resolve_streams,
+    Expectations, MAX_REPLICAS, Paths, ReleaseTable, Result, Scope, Setup, SpecError, StreamTable,
+    WorkloadTable, resolve_contexts, resolve_streams,
 };
 use crate::steps::Step;
 
@@ -43,6 +43,8 @@ struct File {
     /// The cluster
     #[serde(default)]
     cluster: ClusterTable,
+    /// A Helm release that provides the cluster, for `--runtime kubernetes`
+    kubernetes: Option<At<ReleaseTable>>,
     /// An empty cluster that `fail_over` switches to
     recovery_cluster: Option<At<ClusterTable>>,
     /// The streams
@@ -181,6 +183,7 @@ impl File {
         }
         let setup = self.setup(directory)?;
         self.check_accounts(&setup)?;
+        self.check_release(&setup)?;
         let mut scope = Scope::new(setup);
         for step in &self.step {
             scope.start_step(step.span());
@@ -205,6 +208,31 @@ impl File {
             expect,
             upgraded,
         })
+    }
+
+    /// Rejects the features that need servers which the drill has configured.
+    fn check_release(&self, setup: &Setup) -> Result<()> {
+        let features = [
+            ("[recovery_cluster]", self.recovery_cluster.is_some()),
+            (
+                "`account` of a stream",
+                !setup.cluster.other_accounts.is_empty(),
+            ),
+            (
+                "`nodes` of a stream",
+                setup.streams.iter().any(|one| !one.nodes.is_empty()),
+            ),
+        ];
+        match self
+            .kubernetes
+            .as_ref()
+            .zip(features.iter().find(|(_, is_used)| *is_used))
+        {
+            Some((table, (feature, _))) => {
+                Err(table.error(format!("{feature} does not work on Kubernetes: remove it")))
+            }
+            None => Ok(()),
+        }
     }
 
     /// Rejects the features that know only one account, or only passwords.
@@ -262,7 +290,10 @@ impl File {
     }
 
     fn setup(&self, directory: PathBuf) -> Result<Setup> {
-        let mut cluster = self.cluster.resolve()?;
+        let mut cluster = match &self.kubernetes {
+            Some(release) => self.cluster.resolve_release(release)?,
+            None => self.cluster.resolve()?,
+        };
         for stream in &self.stream {
             stream.add_account(&mut cluster)?;
         }

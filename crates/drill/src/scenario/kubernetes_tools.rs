@@ -20,7 +20,8 @@ impl Scenario {
     pub fn warn_of_kubernetes_tools(&self) -> BTreeSet<String> {
         let apps = self.setup.apps.iter().map(|app| &app.command);
         let mut warnings = BTreeSet::new();
-        for command in self.effects.commands.iter().chain(apps) {
+        let commands = self.effects.commands.iter().chain(apps);
+        for command in commands.filter(|_| !self.setup.is_on_kubernetes()) {
             let effect = match command.trim_start().starts_with(NO_KUBERNETES) {
                 true => String::from("which has no cluster in this drill; replace that call"),
                 false => format!(

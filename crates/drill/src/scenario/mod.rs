@@ -20,7 +20,7 @@ pub use file::load_unfinished;
 pub use file::{Scenario, load, schema};
 pub use negative_control::Control;
 pub use recorder::{ScenarioRecorder, TypedStep};
-pub use starter::{StarterFile, StoreLimits, System, starter_files};
+pub use starter::{StarterFile, StarterRelease, StoreLimits, System, release_files, starter_files};
 
 #[cfg(test)]
 mod tests;

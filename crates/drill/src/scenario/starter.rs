@@ -1,6 +1,9 @@
 //! The first drills for a user's system, with the scripts and the workflow that they need.
 
 mod capacity;
+mod files;
+mod parts;
+mod release;
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -8,27 +11,19 @@ use std::path::Path;
 use semver::Version;
 use toml::Value;
 
-use super::file::load_unfinished;
 use super::kubernetes_tools::NO_KUBERNETES;
-use crate::model::StreamSource;
 use crate::spec::{Diagnostic, StreamSpec};
 pub use capacity::StoreLimits;
 use capacity::{Capacity, Placed};
+pub use files::StarterFile;
+use files::{read_streams, scripts};
+use parts::{
+    back_up, delete_streams, lose, remove_peer, restore, run, step, stop_publishers, wait_for,
+    workload_and_steps,
+};
+pub use release::{StarterRelease, release_files};
 
-const BACKUP_SCRIPT: &str = r#"#!/bin/sh
-# Saves all streams to a new directory. Replace it with your own script.
-set -eu
-lifeboat backup account "$1"
-"#;
-const RESTORE_SCRIPT: &str = r#"#!/bin/sh
-# Restores the streams that do not exist. Replace it with your own script.
-set -eu
-lifeboat restore account "$1" --if-exists skip
-"#;
 const WORKFLOW: &str = include_str!("starter/workflow.yml");
-
-/// Messages per second of all streams together, so that a small machine keeps up.
-const TOTAL_RATE: usize = 500;
 
 /// What is known of a user's system.
 pub struct System {
@@ -46,14 +41,6 @@ pub struct System {
     pub upgrade: (Version, Version),
 }
 
-/// A file for the directory of the drills.
-pub struct StarterFile {
-    #[doc(hidden)]
-    pub name: String,
-    #[doc(hidden)]
-    pub text: String,
-}
-
 /// Returns the drills that apply to a system, their scripts, and a workflow that runs `command`.
 ///
 /// # Errors
@@ -64,20 +51,13 @@ pub fn starter_files(
     directory: &Path,
     command: &str,
 ) -> Result<Vec<StarterFile>, Diagnostic> {
-    let definitions = Value::from(system.definitions.clone());
-    let probe = format!(
-        "name = 'x'\nguarantee = 'x'\nabout = 'x'\ndefinitions = {definitions}\n\
-         cluster = {{ nodes = 5 }}\nexpect = {{ lost = 'nothing' }}"
-    );
-    let scenario = load_unfinished(directory.join("drill.toml").as_path(), &probe);
-    let scenario = scenario.map_err(|error| Diagnostic {
-        path: directory.to_owned(),
-        position: None,
-        ..error
-    })?;
+    let streams = read_streams(
+        &format!("definitions = {}", Value::from(system.definitions.clone())),
+        directory,
+    )?;
     let drills = Drills {
         system,
-        streams: &scenario.setup.streams,
+        streams: &streams,
     };
     let all = [
         drills.lost_node(),
@@ -86,16 +66,16 @@ pub fn starter_files(
         Some(drills.upgrade()),
     ];
     let workflow = WORKFLOW.replace("{command}", &Value::from(command).to_string());
-    let others = [
-        ("backup.sh", BACKUP_SCRIPT),
-        ("restore.sh", RESTORE_SCRIPT),
-        ("github-workflow.yml", &workflow),
-    ];
-    let others = others.map(|(name, text)| StarterFile {
-        name: name.to_owned(),
-        text: text.to_owned(),
-    });
-    Ok(all.into_iter().flatten().chain(others).collect())
+    let workflow = StarterFile {
+        name: String::from("github-workflow.yml"),
+        text: workflow,
+    };
+    Ok(all
+        .into_iter()
+        .flatten()
+        .chain(scripts())
+        .chain([workflow])
+        .collect())
 }
 
 struct Drills<'a> {
@@ -117,63 +97,8 @@ struct Drill<'a> {
     lost: &'static str,
 }
 
-fn step(comment: &str, text: &str) -> String {
-    match comment {
-        "" => format!("[[step]]\n{text}\n"),
-        _ => format!("# {comment}\n[[step]]\n{text}\n"),
-    }
-}
-
-fn run() -> String {
-    step("", "run = \"3s\"")
-}
-
-fn back_up() -> [String; 5] {
-    let exec = format!(
-        r#"exec = {{ command = '{NO_KUBERNETES} ./backup.sh "$LIFEBOAT_WORK/nightly"', backup = "nightly" }}"#
-    );
-    let comment = "What was acknowledged before this script began has to survive.";
-    let stop = step(
-        "The backup needs a backlog. An empty queue would not show that a runbook forgets it.",
-        "stop_workload = { only = \"consumers\" }",
-    );
-    [
-        run(),
-        stop,
-        step("", "run = \"2s\""),
-        step(comment, &exec),
-        step("", "run = \"1s\""),
-    ]
-}
-
-fn restore() -> String {
-    let exec = format!(
-        r#"exec = {{ command = '{NO_KUBERNETES} ./restore.sh "$LIFEBOAT_WORK/nightly"', restores = "nightly", within = "5m" }}"#
-    );
-    step(
-        "The variables keep kubectl and helm away from your cluster.",
-        &exec,
-    )
-}
-
-fn lose(node: &str) -> String {
-    let kill = format!("kill = {{ node = \"{node}\", wipe = true, as = \"victim\" }}");
-    step("Scripts find its name in $LIFEBOAT_NODE_VICTIM.", &kill)
-}
-
-fn remove_peer() -> String {
-    step(
-        "Without this, the servers wait for the node and replace no replica.",
-        "peer_remove = { node = \"victim\" }",
-    )
-}
-
-fn wait_for(stream: &StreamSpec) -> String {
-    let name = Value::from(&*stream.name);
-    step(
-        "",
-        &format!("wait_replicas = {{ stream = {name}, within = \"2m\" }}"),
-    )
+fn prefix() -> String {
+    format!("{NO_KUBERNETES} ")
 }
 
 impl Drills<'_> {
@@ -229,31 +154,14 @@ impl Drills<'_> {
         let candidates = self.singles(&Vec::from_iter(1..=nodes));
         let placement = self.capacity().place(candidates, nodes);
         let lost = placement.iter().filter(|(_, nodes)| *nodes == [1]);
-        let mut lost: BTreeSet<_> = lost.map(|(stream, _)| &stream.name).collect();
+        let lost: BTreeSet<_> = lost.map(|(stream, _)| &stream.name).collect();
         if lost.is_empty() || self.nodes() == 1 {
             return None;
         }
-        for _ in self.streams {
-            let copies = self.streams.iter();
-            let copies = copies.filter(|one| {
-                one.source
-                    .upstreams()
-                    .iter()
-                    .any(|name| lost.contains(name))
-            });
-            lost.extend(copies.map(|stream| &stream.name).collect::<Vec<_>>());
-        }
-        let mut steps = Vec::from(back_up());
-        let comment = "Some servers create the lost streams again, empty. What they acknowledge would be deleted.";
-        let stop = step(comment, "stop_workload = { only = \"publishers\" }");
-        steps.extend([lose("n1"), stop, remove_peer()]);
-        let mut comment =
-            "The lost streams keep their names, and their mirrors would be ahead of the backup.";
-        for name in lost {
-            let delete = format!("delete_stream = {{ stream = {} }}", Value::from(&**name));
-            steps.push(step(std::mem::take(&mut comment), &delete));
-        }
-        steps.extend([restore(), step("", "start_workload = {}"), run()]);
+        let mut steps = Vec::from(back_up(&prefix()));
+        steps.extend([lose("n1"), stop_publishers(), remove_peer()]);
+        steps.extend(delete_streams(self.streams, lost));
+        steps.extend([restore(&prefix()), step("", "start_workload = {}"), run()]);
         Some(self.file(&Drill {
             name: "lost-single-replica",
             guarantee: "restore-r1",
@@ -267,14 +175,14 @@ impl Drills<'_> {
     }
 
     fn lost_cluster(&self) -> StarterFile {
-        let mut steps = Vec::from(back_up());
+        let mut steps = Vec::from(back_up(&prefix()));
         steps.push(step("", "kill_all = { wipe = true }"));
         steps.push(step(
             "The servers return with empty disks.",
             "start_all = {}",
         ));
         steps.push(step("", "wait_ready = {}"));
-        steps.extend([restore(), step("", "start_workload = {}"), run()]);
+        steps.extend([restore(&prefix()), step("", "start_workload = {}"), run()]);
         self.file(&Drill {
             name: "lost-cluster",
             guarantee: "account-restore",
@@ -312,26 +220,6 @@ impl Drills<'_> {
             steps,
             lost: "nothing",
         })
-    }
-
-    /// A step for each object bucket, because the workload puts no objects. `fields` follow the name of the bucket.
-    fn object_steps(&self, name: &str, fields: &str) -> Vec<String> {
-        let buckets = (self.streams.iter()).filter(|stream| stream.source == StreamSource::Objects);
-        let buckets = buckets.filter_map(|stream| stream.name.strip_prefix("OBJ_"));
-        let text = |bucket| format!("{name} = {{ bucket = {}{fields} }}", Value::from(bucket));
-        buckets.map(|bucket| step("", &text(bucket))).collect()
-    }
-
-    /// The expectation that everything is checked that can be.
-    fn unchecked(&self) -> String {
-        let gaps = self.streams.iter().filter(|stream| stream.has_gaps());
-        match Vec::from_iter(gaps.map(|stream| stream.name.as_str())) {
-            gaps if gaps.is_empty() => String::from("unchecked = \"nothing\""),
-            gaps => format!(
-                "# The workload can't check everything of these streams. `lifeboat drill check` says why.\nunchecked = {}",
-                Value::from(gaps)
-            ),
-        }
     }
 
     fn file(&self, drill: &Drill<'_>) -> StarterFile {
@@ -373,22 +261,7 @@ impl Drills<'_> {
             format!("node_servers = {{ {} }}\n", Vec::from_iter(all).join(", "))
         });
         parts.push(format!("[cluster]\nnodes = {nodes}\n{server}{config}\n"));
-        let rate = (TOTAL_RATE / self.streams.len().max(1)).clamp(5, 100);
-        parts.push(format!(
-            "# Messages per second and stream.\n[workload]\nrate = {rate}\n\n\
-             # Your application, which finds the cluster in $NATS_URL:\n# [[app]]\n# name = \"worker\"\n# command = \"./worker\"\n"
-        ));
-        parts.extend(self.object_steps("put_objects", ", objects = 5, size = \"1KiB\""));
-        parts.extend(drill.steps.iter().cloned());
-        parts.extend(self.object_steps("read_objects", ""));
-        let unchecked = self.unchecked();
-        let destroyed = match *lost {
-            "nothing" => "",
-            _ => "max_destroyed = 0\n",
-        };
-        parts.push(format!(
-            "[expect]\nlost = \"{lost}\"\n{unchecked}\n{destroyed}min_acknowledged = 10\n# recovery_time = \"2m\"\n"
-        ));
+        parts.extend(workload_and_steps(self.streams, &drill.steps, lost));
         StarterFile {
             name: format!("{name}.toml"),
             text: parts.join("\n"),

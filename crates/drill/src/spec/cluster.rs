@@ -10,6 +10,7 @@ use serde::Deserialize;
 use super::MAX_CLUSTER_NODES;
 use super::at::{At, Result};
 use super::config_file::ConfigFile;
+use super::release::{ReleaseSpec, ReleaseTable};
 use super::values::{ServerVersion, Size};
 use lifeboat_archive::model::did_you_mean;
 
@@ -86,6 +87,8 @@ pub struct ClusterSpec {
     pub unique_tag: Option<String>,
     /// What the steps need from the runtime.
     pub requires: BTreeSet<Capability>,
+    /// The release that provides the nodes, on Kubernetes.
+    pub(crate) release: Option<ReleaseSpec>,
 }
 
 impl ClusterTable {
@@ -95,6 +98,30 @@ impl ClusterTable {
             return Err(server.error(message));
         }
         self.resolve_with(PREFIX)
+    }
+
+    /// Like [`Self::resolve`], for the pods of a release.
+    pub(crate) fn resolve_release(&self, table: &At<ReleaseTable>) -> Result<ClusterSpec> {
+        let fields = [
+            ("regions", !self.regions.is_empty()),
+            ("node_servers", !self.node_servers.is_empty()),
+            ("config", self.config.is_some()),
+            ("operator", self.operator.is_some()),
+            ("sync_interval", self.sync_interval.is_some()),
+            ("disk", self.disk.is_some()),
+            ("disk_faults", self.disk_faults),
+            ("encrypted", self.encrypted.is_some()),
+            ("tags", !self.tags.is_empty()),
+            ("unique_tag", self.unique_tag.is_some()),
+        ];
+        if let Some((field, _)) = fields.iter().find(|(_, is_set)| *is_set) {
+            return Err(table.error(format!("on Kubernetes, the values of the chart configure the servers: remove `{field}` from [cluster]")));
+        }
+        let release = Some(table.resolve(self.account.as_deref())?);
+        Ok(ClusterSpec {
+            release,
+            ..self.resolve()?
+        })
     }
 
     pub(crate) fn resolve_recovery(&self) -> Result<ClusterSpec> {
@@ -140,6 +167,7 @@ impl ClusterTable {
             tags: self.tags.iter().map(|tags| (**tags).clone()).collect(),
             unique_tag: self.unique_tag.as_ref().map(|prefix| (**prefix).clone()),
             requires: BTreeSet::from_iter(self.disk_faults.then_some(Capability::DiskFailure)),
+            release: None,
         };
         if let Some(extra) = self.tags.get(spec.nodes) {
             return Err(extra.error(format!("the cluster has only {nodes} nodes")));

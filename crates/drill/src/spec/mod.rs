@@ -12,6 +12,7 @@ mod diagnostic;
 mod existing_stream;
 mod expect;
 mod node_selector;
+mod release;
 mod scope;
 mod stream;
 mod stream_config;
@@ -33,7 +34,8 @@ pub use diagnostic::Diagnostic;
 pub(crate) use existing_stream::ExistingStream;
 pub(crate) use expect::{ExpectTable, Expectations};
 pub(crate) use node_selector::{NodeSelector, Nodes};
-pub(crate) use scope::{Effects, Scope};
+pub(crate) use release::{ChartSpec, PODS_WITHIN, ReleaseSpec, ReleaseTable, check_chart_name};
+pub(crate) use scope::{Effects, RELEASE_STEPS, SHARED_STEPS, Scope};
 pub(crate) use stream::{StreamTable, import_prefixes, resolve_streams};
 pub(crate) use stream_config::{Config, Place, config_fields, fields_of};
 pub(crate) use values::{ServerVersion, Size, Time, Within};
@@ -82,6 +84,12 @@ impl Setup {
     /// Whether a cluster has a server configuration of the user.
     pub fn has_config(&self) -> bool {
         self.clusters().any(|cluster| cluster.config.is_some())
+    }
+
+    /// Whether it runs on a Helm release.
+    #[doc(hidden)]
+    pub fn is_on_kubernetes(&self) -> bool {
+        self.cluster.release.is_some()
     }
 
     /// Whether leaf nodes connect the clusters, because a stream has its standby in the recovery cluster.

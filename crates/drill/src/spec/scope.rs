@@ -6,7 +6,10 @@ mod creation;
 mod failover;
 mod nodes;
 mod publishing;
+mod release;
 mod system;
+
+pub(crate) use release::{RELEASE_STEPS, SHARED_STEPS};
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,6 +40,8 @@ pub(crate) struct Effects {
     pub deletes_messages: bool,
     pub added_nodes: usize,
     pub servers: BTreeSet<Version>,
+    /// The charts to which steps upgrade a release.
+    pub charts: Vec<super::ChartSpec>,
 }
 
 /// The names that exist at a point of the scenario.

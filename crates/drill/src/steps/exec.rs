@@ -9,6 +9,8 @@ use crate::environment::RunningCommand;
 
 /// How long a command may take to exit after SIGTERM.
 const GRACE: Duration = Duration::from_secs(5);
+/// It is longer than the time for which Helm waits.
+const ROLLOUT_WITHIN: Duration = Duration::from_mins(10);
 /// The lines of the output that the finding of a failed command shows.
 const SHOWN_LINES: usize = 3;
 
@@ -28,9 +30,8 @@ pub struct Exec {
     restores: Option<At<String>>,
     /// Stopped or paused nodes whose stores it reads or replaces, in `$LIFEBOAT_STORE_DIR`
     store: Option<At<Nodes>>,
-    /// Time limit [default: 60s]
-    #[serde(default)]
-    within: Within,
+    /// Time limit [default: 60s, or 10m on Kubernetes]
+    within: Option<Within>,
     /// The command has to exit with an error
     #[serde(default)]
     fails: bool,
@@ -53,6 +54,11 @@ impl Action for Exec {
             let message = "a command that has to fail makes and restores no backup: remove `fails`";
             return Err(name.error(message));
         }
+        scope.refuse_on_kubernetes(
+            self.store.is_some(),
+            "store",
+            "use `kubectl` in the command",
+        )?;
         self.store.iter().try_for_each(|nodes| scope.nodes(nodes))?;
         if let Some(name) = &self.backup {
             scope.add_command_backup(name)?;
@@ -108,7 +114,12 @@ impl Exec {
         label: &str,
         mut command: RunningCommand,
     ) -> Outcome {
-        let exit = timeout(*self.within, command.wait()).await;
+        let default = match context.setup.is_on_kubernetes() {
+            true => ROLLOUT_WITHIN,
+            false => *Within::default(),
+        };
+        let within = self.within.map_or(default, |within| *within);
+        let exit = timeout(within, command.wait()).await;
         let mut lines = command.end(GRACE).await;
         lines.retain(|line| !line.is_empty());
         for line in &lines {
@@ -122,7 +133,7 @@ impl Exec {
                 None => format!("it ended with {status}"),
             },
             Ok(Err(error)) => return Err(not_run(error)),
-            Err(_) => format!("it did not end within {:?}", *self.within),
+            Err(_) => format!("it did not end within {within:?}"),
         };
         let last = lines[lines.len().saturating_sub(SHOWN_LINES)..].join(" ⏎ ");
         Err(failed(match last.is_empty() {

@@ -1,8 +1,11 @@
 //! Kills a server.
 
 use super::prelude::*;
+use crate::environment::Operation;
 
 /// Kill a server with SIGKILL, as a crash does
+///
+/// On Kubernetes, it starts again in its pod. As the first process of its container, it gets SIGABRT instead.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Kill {
@@ -27,10 +30,19 @@ impl Action for Kill {
     const IS_FAULT: bool = true;
 
     fn check(&self, scope: &mut Scope) -> Result<()> {
+        scope.refuse_on_kubernetes(self.wipe, "wipe", "use `delete_pod` with `volume = true`")?;
         scope.check_and_name(&self.node, self.name.as_ref())
     }
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
+        if context.setup.is_on_kubernetes() {
+            let node = context
+                .select_and_name(&self.node, self.name.as_deref())
+                .await?;
+            return context
+                .change_release("kill", &[node.name().to_owned()], Operation::Kill, None)
+                .await;
+        }
         context
             .kill(&self.node, self.name.as_deref(), self.wipe)
             .await

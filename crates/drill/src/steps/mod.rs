@@ -10,7 +10,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use crate::environment::{DrillContext, Outcome};
-use crate::spec::{ClusterPlan, Result, Scope};
+use crate::spec::{ClusterPlan, RELEASE_STEPS, Result, SHARED_STEPS, Scope};
 
 pub(crate) const NEEDS_REPOSITORY: &str =
     "`start_backups` and `export_point` need the feature `repository` of the crate lifeboat-drill";
@@ -64,6 +64,20 @@ pub struct StepKind {
     pub weight: usize,
     /// Draws a random step: see `Action::draw`.
     pub draw: fn(&mut ClusterPlan) -> Option<String>,
+}
+
+impl StepKind {
+    /// Whether it works only in a scenario with `[kubernetes]`.
+    #[doc(hidden)]
+    pub fn needs_kubernetes(&self) -> bool {
+        RELEASE_STEPS.contains(&self.name)
+    }
+
+    /// Whether it works in a scenario with `[kubernetes]`.
+    #[doc(hidden)]
+    pub fn works_on_kubernetes(&self) -> bool {
+        self.needs_kubernetes() || SHARED_STEPS.contains(&self.name)
+    }
 }
 
 macro_rules! registry {
@@ -228,9 +242,14 @@ registry! {
     expect_start_failure::ExpectStartFailure,
     expect_rejection::ExpectRejection,
     expect_no_replacement::ExpectNoReplacement,
+    delete_pod::DeletePod,
+    scale::Scale,
+    restart_rollout::RestartRollout,
+    helm_upgrade::HelmUpgrade,
 }
 
 fn check<A: Action>(step: &A, name: &str, scope: &mut Scope) -> Result<()> {
+    scope.check_platform(name)?;
     if A::NEEDS_ONE_ACCOUNT {
         scope.need_one_account(name)?;
     }

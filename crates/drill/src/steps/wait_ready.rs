@@ -14,13 +14,12 @@ const PLACES_WITHIN: Duration = Duration::from_secs(10);
 
 /// Wait until all running nodes are healthy, and current peers of a meta group with a leader
 ///
-/// Use it after a start, before a script that does not wait itself.
+/// Use it after a start, before a script that does not wait itself. On Kubernetes, all pods have to be ready first.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct WaitReady {
-    /// Time limit [default: 60s]
-    #[serde(default)]
-    within: Within,
+    /// Time limit [default: 60s, and 5m for pods]
+    within: Option<Within>,
 }
 
 impl fmt::Display for WaitReady {
@@ -36,7 +35,13 @@ impl Action for WaitReady {
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
         let cluster = context.cluster();
-        cluster.wait_ready(*self.within).await?;
+        if let Some(release) = context.clusters.release() {
+            let within = self
+                .within
+                .map_or(crate::spec::PODS_WITHIN, |within| *within);
+            release.wait_ready(cluster, within).await?;
+        }
+        cluster.wait_ready(*self.within.unwrap_or_default()).await?;
         let nodes = cluster.nodes().len();
         if nodes > 1 && cluster.reachable().len() == nodes {
             let connections = context.recorder.clients.all();

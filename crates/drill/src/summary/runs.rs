@@ -15,6 +15,16 @@ const OPTIONAL_COLUMNS: [&str; 2] = ["dup", "altered"];
 /// Columns whose text can be wrapped.
 const WRAPPED_COLUMNS: [&str; 2] = ["drill", "result"];
 
+/// The runtime of a drill of a Helm release.
+pub const KUBERNETES: &str = "kubernetes";
+
+/// Says what a run in this runtime does not show.
+pub fn port_forward_note(runtime: &str) -> Option<&'static str> {
+    (runtime == KUBERNETES).then_some(
+        "Clients came through a port-forward to each pod. It bypasses the Service and readiness, and its reconnects lengthen outages.",
+    )
+}
+
 /// Summarizes a run in one line.
 pub fn headline(run: &RunRecord) -> String {
     let metrics = &run.report.metrics;
@@ -44,6 +54,11 @@ pub fn runs_text(runs: &[RunRecord], remarks: &[String]) -> String {
     parts.extend(runs.iter().filter_map(regional_outages));
     parts.extend(runs.iter().filter_map(recovery_point));
     parts.extend(runs.iter().flat_map(super::apps::paragraphs));
+    parts.extend(
+        runs.iter()
+            .find_map(|run| port_forward_note(&run.runtime))
+            .map(str::to_owned),
+    );
     parts.extend(Some(remarks.join("\n")).filter(|text| !text.is_empty()));
     parts.push(counts(runs));
     parts.push(artifacts(runs));

@@ -94,10 +94,27 @@ impl DrillContext<'_> {
             let path = std::path::absolute(self.artifacts.backup(&name))?;
             set(&variable("LIFEBOAT_BACKUP_", &name), path.into());
         }
+        if let Some(release) = self.clusters.release() {
+            variables.extend(self.pod_variables(&release.pods()));
+            release.prepare_command(&mut variables, &home.path().join("bin"))?;
+        }
         Ok(Surroundings {
             variables,
             _home: home,
         })
+    }
+
+    /// Returns the servers and the pods of the nodes `n1` and so on, and the pods of the nodes that steps have named.
+    fn pod_variables(&self, pods: &BTreeMap<usize, String>) -> Vec<(OsString, OsString)> {
+        let (cluster, mut variables) = (self.cluster(), Vec::new());
+        let nodes = cluster.nodes().into_iter().zip(1..);
+        let numbered = nodes.map(|(node, number)| (format!("n{number}"), node.name().to_owned()));
+        for (name, node) in numbered.chain(self.names.all(cluster)) {
+            let pod = cluster.index_of(&node).and_then(|index| pods.get(&index));
+            variables.extend(pod.map(|pod| (variable("LIFEBOAT_POD_", &name).into(), pod.into())));
+            variables.push((variable("LIFEBOAT_NODE_", &name).into(), node.into()));
+        }
+        variables
     }
 
     /// Writes the contexts of the accounts, the default ones, and those of the scenario. A later one replaces an earlier one.

@@ -3,5 +3,6 @@
 mod disks;
 mod network;
 mod node_faults;
+mod pods;
 
 pub(crate) use node_faults::{freeze, names_of, thaw};

@@ -1,0 +1,212 @@
+//! The release of a drill on Kubernetes, in the terms of drills.
+
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::io;
+use std::path::Path;
+use std::time::Duration;
+
+use lifeboat_harness::{Cluster, ServerBinary};
+pub(crate) use lifeboat_kubernetes::Context as KubeContext;
+use lifeboat_kubernetes::{Chart, Error, Goal, ReleaseOptions, Summary, check_chart};
+
+use super::operation::Operation;
+use super::step_error::{Outcome, StepError, failed, not_run};
+use crate::spec::{ChartSpec, ReleaseSpec, Setup};
+use lifeboat_archive::model::count;
+
+pub(crate) struct Release {
+    inner: lifeboat_kubernetes::Release,
+    chart: Chart,
+}
+
+impl From<Error> for StepError {
+    fn from(error: Error) -> Self {
+        match error {
+            Error::Release(_) => failed(error),
+            Error::MissingTool(_) | Error::Input(_) | Error::Refused(_) | Error::Failed(_) | _ => {
+                not_run(error)
+            }
+        }
+    }
+}
+
+fn chart_of(release: &ReleaseSpec, directory: &Path) -> Chart {
+    let mut chart = Chart::default();
+    (chart.directory, chart.account) = (directory.to_owned(), release.account.clone());
+    chart.release = release.name.clone().unwrap_or(chart.release);
+    chart.config_value = release.config_value.clone().unwrap_or(chart.config_value);
+    with_source(chart, &release.chart)
+}
+
+fn with_source(mut chart: Chart, source: &ChartSpec) -> Chart {
+    (chart.chart, chart.version, chart.values) = (
+        source.chart.clone(),
+        source.version.clone(),
+        source.values.clone(),
+    );
+    chart
+}
+
+/// Checks the chart of a drill and those of its `upgrades`, with the volumes of a cluster if there is one.
+pub(crate) async fn check_charts(
+    setup: &Setup,
+    upgrades: &[ChartSpec],
+    context: Option<&KubeContext>,
+) -> Result<Option<Summary>, Error> {
+    let Some(release) = &setup.cluster.release else {
+        return Ok(None);
+    };
+    let check = async |chart: &Chart| match context {
+        Some(context) => context.check(chart).await,
+        None => check_chart(chart).await,
+    };
+    let mut chart = chart_of(release, &setup.directory);
+    let summary = check(&chart).await?;
+    if summary.pods != setup.cluster.nodes {
+        let (pods, nodes) = (
+            count(summary.pods as u64, "pod"),
+            count(setup.cluster.nodes as u64, "node"),
+        );
+        return Err(Error::Input(format!(
+            "the release has {pods}, but the scenario {nodes}; set `nodes = {}` in [cluster]",
+            summary.pods
+        )));
+    }
+    // An upgrade that removes the account is for the drill to judge.
+    chart.account = None;
+    for upgrade in upgrades {
+        check(&with_source(chart.clone(), upgrade)).await?;
+    }
+    Ok(Some(summary))
+}
+
+impl Release {
+    /// Creates the namespace.
+    pub(crate) async fn prepare(
+        context: &KubeContext,
+        (release, directory): (&ReleaseSpec, &Path),
+        artifacts: &Path,
+    ) -> Result<Self, String> {
+        let (chart, mut options) = (chart_of(release, directory), ReleaseOptions::default());
+        (options.artifacts, options.reader_image) =
+            (artifacts.to_owned(), release.reader_image.clone());
+        let inner = lifeboat_kubernetes::Release::prepare(context, &chart, options).await;
+        Ok(Self {
+            inner: inner.map_err(|error| error.to_string())?,
+            chart,
+        })
+    }
+
+    pub(crate) fn namespace(&self) -> &str {
+        self.inner.namespace()
+    }
+
+    pub(crate) async fn install(&self, within: Duration) -> Result<Cluster, String> {
+        let installed = async {
+            self.inner.install(within).await?;
+            self.inner.cluster().await
+        };
+        installed
+            .await
+            .map_err(|error| format!("the release did not start: {error}"))
+    }
+
+    pub(crate) fn image(&self) -> Option<ServerBinary> {
+        self.inner.image()
+    }
+
+    pub(crate) fn take_notes(&self) -> Vec<String> {
+        self.inner.take_notes()
+    }
+
+    /// Keeps the cluster up to date. Returns why the drill can't continue.
+    pub(crate) async fn follow(&self, cluster: &Cluster) -> String {
+        self.inner.follow(cluster).await.to_string()
+    }
+
+    /// Changes the pods with these ordinals, or all of them.
+    pub(crate) async fn change(
+        &self,
+        cluster: &Cluster,
+        (operation, ordinals): (Operation, &[usize]),
+        within: Duration,
+    ) -> Outcome<Option<String>> {
+        let (release, mut note) = (&self.inner, None);
+        match operation {
+            Operation::Delete { volumes } => release.delete_pods(ordinals, volumes, within).await?,
+            Operation::Kill => {
+                release
+                    .kill(ordinals.first().copied().unwrap_or_default())
+                    .await?
+            }
+            Operation::Scale(pods) => release.scale(pods, within).await?,
+            Operation::Restart => release.restart_rollout(within).await?,
+            Operation::Upgrade(source) => {
+                if !release
+                    .upgrade(&with_source(self.chart.clone(), &source), within)
+                    .await?
+                {
+                    note = Some(String::from(
+                        "the upgrade did not replace all pods, so the rollout was restarted",
+                    ));
+                    release.restart_rollout(within).await?;
+                }
+            }
+        }
+        release.update(cluster).await?;
+        Ok(note)
+    }
+
+    pub(crate) async fn wait_ready(&self, cluster: &Cluster, within: Duration) -> Outcome {
+        self.inner.wait_for(Goal::Ready, within).await?;
+        Ok(self.inner.update(cluster).await?)
+    }
+
+    /// Returns the name of each ordinal's pod.
+    pub(crate) fn pods(&self) -> BTreeMap<usize, String> {
+        self.inner.pods()
+    }
+
+    pub(crate) fn prepare_command(
+        &self,
+        variables: &mut BTreeMap<OsString, OsString>,
+        programs: &Path,
+    ) -> io::Result<()> {
+        self.inner
+            .prepare_command(variables, programs, &std::env::current_exe()?)
+    }
+
+    pub(crate) fn has_readable_volumes(&self) -> bool {
+        self.inner.has_readable_volumes()
+    }
+
+    /// Returns the servers that have panicked with their messages, and notes about restarts.
+    pub(crate) fn exits(&self) -> (Vec<(String, String)>, Vec<String>) {
+        (self.inner.panics(), self.inner.restarts())
+    }
+
+    pub(crate) async fn stop(&self) -> Result<(), String> {
+        self.inner.stop().await.map_err(|error| error.to_string())
+    }
+
+    pub(crate) async fn copy_store(
+        &self,
+        ordinal: usize,
+        directory: &Path,
+        to: &Path,
+    ) -> Result<bool, String> {
+        (self.inner.copy_store(ordinal, directory, to).await).map_err(|error| error.to_string())
+    }
+
+    /// Saves the events, and deletes the namespace. Returns the last notes.
+    pub(crate) async fn close(self) -> Vec<String> {
+        let unsaved = self.inner.save_events().await.err();
+        let unsaved =
+            unsaved.map(|error| format!("the events of Kubernetes were not saved: {error}"));
+        unsaved
+            .into_iter()
+            .chain(self.inner.close().await)
+            .collect()
+    }
+}

@@ -1,0 +1,200 @@
+//! The first drills for a Helm release.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use toml::Value;
+
+use super::files::{StarterFile, read_streams, scripts};
+use super::parts::{
+    back_up, delete_streams, restore, run, step, stop_publishers, wait_for, workload_and_steps,
+};
+use crate::spec::{Diagnostic, StreamSpec};
+
+const NEXT_VALUES: &str = "values-next.yaml";
+const NEXT_VALUES_TEXT: &str = "# The values that your next upgrade changes. upgrade.toml applies them after the current ones.\n{}\n";
+
+/// What is known of a release. Its paths are relative to the drills.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct StarterRelease {
+    pub chart: String,
+    pub version: Option<String>,
+    pub values: Vec<String>,
+    pub pods: usize,
+    /// Without any, the drills get a stream of their own.
+    pub definitions: Vec<String>,
+}
+
+/// Returns the drills for a release, and their scripts.
+///
+/// # Errors
+/// If the definitions are invalid.
+#[doc(hidden)]
+pub fn release_files(
+    release: &StarterRelease,
+    directory: &Path,
+) -> Result<Vec<StarterFile>, Diagnostic> {
+    let line = match &release.definitions[..] {
+        [] => format!(
+            "# For your own streams, replace this with `definitions`.\n\
+             stream = [{{ name = \"ORDERS\", subjects = [\"orders\"], replicas = {}, consumers = [\"worker\"] }}]",
+            if release.pods < 3 { 1 } else { 3 }
+        ),
+        paths => format!("definitions = {}", Value::from(paths.to_vec())),
+    };
+    let streams = read_streams(&line, directory)?;
+    let drills = Drills {
+        release,
+        line,
+        streams: &streams,
+    };
+    let next = StarterFile {
+        name: NEXT_VALUES.to_owned(),
+        text: NEXT_VALUES_TEXT.to_owned(),
+    };
+    let all = [
+        drills.lost_pod(),
+        drills.rolling_restart(),
+        drills.upgrade(),
+        drills.lost_volumes(),
+        next,
+    ];
+    Ok(all.into_iter().chain(scripts()).collect())
+}
+
+struct Drills<'a> {
+    release: &'a StarterRelease,
+    /// The line with the streams.
+    line: String,
+    streams: &'a [StreamSpec],
+}
+
+fn wait_ready() -> String {
+    step("", "wait_ready = {}")
+}
+
+fn resume() -> [String; 3] {
+    [restore(""), step("", "start_workload = {}"), run()]
+}
+
+impl Drills<'_> {
+    fn wait_for_replicas(&self) -> Option<String> {
+        let stream = self.streams.iter().rev().max_by_key(|one| one.replicas);
+        stream.filter(|one| one.replicas > 1).map(wait_for)
+    }
+
+    fn lost_pod(&self) -> StarterFile {
+        let delete = step(
+            "Scripts find its name in $LIFEBOAT_POD_VICTIM.",
+            "delete_pod = { node = \"n1\", volume = true, as = \"victim\" }",
+        );
+        let singles = BTreeSet::from_iter(
+            self.streams
+                .iter()
+                .filter(|one| one.replicas == 1)
+                .map(|one| &one.name),
+        );
+        if singles.is_empty() {
+            let steps = [run(), delete, wait_ready()]
+                .into_iter()
+                .chain(self.wait_for_replicas())
+                .chain([run()]);
+            let about = "A pod is lost with its volume. It returns empty, copies its replicas, and no message is lost.";
+            return self.file(("lost-pod", "replica-repair", about), steps, "nothing");
+        }
+        let mut steps = Vec::from(back_up(""));
+        steps.extend([stop_publishers(), delete, wait_ready()]);
+        // A single server has forgotten its streams.
+        if self.release.pods > 1 {
+            steps.extend(delete_streams(self.streams, singles));
+        }
+        steps.extend(resume());
+        let about = "A pod is lost with its volume. The streams with one replica are restored from the backup.";
+        self.file(("lost-pod", "restore-r1", about), steps, "after-backup")
+    }
+
+    fn rollout(&self, (name, about): (&str, &str), change: String) -> StarterFile {
+        let steps = [run(), change]
+            .into_iter()
+            .chain(self.wait_for_replicas())
+            .chain([run()]);
+        self.file((name, "replica-repair", about), steps, "nothing")
+    }
+
+    fn rolling_restart(&self) -> StarterFile {
+        let about = "The pods are restarted one at a time under load, and no message is lost.";
+        self.rollout(("rolling-restart", about), step("", "restart_rollout = {}"))
+    }
+
+    fn upgrade(&self) -> StarterFile {
+        let values = Vec::from_iter(
+            self.release
+                .values
+                .iter()
+                .map(String::as_str)
+                .chain([NEXT_VALUES]),
+        );
+        let comment =
+            "For your own script, use exec = { command = \"./upgrade.sh $LIFEBOAT_RELEASE\" }.";
+        let upgrade = step(
+            comment,
+            &format!("helm_upgrade = {{ values = {} }}", Value::from(values)),
+        );
+        self.rollout(("upgrade", "The release gets the values of values-next.yaml under load, and no message is lost."), upgrade)
+    }
+
+    fn lost_volumes(&self) -> StarterFile {
+        let delete = step(
+            "The pods return with empty volumes.",
+            "delete_pod = { volume = true }",
+        );
+        let steps = back_up("")
+            .into_iter()
+            .chain([delete, wait_ready()])
+            .chain(resume());
+        let about =
+            "All pods are lost with their volumes. The account is restored from the backup.";
+        self.file(
+            ("lost-volumes", "account-restore", about),
+            steps,
+            "after-backup",
+        )
+    }
+
+    fn file(
+        &self,
+        (name, guarantee, about): (&str, &str, &str),
+        steps: impl IntoIterator<Item = String>,
+        lost: &str,
+    ) -> StarterFile {
+        let StarterRelease {
+            chart,
+            version,
+            values,
+            pods,
+            ..
+        } = self.release;
+        let (chart, values) = (Value::from(&**chart), Value::from(values.clone()));
+        let version = version.as_ref().map_or_else(String::new, |one| {
+            format!("version = {}\n", Value::from(&**one))
+        });
+        let mut parts = vec![
+            format!(
+                "name = \"{name}\"\nguarantee = \"{guarantee}\"\nabout = \"{about}\"\n{}\n",
+                self.line
+            ),
+            format!("[kubernetes]\nchart = {chart}\n{version}values = {values}\n"),
+            format!("[cluster]\nnodes = {pods}\n"),
+        ];
+        parts.extend(workload_and_steps(
+            self.streams,
+            &Vec::from_iter(steps),
+            lost,
+        ));
+        StarterFile {
+            name: format!("{name}.toml"),
+            text: parts.join("\n"),
+        }
+    }
+}

@@ -1,0 +1,134 @@
+//! Refuses the configurations with which servers could join others, and those that a drill can't use.
+
+use serde_json::Value;
+
+use super::objects::Objects;
+use super::server::Server;
+use crate::error::Refusal;
+use crate::json::{is_set, items, name_of, setting, settings, text};
+
+const JOINS: &str = "could join other servers";
+const UNSUPPORTED: &str = "is not supported in drills";
+
+const OPERATOR_KEYS: [&str; 7] = [
+    "operator",
+    "operators",
+    "roots",
+    "root",
+    "trusted",
+    "trusted_keys",
+    "resolver",
+];
+
+pub(super) fn check_config(objects: &Objects, server: &Server, namespace: &str) -> Vec<Refusal> {
+    let config = &server.config;
+    let has = |names: &[&str]| settings(config, names).next().is_some();
+    let has_login = |names: &[&str]| {
+        settings(config, &["authorization"]).any(|block| settings(block, names).next().is_some())
+    };
+    // A variable without a value can stand for a whole block.
+    let has_remotes = settings(config, &["leafnodes", "leaf"]).any(|block| {
+        block.is_null()
+            || settings(block, &["remotes"])
+                .any(|list| list.as_array().is_none_or(|list| !list.is_empty()))
+    });
+    let jetstream = setting(config, &["jetstream"]);
+    let rules = [
+        (has(&["gateway"]), "gateway", JOINS),
+        (has_remotes, "leafnodes.remotes", JOINS),
+        (
+            settings(config, &["cluster"]).any(Value::is_null),
+            "a variable for cluster",
+            JOINS,
+        ),
+        (
+            has(&["client_advertise"]),
+            "client_advertise",
+            "could lead clients to other servers",
+        ),
+        (has(&OPERATOR_KEYS), "operator mode", UNSUPPORTED),
+        (has(&["tls"]), "TLS for clients", UNSUPPORTED),
+        (
+            has_login(&["auth_callout", "auth_hook"]),
+            "auth_callout",
+            UNSUPPORTED,
+        ),
+        (
+            has_login(&["token", "user", "username"]),
+            "a single login in authorization",
+            "leaves no room for the users of the drill; write it as `users`",
+        ),
+        (
+            server.monitor_port().is_none(),
+            "http_port",
+            "is missing; a drill reads the state of each server there, without TLS",
+        ),
+        (
+            !jetstream.is_object() && (!is_set(jetstream) || jetstream == "disabled"),
+            "jetstream",
+            "is not enabled",
+        ),
+    ];
+    let broken = rules.into_iter().filter(|(is_broken, ..)| *is_broken);
+    let refusals = broken.map(|(_, place, reason)| refusal(place, reason));
+    refusals
+        .chain(check_routes(objects, server, namespace))
+        .collect()
+}
+
+fn refusal(place: &str, reason: &str) -> Refusal {
+    Refusal::new(format!("server configuration: {place}"), reason)
+}
+
+fn check_routes(objects: &Objects, server: &Server, namespace: &str) -> Vec<Refusal> {
+    let mut refusals = Vec::new();
+    for cluster in settings(&server.config, &["cluster"]) {
+        for names in [&["routes"][..], &["advertise", "cluster_advertise"]] {
+            let addresses = settings(cluster, names).flat_map(|one| match one.is_array() {
+                true => items(one),
+                false => std::slice::from_ref(one),
+            });
+            let mut hosts = addresses.map(|address| host_of(text(address)));
+            if let Some(host) =
+                hosts.find(|host| !is_own_host(host, objects, (&server.stateful_set, namespace)))
+            {
+                let host = if host.is_empty() {
+                    "an unknown host"
+                } else {
+                    host
+                };
+                refusals.push(refusal(
+                    &format!("cluster.{}", names[0]),
+                    &format!("has {host}, so it {JOINS}"),
+                ));
+            }
+        }
+    }
+    refusals
+}
+
+/// Returns the host of a URL, or of an address without a scheme.
+fn host_of(address: &str) -> &str {
+    let address = address.split_once("://").map_or(address, |(_, rest)| rest);
+    match address.rsplit_once('@').unwrap_or(("", address)) {
+        // Servers would read a part of this login as the host.
+        (login, _) if login.contains(['/', '?', '#']) => "",
+        (_, rest) => rest.split([':', '/', '?', '#']).next().unwrap_or_default(),
+    }
+}
+
+/// Whether a host is `[POD.]SERVICE[.NAMESPACE[.svc[.DOMAIN]]]` of this release.
+fn is_own_host(host: &str, objects: &Objects, (set, namespace): (&str, &str)) -> bool {
+    let labels = Vec::from_iter(host.split('.'));
+    let ordinal = labels[0]
+        .strip_prefix(set)
+        .and_then(|rest| rest.strip_prefix('-'));
+    let is_pod = ordinal.is_some_and(|one| one.parse::<u32>().is_ok());
+    let is_service = |name: &str| objects.of_kind("Service").any(|one| name_of(one) == name);
+    match labels[usize::from(is_pod)..] {
+        ["localhost"] => !is_pod,
+        [service] => is_service(service),
+        [service, own] | [service, own, "svc", ..] => is_service(service) && own == namespace,
+        _ => false,
+    }
+}

@@ -1,0 +1,18 @@
+//! Renders a chart, and checks the result before anything of it reaches a cluster.
+
+mod blame;
+mod config_guards;
+mod guard;
+mod logins;
+mod object_guards;
+mod objects;
+mod offline;
+mod server;
+
+pub(crate) use guard::Bounds;
+pub use guard::Guard;
+pub(crate) use logins::Logins;
+pub(crate) use object_guards::Storage;
+pub(crate) use offline::render_chart;
+pub use offline::{Chart, Summary, check_chart};
+pub(crate) use server::Server;

@@ -1,0 +1,22 @@
+//! Installs a copy of a Helm release of NATS in a new namespace, and observes its pods.
+//!
+//! It calls `helm` and `kubectl`, which runbooks need anyway. This crate serves the command line of Lifeboat, and can change
+//! in any release.
+
+// From the top down to plain values.
+
+mod release;
+
+mod cluster;
+
+mod chart;
+
+mod error;
+mod json;
+mod tool;
+
+pub use chart::{Chart, Guard, Summary, check_chart};
+pub use cluster::{Context, Sweep};
+pub use error::{Error, Refusal, Result};
+pub use release::{Goal, Release, ReleaseOptions};
+pub use tool::find_tools;

@@ -1,0 +1,178 @@
+//! A running release, and the cluster of the harness that mirrors its pods.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, OnceLock};
+
+use lifeboat_harness::observed::PrivateDirectory;
+use lifeboat_harness::{Cluster, ServerBinary, ServerSource};
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+
+use super::observer::Slots;
+use super::pod::Slot;
+use crate::chart::{Chart, Guard, Logins, Server};
+use crate::cluster::Namespace;
+use crate::error::{Error, Result};
+use crate::json::text;
+use crate::tool::Tool;
+
+/// A copy of a release in a namespace of its own. Dropping it deletes the namespace.
+pub struct Release {
+    /// They are declared first, so that they end before the namespace.
+    pub(super) _tasks: JoinSet<()>,
+    pub(super) namespace: Namespace,
+    /// It changes when something else has deleted the namespace.
+    pub(super) is_deleted: watch::Receiver<bool>,
+    /// Both have rights only in the namespace.
+    pub(super) kubectl: Tool,
+    pub(super) helm: Tool,
+    pub(super) guard: Guard,
+    pub(super) chart: Chart,
+    /// The server as it was installed.
+    pub(super) server: Server,
+    pub(super) logins: Logins,
+    pub(super) slots: Arc<watch::Sender<Slots>>,
+    /// The `StatefulSet`s, which can be a moment old.
+    pub(super) sets: watch::Receiver<Vec<serde_json::Value>>,
+    pub(super) reader_image: Option<String>,
+    /// For each ordinal: the path of the store in its reader, or nothing if it has no claim.
+    pub(super) readers: OnceLock<BTreeMap<usize, Result<Option<PathBuf>, String>>>,
+    pub(super) artifacts: PathBuf,
+    pub(super) notes: Mutex<Vec<String>>,
+    pub(super) directory: PrivateDirectory,
+}
+
+impl Release {
+    /// Returns the name of the namespace.
+    pub fn namespace(&self) -> &str {
+        &self.namespace.name
+    }
+
+    pub(super) fn slots(&self) -> Slots {
+        self.slots.borrow().clone()
+    }
+
+    pub(super) fn slot(&self, ordinal: usize) -> Result<Slot> {
+        let slot = self.slots().remove(&ordinal).filter(|slot| slot.has_pod);
+        slot.ok_or_else(|| Error::Failed(format!("there is no pod with the ordinal {ordinal}")))
+    }
+
+    pub(super) fn note(&self, text: String) {
+        self.notes
+            .lock()
+            .unwrap_or_else(std::sync::PoisonError::into_inner)
+            .push(text);
+    }
+
+    /// Returns what the user should know, and was not returned yet.
+    pub fn take_notes(&self) -> Vec<String> {
+        std::mem::take(
+            &mut self
+                .notes
+                .lock()
+                .unwrap_or_else(std::sync::PoisonError::into_inner),
+        )
+    }
+
+    /// Returns the names of the pods that have existed, by ordinal.
+    pub fn pods(&self) -> BTreeMap<usize, String> {
+        self.slots()
+            .into_iter()
+            .map(|(ordinal, slot)| (ordinal, slot.pod.name))
+            .collect()
+    }
+
+    /// Returns the image and the version of the first server that has responded.
+    pub fn image(&self) -> Option<ServerBinary> {
+        self.slots().into_values().find_map(|slot| {
+            Some(ServerBinary {
+                path: PathBuf::from(text(&slot.pod.container["image"])),
+                version: slot.server?.version,
+                sha256: text(&slot.pod.status["imageID"])
+                    .rsplit(':')
+                    .next()?
+                    .to_owned(),
+                source: ServerSource::Image,
+            })
+        })
+    }
+
+    /// Returns a cluster with a node for each pod, in the order of their ordinals.
+    ///
+    /// # Errors
+    /// If no server has responded, or its name is invalid.
+    pub async fn cluster(&self) -> Result<Cluster> {
+        let image = self
+            .image()
+            .ok_or_else(|| Error::Failed(String::from("the release has no server")))?;
+        let cluster = Cluster::observed(
+            &self.chart.release,
+            image,
+            self.logins.credentials(),
+            !self.server.is_clustered(),
+        );
+        let cluster = cluster.map_err(|error| Error::Failed(error.to_string()))?;
+        self.update(&cluster).await?;
+        Ok(cluster)
+    }
+
+    /// Gives a cluster the current names, states and addresses of the servers.
+    ///
+    /// # Errors
+    /// If a name is invalid.
+    pub async fn update(&self, cluster: &Cluster) -> Result<()> {
+        let slots = self.slots();
+        // Nodes are numbered without gaps.
+        for (ordinal, slot) in (0..).map_while(|ordinal| slots.get_key_value(&ordinal)) {
+            let addresses = slot
+                .server
+                .as_ref()
+                .filter(|_| slot.has_server)
+                .map(|one| (one.client, one.monitor));
+            let observed = cluster.observe(*ordinal, slot.name(), addresses).await;
+            observed.map_err(|error| Error::Failed(format!("pod {}: {error}", slot.pod.name)))?;
+        }
+        Ok(())
+    }
+
+    /// Keeps a cluster up to date. It returns only if the drill can't continue.
+    pub async fn follow(&self, cluster: &Cluster) -> Error {
+        let (mut changes, mut is_deleted) = (self.slots.subscribe(), self.is_deleted.clone());
+        loop {
+            if let Err(error) = self.update(cluster).await {
+                return error;
+            }
+            tokio::select! {
+                _changed = changes.changed() => {}
+                _deleted = is_deleted.wait_for(|is_deleted| *is_deleted) => {
+                    return Error::Failed(format!("something else has deleted the namespace {}", self.namespace()));
+                }
+            }
+        }
+    }
+
+    /// Deletes the namespace, and returns the last notes.
+    pub async fn close(mut self) -> Vec<String> {
+        let name = self.namespace().to_owned();
+        let retained = self
+            .namespace
+            .context
+            .retained_volumes(&name)
+            .await
+            .unwrap_or_default();
+        if !retained.is_empty() {
+            self.note(format!(
+                "these volumes stay, because their class retains them: {}",
+                retained.join(", ")
+            ));
+        }
+        let is_deleted = *self.is_deleted.borrow();
+        if let (Err(error), false) = (self.namespace.delete().await, is_deleted) {
+            self.note(format!(
+                "namespace {name} was not deleted: {error}; run `lifeboat drill sweep`"
+            ));
+        }
+        self.take_notes()
+    }
+}
