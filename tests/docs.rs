@@ -105,10 +105,10 @@ fn documented_scenarios_are_valid() {
         for (name, content) in shown_files(&text) {
             fs::write(lifeboat.home.path().join(name), content).unwrap();
         }
-        // Definitions come from a server, so `guides` runs the scenarios that have some.
+        // Definitions come from a server, so `guides` runs the scenarios that have some. `helm` checks those with a chart.
         let scenarios = shown_files(&text)
             .filter(|(name, content)| name.contains(".toml") && !content.contains("definitions ="));
-        for (name, _) in scenarios {
+        for (name, _) in scenarios.filter(|(_, content)| !content.contains("[kubernetes]")) {
             count += 1;
             let called = lifeboat.call(&["drill", "check", &name]);
             let error = called.stderr;

@@ -28,6 +28,7 @@ mod drills;
 mod embedded;
 mod explore;
 mod guides;
+mod helm;
 mod hidden_losses;
 mod html_report;
 mod input;

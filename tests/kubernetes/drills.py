@@ -1,0 +1,177 @@
+"""Drills whose results are known."""
+
+from __future__ import annotations
+
+import json
+
+from case import Case, until
+from cluster import HERE
+
+UPGRADE = "helm upgrade $LIFEBOAT_RELEASE chart -f values.yaml -f next.yaml"
+
+
+def first_drills_pass(case: Case) -> None:
+    case.output("lifeboat drill init --helm-chart chart --values values.yaml")
+    case.expect_whole(run := case.drill("pass", "drills/lost-pod.toml"), 3)
+    case.output(f"lifeboat report {run['artifacts']} --output report.html")
+    page = (case.directory / "report.html").read_text()
+    for text in ("port-forward", "SuccessfulCreate", "<b>nats-0</b>", "new metadata"):
+        assert text in page, text
+    log = case.directory / run["artifacts"] / "nodes/nats-0/server.log"
+    assert log.read_text().count("Starting nats-server") == 2
+    case.expect_whole(case.drill("pass", "drills/rolling-restart.toml"), 3)
+    run = case.drill("pass", "drills/upgrade.toml")
+    assert "so the rollout was restarted" in run["progress"]
+    assert case.drill("pass", "drills/lost-volumes.toml")["metrics"]["lost"] > 0
+
+
+def first_drills_restore_single_replicas(case: Case) -> None:
+    streams = {"ONE": 1, "THREE": 3}
+    (case.directory / "streams").mkdir()
+    for name, replicas in streams.items():
+        config = {"name": name, "subjects": [name], "num_replicas": replicas}
+        case.write(f"streams/{name}.json", config)
+    case.output("lifeboat drill init --helm-chart chart --definitions streams")
+    case.drill("pass", "drills/lost-pod.toml")
+    case.write("values.yaml", {"pods": 1})
+    case.output("lifeboat drill init alone --helm-chart chart --values values.yaml")
+    case.drill("pass", "alone/lost-pod.toml")
+
+
+def renamed_servers_lose_everything(case: Case) -> None:
+    # With this probe, a renamed server is ready at once.
+    case.write("values.yaml", {"readinessPath": "/healthz?js-server-only=true"})
+    case.write("next.yaml", {"namePrefix": "new-"})
+    case.scenario(f'exec = {{ command = "{UPGRADE} --wait" }}')
+    case.expect_all_lost(case.drill("fail"))
+
+
+def new_account_hides_the_streams(case: Case) -> None:
+    accounts = {"shop": {"jetstream": "enabled"}}
+    case.write("next.yaml", {"config": {"merge": {"accounts": accounts}}})
+    case.scenario('helm_upgrade = { values = ["next.yaml"], within = "1m" }')
+    ended = case.run("lifeboat drill check drill.toml")
+    assert ended.returncode == 0, ended.stderr
+    case.drill("fail")
+
+
+def pods_without_volumes_lose_everything(case: Case) -> None:
+    case.write("values.yaml", {"hasVolumes": False})
+    case.scenario("restart_rollout = {}", 'wait_replicas = { stream = "ORDERS" }')
+    case.expect_whole(case.drill("pass"), 1)
+    case.scenario("delete_pod = {}")
+    case.expect_all_lost(case.drill("fail"))
+
+
+def killed_servers_return(case: Case) -> None:
+    users = [{"user": "shop", "password": "secret"}]
+    accounts = {"idle": {}, "shop": {"jetstream": "enabled", "users": users}}
+    for is_shared, code in ((False, 2), (True, 137)):
+        pod = {"shareProcessNamespace": is_shared}
+        values = {"pod": pod, "config": {"merge": {"accounts": accounts}}}
+        case.write("values.yaml", values)
+        case.scenario('kill = { node = "leader of ORDERS" }', 'run = "2s"')
+        case.expect_whole(run := case.drill("pass"), 3)
+        assert f"with exit code {code}" in run["progress"], run["progress"]
+
+
+def replica_moves_to_a_new_pod(case: Case) -> None:
+    # Reading the volumes must not delete them.
+    policy = {"persistentVolumeClaimRetentionPolicy": {"whenScaled": "Delete"}}
+    case.write("values.yaml", {"statefulSet": policy})
+    case.scenario(
+        "scale = { pods = 5 }",
+        "wait_ready = {}",
+        "scale = { pods = 4 }",
+        'peer_remove = { node = "n5" }',
+        'stream_peer_remove = { stream = "ORDERS", node = "n1" }',
+        'wait_replicas = { stream = "ORDERS" }',
+    )
+    case.expect_whole(run := case.drill("pass"), 3)
+    nodes = {one["node"] for one in case.events(run, "replica-read")}
+    assert nodes == {"nats-1", "nats-2", "nats-3"}
+
+
+def unfinished_rollout_does_not_pass(case: Case) -> None:
+    case.write("next.yaml", {"readinessPath": "/nothing"})
+    case.scenario(f'exec = {{ command = "{UPGRADE}" }}', more='within = "50s"')
+    assert "nats-2 is not ready" in str(case.drill("inconclusive")["findings"])
+
+
+def unusable_images_are_named(case: Case) -> None:
+    case.write("values.yaml", {"container": {"imagePullPolicy": "Never"}, "image": "x"})
+    case.scenario()
+    assert "ErrImageNeverPull" in str(case.drill("inconclusive")["findings"])
+    case.write("values.yaml", {"config": {"merge": {"max_paylod": 1}}})
+    assert "max_paylod" in str(case.drill("inconclusive")["findings"])
+
+
+def application_is_checked(case: Case) -> None:
+    # It speaks the protocol itself, and sends one message for each response.
+    case.write(
+        "app.sh",
+        r"""exec 3<>"/dev/tcp/127.0.0.1/${NATS_URL##*:}"
+printf 'CONNECT {"verbose":false,"user":"%s","pass":"%s"}\r\nSUB acks 1\r\n' \
+    "$NATS_USER" "$NATS_PASSWORD" >&3
+trap 'is_stopped=1' TERM
+while [ -z "$is_stopped" ]; do
+    printf 'PUB orders acks 3\r\napp\r\n' >&3
+    until [[ $line = *seq* ]]; do
+        read -r line <&3 || exit
+        [[ $line != PING* ]] || printf 'PONG\r\n' >&3
+    done
+    line= && sleep 0.1
+done""",
+    )
+    app = '[[app]]\nname = "shop"\ncommand = "exec bash app.sh"'
+    case.scenario('wait_app = { app = "shop", published = 20 }', more=app)
+    assert "app shop" in str(case.drill("pass"))
+
+
+def matrix_runs_as_an_indexed_job(case: Case) -> None:
+    version = case.output("nats-server --version").split(" v")[1].strip()
+    changes = {
+        "registry.example/lifeboat:0.1.1": "lifeboat.test/lifeboat:1",
+        "value: core": 'value: "r1-restored-from-backup r1-without-backup"',
+        "2.14.6,2.15.1": version,
+        'cpu: "1", memory: 2Gi': "cpu: 10m",
+    }
+    for name in ("kubernetes-matrix.yaml", "kubernetes-matrix-merge.yaml"):
+        text = (HERE.parents[1] / "examples" / name).read_text()
+        for old, new in changes.items():
+            text = text.replace(old, new)
+        case.write(name, text)
+    claim = (case.directory / "kubernetes-matrix.yaml").read_text().split("---")[0]
+    kubectl = "kubectl --namespace matrix"
+
+    def status(job: str) -> set[str]:
+        found = json.loads(case.output(f"{kubectl} get job {job} --output json"))
+        return {one["type"] for one in found["status"].get("conditions", [])}
+
+    # The volumes of this cluster ignore fsGroup, so the claim is prepared first.
+    case.write("claim.yaml", claim)
+    case.output(f"kubectl create namespace matrix; {kubectl} apply -f claim.yaml")
+    case.output(f"{kubectl} wait --for jsonpath={{.status.phase}}=Bound pvc --all")
+    path = "{.items[?(@.spec.claimRef.namespace=='matrix')].spec.hostPath.path}"
+    case.output(f'chown 65532 "$(kubectl get pv --output "jsonpath={path}")"')
+    for job in ("lifeboat-matrix", "lifeboat-matrix-merge"):
+        case.output(f"{kubectl} apply -f kubernetes-{job.partition('-')[2]}.yaml")
+        until(lambda: status(job) & {"Complete", "Failed"}, 300)  # noqa: B023
+        log = case.output(f"{kubectl} logs --selector job-name={job} --tail 100")
+        assert "Complete" in status(job), log
+    assert "2 of 2 cells as expected" in log, log
+
+
+CASES = [
+    first_drills_pass,
+    renamed_servers_lose_everything,
+    new_account_hides_the_streams,
+    pods_without_volumes_lose_everything,
+    first_drills_restore_single_replicas,
+    killed_servers_return,
+    replica_moves_to_a_new_pod,
+    unfinished_rollout_does_not_pass,
+    unusable_images_are_named,
+    application_is_checked,
+    matrix_runs_as_an_indexed_job,
+]

@@ -1,0 +1,59 @@
+"""Drills of the chart of the NATS project, whose directory is in NATS_CHART."""
+
+from __future__ import annotations
+
+import os
+import shutil
+
+from case import Case, Json
+from drills import UPGRADE
+
+
+def install(case: Case, has_volumes: bool = True) -> None:
+    shutil.rmtree(case.directory / "chart")
+    shutil.copytree(os.environ["NATS_CHART"], case.directory / "chart")
+    jetstream = {"enabled": True, "fileStore": {"pvc": {"enabled": has_volumes}}}
+    values = {
+        "config": {"cluster": {"enabled": True}, "jetstream": jetstream},
+        "container": {"image": {"repository": "lifeboat.test/nats", "tag": "1"}},
+        # The cluster lacks their images.
+        "reloader": {"enabled": False},
+        "natsBox": {"enabled": False},
+    }
+    case.write("values.yaml", values)
+
+
+def upgrade(case: Case, values: Json) -> None:
+    install(case)
+    case.write("next.yaml", values)
+    case.scenario(f'exec = {{ command = "{UPGRADE} --wait" }}')
+
+
+def official_lost_pod_passes(case: Case) -> None:
+    install(case)
+    case.output("lifeboat drill init --helm-chart chart --values values.yaml")
+    case.expect_whole(case.drill("pass", "drills/lost-pod.toml"), 3)
+
+
+def official_harmless_upgrade_passes(case: Case) -> None:
+    upgrade(case, {"container": {"env": {"GOMEMLIMIT": "1GiB"}}})
+    case.expect_whole(case.drill("pass"), 3)
+
+
+def official_new_prefix_fails(case: Case) -> None:
+    upgrade(case, {"config": {"serverNamePrefix": "new-"}})
+    case.expect_all_lost(case.drill("fail"))
+
+
+def official_pods_without_volumes_fail(case: Case) -> None:
+    install(case, has_volumes=False)
+    case.scenario("delete_pod = {}")
+    case.expect_all_lost(case.drill("fail"))
+
+
+CASES = [
+    official_new_prefix_fails,
+    official_harmless_upgrade_passes,
+    official_lost_pod_passes,
+    official_pods_without_volumes_fail,
+]
