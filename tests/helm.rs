@@ -112,6 +112,7 @@ fn check(values: &str) -> Called {
     "pod.hostAliases[0]"
 )]
 #[case("pod: {priorityClassName: high}", "pod.priorityClassName")]
+#[case("statefulSet: {ordinals: {start: 1}}", "statefulSet.ordinals.start")]
 #[case("service: {type: LoadBalancer}", "service.type")]
 #[case("service: {type: ExternalName, externalName: b}", "service.type")]
 #[case(

@@ -58,7 +58,7 @@ class Case:
         code = {"pass": 0, "fail": 10, "inconclusive": 11}[result]
         assert ended.returncode == code, f"{file}: {ended.stdout}{ended.stderr}"
         (run,) = json.loads(ended.stdout)["runs"]
-        return dict(run | run["report"]) | {"progress": ended.stderr}
+        return dict(run) | {"progress": ended.stderr}
 
     def events(self, run: Json, kind: str) -> list[Json]:
         lines = (self.directory / run["artifacts"] / "history.jsonl").read_text()
@@ -79,4 +79,4 @@ class Case:
         assert all(acknowledged <= own for own in stored.values())
 
     def expect_all_lost(self, run: Json) -> None:
-        assert run["metrics"]["lost"] == len(self.acknowledged(run)) > 100, run
+        assert run["lost"] == len(self.acknowledged(run)) > 100, run

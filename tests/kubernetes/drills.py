@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 
-from case import Case, until
+from case import Case, Json, until
 from cluster import HERE
 
 UPGRADE = "helm upgrade $LIFEBOAT_RELEASE chart -f values.yaml -f next.yaml"
@@ -22,7 +22,7 @@ def first_drills_pass(case: Case) -> None:
     case.expect_whole(case.drill("pass", "drills/rolling-restart.toml"), 3)
     run = case.drill("pass", "drills/upgrade.toml")
     assert "so the rollout was restarted" in run["progress"]
-    assert case.drill("pass", "drills/lost-volumes.toml")["metrics"]["lost"] > 0
+    assert case.drill("pass", "drills/lost-volumes.toml")["lost"] > 0
 
 
 def first_drills_restore_single_replicas(case: Case) -> None:
@@ -46,13 +46,54 @@ def renamed_servers_lose_everything(case: Case) -> None:
     case.expect_all_lost(case.drill("fail"))
 
 
-def new_account_hides_the_streams(case: Case) -> None:
-    accounts = {"shop": {"jetstream": "enabled"}}
-    case.write("next.yaml", {"config": {"merge": {"accounts": accounts}}})
-    case.scenario('helm_upgrade = { values = ["next.yaml"], within = "1m" }')
-    ended = case.run("lifeboat drill check drill.toml")
-    assert ended.returncode == 0, ended.stderr
-    case.drill("fail")
+def upgrade_one_pod(case: Case, values: Json, command: str = UPGRADE) -> None:
+    case.write("next.yaml", values)
+    case.scenario(
+        f'exec = {{ command = "{command} --wait" }}',
+        more="[cluster]\nnodes = 1",
+        stream='{ name = "ORDERS", subjects = ["orders"] }',
+    )
+
+
+def harm_that_loses_no_message_does_not_pass(case: Case) -> None:
+    def service(app: str) -> Json:
+        spec = {"selector": {"app": app}, "ports": [{"port": 4222}]}
+        metadata = {"name": "clients"}
+        own = {"apiVersion": "v1", "kind": "Service", "metadata": metadata}
+        return {"objects": [own | {"spec": spec}]}
+
+    login = {"users": [{"user": "new", "password": "secret"}]}
+    # The first two change only the ConfigMap, so they need the restart at the end.
+    harms: dict[str, Json] = {
+        "acknowledged no message": {"config": {"merge": {"max_payload": 512}}},
+        "clients without a login": {"config": {"merge": {"authorization": login}}},
+        "clients leads to no server": service("other"),
+    }
+    case.write("values.yaml", {"pods": 1} | service("nats"))
+    for expected, values in harms.items():
+        upgrade_one_pod(case, values)
+        assert expected in str(case.drill("inconclusive")["findings"])
+    upgrade_one_pod(case, {"config": {"merge": {"max_connections": 500}}})
+    assert "older than the last change" in case.drill("pass")["progress"]
+
+
+def store_that_leaves_its_claim_does_not_pass(case: Case) -> None:
+    # The other replicas fill each new store.
+    jetstream = {"store_dir": "/run/nats/store"}
+    case.write("next.yaml", {"config": {"merge": {"jetstream": jetstream}}})
+    case.scenario('helm_upgrade = { values = ["next.yaml"] }')
+    assert "no longer on a claim" in str(case.drill("inconclusive")["findings"])
+
+
+def other_release_is_not_taken_for_this_one(case: Case) -> None:
+    case.write("values.yaml", {"pods": 1})
+    install = "helm install other chart -f values.yaml"
+    upgrade_one_pod(case, {}, install)
+    run = case.drill("inconclusive")
+    assert "second StatefulSet" in str(run["findings"]) and not run["lost"]
+    # Its volume is empty, and the clients have only that.
+    upgrade_one_pod(case, {}, f"helm uninstall nats --wait && {install}")
+    case.expect_all_lost(case.drill("fail"))
 
 
 def pods_without_volumes_lose_everything(case: Case) -> None:
@@ -65,7 +106,8 @@ def pods_without_volumes_lose_everything(case: Case) -> None:
 
 def killed_servers_return(case: Case) -> None:
     users = [{"user": "shop", "password": "secret"}]
-    accounts = {"idle": {}, "shop": {"jetstream": "enabled", "users": users}}
+    accounts: Json = {"idle": {}, "shop": {"jetstream": "enabled", "users": users}}
+    accounts["shop"]["default_permissions"] = {"subscribe": ["orders"]}
     for is_shared, code in ((False, 2), (True, 137)):
         pod = {"shareProcessNamespace": is_shared}
         values = {"pod": pod, "config": {"merge": {"accounts": accounts}}}
@@ -165,7 +207,9 @@ def matrix_runs_as_an_indexed_job(case: Case) -> None:
 CASES = [
     first_drills_pass,
     renamed_servers_lose_everything,
-    new_account_hides_the_streams,
+    harm_that_loses_no_message_does_not_pass,
+    store_that_leaves_its_claim_does_not_pass,
+    other_release_is_not_taken_for_this_one,
     pods_without_volumes_lose_everything,
     first_drills_restore_single_replicas,
     killed_servers_return,

@@ -7,7 +7,7 @@ use lifeboat_wait::{Probe, until};
 
 use super::absence::{is_consumer_absent, is_stream_absent};
 use super::final_read::PATIENCE;
-use crate::environment::{DrillContext, holders, is_caught_up};
+use crate::environment::{DrillContext, is_caught_up, is_on_no_server};
 use crate::history::Event;
 use crate::model::ConsumerRules;
 use lifeboat_archive::model::ConsumerPosition;
@@ -121,9 +121,7 @@ async fn drain_consumer(
             .as_ref()
             .ok()
             .map(|(position, ..)| position.ack_floor);
-        // Nor does one whose stream no server has.
-        let holders = holders(context.cluster(), stream);
-        let is_gone = floor.is_none() && holders.await.is_ok_and(|nodes| nodes.is_empty());
+        let is_gone = floor.is_none() && is_on_no_server(context.cluster(), stream).await;
         if last_floor.replace(floor) == Some(floor) || is_gone {
             let (position, _, undelivered) =
                 response.map_err(|error| format!("its position is unknown: {error}"))?;

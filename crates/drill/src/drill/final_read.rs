@@ -7,8 +7,8 @@ use lifeboat_wait::{Probe, until};
 
 use super::absence::is_stream_absent;
 use crate::environment::{
-    DrillContext, have_same_end, holders, is_complete, leader_state, newest_in_first_cluster,
-    replicas_equal, running_members,
+    DrillContext, have_same_end, holders, is_complete, is_on_no_server, leader_state,
+    newest_in_first_cluster, replicas_equal, running_members,
 };
 use crate::history::Event;
 use crate::spec::StreamSpec;
@@ -153,8 +153,7 @@ async fn is_in_no_memory(context: &DrillContext<'_>, stream: &StreamSpec) -> boo
     }
     for cluster in context.clusters.all() {
         let is_paused = |node: &Node<'_>| matches!(node.state(), Ok(NodeState::Paused));
-        let copies = holders(cluster, &stream.name).await;
-        if cluster.nodes().iter().any(is_paused) || !copies.is_ok_and(|all| all.is_empty()) {
+        if cluster.nodes().iter().any(is_paused) || !is_on_no_server(cluster, &stream.name).await {
             return false;
         }
     }

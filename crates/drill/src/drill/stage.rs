@@ -191,7 +191,7 @@ async fn run_script(
         let started = Instant::now();
         *recorded = script.run(context).await;
         context.cancel_transfers();
-        context.wait_for_pods().await;
+        context.finish_release().await;
         recorder
             .clients
             .switches()

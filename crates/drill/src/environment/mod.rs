@@ -48,8 +48,8 @@ pub(crate) use context::DrillContext;
 pub(crate) use faults::{freeze, names_of, thaw};
 pub(crate) use intent::changed_fields;
 pub(crate) use observation::{
-    has_copied_all, have_same_end, holders, is_caught_up, is_complete, leader_state,
-    newest_in_first_cluster, replicas_complete, replicas_equal, running_members,
+    has_copied_all, have_same_end, holders, is_caught_up, is_complete, is_on_no_server,
+    leader_state, newest_in_first_cluster, replicas_complete, replicas_equal, running_members,
 };
 pub(crate) use operation::Operation;
 pub(crate) use progress_checker::ProgressChecker;

@@ -32,6 +32,14 @@ impl Release {
         ready(self.never())
     }
 
+    pub(crate) fn find_outdated_pod(&self) -> Ready<Outcome<Option<String>>> {
+        ready(self.never())
+    }
+
+    pub(crate) fn find_harm(&self) -> Ready<Outcome<Option<String>>> {
+        ready(self.never())
+    }
+
     pub(crate) fn pods(&self) -> BTreeMap<usize, String> {
         self.never()
     }

@@ -163,6 +163,14 @@ impl Release {
         Ok(self.inner.update(cluster).await?)
     }
 
+    pub(crate) async fn find_outdated_pod(&self) -> Outcome<Option<String>> {
+        Ok(self.inner.find_outdated_pod().await?)
+    }
+
+    pub(crate) async fn find_harm(&self) -> Outcome<Option<String>> {
+        Ok(self.inner.find_harm().await?)
+    }
+
     /// Returns the name of each ordinal's pod.
     pub(crate) fn pods(&self) -> BTreeMap<usize, String> {
         self.inner.pods()

@@ -365,6 +365,7 @@ fn steps_on_mirrors_are_restricted() {
 
 /// Steps, and what their error says.
 const WRONG_STEPS: &[(&str, &str)] = &[
+    ("delete_pod = {}", "works only on Kubernetes"),
     ("run = \"60\"", "`60` is not a duration above zero"),
     ("run = \"0s\"", "`0s` is not a duration above zero"),
     (

@@ -34,7 +34,9 @@ pub use diagnostic::Diagnostic;
 pub(crate) use existing_stream::ExistingStream;
 pub(crate) use expect::{ExpectTable, Expectations};
 pub(crate) use node_selector::{NodeSelector, Nodes};
-pub(crate) use release::{ChartSpec, PODS_WITHIN, ReleaseSpec, ReleaseTable, check_chart_name};
+#[cfg(feature = "kubernetes")]
+pub(crate) use release::ReleaseSpec;
+pub(crate) use release::{ChartSpec, PODS_WITHIN, ReleaseTable, check_chart_name};
 pub(crate) use scope::{Effects, RELEASE_STEPS, SHARED_STEPS, Scope};
 pub(crate) use stream::{StreamTable, import_prefixes, resolve_streams};
 pub(crate) use stream_config::{Config, Place, config_fields, fields_of};

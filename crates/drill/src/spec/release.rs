@@ -38,10 +38,6 @@ pub(crate) struct ReleaseTable {
 
 /// A chart and its values.
 #[derive(Debug, Clone)]
-#[cfg_attr(
-    not(feature = "kubernetes"),
-    expect(dead_code, reason = "only a release reads it")
-)]
 pub(crate) struct ChartSpec {
     pub(crate) chart: String,
     pub(crate) version: Option<String>,

@@ -75,7 +75,7 @@ impl Action for DeletePod {
                 Operation::Delete {
                     volumes: self.volume,
                 },
-                self.within,
+                self.within.as_deref().copied(),
             )
             .await
     }

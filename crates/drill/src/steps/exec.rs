@@ -101,6 +101,7 @@ impl Action for Exec {
             // It subscribes before the command starts.
             biased;
             never = context.observe_removals() => never,
+            never = context.observe_stops() => never,
             ended = run => ended,
         }
     }

@@ -76,7 +76,12 @@ impl Action for HelmUpgrade {
                 .chart,
         );
         context
-            .change_release("upgrade", &[], Operation::Upgrade(chart), self.within)
+            .change_release(
+                "upgrade",
+                &[],
+                Operation::Upgrade(chart),
+                self.within.as_deref().copied(),
+            )
             .await
     }
 }

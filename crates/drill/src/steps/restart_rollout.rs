@@ -26,7 +26,12 @@ impl Action for RestartRollout {
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
         context
-            .change_release("restart", &[], Operation::Restart, self.within)
+            .change_release(
+                "restart",
+                &[],
+                Operation::Restart,
+                self.within.as_deref().copied(),
+            )
             .await
     }
 }

@@ -41,7 +41,12 @@ impl Action for Scale {
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
         context
-            .change_release("scale", &[], Operation::Scale(self.pods()), self.within)
+            .change_release(
+                "scale",
+                &[],
+                Operation::Scale(self.pods()),
+                self.within.as_deref().copied(),
+            )
             .await
     }
 }

@@ -3,6 +3,8 @@
 //! They join the accounts that the release has. Accounts of the drill's own would hide an upgrade that renames or adds one,
 //! after which the servers no longer serve their streams.
 
+use std::collections::BTreeSet;
+
 use lifeboat_harness::Credentials;
 use lifeboat_harness::observed::{credentials, new_password};
 use serde::{Deserialize, Serialize};
@@ -48,6 +50,21 @@ fn users(block: &Value) -> &[Value] {
 
 fn is_own(user: &Value) -> bool {
     user["user"] == USER || user["user"] == SYSTEM_USER
+}
+
+/// Without permissions of its own, it would get the default ones of its account.
+fn user(name: &str, password: &str) -> Value {
+    json!({ "user": name, "password": password, "permissions": {} })
+}
+
+/// Whether clients reach the global account without a login, apart from the additions of the drill.
+fn is_open(config: &Value) -> bool {
+    let default = setting(config, &["no_auth_user"]);
+    other_accounts(config).next().is_none()
+        && users(setting(config, &["authorization"]))
+            .iter()
+            .all(is_own)
+        && (default.is_null() || default == USER)
 }
 
 impl Logins {
@@ -96,15 +113,37 @@ impl Logins {
 
     /// Returns the path of each user's list in a configuration. An upgrade can have removed the account.
     fn lists<'a>(&'a self, config: &'a Value) -> Vec<(Vec<&'a str>, Value)> {
-        let system = json!({ "user": SYSTEM_USER, "password": self.system_password });
+        let system = user(SYSTEM_USER, &self.system_password);
         let mut lists = vec![(vec!["accounts", system_account(config), "users"], system)];
-        let user = json!({ "user": USER, "password": self.password });
+        let user = user(USER, &self.password);
         if self.account == GLOBAL {
             lists.push((vec!["authorization", "users"], user));
         } else if accounts(config).get(&self.account).is_some() {
             lists.push((vec!["accounts", &self.account, "users"], user));
         }
         lists
+    }
+
+    /// Describes the other clients that can use the account of the drill.
+    pub(crate) fn clients(&self, server: &Server) -> BTreeSet<String> {
+        let config = &server.config;
+        let block = match &*self.account {
+            GLOBAL => setting(config, &["authorization"]),
+            account => &accounts(config)[account],
+        };
+        let others = users(block).iter().filter(|one| !is_own(one));
+        let names = BTreeSet::from_iter(
+            others.map(|one| text(setting(one, &["user", "username", "nkey"]))),
+        );
+        let default = setting(config, &["no_auth_user"]).as_str();
+        let needs_no_login = default.is_some_and(|name| names.contains(name))
+            || (self.account == GLOBAL && is_open(config));
+        let anonymous = needs_no_login.then(|| String::from("clients without a login"));
+        names
+            .iter()
+            .map(|name| format!("user {name}"))
+            .chain(anonymous)
+            .collect()
     }
 
     /// Changes the values that were rendered to `server`.
@@ -122,12 +161,10 @@ impl Logins {
             let others = items(list).iter().filter(|one| !is_own(one)).cloned();
             *list = others.chain([user]).collect();
         }
-        let is_open = other_accounts(config).next().is_none()
-            && users(setting(config, &["authorization"]))
-                .iter()
-                .all(is_own)
-            && setting(config, &["no_auth_user"]).is_null();
-        if is_open && self.account == GLOBAL {
+        if let Some(merged) = merged.as_object_mut() {
+            merged.retain(|key, value| key != "no_auth_user" || value != USER);
+        }
+        if is_open(config) && self.account == GLOBAL {
             // Scripts can still connect without a login.
             *entry(merged, ["no_auth_user"]) = json!(USER);
         }
@@ -156,7 +193,7 @@ impl Logins {
             )
         };
         let reason = if !has_users {
-            "does not reach the configuration of the servers; set `config_value` in [kubernetes] to the value that does"
+            "gets the users of the drill, but the servers do not; define the accounts there instead of in a patch or an include, or set `config_value` in [kubernetes]"
         } else if !(keeps(&["accounts"]) && keeps(&["authorization"])) {
             "gets the users of the drill, which would replace accounts or users from elsewhere; define them in this value"
         } else {

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::objects::{Objects, label};
 use crate::error::Refusal;
-use crate::json::{items, name_of, setting, text};
+use crate::json::{is_set, items, name_of, setting, text};
 
 /// The arguments of a server that change nothing but its log.
 const HARMLESS: [&str; 6] = ["D", "V", "DV", "debug", "trace", "T"];
@@ -27,6 +27,11 @@ pub(crate) struct Server {
 }
 
 impl Server {
+    /// Finds the server among the objects of a running release.
+    pub(crate) fn of_objects(objects: Vec<Value>, namespace: &str) -> Result<Self, Refusal> {
+        Self::find(&Objects(objects), namespace)
+    }
+
     pub(super) fn find(objects: &Objects, namespace: &str) -> Result<Self, Refusal> {
         let sets = Vec::from_iter(objects.of_kind("StatefulSet"));
         let [set] = sets[..] else {
@@ -34,6 +39,11 @@ impl Server {
             return Err(Refusal::new("the chart", reason));
         };
         let refuse = |reason: String| Refusal::new(label(set), reason);
+        if is_set(&set["spec"]["ordinals"]["start"]) {
+            return Err(refuse(String::from(
+                "has ordinals that do not start at 0, which drills do not support",
+            )));
+        }
         let pod = &set["spec"]["template"]["spec"];
         let containers = items(&pod["containers"]);
         let named = containers.iter().find(|one| one["name"] == "nats");

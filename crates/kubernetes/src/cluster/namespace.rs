@@ -4,6 +4,7 @@
 //! the services that lead into it, and traffic to other namespaces.
 
 use std::io::Write as _;
+use std::os::unix::process::CommandExt as _;
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -155,6 +156,8 @@ impl Drop for Namespace {
         let Some(uid) = self.uid.take() else { return };
         let (arguments, options) = deletion(&self.name, &json!({ "uid": uid }));
         let mut command = self.context.kubectl.command(&arguments).into_std();
+        // A second Ctrl-C does not reach it there.
+        command.process_group(0);
         if let Ok(mut child) = command
             .stdin(Stdio::piped())
             .stdout(Stdio::null())

@@ -79,6 +79,7 @@ impl Release {
         let observer = Observer {
             kubectl: kubectl.clone(),
             namespace: namespace.name.clone(),
+            stateful_set: server.stateful_set.clone(),
             container: server.container.clone(),
             ports: [
                 server.client_port(),

@@ -2,6 +2,7 @@
 
 mod forward;
 mod install;
+mod leftovers;
 mod observer;
 mod operations;
 mod pod;

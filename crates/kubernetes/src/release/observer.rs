@@ -14,6 +14,7 @@ use tokio::task::{AbortHandle, JoinSet};
 use super::forward::forward;
 use super::pod::{Pod, Slot};
 use super::watch::{Objects, watch};
+use crate::json::name_of;
 use crate::tool::{MAX_OUTPUT, Tool};
 
 pub(super) type Slots = BTreeMap<usize, Slot>;
@@ -21,6 +22,7 @@ pub(super) type Slots = BTreeMap<usize, Slot>;
 pub(super) struct Observer {
     pub(super) kubectl: Tool,
     pub(super) namespace: String,
+    pub(super) stateful_set: String,
     pub(super) container: String,
     /// The ports for clients and for monitoring.
     pub(super) ports: [u16; 2],
@@ -34,6 +36,8 @@ pub(super) struct Observer {
 /// What an observer has started.
 #[derive(Default)]
 struct Work {
+    /// The name of the `StatefulSet` whose pods are the nodes.
+    followed: String,
     /// The port-forward of each ordinal, after the id of its container.
     forwards: BTreeMap<usize, (String, AbortHandle)>,
     /// The containers whose logs are saved.
@@ -45,6 +49,7 @@ impl Observer {
     /// It runs until it is dropped.
     pub(super) async fn run(self) {
         let (mut work, namespace) = (Work::default(), &self.namespace);
+        work.followed.clone_from(&self.stateful_set);
         let pods = format!("/api/v1/namespaces/{namespace}/pods");
         let sets = format!("/apis/apps/v1/namespaces/{namespace}/statefulsets");
         tokio::join!(
@@ -57,16 +62,20 @@ impl Observer {
 
     fn update(&self, pods: &Objects, work: &mut Work) {
         while work.tasks.try_join_next().is_some() {}
-        let mut current = BTreeMap::new();
-        // After the StatefulSet was renamed, two pods can have one ordinal.
         let pods = pods
             .values()
             .filter_map(|one| Pod::parse(one, &self.container));
-        for pod in pods.filter(|pod| pod.ordinal < MAX_NODES) {
-            if !pod.is_terminating || !current.contains_key(&pod.ordinal) {
-                current.insert(pod.ordinal, pod);
-            }
+        let mut pods = Vec::from_iter(pods.filter(|pod| pod.ordinal < MAX_NODES));
+        // Another StatefulSet takes the place of the followed one only when that is gone, as after a new name.
+        let exists = |name: &str| self.sets.borrow().iter().any(|set| name_of(set) == name);
+        if !exists(&work.followed)
+            && pods.iter().all(|pod| pod.owner != work.followed)
+            && let Some(pod) = pods.iter().find(|pod| exists(&pod.owner))
+        {
+            work.followed.clone_from(&pod.owner);
         }
+        pods.retain(|pod| pod.owner == work.followed);
+        let current = BTreeMap::from_iter(pods.into_iter().map(|pod| (pod.ordinal, pod)));
         work.forwards.retain(|ordinal, (container, task)| {
             let is_running =
                 current.get(ordinal).and_then(Pod::running_container) == Some(container);
@@ -86,6 +95,7 @@ impl Observer {
                     has_pod: true,
                     server: None,
                     has_server: false,
+                    has_had_claim: false,
                 };
                 slots.entry(*ordinal).or_insert_with(new).pod = pod.clone();
             }
@@ -112,6 +122,7 @@ impl Observer {
                     slot.filter(|slot| slot.has_pod && slot.pod.running_container() == Some(&own))
                 {
                     (slot.server, slot.has_server) = (Some(server), true);
+                    slot.has_had_claim |= slot.store().is_some();
                 }
             });
         };

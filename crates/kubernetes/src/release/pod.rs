@@ -12,7 +12,11 @@ use crate::json::{items, name_of, text};
 pub(super) struct Pod {
     pub(super) name: String,
     pub(super) uid: String,
+    /// The name of its `StatefulSet`.
+    pub(super) owner: String,
     pub(super) ordinal: usize,
+    pub(super) created: String,
+    pub(super) labels: Value,
     pub(super) revision: String,
     pub(super) is_terminating: bool,
     pub(super) is_ready: bool,
@@ -44,10 +48,12 @@ pub(super) struct Slot {
     /// Its server, or its last one.
     pub(super) server: Option<Endpoint>,
     pub(super) has_server: bool,
+    /// Whether the store of one of its servers was on a claim.
+    pub(super) has_had_claim: bool,
 }
 
 impl Pod {
-    /// Returns nothing unless a `StatefulSet` owns it, and it has this container.
+    /// Returns nothing unless a `StatefulSet` has created it, and it has this container.
     pub(super) fn parse(object: &Value, container: &str) -> Option<Self> {
         let (metadata, status) = (&object["metadata"], &object["status"]);
         let named = |list| {
@@ -56,9 +62,10 @@ impl Pod {
                 .find(|one| one["name"] == container)
                 .cloned()
         };
-        items(&metadata["ownerReferences"])
-            .iter()
-            .find(|one| one["kind"] == "StatefulSet")?;
+        // It keeps this label if its StatefulSet is deleted with `--cascade=orphan`.
+        let (owner, ordinal) = metadata["labels"]["statefulset.kubernetes.io/pod-name"]
+            .as_str()?
+            .rsplit_once('-')?;
         let condition = |kind: &str| {
             items(&status["conditions"])
                 .iter()
@@ -73,7 +80,10 @@ impl Pod {
         Some(Self {
             name: name_of(object).to_owned(),
             uid: text(&metadata["uid"]).to_owned(),
-            ordinal: name_of(object).rsplit('-').next()?.parse().ok()?,
+            owner: owner.to_owned(),
+            ordinal: ordinal.parse().ok()?,
+            created: text(&metadata["creationTimestamp"]).to_owned(),
+            labels: metadata["labels"].clone(),
             revision: text(&metadata["labels"]["controller-revision-hash"]).to_owned(),
             is_terminating: metadata["deletionTimestamp"].is_string(),
             is_ready: condition("Ready").is_some_and(|one| one["status"] == "True"),

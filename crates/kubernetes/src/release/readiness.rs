@@ -77,15 +77,6 @@ impl Release {
         Ok(self.with_servers(items(&list["items"])))
     }
 
-    fn with_servers(&self, sets: &[Value]) -> Vec<Value> {
-        let has_server = |set: &&Value| {
-            items(&set["spec"]["template"]["spec"]["containers"])
-                .iter()
-                .any(|one| one["name"] == *self.server.container)
-        };
-        sets.iter().filter(has_server).cloned().collect()
-    }
-
     pub(super) async fn stateful_set(&self) -> Result<Value> {
         only_set(self.stateful_sets().await?).map_err(Error::Failed)
     }

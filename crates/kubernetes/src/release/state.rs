@@ -3,9 +3,12 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, OnceLock};
+use std::time::Duration;
 
 use lifeboat_harness::observed::PrivateDirectory;
 use lifeboat_harness::{Cluster, ServerBinary, ServerSource};
+use lifeboat_wait::pause_for;
+use serde_json::Value;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
@@ -14,8 +17,10 @@ use super::pod::Slot;
 use crate::chart::{Chart, Guard, Logins, Server};
 use crate::cluster::Namespace;
 use crate::error::{Error, Result};
-use crate::json::text;
+use crate::json::{items, text};
 use crate::tool::Tool;
+
+const RENAMED_WITHIN_SECONDS: u32 = 10;
 
 /// A copy of a release in a namespace of its own. Dropping it deletes the namespace.
 pub struct Release {
@@ -34,7 +39,7 @@ pub struct Release {
     pub(super) logins: Logins,
     pub(super) slots: Arc<watch::Sender<Slots>>,
     /// The `StatefulSet`s, which can be a moment old.
-    pub(super) sets: watch::Receiver<Vec<serde_json::Value>>,
+    pub(super) sets: watch::Receiver<Vec<Value>>,
     pub(super) reader_image: Option<String>,
     /// For each ordinal: the path of the store in its reader, or nothing if it has no claim.
     pub(super) readers: OnceLock<BTreeMap<usize, Result<Option<PathBuf>, String>>>,
@@ -136,15 +141,41 @@ impl Release {
         Ok(())
     }
 
+    pub(super) fn with_servers(&self, sets: &[Value]) -> Vec<Value> {
+        let has_server = |set: &&Value| {
+            items(&set["spec"]["template"]["spec"]["containers"])
+                .iter()
+                .any(|one| one["name"] == *self.server.container)
+        };
+        sets.iter().filter(has_server).cloned().collect()
+    }
+
+    /// Returns when two `StatefulSet`s exist for longer than Helm needs to rename one.
+    async fn find_second_set(&self) {
+        let mut seconds = 0;
+        while seconds < RENAMED_WITHIN_SECONDS {
+            pause_for(Duration::from_secs(1)).await;
+            seconds = if self.with_servers(&self.sets.borrow()).len() > 1 {
+                seconds + 1
+            } else {
+                0
+            };
+        }
+    }
+
     /// Keeps a cluster up to date. It returns only if the drill can't continue.
     pub async fn follow(&self, cluster: &Cluster) -> Error {
         let (mut changes, mut is_deleted) = (self.slots.subscribe(), self.is_deleted.clone());
+        let mut second_set = std::pin::pin!(self.find_second_set());
         loop {
             if let Err(error) = self.update(cluster).await {
                 return error;
             }
             tokio::select! {
                 _changed = changes.changed() => {}
+                () = &mut second_set => {
+                    return Error::Failed(String::from("the namespace has a second StatefulSet with servers, and a drill can follow only one"));
+                }
                 _deleted = is_deleted.wait_for(|is_deleted| *is_deleted) => {
                     return Error::Failed(format!("something else has deleted the namespace {}", self.namespace()));
                 }

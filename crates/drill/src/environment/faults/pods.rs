@@ -1,15 +1,24 @@
 //! The faults of a release on Kubernetes.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
+use futures_util::future::join_all;
+use lifeboat_wait::pause_for;
+use serde_json::Value;
+
 use crate::environment::context::DrillContext;
+use crate::environment::observation::is_on_no_server;
 use crate::environment::operation::Operation;
 use crate::environment::step_error::{Outcome, not_run};
-use crate::history::Event;
-use crate::spec::{PODS_WITHIN, Within};
+use crate::environment::workload::Publisher;
+use crate::history::{Event, Presence};
+use crate::spec::PODS_WITHIN;
 
 /// How long pods may take at the end of a drill whose step has failed.
 const AFTER_FAILURE: Duration = Duration::from_secs(10);
+const WRITTEN_WITHIN: Duration = Duration::from_secs(45);
+const STOPS_INTERVAL: Duration = Duration::from_millis(50);
 
 impl DrillContext<'_> {
     /// Changes the pods of these nodes, or all pods, and records that as a fault.
@@ -18,7 +27,7 @@ impl DrillContext<'_> {
         fault: &str,
         nodes: &[String],
         operation: Operation,
-        within: Option<Within>,
+        within: Option<Duration>,
     ) -> Outcome {
         let (cluster, release) = (self.cluster(), self.clusters.release());
         let release = release.ok_or_else(|| not_run("the drill has no release"))?;
@@ -36,7 +45,7 @@ impl DrillContext<'_> {
             fault: fault.to_owned(),
             node: node.clone(),
         });
-        let within = within.map_or(PODS_WITHIN, |within| *within);
+        let within = within.unwrap_or(PODS_WITHIN);
         if let Some(note) = release
             .change(cluster, (operation, &ordinals), within)
             .await?
@@ -47,9 +56,9 @@ impl DrillContext<'_> {
         Ok(())
     }
 
-    /// Waits for the rollouts and restarts that the last steps have begun. The clients of the drill bypass the service, so they
-    /// would not notice that a pod never becomes ready.
-    pub(crate) async fn wait_for_pods(&self) {
+    /// Completes what the steps have begun, and checks what the clients of the drill would not notice, because they bypass
+    /// the service.
+    pub(crate) async fn finish_release(&self) {
         let Some((release, spec)) = self
             .clusters
             .release()
@@ -57,21 +66,87 @@ impl DrillContext<'_> {
         else {
             return;
         };
-        self.recorder
-            .listener
-            .stage("waiting until all pods are ready");
-        let has_succeeded = self.intent.lock().is_finished();
-        let within = if has_succeeded {
-            spec.within
-        } else {
-            AFTER_FAILURE
-        };
-        if let Err(error) = release.wait_ready(self.cluster(), within).await {
-            let reason = format!("after the last step, {}", error.reason());
-            match has_succeeded {
-                true => self.record(Event::DrillAborted { reason }),
-                false => self.note(reason),
+        (self.recorder.listener).stage("waiting until all pods are ready");
+        if !self.intent.lock().is_finished() {
+            let waited = release.wait_ready(self.cluster(), AFTER_FAILURE).await;
+            return waited.unwrap_or_else(|error| self.note(error.reason().to_owned()));
+        }
+        let finished = async {
+            release.wait_ready(self.cluster(), spec.within).await?;
+            if let Some(reason) = release.find_outdated_pod().await? {
+                self.note(format!("{reason}, so the rollout is restarted"));
+                self.change_release("restart", &[], Operation::Restart, Some(spec.within))
+                    .await?;
             }
+            if let Some(harm) = release.find_harm().await? {
+                return Err(not_run(harm));
+            }
+            let checks = self.publishers.iter().map(|one| self.check_writes(one));
+            join_all(checks).await.into_iter().collect::<Outcome>()
+        };
+        if let Err(error) = finished.await {
+            let reason = format!("after the last step, {}", error.reason());
+            self.record(Event::DrillAborted { reason });
+        }
+    }
+
+    /// Checks that a stream still takes the messages of the workload. New limits of the servers can reject them, and still let
+    /// the small probe at the end through.
+    async fn check_writes(&self, publisher: &Publisher) -> Outcome {
+        let name = publisher.stream();
+        let intended = self.intent.lock().intended(self.stream(name)?);
+        let is_due = intended.is_some_and(|one| {
+            let is_limited = ["max_msgs", "max_bytes"]
+                .iter()
+                .any(|field| one.config.get(*field).and_then(Value::as_i64) > Some(0));
+            let can_be_full =
+                one.config.get("discard").is_some_and(|kind| kind == "new") && is_limited;
+            one.presence == Presence::Present
+                && one.has_quorum
+                && one.accepts_messages
+                && !can_be_full
+        });
+        // The final read reports a stream that is gone.
+        if !is_due || is_on_no_server(self.cluster(), name).await {
+            return Ok(());
+        }
+        let mode = publisher.mode();
+        match publisher
+            .publish_many(mode, mode.messages().into(), WRITTEN_WITHIN)
+            .await
+        {
+            0 => Err(not_run(format!(
+                "{name} has acknowledged no message of the workload within {WRITTEN_WITHIN:?}; the history has the errors"
+            ))),
+            _ => Ok(()),
+        }
+    }
+
+    /// Records each server that stops as a fault, until it is dropped. A script does not announce its faults.
+    pub(crate) async fn observe_stops(&self) -> ! {
+        let running = || {
+            BTreeSet::from_iter(
+                self.cluster()
+                    .running()
+                    .iter()
+                    .map(|node| node.name().to_owned()),
+            )
+        };
+        let mut before = running();
+        if self.clusters.release().is_none() {
+            std::future::pending::<()>().await;
+        }
+        loop {
+            pause_for(STOPS_INTERVAL).await;
+            let now = running();
+            for node in before.difference(&now).cloned() {
+                self.record(Event::FaultStarted {
+                    fault: String::from("stop"),
+                    node: node.clone(),
+                });
+                self.record(Event::FaultInjected { node });
+            }
+            before = now;
         }
     }
 

@@ -32,6 +32,11 @@ pub(crate) async fn holders(
     Ok(holders)
 }
 
+/// Whether all running servers respond, and none has a copy of a stream.
+pub(crate) async fn is_on_no_server(cluster: &Cluster, stream: &str) -> bool {
+    (holders(cluster, stream).await).is_ok_and(|nodes| nodes.is_empty())
+}
+
 /// Whether a stream has exactly `replicas` replicas, and each holds what the leader held a moment before and
 /// nothing beyond what it holds a moment later. A replica that is ahead diverged from the leader.
 ///
