@@ -30,6 +30,8 @@ class Case:
         self.cluster, self.directory = cluster, cluster.shared / name
         shutil.copytree(HERE / "chart", self.directory / "chart")
         self.write("values.yaml", {})
+        #: The messages per second of its scenarios.
+        self.rate = 100
 
     def write(self, name: str, content: str | Json) -> None:
         text = content if isinstance(content, str) else json.dumps(content)
@@ -48,7 +50,7 @@ class Case:
             "drill.toml",
             f'name = "case"\nguarantee = "x"\nabout = "x"\nstream = [{stream}]\n'
             'expect = { lost = "nothing", unchecked = "nothing" }\n'
-            "workload = { rate = 100 }\n"
+            f"workload = {{ rate = {self.rate} }}\n"
             f'{tables}[kubernetes]\nchart = "chart"\nvalues = ["values.yaml"]\n{more}',
         )
 
@@ -62,6 +64,7 @@ class Case:
 
     def events(self, run: Json, kind: str) -> list[Json]:
         lines = (self.directory / run["artifacts"] / "history.jsonl").read_text()
+        assert '"packed"' not in lines, "the history is too long; lower the rate"
         events = map(json.loads, lines.splitlines())
         return [one for one in events if one.get("event") == kind]
 

@@ -26,6 +26,7 @@ def install(case: Case, has_volumes: bool = True) -> None:
 def upgrade(case: Case, values: Json) -> None:
     install(case)
     case.write("next.yaml", values)
+    case.rate = 30
     case.scenario(f'exec = {{ command = "{UPGRADE} --wait" }}')
 
 
