@@ -126,7 +126,7 @@ fn audit_system_boxed<'a>(
                 .get(id)
                 .is_some_and(|name| audit.accounts.contains_key(name))
         });
-        match find_outdated_jwts(system, &saved).await {
+        match Resolver::find_outdated_of(system, &saved).await {
             Ok(ids) => audit
                 .findings
                 .extend(ids.iter().map(|id| SystemFinding::jwt_outdated(&names[id]))),
@@ -136,19 +136,6 @@ fn audit_system_boxed<'a>(
         }
         Ok(audit)
     })
-}
-
-async fn find_outdated_jwts(
-    system: &SystemConnection,
-    saved: &BTreeMap<String, u64>,
-) -> crate::jetstream::Result<BTreeSet<String>> {
-    if !saved.is_empty()
-        && let Some(resolver) =
-            Resolver::open_full(system, system.connection.request_timeout()).await?
-    {
-        return resolver.find_outdated(saved).await;
-    }
-    Ok(BTreeSet::new())
 }
 
 impl AccountAudit {
