@@ -82,14 +82,16 @@ fn describe_table(
     fields.retain(|field| {
         let property = &schema["properties"][&field.name];
         let is_list = property["type"] == "array";
-        let table = resolve(
-            if is_list {
-                &property["items"]
-            } else {
-                property
-            },
-            definitions,
-        );
+        // An optional table is one of two alternatives.
+        let optional = property["anyOf"]
+            .get(0)
+            .filter(|_| field.name != "recovery_cluster");
+        let table = if is_list {
+            &property["items"]
+        } else {
+            optional.unwrap_or(property)
+        };
+        let table = resolve(table, definitions);
         let is_table = table["properties"].is_object();
         if is_table {
             nested.push((field.name.clone(), is_list, table));
