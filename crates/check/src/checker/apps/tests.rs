@@ -652,6 +652,61 @@ fn messages_from_before_an_application_used_a_stream_are_a_gap() {
     assert!(!has_gap(8, json!({ "first_seq": 8 })));
 }
 
+impl Run {
+    fn publish_without_response(self, payload: &str) -> Self {
+        let outcome = json!({ "outcome": { "unknown": { "reason": "closed" } } });
+        self.publish_with(0, payload, &outcome)
+    }
+}
+
+#[test]
+fn a_publish_without_a_response_explains_only_a_sequence_that_it_can_have_got() {
+    // Sequence 3 of the restored stream is unclaimed.
+    let has_gap = |position: usize| {
+        let steps: [fn(Run) -> Run; 5] = [
+            |run| run.publish(1, "x"),
+            |run| run.publish(2, "y"),
+            |run| run.outside("backup"),
+            |run| run.wait(1).outside("restore").list(2, 1, &[(2, 2)]),
+            |run| run.publish(4, "z"),
+        ];
+        let run = (steps.iter().enumerate()).fold(Run::start(), |run, (own, step)| {
+            match own == position {
+                true => step(run.wait(0).publish_without_response("?").wait(0)),
+                false => step(run),
+            }
+        });
+        run.has_gap(&json!({ "max_msgs_per_subject": 1 }), &[(4, "z")])
+    };
+    assert_eq!([1, 2, 3, 4].map(has_gap), [true, false, true, false]);
+}
+
+#[test]
+fn a_publish_without_a_response_explains_only_a_stored_message_with_its_payload() {
+    let has_gap = |payload| {
+        let run = Run::start().publish(1, "x").publish_without_response("y");
+        run.has_gap(&json!({}), &[(1, "x"), (2, payload)])
+    };
+    assert_eq!(["y", "other"].map(has_gap), [false, true]);
+}
+
+#[test]
+fn a_message_that_overtakes_the_inventory_of_a_restore_is_a_gap() {
+    let has_gap = |stored_seconds: i64| {
+        let started = json!({ "event": "drill-started", "scenario": "", "server": "2.15.1", "server_sha256": "", "runtime": "", "seed": 0, "at": "1970-01-01T00:00:00Z" });
+        let run = Run::start().event(started).publish(1, "x");
+        let run = run.outside("backup").publish(2, "y").wait(2).wait(0);
+        let run = run.outside("restore").wait(2);
+        let left = json!({ "left": {
+            "requested_us": run.now(), "last_sequence": 2, "last_time_ns": stored_seconds * 1_000_000_000,
+            "messages": 1, "bytes": 0, "ranges": [[2, 2]],
+        } });
+        let run = run.by_script(&left).publish(3, "z");
+        run.has_gap(&json!({ "max_msgs_per_subject": 1 }), &[(3, "z")])
+    };
+    assert_eq!([0, 3].map(has_gap), [false, true]);
+}
+
 #[test]
 fn a_later_purge_or_write_does_not_explain_what_an_inventory_lacked() {
     let step = json!({ "event": "step-started", "number": 1, "text": "purge" });

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::events::{AckedMessage, Client, EventNumber, Key, events_before};
+use super::events::{AckedMessage, Client, EventNumber, Key, UnknownPublish, events_before};
 use super::{HistoryIndex, parse_time_ns};
 use crate::history::{AppEvent, AppPublish, Backlog, PublishOutcome};
 use lifeboat_archive::model::{Digest, Fingerprint};
@@ -17,6 +17,7 @@ pub(crate) struct AppIndex<'a> {
     pub(crate) subjects: BTreeSet<&'a str>,
     /// The number of their publishes without an outcome, by payload.
     pub(crate) unknown: BTreeMap<Digest, u64>,
+    pub(crate) unknown_publishes: Vec<UnknownPublish<'a>>,
     /// Whether some of their traffic was not recorded.
     pub(crate) has_gaps: bool,
     /// The stream, sequence and id of each acknowledged message that has one.
@@ -69,6 +70,12 @@ impl<'a> HistoryIndex<'a> {
             PublishOutcome::Acknowledged(ack) => ack,
             PublishOutcome::Rejected { .. } => return,
             PublishOutcome::Unknown { .. } => {
+                self.apps.unknown_publishes.push(UnknownPublish {
+                    id: None,
+                    payload: (!publish.is_counter).then_some(publish.payload),
+                    sent_at_us: publish.sent_at_us,
+                    ended_event: at.0,
+                });
                 return *self.apps.unknown.entry(publish.payload).or_default() += 1;
             }
         };

@@ -140,6 +140,18 @@ impl<'a> AckedMessage<'a> {
     }
 }
 
+/// A publish without a response.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct UnknownPublish<'a> {
+    /// Set for a message of the workload.
+    pub(crate) id: Option<&'a str>,
+    /// Not set if the server changes it.
+    pub(crate) payload: Option<Digest>,
+    pub(crate) sent_at_us: u64,
+    /// When its client stopped waiting.
+    pub(crate) ended_event: EventNumber,
+}
+
 /// The messages of applications and of the initial backup whose size is recorded.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Sizes {

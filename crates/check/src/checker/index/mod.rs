@@ -22,7 +22,9 @@ use time::format_description::well_known::Rfc3339;
 pub(crate) use account::AccountIndex;
 pub(crate) use clients::{Condition, ReturnedJob};
 pub use events::Replica;
-pub(crate) use events::{AckedMessage, Client, Config, EventNumber, Key, Restore, SentMessage};
+pub(crate) use events::{
+    AckedMessage, Client, Config, EventNumber, Key, Restore, SentMessage, UnknownPublish,
+};
 pub(crate) use outside::LAG_US;
 pub(crate) use settings::CreatedConsumer;
 pub use stream::StreamIndex;

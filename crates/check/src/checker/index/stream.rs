@@ -8,7 +8,7 @@ use super::account::AccountIndex;
 use super::clients::ClientIndex;
 use super::events::{
     AckedMessage, Backup, Client, Config, Delivery, EventNumber, FinalPosition, Key,
-    RegionalPublish, Replica, Restore, SentMessage, Sizes,
+    RegionalPublish, Replica, Restore, SentMessage, Sizes, UnknownPublish,
 };
 use super::removals::Removals;
 use super::settings::SettingsIndex;
@@ -28,6 +28,7 @@ pub struct StreamIndex<'a> {
     pub(crate) rejected: BTreeMap<&'a str, &'a str>,
     /// Ids of the messages without a response.
     pub(crate) unknown: BTreeSet<&'a str>,
+    pub(crate) unknown_publishes: Vec<UnknownPublish<'a>>,
     /// The acknowledged messages of all clients, in the order of their acknowledgements.
     pub acknowledged: Vec<AckedMessage<'a>>,
     /// The number of further messages that were left out of the history, because they are flawless.
@@ -258,6 +259,13 @@ impl<'a> StreamIndex<'a> {
                 self.rejected.insert(id, reason);
             }
             PublishOutcome::Unknown { .. } => {
+                let sent = self.sent.get(id);
+                self.unknown_publishes.push(UnknownPublish {
+                    id: Some(id),
+                    payload: sent.map(|sent| sent.payload),
+                    sent_at_us: sent.map_or(0, |sent| sent.at_us),
+                    ended_event: number,
+                });
                 self.unknown.insert(id);
             }
         }

@@ -11,7 +11,7 @@ use crate::history::LossScope;
 
 const NEVER: EventNumber = EventNumber::MAX;
 /// How far the times of a history can differ from those of a server on the same machine.
-const CLOCK_ERROR_NS: i64 = 100_000_000;
+pub(super) const CLOCK_ERROR_NS: i64 = 100_000_000;
 
 /// The state that an acknowledged message has to be in. The worst outcome of its lives counts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

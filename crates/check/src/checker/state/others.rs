@@ -1,13 +1,15 @@
 //! Finds the messages of clients that the drill does not record, such as scripts.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
+use super::lives::CLOCK_ERROR_NS;
 use super::moments::END;
 use super::stream::StreamCheck;
-use crate::checker::index::Key;
+use crate::checker::index::{Key, UnknownPublish};
+use crate::history::Inventory;
 
 impl StreamCheck<'_> {
-    /// Counts them, also if the stream has removed them since. A publish without a response can be any of them.
+    /// Counts them, also if the stream has removed them since. Each publish without a response explains at most one.
     pub(crate) fn messages_of_others(&self) -> u64 {
         let (stream, all) = (self.stream, self.stream.acknowledged.iter());
         let targets: BTreeSet<_> = all
@@ -23,12 +25,56 @@ impl StreamCheck<'_> {
             && stream.copied_after.is_none()
             && !stream.has_tail;
         let removes = self.stream_rules.retention.removes_messages();
-        let removed = (is_numbered_by_clients && removes).then(|| self.unclaimed_sequences());
-        let earlier = is_numbered_by_clients.then(|| self.earlier_messages());
-        let [removed, earlier] = [removed, earlier]
-            .map(|own| own.unwrap_or(0).saturating_sub(stream.unknown.len() as u64));
-        let all = (stored.count() as u64 + removed).max(earlier);
-        all.saturating_sub(self.index.apps.unknown.values().sum())
+        let unknown = (stream.unknown_publishes.iter()).chain(&self.index.apps.unknown_publishes);
+        let mut by_payload: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for one in unknown.clone().filter(|one| !self.is_stored_by_id(one)) {
+            by_payload.entry(one.payload).or_default().push(one);
+        }
+        let mut take = |payload| by_payload.get_mut(&payload)?.pop();
+        let stored = stored.filter(|one| take(Some(one.payload)).or_else(|| take(None)).is_none());
+        let mut all = stored.count() as u64;
+        if is_numbered_by_clients && removes {
+            let is_late = self.can_follow_restore();
+            let possible = by_payload.values().flatten().filter(|one| is_late(one));
+            all += (self.unclaimed_sequences()).saturating_sub(possible.count() as u64);
+        }
+        if is_numbered_by_clients {
+            all = all.max((self.earlier_messages()).saturating_sub(unknown.count() as u64));
+        }
+        all
+    }
+
+    fn is_stored_by_id(&self, publish: &UnknownPublish<'_>) -> bool {
+        (publish.id).is_some_and(|id| self.state.stored.contains(&Key::Id(id)))
+    }
+
+    /// Returns a function that decides whether a publish can have got a sequence after the acknowledged messages that the last
+    /// restore has brought back: it was open when the restore began, or it can be at the end of the backup.
+    fn can_follow_restore(&self) -> impl Fn(&UnknownPublish<'_>) -> bool + use<> {
+        let stream = self.stream;
+        let began = stream.restores.last().map_or(0, |restore| restore.start);
+        let end = stream.restored_backup().and_then(|backup| backup.end);
+        let end_us = end.map_or(u64::MAX, |end| self.index.events[end].at_us);
+        let complete = stream.restored_backup().map_or(0, |backup| backup.event);
+        let saved = (stream.acknowledged.iter()).filter(|one| one.acked_event < complete);
+        let newest = saved.map(|one| one.sent_event).max().unwrap_or(0);
+        move |one| {
+            began <= one.ended_event || (newest < one.ended_event && one.sent_at_us <= end_us)
+        }
+    }
+
+    /// Returns the first sequence that was assigned after the last restore, as far as an inventory shows that. A script can
+    /// publish before the inventory is taken.
+    fn first_new_sequence(&self, inventory: &Inventory) -> u64 {
+        let before = (self.stream.restores.last()).and_then(|one| one.start.checked_sub(1));
+        let began_ns = before.and_then(|one| self.index.wall_time_ns(self.index.events[one].at_us));
+        let is_last_new = (inventory.last_time_ns.zip(began_ns)).is_some_and(|(own, began)| {
+            own.saturating_sub(began) > self.state.clock_ns.saturating_add(CLOCK_ERROR_NS)
+        });
+        match is_last_new && !inventory.lacks(inventory.last_sequence) {
+            true => inventory.last_sequence,
+            false => inventory.last_sequence.saturating_add(1),
+        }
     }
 
     /// Counts those that the stream had before the first recorded one, or that a consumer delivered. A restore can have lost all
@@ -68,7 +114,7 @@ impl StreamCheck<'_> {
             .first()
             .map(|position| stream.inventories[*position].1);
         let starts = (certain.first().copied().into_iter())
-            .chain(listed.map(|one| one.last_sequence.saturating_add(1)));
+            .chain(listed.map(|one| self.first_new_sequence(one)));
         let Some((first, last)) = starts
             .min()
             .zip(certain.last())
