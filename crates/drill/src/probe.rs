@@ -7,6 +7,7 @@ use bytes::Bytes;
 use lifeboat_wait::{Probe, TimedOut, until};
 use serde_json::{Map, Value};
 
+use crate::model::is_stream_full;
 use lifeboat_archive::model::{Digest, StoredMessage};
 use lifeboat_archive::offline::is_mirror;
 use lifeboat_engine::jetstream::{
@@ -224,8 +225,7 @@ fn probe_subject(config: &Map<String, Value>) -> Result<String, ProbeError> {
 fn is_limit_exceeded(error: &RequestError) -> bool {
     matches!(
         error,
-        RequestError::Rejected { err_code: STORE_FAILED, description, .. }
-            if description.starts_with("maximum ") && description.contains("exceeded")
+        RequestError::Rejected { err_code: STORE_FAILED, description, .. } if is_stream_full(description)
     )
 }
 

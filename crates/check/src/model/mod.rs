@@ -3,6 +3,7 @@
 mod consumer_rules;
 mod finding;
 mod guarantee;
+mod rejection;
 mod routing;
 mod stream_id;
 mod stream_source;
@@ -17,5 +18,6 @@ pub use test_result::{ExpectedResult, TestResult};
 #[doc(hidden)]
 pub use {
     consumer_rules::ConsumerRules,
+    rejection::is_stream_full,
     routing::{Routing, Transform, intersection, matches},
 };

@@ -9,4 +9,6 @@ pub use lifeboat_check::model::{
 };
 pub use shell::{quote, quote_path};
 
-pub(crate) use lifeboat_check::model::{ConsumerRules, Routing, Transform, intersection, matches};
+pub(crate) use lifeboat_check::model::{
+    ConsumerRules, Routing, Transform, intersection, is_stream_full, matches,
+};

@@ -6,7 +6,10 @@ use super::replica_timeline::StreamTimeline;
 use crate::checker::apps::{AppCheck, last_disruption};
 use crate::checker::index::{Fault, HistoryIndex, StreamIndex};
 use crate::checker::state::Model;
-use crate::history::{AppEvent, Event, LossScope, NodeStatus, Observation, PublishOutcome};
+use crate::history::{
+    AppEvent, Event, LossScope, NodeStatus, Observation, PublishOutcome, TimedEvent,
+};
+use crate::model::is_stream_full;
 
 /// Two polls take that long.
 const WITH_STREAM_US: u64 = 1_000_000;
@@ -18,6 +21,10 @@ pub fn recovery_span(model: &Model<'_>) -> Option<(u64, u64)> {
     let index = model.index;
     // A stream that lost all its messages has not recovered, even if it accepts new ones.
     let fault = first_disaster(index).filter(|_| model.rules.lost != LossScope::BeforeFault)?;
+    let is_aborted = |one: &TimedEvent| matches!(one.event, Event::DrillAborted { .. });
+    if index.events.iter().any(is_aborted) {
+        return None;
+    }
     let mut last = None;
     for check in model.streams() {
         let (stream, mut observations) = (check.stream, index.observations.iter());
@@ -34,7 +41,7 @@ pub fn recovery_span(model: &Model<'_>) -> Option<(u64, u64)> {
             let recovered_us = timeline.recovered_at_us()?;
             let led_us = consumers_back_at(index, fault, stream.name, recovered_us);
             let back_us = workload_back_at(stream, led_us);
-            if timeline.is_after_failure(back_us) {
+            if timeline.is_after_failure(back_us) || ends_without_writes(stream, back_us) {
                 return None;
             }
             last = last.max(Some(back_us));
@@ -133,6 +140,23 @@ fn workload_back_at(stream: &StreamIndex<'_>, led_us: u64) -> u64 {
         }
     }
     published_us
+}
+
+/// Whether the messages of the workload failed until its end, although the stream had recovered and had room.
+fn ends_without_writes(stream: &StreamIndex<'_>, back_us: u64) -> bool {
+    let last_us = stream
+        .of_workload()
+        .next_back()
+        .map_or(0, |one| one.acked_at_us);
+    let rejected = (stream.rejected.iter()).filter(|(_, reason)| !is_stream_full(reason));
+    let mut failed =
+        (rejected.map(|(id, _)| id).chain(&stream.unknown)).filter_map(|id| stream.sent.get(id));
+    let accepts_messages = stream
+        .account
+        .intended
+        .is_none_or(|one| one.accepts_messages);
+    accepts_messages
+        && failed.any(|sent| sent.at_us > last_us.max(back_us).saturating_add(SETTLED_US))
 }
 
 /// Returns when an application had published and consumed after the last disruption, as far as it does that.

@@ -217,7 +217,8 @@ mod tests {
 
     use super::*;
     use crate::checker::{Model, Rules, StreamRules, recovery_span};
-    use crate::history::{LossScope, NodeObservation, TimedEvent};
+    use crate::history::{LossScope, NodeObservation, PublishOutcome, TimedEvent};
+    use lifeboat_archive::model::Digest;
 
     /// Parses one event per second. An observation has the last sequence of each node's replica: `*` marks the leader, `-` a
     /// stopped node, `?` one that did not respond, and `/` precedes a lower number of messages.
@@ -239,6 +240,27 @@ mod tests {
                 return Event::StepFinished { number: 2, result };
             }
             "waited" => return Event::Recovered { stream },
+            "aborted" => return Event::DrillAborted { reason: stream },
+            "sent" => {
+                let (id, subject, digest) = (String::from("S-1"), String::new(), Digest::of(b""));
+                return Event::PublishStarted {
+                    stream,
+                    id,
+                    subject,
+                    headers: digest,
+                    payload: digest,
+                };
+            }
+            "too large" | "maximum bytes exceeded" => {
+                let (id, reason) = (String::from("S-1"), text.to_owned());
+                let outcome = PublishOutcome::Rejected { reason };
+                return Event::PublishFinished {
+                    stream,
+                    id,
+                    region: None,
+                    outcome,
+                };
+            }
             "restore" => {
                 let backup = String::from("b");
                 return Event::RestoreStarted { stream, backup };
@@ -291,6 +313,13 @@ mod tests {
     #[case::new_replica_is_seen_empty("0 *5 5, 3 *7 7, 9 *9 9", Some(4))]
     #[case::caught_up_after_the_drill_healed("- *5 5, 5 *7 7, failed, 9 *9 9", None)]
     #[case::before_another_step_failed("- *5 5, 7 *7 7, failed, 9 *9 9", Some(3))]
+    #[case::aborted("- *5 5, 7 *7 7, aborted", None)]
+    #[case::rejected_at_first("- *5 5, 7 *7 7, sent, too large", Some(3))]
+    #[case::rejected_until_the_end("- *5 5, 7 *7 7, 7 *7 7, 7 *7 7, sent, too large", None)]
+    #[case::full(
+        "- *5 5, 7 *7 7, 7 *7 7, 7 *7 7, sent, maximum bytes exceeded",
+        Some(3)
+    )]
     #[case::never("- *5 5, - *7 7", None)]
     fn recovery_ends_when_the_replicas_are_complete(
         #[case] after_fault: &str,
