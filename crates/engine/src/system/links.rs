@@ -4,11 +4,10 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
-use tokio::time::Instant;
 
 use crate::backup::{
-    AccountPlan, BackupError, CHECK_TIMEOUT, Result, TargetAccount, check_foreign_copy,
-    check_linked_upstreams, find_position_until,
+    AccountPlan, BackupError, CHECK_TIMEOUT, Result, SearchBudget, TargetAccount,
+    check_foreign_copy, check_linked_upstreams, find_position_within,
 };
 use crate::copies::{StreamKey, UpstreamName, skipped_messages};
 use crate::jetstream::{Connection, StreamInfo};
@@ -119,7 +118,7 @@ async fn check_copies_of_skipped(
     restored: &BTreeSet<StreamKey>,
     accounts: &mut BTreeMap<String, PlannedAccount>,
 ) -> Result<()> {
-    let (mut harms, deadline) = (Vec::new(), Instant::now() + CHECK_TIMEOUT);
+    let (mut harms, budget) = (Vec::new(), &SearchBudget::new(CHECK_TIMEOUT));
     for (key, copy) in survey
         .streams
         .iter()
@@ -142,7 +141,7 @@ async fn check_copies_of_skipped(
                 info: &copy.info,
                 config,
             };
-            let harm = copy.harm((account, &upstream.name), deadline).await;
+            let harm = copy.harm((account, &upstream.name), budget).await;
             let harm = harm.map_err(BackupError::request(format!(
                 "comparing {label} with its upstream"
             )))?;
@@ -171,12 +170,12 @@ impl StayingCopy<'_> {
     async fn harm(
         &self,
         (account, upstream): (&PlannedAccount, &str),
-        deadline: Instant,
+        budget: &SearchBudget,
     ) -> crate::jetstream::Result<Option<String>> {
         let (info, reader) = (self.info, self.account.map(|own| &own.connection));
         let copied = match info.mirror {
             Some(_) => None,
-            None => Some(find_position_until(reader, (info, self.config), &[], deadline).await),
+            None => Some(find_position_within(reader, (info, self.config), &[], budget).await),
         };
         // The upstream can grow, so it is read last.
         let end = account
@@ -226,7 +225,7 @@ async fn check_survivors(
             survivors.extend(upstream.map(|upstream| (key, &copy.info, config, upstream)));
         }
     }
-    let (began, mut targets) = (Instant::now(), BTreeMap::new());
+    let (budget, mut targets) = (&SearchBudget::new(CHECK_TIMEOUT), BTreeMap::new());
     for (key, info, config, upstream) in survivors {
         let label = format!("{}/{}", survey.accounts[&key.account], key.name);
         let reader = accounts.get(&key.account).map(|one| one.connection.clone());
@@ -248,7 +247,7 @@ async fn check_survivors(
                 planned,
                 (&label, info, config),
                 reader.as_ref(),
-                began,
+                budget,
             )
             .await;
         }

@@ -2,8 +2,8 @@
 //! the header of the newest message from that source.
 
 use serde_json::Value;
-use tokio::time::{Instant, timeout_at};
 
+use super::search_budget::SearchBudget;
 use crate::copies::{SOURCE_HEADER, SourcePosition, UpstreamName};
 use crate::jetstream::{Connection, RequestError, StreamInfo};
 use lifeboat_archive::model::StoredMessage;
@@ -36,18 +36,18 @@ impl Copied {
 }
 
 /// Like [`find_position`], but the position is unknown without a `reader` for the account of the copy, after an error, and
-/// after the deadline.
-pub(crate) async fn find_position_until(
+/// when the budget is used up.
+pub(crate) async fn find_position_within(
     reader: Option<&Connection>,
     (copy, source): (&StreamInfo, &Value),
     subjects: &[&str],
-    deadline: Instant,
+    budget: &SearchBudget,
 ) -> Copied {
     match reader {
         _ if copy.state.last_seq == 0 => Copied::Nothing,
         Some(reader) => {
-            let search = timeout_at(deadline, find_position(reader, copy, source, subjects));
-            (search.await.ok().and_then(Result::ok)).unwrap_or(Copied::Unknown)
+            let search = budget.run(find_position(reader, copy, source, subjects));
+            search.await.unwrap_or(Copied::Unknown)
         }
         None => Copied::Unknown,
     }

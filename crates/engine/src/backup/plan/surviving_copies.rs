@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::StreamExt as _;
 use serde_json::Value;
-use tokio::time::Instant;
 
 use super::restore_plan::RestorePlan;
-use super::source_position::{Copied, find_position_until};
+use super::search_budget::SearchBudget;
+use super::source_position::{Copied, find_position_within};
 use super::stream_backup::StreamBackup;
 use super::surviving_upstreams::{CHECK_TIMEOUT, MAX_CONCURRENT, RECREATE_MIRROR, restart_source};
 use super::target_account::TargetAccount;
@@ -44,7 +44,7 @@ pub(super) async fn check_copies(
 ) -> Option<String> {
     let names = streams.iter().map(|(_, plan)| plan.stream.as_str());
     let restored: BTreeMap<&str, usize> = names.zip(0..).collect();
-    let deadline = Instant::now() + CHECK_TIMEOUT;
+    let budget = &SearchBudget::new(CHECK_TIMEOUT);
     let mut checks = Vec::new();
     for copy in &target.streams.infos {
         let config = copy.config.as_object();
@@ -68,7 +68,7 @@ pub(super) async fn check_copies(
                 reader: Some(&target.connection),
                 config,
             };
-            checks.push(async move { (index, survivor.harm(deadline).await) });
+            checks.push(async move { (index, survivor.harm(budget).await) });
         }
     }
     let checks = futures_util::stream::iter(checks).buffer_unordered(MAX_CONCURRENT);
@@ -86,13 +86,13 @@ pub(super) async fn check_copies(
     })
 }
 
-/// Like [`check_copies`], for one copy in another account. All of them share the time since `began`.
+/// Like [`check_copies`], for one copy in another account.
 pub(crate) async fn check_foreign_copy(
     target: &TargetAccount,
     (backup, plan): (&StreamBackup, &mut RestorePlan),
     (label, copy, config): (&str, &StreamInfo, &Value),
     reader: Option<&Connection>,
-    began: Instant,
+    budget: &SearchBudget,
 ) {
     let end = plan.last_sequence.max(backup.last_sequence());
     let survivor = Survivor {
@@ -105,13 +105,13 @@ pub(crate) async fn check_foreign_copy(
         reader,
         config,
     };
-    let harm = survivor.harm(began + CHECK_TIMEOUT).await;
+    let harm = survivor.harm(budget).await;
     plan.add_harm(harm);
 }
 
 impl Survivor<'_> {
     /// Describes the harm and its remedy. Returns `None` if there is no harm.
-    async fn harm(&self, deadline: Instant) -> Option<String> {
+    async fn harm(&self, budget: &SearchBudget) -> Option<String> {
         let (copy, end) = (self.label, self.end);
         let last = self.copy.state.reached_sequence();
         if self.copy.config["mirror"].is_object() {
@@ -127,7 +127,7 @@ impl Survivor<'_> {
             subjects.clear();
         }
         let copy = (self.copy, self.config);
-        let copied = find_position_until(self.reader, copy, &subjects, deadline).await;
+        let copied = find_position_within(self.reader, copy, &subjects, budget).await;
         let position = copied.decisive_position(self.copy, end);
         let identity = match copied {
             Copied::Nothing => return None,
