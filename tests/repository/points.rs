@@ -272,6 +272,17 @@ fn the_first_format_opens() {
     assert_eq!(found, [true, false, true], "{messages}");
 }
 
+/// The sample has a queue that was purged while its consumer was created again.
+#[test]
+fn the_optional_keys_of_the_second_format_open() {
+    let lifeboat = crate::support::Lifeboat::new();
+    let sample = root().join("tests/compat/samples/repository-2-optional-keys");
+    let call = |verb| lifeboat.call(&["repo", verb, "--json", "--repo", sample.to_str().unwrap()]);
+    let _verified = call("verify").expect_code(0);
+    let listed = call("list").expect_code(0).json();
+    assert_eq!(listed["incidents"][0]["doubtful_messages"], 3);
+}
+
 /// The sample has a purge, and a stream that was dropped.
 #[test]
 fn the_second_format_opens() {
