@@ -71,28 +71,53 @@ def existing_volumes_are_not_claimed(case: Case) -> None:
     assert re.search("value claim.storageClassName: .* last-year", ended.stderr)
 
 
-def sweep_removes_only_what_killed_drills_left(case: Case) -> None:
-    def start(name: str) -> str:
-        case.output(f"{RUN} drill.toml >{name}.log 2>&1 & echo $! >{name}.pid")
-        log = case.directory / f"{name}.log"
-        until(lambda: "wait here" in log.read_text())
-        return str(re.findall(r"lifeboat-[0-9a-f]{12}", log.read_text())[0])
-
-    def exists(namespace: str) -> bool:
-        return case.run(f"kubectl get namespace {namespace}").returncode == 0
-
+def start_waiting(case: Case, name: str) -> str:
+    """Starts a drill that waits in its last step, and returns its namespace."""
     case.write("values.yaml", {"pods": 1})
     case.scenario(
         'exec = { command = "sleep 400 # wait here" }',
         more="[cluster]\nnodes = 1",
         stream='{ name = "A", subjects = ["a"] }',
     )
-    killed, running, deleted = start("killed"), start("running"), start("deleted")
+    # With job control, it is in a process group of its own, as in a terminal.
+    case.output(f"set -m; {RUN} drill.toml >{name}.log 2>&1 & echo $! >{name}.pid")
+    log = case.directory / f"{name}.log"
+    until(lambda: "wait here" in log.read_text())
+    return str(re.findall(r"lifeboat-[0-9a-f]{12}", log.read_text())[0])
+
+
+def has_namespace(case: Case, name: str) -> bool:
+    return f"/{name}\n" in case.output("kubectl get namespaces --output name")
+
+
+def namespace_ends_with_its_drill(case: Case) -> None:
+    names = []
+    for signals in ("KILL", "HUP", "INT INT"):
+        names.append(start_waiting(case, "own"))
+        send = "kill -$one -- -$(cat own.pid); sleep 0.02"
+        case.output(f"for one in {signals}; do {send}; done")
+        # The sweep of another case would need 40 s to begin the deletion.
+        phase = f"kubectl get namespace {names[-1]} --ignore-not-found --no-headers"
+        until(lambda: "Active" not in case.output(phase), 20)  # noqa: B023
+    until(lambda: not any(has_namespace(case, name) for name in names))
+
+
+def sweep_removes_only_what_killed_drills_left(case: Case) -> None:
+    def exists(namespace: str) -> bool:
+        return has_namespace(case, namespace)
+
+    names = ("killed", "running", "deleted")
+    killed, running, deleted = (start_waiting(case, name) for name in names)
     # A restore of the cluster can copy a namespace with its labels.
     copy = json.loads(case.output(f"kubectl get namespace {killed} --output json"))
     marks = {key: copy["metadata"][key] for key in ("labels", "annotations")}
     case.write("copy.yaml", copy | {"metadata": marks | {"name": f"{killed[:-1]}x"}})
-    case.output("kubectl create -f copy.yaml; kill -KILL $(cat killed.pid)")
+    case.output("kubectl create -f copy.yaml")
+    # As if its machine were lost, the process that deletes the namespace ends too.
+    pattern = f"lifeboat-[w]atchdog.*{killed}"
+    found = case.run(f"grep -als '{pattern}' /proc/[0-9]*/cmdline").stdout
+    (watchdog,) = re.findall(r"[0-9]+", found)
+    case.output(f"kill -KILL {watchdog} $(cat killed.pid)")
     sweep = "lifeboat drill sweep --kube-context test"
     assert f"would delete {killed}" in case.output(f"{sweep} --dry-run")
     assert f"kept {running}" in case.output(sweep)
@@ -106,6 +131,7 @@ def sweep_removes_only_what_killed_drills_left(case: Case) -> None:
 
 CASES = [
     sweep_removes_only_what_killed_drills_left,
+    namespace_ends_with_its_drill,
     scripts_reach_only_their_namespace,
     existing_volumes_are_not_claimed,
 ]

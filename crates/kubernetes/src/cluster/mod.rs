@@ -3,6 +3,7 @@
 mod context;
 mod namespace;
 mod sweep;
+mod watchdog;
 
 pub use context::Context;
 pub(crate) use context::new_name;

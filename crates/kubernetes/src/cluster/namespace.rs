@@ -3,16 +3,14 @@
 //! The checks of a chart do not see what scripts create with `kubectl`. So the namespace itself forbids the access to nodes,
 //! the services that lead into it, and traffic to other namespaces.
 
-use std::io::Write as _;
-use std::os::unix::process::CommandExt as _;
-use std::process::Stdio;
 use std::time::Duration;
 
 use lifeboat_wait::pause_for;
 use serde_json::{Value, json};
 
 use super::context::Context;
-use crate::error::Result;
+use super::watchdog::Watchdog;
+use crate::error::{Result, io_error};
 use crate::json::text;
 
 /// The label whose value is the name of the namespace.
@@ -27,8 +25,9 @@ const OWN: &str = "lifeboat";
 pub(crate) struct Namespace {
     pub(crate) context: Context,
     pub(crate) name: String,
-    /// It is taken when the namespace is deleted.
-    uid: Option<String>,
+    uid: String,
+    /// It deletes the namespace after an interruption. If that fails, a sweep finds it.
+    watchdog: Watchdog,
 }
 
 /// Returns the arguments and the input of `kubectl` that delete a namespace only if it has these properties.
@@ -51,13 +50,19 @@ impl Namespace {
         let metadata = json!({ "name": name, "labels": labels, "annotations": { HEARTBEAT: "0" } });
         let object = json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": metadata });
         let kubectl = &context.kubectl;
+        let command = kubectl.command(&deletion(name, &Value::Null).0);
+        let mut watchdog =
+            Watchdog::start(command.as_std()).map_err(io_error("starting a shell"))?;
         let created = kubectl
             .send(&["create", "--filename=-", "--output=json"], &object)
             .await?;
+        let uid = text(&kubectl.parse(&created)?["metadata"]["uid"]).to_owned();
+        watchdog.arm(&deletion(name, &json!({ "uid": uid })).1);
         Ok(Self {
             context: context.clone(),
             name: name.to_owned(),
-            uid: Some(text(&kubectl.parse(&created)?["metadata"]["uid"]).to_owned()),
+            uid,
+            watchdog,
         })
     }
 
@@ -145,28 +150,7 @@ impl Namespace {
             .kubectl
             .send(&arguments.each_ref().map(String::as_str), &options)
             .await;
-        self.uid = None;
+        self.watchdog.dismiss();
         deleted.map(drop)
-    }
-}
-
-impl Drop for Namespace {
-    /// After an interruption. If it fails, a sweep finds the namespace.
-    fn drop(&mut self) {
-        let Some(uid) = self.uid.take() else { return };
-        let (arguments, options) = deletion(&self.name, &json!({ "uid": uid }));
-        let mut command = self.context.kubectl.command(&arguments).into_std();
-        // A second Ctrl-C does not reach it there.
-        command.process_group(0);
-        if let Ok(mut child) = command
-            .stdin(Stdio::piped())
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .spawn()
-        {
-            let _written = (child.stdin.take())
-                .map(|mut input| input.write_all(options.to_string().as_bytes()));
-            let _ended = child.wait();
-        }
     }
 }
