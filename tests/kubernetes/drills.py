@@ -46,35 +46,93 @@ def renamed_servers_lose_everything(case: Case) -> None:
     case.expect_all_lost(case.drill("fail"))
 
 
-def upgrade_one_pod(case: Case, values: Json, command: str = UPGRADE) -> None:
+def upgrade_one_pod(
+    case: Case,
+    values: Json,
+    command: str = UPGRADE,
+    stream: str = 'name = "ORDERS", subjects = ["orders"]',
+    may_change: str = "",
+) -> None:
     case.write("next.yaml", values)
     case.scenario(
         f'exec = {{ command = "{command} --wait" }}',
-        more="[cluster]\nnodes = 1",
-        stream='{ name = "ORDERS", subjects = ["orders"] }',
+        more=f"may_change = [{may_change}]\n[cluster]\nnodes = 1",
+        stream=f"{{ {stream} }}",
     )
 
 
-def harm_that_loses_no_message_does_not_pass(case: Case) -> None:
-    def service(app: str) -> Json:
-        spec = {"selector": {"app": app}, "ports": [{"port": 4222}]}
-        metadata = {"name": "clients"}
-        own = {"apiVersion": "v1", "kind": "Service", "metadata": metadata}
-        return {"objects": [own | {"spec": spec}]}
+def merge(**config: object) -> Json:
+    return {"config": {"merge": config}}
 
-    login = {"users": [{"user": "new", "password": "secret"}]}
-    # The first two change only the ConfigMap, so they need the restart at the end.
+
+def service(app: str, port: int = 4222) -> Json:
+    spec = {"selector": {"app": app}, "ports": [{"port": port, "targetPort": 4222}]}
+    own = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "clients"}}
+    return {"objects": [own | {"spec": spec}]}
+
+
+def expect_harm(case: Case, expected: str) -> None:
+    run = case.drill("inconclusive")
+    assert expected in str(run["findings"]), run["findings"]
+    assert run["recovery_seconds"] is None and "hush" not in str(run), run
+
+
+def unreachable_servers_do_not_pass(case: Case) -> None:
+    case.write("values.yaml", {"pods": 1} | service("nats", 443))
     harms: dict[str, Json] = {
-        "acknowledged no message": {"config": {"merge": {"max_payload": 512}}},
-        "clients without a login": {"config": {"merge": {"authorization": login}}},
         "clients leads to no server": service("other"),
+        "service clients: gone": {"objects": []},
+        "changed from 4222 to 4333": merge(port=4333),
     }
-    case.write("values.yaml", {"pods": 1} | service("nats"))
     for expected, values in harms.items():
         upgrade_one_pod(case, values)
-        assert expected in str(case.drill("inconclusive")["findings"])
-    upgrade_one_pod(case, {"config": {"merge": {"max_connections": 500}}})
-    assert "older than the last change" in case.drill("pass")["progress"]
+        expect_harm(case, expected)
+
+
+def changed_logins_pass_only_if_they_are_intended(case: Case) -> None:
+    def logins(**passwords: str) -> Json:
+        users = [{"user": name, "password": own} for name, own in passwords.items()]
+        return merge(authorization={"users": users})
+
+    # These change only the ConfigMap, so they need the restart at the end.
+    case.write("values.yaml", {"pods": 1})
+    upgrade_one_pod(case, logins(shop="hush"))
+    expect_harm(case, "anonymous clients: gone")
+    case.write("values.yaml", {"pods": 1} | logins(shop="hush", mail="hush"))
+    changed = logins(shop="hush", mail="hush2", new="hush")
+    upgrade_one_pod(case, changed, may_change='"user shop"')
+    expect_harm(case, "(user mail: other password)")
+    upgrade_one_pod(case, changed, may_change='"user m*"')
+    progress = case.drill("pass")["progress"]
+    assert "older than the last change" in progress and "user mail" in progress
+
+
+def only_a_full_stream_may_reject_messages(case: Case) -> None:
+    case.write("values.yaml", {"pods": 1})
+    limits = 'config = { discard = "new", max_msgs = 150 }'
+    stream = f'name = "ORDERS", subjects = ["orders"], {limits}'
+    upgrade_one_pod(case, merge(max_connections=100_000), stream=stream)
+    assert case.drill("pass")["rejected"] > 0
+    upgrade_one_pod(case, merge(max_payload=512), UPGRADE, stream, '"limits"')
+    expect_harm(case, "acknowledged no message")
+
+
+def buckets_survive_a_lost_pod(case: Case) -> None:
+    config = {
+        "name": "KV_settings",
+        "subjects": ["$KV.settings.>"],
+        "num_replicas": 3,
+        "max_msgs_per_subject": 5,
+        "max_bytes": 1 << 20,
+        "discard": "new",
+        "allow_direct": True,
+        "allow_rollup_hdrs": True,
+        "deny_delete": True,
+    }
+    case.write("bucket.json", config)
+    case.output("lifeboat drill init --helm-chart chart --definitions bucket.json")
+    run = case.drill("pass", "drills/lost-pod.toml")
+    assert len(case.events(run, "replica-read")) == 3 and run["acknowledged"] > 100
 
 
 def store_that_leaves_its_claim_does_not_pass(case: Case) -> None:
@@ -207,7 +265,10 @@ def matrix_runs_as_an_indexed_job(case: Case) -> None:
 CASES = [
     first_drills_pass,
     renamed_servers_lose_everything,
-    harm_that_loses_no_message_does_not_pass,
+    unreachable_servers_do_not_pass,
+    changed_logins_pass_only_if_they_are_intended,
+    only_a_full_stream_may_reject_messages,
+    buckets_survive_a_lost_pod,
     store_that_leaves_its_claim_does_not_pass,
     other_release_is_not_taken_for_this_one,
     pods_without_volumes_lose_everything,

@@ -36,7 +36,7 @@ impl Release {
         ready(self.never())
     }
 
-    pub(crate) fn find_harm(&self) -> Ready<Outcome<Option<String>>> {
+    pub(crate) fn find_harm(&self, _: &[String]) -> Ready<Outcome<Option<String>>> {
         ready(self.never())
     }
 

@@ -167,8 +167,8 @@ impl Release {
         Ok(self.inner.find_outdated_pod().await?)
     }
 
-    pub(crate) async fn find_harm(&self) -> Outcome<Option<String>> {
-        Ok(self.inner.find_harm().await?)
+    pub(crate) async fn find_harm(&self, may_change: &[String]) -> Outcome<Option<String>> {
+        Ok(self.inner.find_harm(may_change).await?)
     }
 
     /// Returns the name of each ordinal's pod.

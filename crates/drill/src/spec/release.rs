@@ -34,6 +34,9 @@ pub(crate) struct ReleaseTable {
     config_value: Option<At<String>>,
     /// Time limit for the pods to become ready, at the start and at the end [default: 5m]
     within: Option<Time>,
+    /// What the steps may change although clients depend on it, such as `user shop`, `service nats` or `user *`
+    #[serde(default)]
+    may_change: Vec<String>,
 }
 
 /// A chart and its values.
@@ -57,6 +60,7 @@ pub(crate) struct ReleaseSpec {
     pub(crate) reader_image: Option<String>,
     pub(crate) config_value: Option<String>,
     pub(crate) within: Duration,
+    pub(crate) may_change: Vec<String>,
 }
 
 /// Checks that Helm takes a text as a chart, and not as an option.
@@ -100,6 +104,7 @@ impl ReleaseTable {
             reader_image: self.reader_image.clone(),
             config_value: self.config_value.as_deref().cloned(),
             within: self.within.map_or(PODS_WITHIN, |time| *time),
+            may_change: self.may_change.clone(),
         })
     }
 }

@@ -3,8 +3,6 @@
 //! They join the accounts that the release has. Accounts of the drill's own would hide an upgrade that renames or adds one,
 //! after which the servers no longer serve their streams.
 
-use std::collections::BTreeSet;
-
 use lifeboat_harness::Credentials;
 use lifeboat_harness::observed::{credentials, new_password};
 use serde::{Deserialize, Serialize};
@@ -30,7 +28,7 @@ pub(crate) struct Logins {
     config_value: String,
 }
 
-fn accounts(config: &Value) -> &Value {
+pub(super) fn accounts(config: &Value) -> &Value {
     setting(config, &["accounts"])
 }
 
@@ -67,6 +65,54 @@ fn is_open(config: &Value) -> bool {
         && (default.is_null() || default == USER)
 }
 
+pub(super) fn has_jetstream(account: &Value) -> bool {
+    let own = setting(account, &["jetstream"]);
+    own.is_object() || (is_set(own) && !text(own).starts_with("disable"))
+}
+
+/// A way in which other clients than the drill log in.
+#[derive(Clone)]
+pub(super) struct Login<'a> {
+    /// Such as `user shop`.
+    pub(super) name: String,
+    pub(super) account: &'a str,
+    pub(super) user: &'a Value,
+    pub(super) password: &'a Value,
+    /// Its own, or else the default ones.
+    pub(super) permissions: &'a Value,
+}
+
+pub(super) fn logins_of(config: &Value) -> Vec<Login<'_>> {
+    let blocks = entries(accounts(config)).map(|(name, block)| (name.as_str(), block));
+    let default_user = setting(config, &["no_auth_user"]);
+    let mut all = Vec::new();
+    for (account, block) in blocks.chain([(GLOBAL, setting(config, &["authorization"]))]) {
+        let default = setting(
+            block,
+            &["default_permissions", "default_permission", "permissions"],
+        );
+        for user in users(block) {
+            let name = setting(user, &["user", "username", "nkey"]);
+            let own = setting(user, &["permissions", "permission", "authorization"]);
+            let login = Login {
+                name: format!("user {}", text(name)),
+                account,
+                user,
+                password: setting(user, &["password", "pass"]),
+                permissions: if own.is_null() { default } else { own },
+            };
+            // A release without logins has the user of the drill as its default one.
+            all.extend((name == default_user).then(|| Login {
+                name: String::from("anonymous clients"),
+                password: &Value::Null,
+                ..login.clone()
+            }));
+            all.extend((!is_own(user)).then_some(login));
+        }
+    }
+    all
+}
+
 impl Logins {
     /// Chooses the `wanted` account, or else the first one with JetStream.
     pub(crate) fn choose(
@@ -75,10 +121,6 @@ impl Logins {
         config_value: &str,
     ) -> Result<Self> {
         let config = &server.config;
-        let has_jetstream = |account: &Value| {
-            let own = setting(account, &["jetstream"]);
-            own.is_object() || (is_set(own) && !text(own).starts_with("disable"))
-        };
         let enabled = other_accounts(config).filter(|(_, one)| has_jetstream(one));
         let mut names = Vec::from_iter(enabled.map(|(name, _)| name.as_str()));
         if other_accounts(config).next().is_none() {
@@ -122,28 +164,6 @@ impl Logins {
             lists.push((vec!["accounts", &self.account, "users"], user));
         }
         lists
-    }
-
-    /// Describes the other clients that can use the account of the drill.
-    pub(crate) fn clients(&self, server: &Server) -> BTreeSet<String> {
-        let config = &server.config;
-        let block = match &*self.account {
-            GLOBAL => setting(config, &["authorization"]),
-            account => &accounts(config)[account],
-        };
-        let others = users(block).iter().filter(|one| !is_own(one));
-        let names = BTreeSet::from_iter(
-            others.map(|one| text(setting(one, &["user", "username", "nkey"]))),
-        );
-        let default = setting(config, &["no_auth_user"]).as_str();
-        let needs_no_login = default.is_some_and(|name| names.contains(name))
-            || (self.account == GLOBAL && is_open(config));
-        let anonymous = needs_no_login.then(|| String::from("clients without a login"));
-        names
-            .iter()
-            .map(|name| format!("user {name}"))
-            .chain(anonymous)
-            .collect()
     }
 
     /// Changes the values that were rendered to `server`.

@@ -1,6 +1,7 @@
 //! Renders a chart, and checks the result before anything of it reaches a cluster.
 
 mod blame;
+mod client_view;
 mod config_guards;
 mod guard;
 mod logins;
@@ -9,6 +10,7 @@ mod objects;
 mod offline;
 mod server;
 
+pub(crate) use client_view::{ClientView, Target, target_of};
 pub(crate) use guard::Bounds;
 pub use guard::Guard;
 pub(crate) use logins::Logins;

@@ -101,6 +101,7 @@ impl Release {
             ),
             chart: chart.clone(),
             reader_image: options.reader_image,
+            baseline: std::sync::OnceLock::new(),
             readers: std::sync::OnceLock::new(),
             artifacts: options.artifacts,
             notes: notes.into(),
@@ -123,6 +124,8 @@ impl Release {
     pub async fn install(&self, within: Duration) -> Result<()> {
         self.run_helm("install", &self.chart, within).await?;
         self.wait_for(Goal::Installed, within).await?;
+        let baseline = self.read_baseline().await?;
+        self.baseline.get_or_init(|| baseline);
         if !self.has_readable_volumes() {
             let reason = match self.server.is_encrypted() {
                 true => "are encrypted",

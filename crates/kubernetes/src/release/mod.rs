@@ -1,8 +1,8 @@
 //! A release in the namespace of a drill. Kubernetes starts and stops its servers, so their states are observed.
 
+mod final_check;
 mod forward;
 mod install;
-mod leftovers;
 mod observer;
 mod operations;
 mod pod;

@@ -13,7 +13,7 @@ use tokio::task::{AbortHandle, JoinSet};
 
 use super::forward::forward;
 use super::pod::{Pod, Slot};
-use super::watch::{Objects, watch};
+use super::watch::{Objects, list_path, watch};
 use crate::json::name_of;
 use crate::tool::{MAX_OUTPUT, Tool};
 
@@ -50,8 +50,7 @@ impl Observer {
     pub(super) async fn run(self) {
         let (mut work, namespace) = (Work::default(), &self.namespace);
         work.followed.clone_from(&self.stateful_set);
-        let pods = format!("/api/v1/namespaces/{namespace}/pods");
-        let sets = format!("/apis/apps/v1/namespaces/{namespace}/statefulsets");
+        let [pods, sets] = ["pods", "statefulsets"].map(|kind| list_path(namespace, kind));
         tokio::join!(
             watch(&self.kubectl, &pods, |pods| self.update(pods, &mut work)),
             watch(&self.kubectl, &sets, |sets| drop(

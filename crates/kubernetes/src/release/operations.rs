@@ -10,7 +10,7 @@ use super::readiness::{Goal, rolls_out};
 use super::state::Release;
 use crate::chart::Chart;
 use crate::error::{Error, Result};
-use crate::json::{items, name_of, setting, text};
+use crate::json::{name_of, setting, text};
 
 const KILLED_WITHIN: Duration = Duration::from_secs(30);
 /// How long a `StatefulSet` may take to create a claim again. Before Kubernetes 1.27, it does that only with a new pod.
@@ -95,13 +95,9 @@ impl Release {
     }
 
     pub(super) async fn claims(&self) -> Result<Claims> {
-        let path = format!(
-            "/api/v1/namespaces/{}/persistentvolumeclaims",
-            self.namespace()
-        );
-        let list = self.kubectl.json(&["get", "--raw", &path]).await?;
-        let claims = items(&list["items"]).iter();
+        let claims = self.list("persistentvolumeclaims").await?;
         Ok(claims
+            .iter()
             .map(|one| {
                 (
                     name_of(one).to_owned(),
@@ -163,13 +159,22 @@ impl Release {
                 .concat(),
             )
             .await;
-        let survives = |slot: &Slot| {
-            (slot.has_pod && slot.pod.running_container() == Some(container)).then(String::new)
+        let is_open = |slot: &Slot| {
+            let is_own = slot.has_pod && slot.pod.uid == pod.uid;
+            (is_own && slot.pod.exit_code_of(container).is_none()).then(String::new)
         };
-        self.wait_observed(KILLED_WITHIN, survives).await.map_err(|_| {
+        self.wait_observed(KILLED_WITHIN, is_open).await.map_err(|_| {
             let cause = sent.err().map_or_else(String::new, |error| format!(": {error}"));
             Error::Failed(format!("the server of pod {} survived `{}`{cause}; that needs `sh` in its image, or shareProcessNamespace", pod.name, command.join(" ")))
-        })
+        })?;
+        let now = self.slot(ordinal).ok();
+        match now.and_then(|slot| slot.pod.exit_code_of(container)) {
+            Some(code) if code != 0 => Ok(()),
+            _ => Err(Error::Failed(format!(
+                "something else has stopped the server of pod {} before it was killed",
+                pod.name
+            ))),
+        }
     }
 
     /// Sets the number of pods, and waits until their servers run.

@@ -102,6 +102,12 @@ impl Pod {
             .filter(|_| self.status["state"]["running"].is_object())
     }
 
+    /// Returns the exit code of the server's current or previous container, if that has this id and has ended.
+    pub(super) fn exit_code_of(&self, container: &str) -> Option<i64> {
+        let ends = ["state", "lastState"].map(|state| &self.status[state]["terminated"]);
+        ends.iter().find(|end| end["containerID"] == container)?["exitCode"].as_i64()
+    }
+
     pub(super) fn restarts(&self) -> u64 {
         self.status["restartCount"].as_u64().unwrap_or(0)
     }

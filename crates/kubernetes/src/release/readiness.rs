@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::pod::Slot;
 use super::state::Release;
 use crate::error::{Error, Result};
-use crate::json::{items, text};
+use crate::json::text;
 
 /// The reasons for which a container of a new release will never start.
 const HOPELESS: [&str; 4] = [
@@ -72,9 +72,7 @@ fn obstacle(slot: &Slot, set: &Value, goal: Goal) -> Option<String> {
 impl Release {
     /// Requests the `StatefulSet`s with servers. Scripts can have deleted, renamed or added one.
     pub(super) async fn stateful_sets(&self) -> Result<Vec<Value>> {
-        let path = format!("/apis/apps/v1/namespaces/{}/statefulsets", self.namespace());
-        let list = self.kubectl.json(&["get", "--raw", &path]).await?;
-        Ok(self.with_servers(items(&list["items"])))
+        Ok(self.with_servers(&self.list("statefulsets").await?))
     }
 
     pub(super) async fn stateful_set(&self) -> Result<Value> {

@@ -7,14 +7,12 @@ use serde_json::{Value, json};
 
 use super::state::Release;
 use crate::error::{Result, io_error};
-use crate::json::{items, text};
+use crate::json::text;
 
 impl Release {
     /// Returns the events by time.
     async fn events(&self) -> Result<Vec<Value>> {
-        let path = format!("/api/v1/namespaces/{}/events", self.namespace());
-        let list = self.kubectl.json(&["get", "--raw", &path]).await?;
-        let mut events = Vec::from_iter(items(&list["items"]).iter().map(|event| {
+        let mut events = Vec::from_iter(self.list("events").await?.iter().map(|event| {
             let object = &event["involvedObject"];
             json!({
                 "at": event["metadata"]["creationTimestamp"],

@@ -14,13 +14,20 @@ use tokio::task::JoinSet;
 
 use super::observer::Slots;
 use super::pod::Slot;
-use crate::chart::{Chart, Guard, Logins, Server};
+use super::watch::list_path;
+use crate::chart::{Chart, ClientView, Guard, Logins, Server};
 use crate::cluster::Namespace;
 use crate::error::{Error, Result};
 use crate::json::{items, text};
 use crate::tool::Tool;
 
 const RENAMED_WITHIN_SECONDS: u32 = 10;
+
+/// The release as it was installed. A chart can generate passwords, so this is read from the cluster.
+pub(super) struct Baseline {
+    pub(super) objects: Vec<Value>,
+    pub(super) view: ClientView,
+}
 
 /// A copy of a release in a namespace of its own. Dropping it deletes the namespace.
 pub struct Release {
@@ -37,6 +44,7 @@ pub struct Release {
     /// The server as it was installed.
     pub(super) server: Server,
     pub(super) logins: Logins,
+    pub(super) baseline: OnceLock<Baseline>,
     pub(super) slots: Arc<watch::Sender<Slots>>,
     /// The `StatefulSet`s, which can be a moment old.
     pub(super) sets: watch::Receiver<Vec<Value>>,
@@ -52,6 +60,13 @@ impl Release {
     /// Returns the name of the namespace.
     pub fn namespace(&self) -> &str {
         &self.namespace.name
+    }
+
+    /// Requests the objects of one kind.
+    pub(super) async fn list(&self, kind: &str) -> Result<Vec<Value>> {
+        let path = list_path(self.namespace(), kind);
+        let list = self.kubectl.json(&["get", "--raw", &path]).await?;
+        Ok(items(&list["items"]).to_vec())
     }
 
     pub(super) fn slots(&self) -> Slots {
@@ -186,17 +201,15 @@ impl Release {
     /// Deletes the namespace, and returns the last notes.
     pub async fn close(mut self) -> Vec<String> {
         let name = self.namespace().to_owned();
-        let retained = self
-            .namespace
-            .context
-            .retained_volumes(&name)
-            .await
-            .unwrap_or_default();
-        if !retained.is_empty() {
-            self.note(format!(
+        match self.namespace.context.retained_volumes(&name).await {
+            Ok(retained) if retained.is_empty() => {}
+            Ok(retained) => self.note(format!(
                 "these volumes stay, because their class retains them: {}",
                 retained.join(", ")
-            ));
+            )),
+            Err(error) => self.note(format!(
+                "it is unknown whether volumes of namespace {name} stay: {error}"
+            )),
         }
         let is_deleted = *self.is_deleted.borrow();
         if let (Err(error), false) = (self.namespace.delete().await, is_deleted) {

@@ -19,6 +19,16 @@ const WATCH_FOR: Duration = Duration::from_secs(60);
 /// The objects that exist, by UID.
 pub(super) type Objects = BTreeMap<String, Value>;
 
+/// Returns the path of a namespace's objects in the API. `kind` is a plural, such as `pods`.
+pub(super) fn list_path(namespace: &str, kind: &str) -> String {
+    let group = if kind == "statefulsets" {
+        "apis/apps"
+    } else {
+        "api"
+    };
+    format!("/{group}/v1/namespaces/{namespace}/{kind}")
+}
+
 /// Reports all objects at a path of the API after each change, until it is dropped.
 pub(super) async fn watch(kubectl: &Tool, path: &str, mut report: impl FnMut(&Objects)) {
     loop {

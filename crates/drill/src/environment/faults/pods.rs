@@ -1,11 +1,10 @@
 //! The faults of a release on Kubernetes.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use lifeboat_wait::pause_for;
-use serde_json::Value;
 
 use crate::environment::context::DrillContext;
 use crate::environment::observation::is_on_no_server;
@@ -13,11 +12,13 @@ use crate::environment::operation::Operation;
 use crate::environment::step_error::{Outcome, not_run};
 use crate::environment::workload::Publisher;
 use crate::history::{Event, Presence};
+use crate::model::is_stream_full;
 use crate::spec::PODS_WITHIN;
 
 /// How long pods may take at the end of a drill whose step has failed.
 const AFTER_FAILURE: Duration = Duration::from_secs(10);
 const WRITTEN_WITHIN: Duration = Duration::from_secs(45);
+const ROUND: Duration = Duration::from_secs(1);
 const STOPS_INTERVAL: Duration = Duration::from_millis(50);
 
 impl DrillContext<'_> {
@@ -78,7 +79,7 @@ impl DrillContext<'_> {
                 self.change_release("restart", &[], Operation::Restart, Some(spec.within))
                     .await?;
             }
-            if let Some(harm) = release.find_harm().await? {
+            if let Some(harm) = release.find_harm(&spec.may_change).await? {
                 return Err(not_run(harm));
             }
             let checks = self.publishers.iter().map(|one| self.check_writes(one));
@@ -90,36 +91,32 @@ impl DrillContext<'_> {
         }
     }
 
-    /// Checks that a stream still takes the messages of the workload. New limits of the servers can reject them, and still let
-    /// the small probe at the end through.
+    /// Checks that a stream still takes the messages of the workload, or is full. New limits of the servers can reject them,
+    /// and still let the small probe at the end through.
     async fn check_writes(&self, publisher: &Publisher) -> Outcome {
         let name = publisher.stream();
         let intended = self.intent.lock().intended(self.stream(name)?);
         let is_due = intended.is_some_and(|one| {
-            let is_limited = ["max_msgs", "max_bytes"]
-                .iter()
-                .any(|field| one.config.get(*field).and_then(Value::as_i64) > Some(0));
-            let can_be_full =
-                one.config.get("discard").is_some_and(|kind| kind == "new") && is_limited;
-            one.presence == Presence::Present
-                && one.has_quorum
-                && one.accepts_messages
-                && !can_be_full
+            one.presence == Presence::Present && one.has_quorum && one.accepts_messages
         });
         // The final read reports a stream that is gone.
         if !is_due || is_on_no_server(self.cluster(), name).await {
             return Ok(());
         }
-        let mode = publisher.mode();
-        match publisher
-            .publish_many(mode, mode.messages().into(), WRITTEN_WITHIN)
-            .await
-        {
-            0 => Err(not_run(format!(
-                "{name} has acknowledged no message of the workload within {WRITTEN_WITHIN:?}; the history has the errors"
-            ))),
-            _ => Ok(()),
+        let (mode, began) = (publisher.mode(), Instant::now());
+        let _earlier = publisher.take_last_failure();
+        let mut failure = None;
+        while began.elapsed() < WRITTEN_WITHIN {
+            let acknowledged = (publisher.publish_many(mode, mode.messages().into(), ROUND)).await;
+            failure = publisher.take_last_failure().or(failure);
+            if acknowledged > 0 || failure.as_deref().is_some_and(is_stream_full) {
+                return Ok(());
+            }
         }
+        Err(not_run(format!(
+            "{name} has acknowledged no message of the workload within {WRITTEN_WITHIN:?}; the last error: {}",
+            failure.as_deref().unwrap_or("none")
+        )))
     }
 
     /// Records each server that stops as a fault, until it is dropped. A script does not announce its faults.

@@ -46,6 +46,7 @@ pub(crate) struct Publisher {
     /// Counters of this stream only.
     counters: Arc<LoadCounters>,
     first: Arc<Mutex<FirstMessages>>,
+    last_failure: Arc<Mutex<Option<String>>>,
 }
 
 /// The first acknowledged messages, which a step can publish again.
@@ -68,6 +69,7 @@ impl Publisher {
             is_enabled: Arc::default(),
             counters: Arc::default(),
             first: Arc::default(),
+            last_failure: Arc::default(),
         }
     }
 
@@ -91,6 +93,15 @@ impl Publisher {
 
     pub(crate) fn clients(&self) -> &Clients {
         &self.recorder.clients
+    }
+
+    /// Returns why the last message since the previous call was not acknowledged.
+    pub(crate) fn take_last_failure(&self) -> Option<String> {
+        (self
+            .last_failure
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner))
+        .take()
     }
 
     /// Whether it has published an atomic batch.
@@ -188,6 +199,12 @@ impl Publisher {
     ) -> bool {
         let stream = self.stream.name.clone();
         let is_acknowledged = matches!(outcome, PublishOutcome::Acknowledged { .. });
+        if let PublishOutcome::Rejected { reason } | PublishOutcome::Unknown { reason } = &outcome {
+            *self
+                .last_failure
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner) = Some(reason.clone());
+        }
         for counters in [&self.counters, &self.recorder.counters] {
             match &outcome {
                 PublishOutcome::Acknowledged { .. } => counters.acknowledged.add(1),

@@ -1,0 +1,212 @@
+//! Finds what the steps have left undone or broken, and the clients of a drill do not notice. They have logins of their own,
+//! bypass the service, and see no volume.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use super::pod::Pod;
+use super::state::{Baseline, Release};
+use crate::chart::{ClientView, Server, Target, target_of};
+use crate::error::{Error, Result};
+use crate::json::{entries, items, name_of, text};
+
+/// The most changes that an error lists.
+const MAX_CHANGES: usize = 10;
+
+/// Adds the kind and the name of each `ConfigMap` and `Secret` that a part of a pod refers to.
+fn add_references<'a>(part: &'a Value, found: &mut BTreeSet<(&'a str, &'a str)>) {
+    for (key, value) in entries(part) {
+        let name = value["secretName"].as_str().or(value["name"].as_str());
+        match key.as_str() {
+            "configMap" | "configMapRef" | "configMapKeyRef" => {
+                found.extend(name.map(|name| ("ConfigMap", name)))
+            }
+            "secret" | "secretRef" | "secretKeyRef" => {
+                found.extend(name.map(|name| ("Secret", name)))
+            }
+            _ => add_references(value, found),
+        }
+    }
+    items(part)
+        .iter()
+        .for_each(|one| add_references(one, found));
+}
+
+fn find<'a>(objects: &'a [Value], (kind, name): (&str, &str)) -> Option<&'a Value> {
+    (objects.iter()).find(|one| one["kind"] == kind && name_of(one) == name)
+}
+
+/// Returns when a field of an object was last set. Removing a field leaves no time.
+fn changed_at(object: &Value) -> &str {
+    let changes = items(&object["metadata"]["managedFields"]).iter();
+    changes.map(|one| text(&one["time"])).max().unwrap_or("")
+}
+
+/// Whether a pod can lack the last change of an object. The times are those of the API server, in whole seconds.
+fn can_lack_change(created: &str, installed: Option<&Value>, now: Option<&Value>) -> bool {
+    let version =
+        |object: Option<&Value>| object.map(|one| one["metadata"]["resourceVersion"].clone());
+    let (before, after) = (installed.map_or("", changed_at), now.map_or("", changed_at));
+    version(installed) != version(now) && (after <= before || created <= after)
+}
+
+fn targets(pods: &[Pod]) -> Vec<Target<'_>> {
+    Vec::from_iter(
+        pods.iter()
+            .map(|pod| (&pod.labels, &pod.container["ports"])),
+    )
+}
+
+/// Whether an entry of `may_change` names an owner. It can end in `*`.
+fn names(entry: &str, owner: &str) -> bool {
+    (entry.strip_suffix('*')).map_or(entry == owner, |start| owner.starts_with(start))
+}
+
+impl Release {
+    fn current_pods(&self) -> Vec<Pod> {
+        let slots = self.slots().into_values();
+        slots
+            .filter(|slot| slot.has_pod)
+            .map(|slot| slot.pod)
+            .collect()
+    }
+
+    /// Returns the `StatefulSet` with the servers and the objects around it, without the revisions of Helm.
+    async fn objects(&self) -> Result<Vec<Value>> {
+        let list = [
+            "get",
+            "configmaps,secrets,services,networkpolicies.networking.k8s.io",
+            "--selector=owner!=helm",
+            "--output=json",
+            "--show-managed-fields",
+        ];
+        let (mut set, list) = tokio::try_join!(self.stateful_set(), self.kubectl.json(&list))?;
+        set["kind"] = Value::from("StatefulSet");
+        Ok([&[set], items(&list["items"])].concat())
+    }
+
+    fn server_of(&self, objects: &[Value]) -> Result<Server> {
+        Server::of_objects(objects.to_vec(), self.namespace())
+            .map_err(|reason| Error::Failed(reason.to_string()))
+    }
+
+    pub(super) async fn read_baseline(&self) -> Result<Baseline> {
+        let (objects, pods) = (self.objects().await?, self.current_pods());
+        let view = ClientView::of(&self.server_of(&objects)?, &objects, &targets(&pods));
+        Ok(Baseline { objects, view })
+    }
+
+    fn baseline(&self) -> Result<&Baseline> {
+        (self.baseline.get())
+            .ok_or_else(|| Error::Failed(String::from("the release is not installed")))
+    }
+
+    /// Describes a pod that would start with other settings than it has.
+    ///
+    /// # Errors
+    /// If a request fails.
+    pub async fn find_outdated_pod(&self) -> Result<Option<String>> {
+        let (installed, objects) = (&self.baseline()?.objects, self.objects().await?);
+        let set = &objects[0];
+        Ok(self.current_pods().iter().find_map(|pod| {
+            let mut references = BTreeSet::new();
+            add_references(&pod.spec, &mut references);
+            let changed = references.into_iter().find(|one| {
+                can_lack_change(&pod.created, find(installed, *one), find(&objects, *one))
+            });
+            let is_old = pod.revision != text(&set["status"]["updateRevision"]);
+            let (kind, name) = changed.or(is_old.then(|| ("StatefulSet", name_of(set))))?;
+            Some(format!(
+                "pod {} is older than the last change of {kind} {name}",
+                pod.name
+            ))
+        }))
+    }
+
+    /// Describes how the release now fails its clients, can fail them, or would lose their data. The changes that
+    /// `may_change` names become notes.
+    ///
+    /// # Errors
+    /// If a request fails.
+    pub async fn find_harm(&self, may_change: &[String]) -> Result<Option<String>> {
+        let objects = self.objects().await?;
+        let (now, port) = (self.server_of(&objects)?, self.server.client_port());
+        if now.client_port() != port {
+            return Ok(Some(format!(
+                "the port for clients has changed from {port} to {}",
+                now.client_port()
+            )));
+        }
+        let slots = self.slots();
+        let unclaimed = slots
+            .values()
+            .find(|slot| slot.has_pod && slot.has_had_claim && slot.store().is_none());
+        if let Some(slot) = unclaimed {
+            return Ok(Some(format!(
+                "the store of pod {} is no longer on a claim, so it is lost with the pod",
+                slot.pod.name
+            )));
+        }
+        let mut pods = self.current_pods();
+        if pods.is_empty() {
+            pods.extend(slots.into_values().map(|slot| slot.pod));
+        }
+        let pods = targets(&pods);
+        let broken = objects
+            .iter()
+            .filter(|one| one["kind"] == "Service")
+            .find(|service| {
+                let mut ports = items(&service["spec"]["ports"]).iter();
+                ports.any(|one| {
+                    one["port"] == port && target_of(service, one, &pods) != Some(port.into())
+                })
+            });
+        if let Some(service) = broken.map(name_of) {
+            return Ok(Some(format!(
+                "port {port} of the service {service} leads to no server; check its selector and its targetPort"
+            )));
+        }
+        let changes = (self.baseline()?.view).changes(&ClientView::of(&now, &objects, &pods));
+        let (intended, others): (Vec<_>, Vec<_>) = (changes.into_iter())
+            .partition(|(owner, _)| may_change.iter().any(|entry| names(entry, owner)));
+        for (_, text) in intended {
+            self.note(format!("changed, as `may_change` allows: {text}"));
+        }
+        let more = others.len().saturating_sub(MAX_CHANGES);
+        let (owners, mut texts): (Vec<_>, Vec<_>) = others.into_iter().take(MAX_CHANGES).unzip();
+        texts.extend((more > 0).then(|| format!("{more} more")));
+        Ok((!owners.is_empty()).then(|| {
+            format!(
+                "your clients may no longer work ({}). If they are prepared for that, add `may_change = {}` to [kubernetes]",
+                texts.join("; "),
+                Value::from(owners)
+            )
+        }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_pod_has_only_the_changes_that_are_known_to_be_older() {
+        let object = |version: &str, time: &str| json!({ "metadata": { "resourceVersion": version, "managedFields": [{ "time": time }] } });
+        let installed = object("1", "10");
+        let lacks =
+            |created, now: Option<Value>| can_lack_change(created, Some(&installed), now.as_ref());
+        assert!(!lacks("10", Some(object("1", "10"))), "unchanged");
+        assert!(!lacks("21", Some(object("2", "20"))), "restarted later");
+        assert!(lacks("20", Some(object("2", "20"))), "in the same second");
+        assert!(lacks("21", Some(object("2", "10"))), "a key was removed");
+        assert!(lacks("21", None), "deleted");
+        assert!(!can_lack_change("21", None, None), "optional");
+        assert!(
+            !can_lack_change("21", None, Some(&object("2", "20"))),
+            "added"
+        );
+    }
+}
