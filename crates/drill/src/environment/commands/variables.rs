@@ -7,8 +7,8 @@ use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::{env, io};
 
+use lifeboat_harness::observed::PrivateDirectory;
 use lifeboat_harness::{Cluster, Credentials};
-use tempfile::TempDir;
 
 use super::contexts::{creds_path, select_context, write_login};
 use crate::environment::context::DrillContext;
@@ -43,15 +43,12 @@ esac
 /// The environment of a command, and the files that it refers to.
 pub(super) struct Surroundings {
     pub(super) variables: BTreeMap<OsString, OsString>,
-    _home: TempDir,
+    _home: PrivateDirectory,
 }
 
 impl DrillContext<'_> {
     pub(super) fn surroundings(&self, urls: &[String]) -> io::Result<Surroundings> {
-        let home = tempfile::Builder::new()
-            .prefix("lifeboat-command-")
-            .permissions(Permissions::from_mode(0o700))
-            .tempdir_in(lifeboat_harness::temp_dir())?;
+        let home = PrivateDirectory::create().map_err(io::Error::other)?;
         self.write_contexts(home.path(), urls)?;
         let work = std::path::absolute(self.artifacts.work())?;
         DirBuilder::new()
