@@ -628,6 +628,38 @@ fn recovery_time_and_write_outage_are_compared_with_their_limits() {
 }
 
 #[test]
+fn a_fault_that_is_seen_late_begins_with_the_first_failed_publish_of_its_step() {
+    let lead = |before_step: u64, in_step: u64| {
+        let mut history = HistoryBuilder::new();
+        let reject = |history: &mut HistoryBuilder, number| {
+            let reason = String::from("no responders");
+            history.send(&message(number, 0), PublishOutcome::Rejected { reason });
+        };
+        history.publish(1..=2);
+        (10..10 + before_step).for_each(|number| reject(&mut history, number));
+        let (text, fault, node) = Default::default();
+        history.events.push(Event::StepStarted { number: 1, text });
+        (20..20 + in_step).for_each(|number| reject(&mut history, number));
+        let seen = history.events.len() as u64;
+        history.events.extend([
+            Event::FaultStarted { fault, node },
+            Event::Recovered { stream: S.into() },
+        ]);
+        let (rules, events) = (
+            rules(LossScope::Nothing, 1),
+            history.publish(3..=3).end(&[unchanged]),
+        );
+        let span = recovery_span(&Model::new(&rules, &HistoryIndex::new(&events)));
+        seen - span.unwrap().0
+    };
+    // Each publish has two events, of one microsecond each.
+    assert_eq!(
+        [lead(0, 0), lead(3, 0), lead(0, 2), lead(3, 2)],
+        [0, 0, 4, 4]
+    );
+}
+
+#[test]
 fn an_incomplete_drill_fails_only_on_safety_violations() {
     let result_with = |change: Change| {
         let mut history = HistoryBuilder::new();

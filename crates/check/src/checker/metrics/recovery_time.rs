@@ -52,7 +52,30 @@ pub fn recovery_span(model: &Model<'_>) -> Option<(u64, u64)> {
     for app in AppCheck::all(index).filter(|app| app.activity.is_running) {
         last = last.max(app_back_at(model, &app, disrupted_us)?);
     }
-    Some((fault.start_us, last))
+    Some((began_at(index, fault), last))
+}
+
+/// Returns when a fault began. That of a script is recorded when it is seen, which can be after a stream has stopped.
+fn began_at(index: &HistoryIndex<'_>, fault: &Fault) -> u64 {
+    let step = (index.step_starts.iter()).rfind(|event| **event <= fault.start_event);
+    let step_us = step.map_or(fault.start_us, |event| index.events[*event].at_us);
+    let outages = index.streams.values().filter_map(|stream| {
+        let acks = stream.of_workload().map(|one| one.acked_at_us);
+        let last_us = acks.take_while(|at_us| *at_us < fault.start_us).last()?;
+        failures(stream)
+            .filter(|at_us| *at_us > last_us.max(step_us))
+            .min()
+    });
+    outages.fold(fault.start_us, u64::min)
+}
+
+/// Returns when the messages of the workload were sent that a stream did not acknowledge, although it had room.
+fn failures<'a>(stream: &'a StreamIndex<'_>) -> impl Iterator<Item = u64> + 'a {
+    let rejected = (stream.rejected.iter()).filter(|(_, reason)| !is_stream_full(reason));
+    let failed = rejected
+        .map(|(id, _)| *id)
+        .chain(stream.unknown.iter().copied());
+    failed.filter_map(|id| Some(stream.sent.get(id)?.at_us))
 }
 
 /// Returns the first fault, unless it only stopped or paused a node for the backup of a script, and the cluster worked again.
@@ -148,15 +171,12 @@ fn ends_without_writes(stream: &StreamIndex<'_>, back_us: u64) -> bool {
         .of_workload()
         .next_back()
         .map_or(0, |one| one.acked_at_us);
-    let rejected = (stream.rejected.iter()).filter(|(_, reason)| !is_stream_full(reason));
-    let mut failed =
-        (rejected.map(|(id, _)| id).chain(&stream.unknown)).filter_map(|id| stream.sent.get(id));
     let accepts_messages = stream
         .account
         .intended
         .is_none_or(|one| one.accepts_messages);
     accepts_messages
-        && failed.any(|sent| sent.at_us > last_us.max(back_us).saturating_add(SETTLED_US))
+        && failures(stream).any(|at_us| at_us > last_us.max(back_us).saturating_add(SETTLED_US))
 }
 
 /// Returns when an application had published and consumed after the last disruption, as far as it does that.
