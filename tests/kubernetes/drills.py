@@ -81,7 +81,7 @@ def unreachable_servers_do_not_pass(case: Case) -> None:
     case.write("values.yaml", {"pods": 1} | service("nats", 443))
     harms: dict[str, Json] = {
         "clients leads to no server": service("other"),
-        "service clients: gone": {"objects": []},
+        "service clients is gone": {"objects": []},
         "changed from 4222 to 4333": merge(port=4333),
     }
     for expected, values in harms.items():
@@ -97,12 +97,12 @@ def changed_logins_pass_only_if_they_are_intended(case: Case) -> None:
     # These change only the ConfigMap, so they need the restart at the end.
     case.write("values.yaml", {"pods": 1})
     upgrade_one_pod(case, logins(shop="hush"))
-    expect_harm(case, "anonymous clients: gone")
+    expect_harm(case, "anonymous clients is gone")
     case.write("values.yaml", {"pods": 1} | logins(shop="hush", mail="hush"))
     changed = logins(shop="hush", mail="hush2", new="hush")
     upgrade_one_pod(case, changed, may_change='"user shop"')
-    expect_harm(case, "(user mail: other password)")
-    upgrade_one_pod(case, changed, may_change='"user m*"')
+    expect_harm(case, "(user mail: password is different)")
+    upgrade_one_pod(case, changed, may_change='"user mail: password"')
     progress = case.drill("pass")["progress"]
     assert "older than the last change" in progress and "user mail" in progress
 
@@ -113,8 +113,62 @@ def only_a_full_stream_may_reject_messages(case: Case) -> None:
     stream = f'name = "ORDERS", subjects = ["orders"], {limits}'
     upgrade_one_pod(case, merge(max_connections=100_000), stream=stream)
     assert case.drill("pass")["rejected"] > 0
-    upgrade_one_pod(case, merge(max_payload=512), UPGRADE, stream, '"limits"')
+    upgrade_one_pod(case, merge(max_payload=512), UPGRADE, stream, '"server: max_*"')
     expect_harm(case, "acknowledged no message")
+
+
+def one_pod(case: Case, *steps: str, values: Json | None = None) -> None:
+    case.write("values.yaml", {"pods": 1} | (values or {}))
+    stream = '{ name = "ORDERS", subjects = ["orders"] }'
+    case.scenario(*steps, more="[cluster]\nnodes = 1", stream=stream)
+
+
+def recovery_includes_the_shutdown_that_a_script_begins(case: Case) -> None:
+    # JetStream stops at once, and the container when its time is over.
+    stop = "nats-server --signal ldm=/run/nats/pid; sleep 10"
+    hook = {"lifecycle": {"preStop": {"exec": {"command": ["sh", "-c", stop]}}}}
+    config = merge(lame_duck_grace_period="20s")
+    values = {"container": hook, "pod": {"terminationGracePeriodSeconds": 10}}
+    one_pod(
+        case, 'exec = { command = "kubectl delete pod nats-0" }', values=values | config
+    )
+    run = case.drill("pass")
+    assert run["recovery_seconds"] > run["write_outage_seconds"] - 3 > 5, run
+
+
+def encryption_can_be_switched_on(case: Case) -> None:
+    case.write("next.yaml", merge(jetstream={"key": "hush"}))
+    one_pod(case, 'helm_upgrade = { values = ["values.yaml", "next.yaml"] }')
+    case.expect_whole(case.drill("pass"), 1)
+
+
+def files_can_be_restored_with_kubectl(case: Case) -> None:
+    tar = "kubectl exec -i nats-0 -- tar -C /data"
+    restore = f"{tar} -xf - <$LIFEBOAT_WORK/b && kubectl delete pod nats-0"
+    one_pod(
+        case,
+        "stop_workload = {}",
+        f'exec = {{ command = "{tar} -cf - . >$LIFEBOAT_WORK/b", backup = "b" }}',
+        "delete_pod = { volume = true }",
+        "wait_ready = {}",
+        f'exec = {{ command = "{restore}", restores = "b" }}',
+    )
+    case.expect_whole(case.drill("pass"), 1)
+
+
+def settings_without_the_users_of_the_drill_are_named(case: Case) -> None:
+    apply = "helm template nats chart -f values.yaml | kubectl apply -f -"
+    one_pod(case, f'exec = {{ command = "{apply}" }}')
+    expect_harm(case, "lacks the users of the drill")
+
+
+def other_accounts_are_not_called_checked(case: Case) -> None:
+    accounts = {name: {"jetstream": "enabled"} for name in ("a", "b")}
+    one_pod(case, values=merge(accounts=accounts))
+    expect_harm(case, "account b: not checked")
+    case.output("lifeboat drill init --helm-chart chart --values values.yaml")
+    parts = case.drill("pass", "drills/lost-volumes.toml")["coverage"]
+    assert [one["name"] for one in parts if "unchecked" in one] == ["account b"]
 
 
 def buckets_survive_a_lost_pod(case: Case) -> None:
@@ -268,6 +322,11 @@ CASES = [
     unreachable_servers_do_not_pass,
     changed_logins_pass_only_if_they_are_intended,
     only_a_full_stream_may_reject_messages,
+    recovery_includes_the_shutdown_that_a_script_begins,
+    encryption_can_be_switched_on,
+    files_can_be_restored_with_kubectl,
+    settings_without_the_users_of_the_drill_are_named,
+    other_accounts_are_not_called_checked,
     buckets_survive_a_lost_pod,
     store_that_leaves_its_claim_does_not_pass,
     other_release_is_not_taken_for_this_one,

@@ -39,7 +39,7 @@ def run_case(test: Callable[[Case], None], case: Case, out: Path | None) -> bool
 
 def check_nothing_is_left(case: Case) -> None:
     until(lambda: "lifeboat-" not in case.output("kubectl get namespaces"), 180)
-    assert not case.output("find /tmp -maxdepth 1 -name 'lifeboat-cluster-*'")
+    assert not case.output("find /tmp -maxdepth 1 -name 'lifeboat-c*'")
     assert "port-forward" not in case.run("cat /proc/[0-9]*/cmdline").stdout
 
 

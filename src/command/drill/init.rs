@@ -127,7 +127,7 @@ async fn for_release(
             "the release has no volumes, so the loss of all pods loses every stream",
         )]);
     }
-    release.pods = summary.pods;
+    (release.pods, release.unused_accounts) = (summary.pods, summary.unused_accounts);
     let command = format!(
         "drill run {}/*.toml --runtime kubernetes --kube-context NAME",
         quote_path(path)

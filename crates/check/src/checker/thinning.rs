@@ -161,6 +161,7 @@ impl Survey {
                 | AccountFact::RepeatsAllowed
                 | AccountFact::PayloadSize { .. }
                 | AccountFact::MustCheck { .. }
+                | AccountFact::UnusedAccount { .. }
                 | AccountFact::ConsumersObserved { .. }
                 | AccountFact::OutOfScope { .. } => {}
                 _ => return None,

@@ -54,6 +54,9 @@ pub enum AccountFact {
     /// The servers did not list the consumers of a stream, or the streams, so undeclared ones are unknown.
     #[doc(hidden)]
     Unlisted { stream: Option<String> },
+    /// The servers have another account with JetStream, which the drill does not use.
+    #[doc(hidden)]
+    UnusedAccount { name: String },
     /// A stream was created whose settings the checkers need.
     StreamCreated {
         /// Name of the stream.

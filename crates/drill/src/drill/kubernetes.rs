@@ -13,6 +13,7 @@ use super::script::Steps;
 use super::stage::{OnHang, Stage};
 use crate::checker::RunRecord;
 use crate::environment::{Clusters, KubeContext, ProgressListener, Release, check_charts};
+use crate::history::{AccountFact, Event};
 use crate::scenario::{Scenario, Source};
 use crate::summary::KUBERNETES;
 
@@ -72,6 +73,10 @@ pub fn run_on_kubernetes<'a>(
             .take_notes()
             .into_iter()
             .for_each(|text| stage.note(text));
+        for name in release.unused_accounts() {
+            let fact = AccountFact::UnusedAccount { name };
+            stage.history.record(Event::Account { fact });
+        }
         let outcome = match installed {
             Ok(cluster) => {
                 Box::pin(run_steps(

@@ -1,6 +1,6 @@
 //! Replaces the release in a build without the feature `kubernetes`. It has no values, so none of this runs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::future::{Ready, ready};
 use std::io;
@@ -38,6 +38,10 @@ impl Release {
 
     pub(crate) fn find_harm(&self, _: &[String]) -> Ready<Outcome<Option<String>>> {
         ready(self.never())
+    }
+
+    pub(crate) fn serving(&self) -> BTreeSet<(String, String)> {
+        self.never()
     }
 
     pub(crate) fn pods(&self) -> BTreeMap<usize, String> {

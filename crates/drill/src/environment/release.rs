@@ -1,6 +1,6 @@
 //! The release of a drill on Kubernetes, in the terms of drills.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::io;
 use std::path::Path;
@@ -169,6 +169,14 @@ impl Release {
 
     pub(crate) async fn find_harm(&self, may_change: &[String]) -> Outcome<Option<String>> {
         Ok(self.inner.find_harm(may_change).await?)
+    }
+
+    pub(crate) fn serving(&self) -> BTreeSet<(String, String)> {
+        self.inner.serving()
+    }
+
+    pub(crate) fn unused_accounts(&self) -> Vec<String> {
+        self.inner.unused_accounts()
     }
 
     /// Returns the name of each ordinal's pod.

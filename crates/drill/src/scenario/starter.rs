@@ -261,7 +261,7 @@ impl Drills<'_> {
             format!("node_servers = {{ {} }}\n", Vec::from_iter(all).join(", "))
         });
         parts.push(format!("[cluster]\nnodes = {nodes}\n{server}{config}\n"));
-        parts.extend(workload_and_steps(self.streams, &drill.steps, lost));
+        parts.extend(workload_and_steps(self.streams, &drill.steps, lost, &[]));
         StarterFile {
             name: format!("{name}.toml"),
             text: parts.join("\n"),

@@ -36,7 +36,7 @@ pub(crate) struct ExpectTable {
     /// Which acknowledged messages consumers may deliver again: `after-backup`, or `any` [default: after-backup]
     #[serde(default)]
     repeats: Repeats,
-    /// What may stay unchecked in a drill that passes: `nothing`, `anything`, or a list of streams [default: anything]
+    /// What may stay unchecked in a drill that passes: `nothing`, `anything`, or a list of streams. On Kubernetes, the list can have `account NAME` [default: anything]
     unchecked: Option<Unchecked>,
     /// Fewest acknowledged messages for a result [default: 100]
     #[schemars(range(min = 1, max = MAX_MIN_ACKNOWLEDGED))]

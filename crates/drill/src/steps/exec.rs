@@ -82,6 +82,7 @@ impl Action for Exec {
         let label = format!("exec-{}", context.numbers.commands.next());
         let restores = self.restores.as_ref().map(|name| name.as_str());
         let began_us = context.begin_command(restores.is_some()).await;
+        let pods = context.serving_pods();
         let run = async {
             let ended = match context.start_command(&label, &self.command, &urls, &paths) {
                 Ok(command) => self.finish(context, &label, command).await,
@@ -92,9 +93,9 @@ impl Action for Exec {
             if let (Some(name), Ok(())) = (&self.backup, &ended) {
                 context.record_command_backup(name, began_us);
             }
-            context
-                .end_command(restores, began_us, self.store.is_some())
-                .await;
+            // On Kubernetes, a command can replace the files of a server that it starts.
+            let has_stores = self.store.is_some() || context.serving_pods() != pods;
+            context.end_command(restores, began_us, has_stores).await;
             ended
         };
         tokio::select! {

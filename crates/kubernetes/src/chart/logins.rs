@@ -14,6 +14,7 @@ use crate::json::{entries, entry, is_set, items, setting, text};
 
 /// The account of all clients if a configuration has no others.
 const GLOBAL: &str = "$G";
+pub(super) const DEFAULT_SYSTEM: &str = "$SYS";
 const USER: &str = "lifeboat";
 const SYSTEM_USER: &str = "lifeboat-system";
 
@@ -35,7 +36,7 @@ pub(super) fn accounts(config: &Value) -> &Value {
 fn system_account(config: &Value) -> &str {
     setting(config, &["system_account", "system"])
         .as_str()
-        .unwrap_or("$SYS")
+        .unwrap_or(DEFAULT_SYSTEM)
 }
 
 fn other_accounts(config: &Value) -> impl Iterator<Item = (&String, &Value)> {
@@ -68,6 +69,11 @@ fn is_open(config: &Value) -> bool {
 pub(super) fn has_jetstream(account: &Value) -> bool {
     let own = setting(account, &["jetstream"]);
     own.is_object() || (is_set(own) && !text(own).starts_with("disable"))
+}
+
+fn with_jetstream(config: &Value) -> impl Iterator<Item = &str> {
+    let enabled = other_accounts(config).filter(|(_, one)| has_jetstream(one));
+    enabled.map(|(name, _)| name.as_str())
 }
 
 /// A way in which other clients than the drill log in.
@@ -121,8 +127,7 @@ impl Logins {
         config_value: &str,
     ) -> Result<Self> {
         let config = &server.config;
-        let enabled = other_accounts(config).filter(|(_, one)| has_jetstream(one));
-        let mut names = Vec::from_iter(enabled.map(|(name, _)| name.as_str()));
+        let mut names = Vec::from_iter(with_jetstream(config));
         if other_accounts(config).next().is_none() {
             names.push(GLOBAL);
         }
@@ -164,6 +169,20 @@ impl Logins {
             lists.push((vec!["accounts", &self.account, "users"], user));
         }
         lists
+    }
+
+    /// Returns the accounts with JetStream that the drill does not use.
+    pub(crate) fn unused_accounts(&self, server: &Server) -> Vec<String> {
+        let others = with_jetstream(&server.config).filter(|name| *name != self.account);
+        others.map(str::to_owned).collect()
+    }
+
+    /// Whether a configuration has been rendered with the users of the drill.
+    pub(crate) fn are_in(server: &Server) -> bool {
+        let config = &server.config;
+        users(&accounts(config)[system_account(config)])
+            .iter()
+            .any(is_own)
     }
 
     /// Changes the values that were rendered to `server`.

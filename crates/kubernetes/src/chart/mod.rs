@@ -8,9 +8,10 @@ mod logins;
 mod object_guards;
 mod objects;
 mod offline;
+mod permissions;
 mod server;
 
-pub(crate) use client_view::{ClientView, Target, target_of};
+pub(crate) use client_view::{Change, ClientView, Target, target_of};
 pub(crate) use guard::Bounds;
 pub use guard::Guard;
 pub(crate) use logins::Logins;

@@ -46,6 +46,8 @@ pub struct Summary {
     pub has_volumes: bool,
     /// The account of the streams.
     pub account: String,
+    /// The other accounts with JetStream.
+    pub unused_accounts: Vec<String>,
 }
 
 impl Default for Chart {
@@ -173,6 +175,7 @@ impl Summary {
             pods: server.pods,
             has_volumes: !server.classes.is_empty(),
             account: logins.account.clone(),
+            unused_accounts: logins.unused_accounts(server),
         }
     }
 }

@@ -2,12 +2,13 @@
 //! bypass the service, and see no volume.
 
 use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
 
 use serde_json::Value;
 
 use super::pod::Pod;
 use super::state::{Baseline, Release};
-use crate::chart::{ClientView, Server, Target, target_of};
+use crate::chart::{Change, ClientView, Logins, Server, Target, target_of};
 use crate::error::{Error, Result};
 use crate::json::{entries, items, name_of, text};
 
@@ -58,9 +59,13 @@ fn targets(pods: &[Pod]) -> Vec<Target<'_>> {
     )
 }
 
-/// Whether an entry of `may_change` names an owner. It can end in `*`.
-fn names(entry: &str, owner: &str) -> bool {
-    (entry.strip_suffix('*')).map_or(entry == owner, |start| owner.starts_with(start))
+/// Whether an entry of `may_change` names a change or its owner. It can end in `*`.
+fn names(entry: &str, change: &str) -> bool {
+    match entry.strip_suffix('*') {
+        Some(start) => change.starts_with(start),
+        None => (change.strip_prefix(entry))
+            .is_some_and(|rest| rest.is_empty() || rest.starts_with(": ")),
+    }
 }
 
 impl Release {
@@ -72,8 +77,8 @@ impl Release {
             .collect()
     }
 
-    /// Returns the `StatefulSet` with the servers and the objects around it, without the revisions of Helm.
-    async fn objects(&self) -> Result<Vec<Value>> {
+    /// Returns the server as it would start now, and its objects. The first one is the `StatefulSet`.
+    async fn read_current(&self) -> Result<(Server, Vec<Value>)> {
         let list = [
             "get",
             "configmaps,secrets,services,networkpolicies.networking.k8s.io",
@@ -83,17 +88,25 @@ impl Release {
         ];
         let (mut set, list) = tokio::try_join!(self.stateful_set(), self.kubectl.json(&list))?;
         set["kind"] = Value::from("StatefulSet");
-        Ok([&[set], items(&list["items"])].concat())
-    }
-
-    fn server_of(&self, objects: &[Value]) -> Result<Server> {
-        Server::of_objects(objects.to_vec(), self.namespace())
-            .map_err(|reason| Error::Failed(reason.to_string()))
+        let objects = [&[set], items(&list["items"])].concat();
+        let server = Server::of_objects(objects.clone(), self.namespace());
+        let server = server.map_err(|reason| Error::Failed(reason.to_string()))?;
+        if server.is_encrypted() && !self.is_encrypted.swap(true, Ordering::Relaxed) {
+            self.note(String::from(
+                "the stores are now encrypted, so the streams are read through their leaders",
+            ));
+        }
+        if !Logins::are_in(&server) {
+            return Err(Error::Failed(String::from(
+                "the configuration lacks the users of the drill; `helm upgrade` adds them, but `helm template` and `kubectl` do not",
+            )));
+        }
+        Ok((server, objects))
     }
 
     pub(super) async fn read_baseline(&self) -> Result<Baseline> {
-        let (objects, pods) = (self.objects().await?, self.current_pods());
-        let view = ClientView::of(&self.server_of(&objects)?, &objects, &targets(&pods));
+        let (server, objects) = self.read_current().await?;
+        let view = ClientView::of(&server, &objects, &targets(&self.current_pods()));
         Ok(Baseline { objects, view })
     }
 
@@ -107,7 +120,7 @@ impl Release {
     /// # Errors
     /// If a request fails.
     pub async fn find_outdated_pod(&self) -> Result<Option<String>> {
-        let (installed, objects) = (&self.baseline()?.objects, self.objects().await?);
+        let (installed, objects) = (&self.baseline()?.objects, self.read_current().await?.1);
         let set = &objects[0];
         Ok(self.current_pods().iter().find_map(|pod| {
             let mut references = BTreeSet::new();
@@ -130,8 +143,7 @@ impl Release {
     /// # Errors
     /// If a request fails.
     pub async fn find_harm(&self, may_change: &[String]) -> Result<Option<String>> {
-        let objects = self.objects().await?;
-        let (now, port) = (self.server_of(&objects)?, self.server.client_port());
+        let ((now, objects), port) = (self.read_current().await?, self.server.client_port());
         if now.client_port() != port {
             return Ok(Some(format!(
                 "the port for clients has changed from {port} to {}",
@@ -168,21 +180,32 @@ impl Release {
             )));
         }
         let changes = (self.baseline()?.view).changes(&ClientView::of(&now, &objects, &pods));
-        let (intended, others): (Vec<_>, Vec<_>) = (changes.into_iter())
-            .partition(|(owner, _)| may_change.iter().any(|entry| names(entry, owner)));
-        for (_, text) in intended {
-            self.note(format!("changed, as `may_change` allows: {text}"));
+        Ok(self.describe_unintended(changes, may_change))
+    }
+
+    fn describe_unintended(&self, changes: Vec<Change>, may_change: &[String]) -> Option<String> {
+        for entry in
+            (may_change.iter()).filter(|entry| !changes.iter().any(|one| names(entry, &one.name)))
+        {
+            self.note(format!(
+                "`may_change` has \"{entry}\", but nothing of that name has changed"
+            ));
         }
-        let more = others.len().saturating_sub(MAX_CHANGES);
-        let (owners, mut texts): (Vec<_>, Vec<_>) = others.into_iter().take(MAX_CHANGES).unzip();
-        texts.extend((more > 0).then(|| format!("{more} more")));
-        Ok((!owners.is_empty()).then(|| {
+        let describe = |one: &Change| format!("{} is {}", one.name, one.state);
+        let (intended, others): (Vec<_>, Vec<_>) = (changes.into_iter())
+            .partition(|one| may_change.iter().any(|entry| names(entry, &one.name)));
+        for one in &intended {
+            self.note(format!("as `may_change` allows, {}", describe(one)));
+        }
+        let (shown, more) = others.split_at(others.len().min(MAX_CHANGES));
+        let more = (!more.is_empty()).then(|| format!("{} more", more.len()));
+        (!shown.is_empty()).then(|| {
             format!(
-                "your clients may no longer work ({}). If they are prepared for that, add `may_change = {}` to [kubernetes]",
-                texts.join("; "),
-                Value::from(owners)
+                "your clients may no longer work ({}). If they are prepared for that, add {} to `may_change` in [kubernetes]",
+                Vec::from_iter(shown.iter().map(describe).chain(more)).join("; "),
+                Vec::from_iter(shown.iter().map(|one| Value::from(&*one.name).to_string())).join(", ")
             )
-        }))
+        })
     }
 }
 
@@ -191,6 +214,21 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn an_entry_names_a_setting_its_owner_or_their_start() {
+        let entries = [
+            "user a: password",
+            "user a",
+            "user *",
+            "user",
+            "user a: pass",
+            "user ab",
+        ];
+        let found = entries.map(|entry| names(entry, "user a: password"));
+        assert_eq!(found, [true, true, true, false, false, false]);
+        assert!(!names("user a: password", "user a"));
+    }
 
     #[test]
     fn a_pod_has_only_the_changes_that_are_known_to_be_older() {

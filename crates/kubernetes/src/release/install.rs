@@ -101,6 +101,7 @@ impl Release {
             ),
             chart: chart.clone(),
             reader_image: options.reader_image,
+            is_encrypted: server.is_encrypted().into(),
             baseline: std::sync::OnceLock::new(),
             readers: std::sync::OnceLock::new(),
             artifacts: options.artifacts,

@@ -1,7 +1,8 @@
 //! A running release, and the cluster of the harness that mirrors its pods.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
@@ -44,6 +45,8 @@ pub struct Release {
     /// The server as it was installed.
     pub(super) server: Server,
     pub(super) logins: Logins,
+    /// Whether the configuration has had a key at the installation or at a later check.
+    pub(super) is_encrypted: AtomicBool,
     pub(super) baseline: OnceLock<Baseline>,
     pub(super) slots: Arc<watch::Sender<Slots>>,
     /// The `StatefulSet`s, which can be a moment old.
@@ -101,6 +104,27 @@ impl Release {
             .into_iter()
             .map(|(ordinal, slot)| (ordinal, slot.pod.name))
             .collect()
+    }
+
+    /// Returns the name and the container of each server that runs, and is not being shut down.
+    pub fn serving(&self) -> BTreeSet<(String, String)> {
+        let slots = self.slots.borrow();
+        let serving = slots
+            .values()
+            .filter(|slot| slot.has_server && !slot.pod.is_terminating);
+        serving
+            .filter_map(|slot| {
+                Some((
+                    slot.name().to_owned(),
+                    slot.pod.running_container()?.to_owned(),
+                ))
+            })
+            .collect()
+    }
+
+    /// Returns the accounts with JetStream that the drill does not use.
+    pub fn unused_accounts(&self) -> Vec<String> {
+        self.logins.unused_accounts(&self.server)
     }
 
     /// Returns the image and the version of the first server that has responded.

@@ -3,6 +3,7 @@
 use std::fs::{self, File};
 use std::io::{self, Read as _, Seek as _, SeekFrom};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -41,7 +42,7 @@ impl Release {
     pub fn has_readable_volumes(&self) -> bool {
         let slots = self.slots();
         let mut started = slots.values().filter(|slot| slot.server.is_some());
-        !self.server.is_encrypted() && started.all(|slot| slot.store().is_some())
+        !self.is_encrypted.load(Ordering::Relaxed) && started.all(|slot| slot.store().is_some())
     }
 
     /// Stops all servers, and mounts their volumes for [`Self::copy_store`].

@@ -58,6 +58,8 @@ pub(crate) fn check(model: &Model<'_>, report: &mut CheckReport) -> Vec<Coverage
     parts.extend(unused.map(|name| Coverage::unused(format!("stream {name}"), name)));
     let unlisted = model.index.unlisted.iter();
     parts.extend(unlisted.map(|stream| Coverage::unlisted(*stream)));
+    let accounts = model.index.unused_accounts.iter();
+    parts.extend(accounts.map(|name| Coverage::unused_account(name)));
     parts.extend(AppCheck::all(model.index).map(|app| of_app(&app)));
     for part in &mut parts {
         let own = (report.findings.iter())
@@ -69,15 +71,10 @@ pub(crate) fn check(model: &Model<'_>, report: &mut CheckReport) -> Vec<Coverage
             false if is_unproved => TestResult::Inconclusive,
             false => TestResult::Pass,
         };
-        let is_exempt = |except: &[String]| {
-            part.stream
-                .as_ref()
-                .is_some_and(|name| except.contains(name))
-        };
         if model
             .index
             .must_check_except
-            .is_some_and(|except| !is_exempt(except))
+            .is_some_and(|except| !part.is_among(except))
         {
             for text in &part.unchecked {
                 report.not_checked(format!("{}: not checked: {text}", part.name));

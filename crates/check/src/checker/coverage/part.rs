@@ -9,6 +9,7 @@ use crate::checker::finding::{Finding, FindingKind};
 use crate::checker::state::Reason;
 use crate::model::TestResult;
 
+const ACCOUNT: &str = "account ";
 pub(super) const UNKNOWN_CONFIGURATION: &str =
     "its configuration, because the scenario does not declare it and no application created it";
 
@@ -65,6 +66,20 @@ impl Coverage {
             unchecked: vec![String::from(text)],
             ..Self::new(name, stream)
         }
+    }
+
+    pub(super) fn unused_account(name: &str) -> Self {
+        let text = "its streams, and whether your runbook restores them, because the drill uses another account";
+        Self {
+            unchecked: vec![String::from(text)],
+            ..Self::new(format!("{ACCOUNT}{name}"), None)
+        }
+    }
+
+    /// Whether a list has its stream, or it is an account that the list has.
+    pub(super) fn is_among(&self, names: &[String]) -> bool {
+        let account = Some(&self.name).filter(|name| name.starts_with(ACCOUNT));
+        (self.stream.as_ref().or(account)).is_some_and(|name| names.contains(name))
     }
 
     /// Whether a finding is about it. Their texts begin with what they concern.

@@ -99,6 +99,7 @@ impl<'a> HistoryIndex<'a> {
             AccountFact::Unlisted { stream } => self.unlisted.push(stream.as_deref()),
             AccountFact::MaxDestroyed { messages } => self.max_destroyed = Some(*messages),
             AccountFact::RepeatsAllowed => self.allows_repeats = true,
+            AccountFact::UnusedAccount { name } => self.unused_accounts.push(name),
             AccountFact::MustCheck { except } => self.must_check_except = Some(except),
             AccountFact::ConsumersObserved { consumers } => {
                 self.observed_consumers.insert(number, consumers);

@@ -61,6 +61,7 @@ pub struct HistoryIndex<'a> {
     pub(crate) undeclared: &'a [String],
     /// The streams whose consumers were not listed. `None` stands for the list of the streams.
     pub(crate) unlisted: Vec<Option<&'a str>>,
+    pub(crate) unused_accounts: Vec<&'a str>,
     /// The most messages that the recovery may destroy.
     pub(crate) max_destroyed: Option<u64>,
     pub(crate) allows_repeats: bool,

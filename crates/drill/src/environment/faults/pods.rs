@@ -119,24 +119,21 @@ impl DrillContext<'_> {
         )))
     }
 
-    /// Records each server that stops as a fault, until it is dropped. A script does not announce its faults.
+    /// Returns the name and the container of each server of a release that runs, and is not being shut down.
+    pub(crate) fn serving_pods(&self) -> BTreeSet<(String, String)> {
+        (self.clusters.release()).map_or_else(BTreeSet::new, |release| release.serving())
+    }
+
+    /// Records each server that begins to stop as a fault, until it is dropped. A script does not announce its faults.
     pub(crate) async fn observe_stops(&self) -> ! {
-        let running = || {
-            BTreeSet::from_iter(
-                self.cluster()
-                    .running()
-                    .iter()
-                    .map(|node| node.name().to_owned()),
-            )
-        };
-        let mut before = running();
+        let mut before = self.serving_pods();
         if self.clusters.release().is_none() {
             std::future::pending::<()>().await;
         }
         loop {
             pause_for(STOPS_INTERVAL).await;
-            let now = running();
-            for node in before.difference(&now).cloned() {
+            let now = self.serving_pods();
+            for (node, _) in before.difference(&now).cloned() {
                 self.record(Event::FaultStarted {
                     fault: String::from("stop"),
                     node: node.clone(),

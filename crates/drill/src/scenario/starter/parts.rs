@@ -114,14 +114,20 @@ fn object_steps(streams: &[StreamSpec], name: &str, fields: &str) -> Vec<String>
 }
 
 /// The expectation that everything is checked that can be.
-fn unchecked(streams: &[StreamSpec]) -> String {
+fn unchecked(streams: &[StreamSpec], unused_accounts: &[String]) -> String {
     let gaps = streams.iter().filter(|stream| stream.has_gaps());
-    match Vec::from_iter(gaps.map(|stream| stream.name.as_str())) {
-        gaps if gaps.is_empty() => String::from("unchecked = \"nothing\""),
-        gaps => format!(
-            "# The workload can't check everything of these streams. `lifeboat drill check` says why.\nunchecked = {}",
-            Value::from(gaps)
-        ),
+    let mut gaps = Vec::from_iter(gaps.map(|stream| stream.name.clone()));
+    let mut comment = String::new();
+    if !gaps.is_empty() {
+        comment += "# The workload can't check everything of these streams. `lifeboat drill check` says why.\n";
+    }
+    if !unused_accounts.is_empty() {
+        comment += "# The drill uses one account. For each of these, write another drill with `account` in [cluster].\n";
+    }
+    gaps.extend(unused_accounts.iter().map(|name| format!("account {name}")));
+    match gaps.is_empty() {
+        true => String::from("unchecked = \"nothing\""),
+        false => format!("{comment}unchecked = {}", Value::from(gaps)),
     }
 }
 
@@ -130,6 +136,7 @@ pub(super) fn workload_and_steps(
     streams: &[StreamSpec],
     steps: &[String],
     lost: &str,
+    unused_accounts: &[String],
 ) -> Vec<String> {
     let rate = (TOTAL_RATE / streams.len().max(1)).clamp(5, 100);
     let mut parts = vec![format!(
@@ -143,7 +150,7 @@ pub(super) fn workload_and_steps(
     ));
     parts.extend(steps.iter().cloned());
     parts.extend(object_steps(streams, "read_objects", ""));
-    let unchecked = unchecked(streams);
+    let unchecked = unchecked(streams, unused_accounts);
     let destroyed = match lost {
         "nothing" => "",
         _ => "max_destroyed = 0\n",

@@ -22,6 +22,8 @@ pub struct StarterRelease {
     pub version: Option<String>,
     pub values: Vec<String>,
     pub pods: usize,
+    /// The accounts with JetStream that the drills do not use.
+    pub unused_accounts: Vec<String>,
     /// Without any, the drills get a stream of their own.
     pub definitions: Vec<String>,
 }
@@ -191,6 +193,7 @@ impl Drills<'_> {
             self.streams,
             &Vec::from_iter(steps),
             lost,
+            &self.release.unused_accounts,
         ));
         StarterFile {
             name: format!("{name}.toml"),
