@@ -120,6 +120,27 @@ fn messages_that_a_limit_removes_later_are_checked(
 }
 
 #[rstest]
+#[case::deleted("tool delete SIDE", 0, "")]
+#[case::forgotten(
+    "true",
+    11,
+    "stream SIDE: not checked: whether it should have come back"
+)]
+fn a_stream_of_a_script_does_not_vanish_unnoticed(
+    #[case] script: &str,
+    #[case] code: i32,
+    #[case] cause: &str,
+) {
+    let top = format!("stream = [{{ {ORDERS} }}]");
+    let create = command(&format!("tool add-stream O SIDE && {script}"));
+    let create = format!("{{ exec = {{ command = {create} }} }}");
+    let before = [&*create, "{ run = '500ms' }", BACK_UP];
+    let restore = "lifeboat restore stream \"$LIFEBOAT_WORK/b/O\"";
+    let (_, findings) = drill(&top, [&before, &["{ run = '500ms' }"]], restore, code);
+    assert!(findings.contains(cause), "{findings}");
+}
+
+#[rstest]
 #[case::right("", "true", 0, "")]
 #[case::skipped_and_purged("", "tool advance-consumer O c", 10, "passed 9 messages")]
 #[case::drained_and_evicted(", config.max_msgs = 60", "tool drain O c", 11, "a script took them")]

@@ -29,6 +29,12 @@ class Tools:
     def recreate(self) -> None:
         self.replace_stream({})
 
+    def add_stream(self, name: str) -> None:
+        self.client.request(f"STREAM.CREATE.{name}", {"name": name})
+
+    def delete(self) -> None:
+        self.request("STREAM.DELETE")
+
     def purge(self) -> None:
         self.request("STREAM.PURGE")
 

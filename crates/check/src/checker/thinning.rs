@@ -161,6 +161,7 @@ impl Survey {
                 | AccountFact::RepeatsAllowed
                 | AccountFact::PayloadSize { .. }
                 | AccountFact::MustCheck { .. }
+                | AccountFact::UndeclaredGone { .. }
                 | AccountFact::UnusedAccount { .. }
                 | AccountFact::ConsumersObserved { .. }
                 | AccountFact::OutOfScope { .. } => {}

@@ -19,6 +19,7 @@ use crate::history::{
     AccountFact, ConsumerState, Event, IntendedConsumer, IntendedStream, Lookup, Presence,
 };
 use crate::model::ConsumerRules;
+use lifeboat_engine::backup::PLACEMENT_PROBE_PREFIX;
 use lifeboat_engine::jetstream::{Connection, RequestError};
 
 /// The time for a stream without a leader, for which the drill has waited already.
@@ -229,7 +230,7 @@ impl Reader<'_, '_> {
         Ok(state)
     }
 
-    /// Returns the streams that the scenario does not declare in this account.
+    /// Returns the streams that the scenario does not declare in this account, and records those that have vanished.
     async fn list_undeclared(&self) -> Vec<String> {
         let names = until(response_limit(self.context), || async {
             let names = self.connection.stream_names().await;
@@ -253,14 +254,37 @@ impl Reader<'_, '_> {
         let declared = self.context.setup.streams.iter();
         let declared = declared.filter(|stream| stream.details.account == self.account);
         let declared: BTreeSet<_> = declared.map(|stream| &stream.name).collect();
+        let (announced, followed) = (
+            self.context.outside.lock().announced.clone(),
+            self.context.followed_streams(),
+        );
+        for (_, name) in announced
+            .iter()
+            .filter(|(account, _)| *account == self.account)
+        {
+            let is_known =
+                streams.contains(name) || declared.contains(name) || followed.contains(name);
+            if !is_known && !name.starts_with(PLACEMENT_PROBE_PREFIX) {
+                record(
+                    self.context,
+                    AccountFact::UndeclaredGone {
+                        stream: self.label(name),
+                    },
+                );
+            }
+        }
         streams.retain(|name| !declared.contains(name));
         streams.sort();
+        streams.iter().map(|name| self.label(name)).collect()
+    }
+
+    /// Returns the name of a stream, after that of its account if there are several.
+    fn label(&self, stream: &str) -> String {
         let cluster = self.context.cluster_spec();
-        if cluster.other_accounts.is_empty() {
-            return streams;
+        match cluster.other_accounts.is_empty() {
+            true => stream.to_owned(),
+            false => format!("{}/{stream}", cluster.account_of(self.account)),
         }
-        let account = cluster.account_of(self.account);
-        (streams.iter().map(|name| format!("{account}/{name}"))).collect()
     }
 
     /// Records the durable consumers of a stream that nothing in the drill uses. One that does not respond may be durable.

@@ -50,12 +50,24 @@ pub(crate) struct Outside {
     pub(super) followed: BTreeSet<String>,
     /// The backups of commands by name, each with the time at which it began.
     pub(super) backups: BTreeMap<String, u64>,
+    /// The streams that the servers have announced and not deleted, each after its account.
+    pub(crate) announced: BTreeSet<(usize, String)>,
     /// The streams of which an inventory is due.
     pub(super) unlisted: BTreeSet<String>,
     pub(super) has_unlisted: Arc<Notify>,
 }
 
 impl Outside {
+    /// Keeps track of all streams, also of those that the drill does not follow.
+    pub(super) fn announce(&mut self, account: usize, advisory: &StreamAdvisory) {
+        let stream = (account, advisory.stream.clone());
+        if advisory.operation == StreamOperation::Deleted {
+            self.announced.remove(&stream);
+        } else if advisory.operation == StreamOperation::Created {
+            self.announced.insert(stream);
+        }
+    }
+
     /// Returns the operation that an advisory completes.
     #[expect(
         clippy::wildcard_enum_match_arm,

@@ -56,6 +56,8 @@ pub(crate) fn check(model: &Model<'_>, report: &mut CheckReport) -> Vec<Coverage
         .iter()
         .filter(|name| model.stream(name).is_none());
     parts.extend(unused.map(|name| Coverage::unused(format!("stream {name}"), name)));
+    let gone = model.index.undeclared_gone.iter();
+    parts.extend(gone.map(|name| Coverage::gone(name)));
     let unlisted = model.index.unlisted.iter();
     parts.extend(unlisted.map(|stream| Coverage::unlisted(*stream)));
     let accounts = model.index.unused_accounts.iter();

@@ -56,6 +56,14 @@ impl Coverage {
         }
     }
 
+    pub(super) fn gone(stream: &str) -> Self {
+        let text = "whether it should have come back, because the scenario does not declare it. It is gone, and nothing deleted it";
+        Self {
+            unchecked: vec![String::from(text)],
+            ..Self::new(format!("stream {stream}"), Some(stream))
+        }
+    }
+
     pub(super) fn unlisted(stream: Option<&str>) -> Self {
         let name = stream.map_or_else(
             || String::from("other streams"),

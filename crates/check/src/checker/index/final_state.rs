@@ -100,6 +100,7 @@ impl<'a> HistoryIndex<'a> {
             AccountFact::MaxDestroyed { messages } => self.max_destroyed = Some(*messages),
             AccountFact::RepeatsAllowed => self.allows_repeats = true,
             AccountFact::UnusedAccount { name } => self.unused_accounts.push(name),
+            AccountFact::UndeclaredGone { stream } => self.undeclared_gone.push(stream),
             AccountFact::MustCheck { except } => self.must_check_except = Some(except),
             AccountFact::ConsumersObserved { consumers } => {
                 self.observed_consumers.insert(number, consumers);

@@ -61,6 +61,8 @@ pub struct HistoryIndex<'a> {
     pub(crate) undeclared: &'a [String],
     /// The streams whose consumers were not listed. `None` stands for the list of the streams.
     pub(crate) unlisted: Vec<Option<&'a str>>,
+    /// The undeclared streams that have vanished.
+    pub(crate) undeclared_gone: Vec<&'a str>,
     pub(crate) unused_accounts: Vec<&'a str>,
     /// The most messages that the recovery may destroy.
     pub(crate) max_destroyed: Option<u64>,

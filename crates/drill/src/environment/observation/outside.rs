@@ -41,9 +41,11 @@ impl DrillContext<'_> {
             let mut advisories = select_all(subscriptions);
             let follow = async {
                 while let Some((account, advisory)) = advisories.next().await {
-                    if account == self.account_of(&advisory.stream)
-                        && recent.add(advisory.id.clone())
-                    {
+                    if !recent.add(advisory.id.clone()) {
+                        continue;
+                    }
+                    self.outside.lock().announce(account, &advisory);
+                    if account == self.account_of(&advisory.stream) {
                         self.add_advisory(&advisory);
                     }
                 }
