@@ -144,7 +144,8 @@ def encryption_can_be_switched_on(case: Case) -> None:
 
 def files_can_be_restored_with_kubectl(case: Case) -> None:
     tar = "kubectl exec -i nats-0 -- tar -C /data"
-    restore = f"{tar} -xf - <$LIFEBOAT_WORK/b && kubectl delete pod nats-0"
+    restart = "kubectl delete pod nats-0 && kubectl rollout status sts/nats && sleep 5"
+    restore = f"{tar} -xf - <$LIFEBOAT_WORK/b && {restart}"
     one_pod(
         case,
         "stop_workload = {}",
