@@ -14,7 +14,7 @@ use crate::json::{entries, items, name_of, setting, text};
 /// The settings that concern only the servers, or whose effect the drill sees.
 const INTERNAL: &str = "cluster debug trace trace_verbose trace_headers logtime logtime_utc log_file logfile logfile_size_limit \
     log_size_limit logfile_max_num log_max_num syslog remote_syslog max_traced_msg_len max_closed_clients connect_error_reports \
-    reconnect_error_reports server_name server_metadata pid_file pidfile ports_file_dir prof_port port listen http http_port \
+    reconnect_error_reports server_name server_metadata pid_file pidfile ports_file_dir prof_port port http http_port \
     monitor_port lame_duck_duration lame_duck_grace_period ping_interval ping_max write_deadline authorization.timeout \
     jetstream.store_dir jetstream.storedir jetstream.sync_interval jetstream.sync jetstream.key jetstream.ek \
     jetstream.encryption_key jetstream.prev_key jetstream.cipher jetstream.max_outstanding_catchup";
@@ -176,9 +176,12 @@ fn add_block(settings: &mut Settings, prefix: &str, block: &Value) {
         {
             continue;
         }
+        // Zero is no room, but for other limits it is their default.
+        let is_limit =
+            |number: &i64| key.starts_with("max_") && (*number != 0 || key.ends_with("_store"));
         if value.is_object() {
             add_block(settings, &format!("{path}."), value);
-        } else if let Some(limit) = value.as_i64().filter(|_| key.starts_with("max_")) {
+        } else if let Some(limit) = value.as_i64().filter(is_limit) {
             settings.insert(path, Setting::Limit(limit.try_into().unwrap_or(u64::MAX)));
         } else if !path.eq_ignore_ascii_case("jetstream") {
             settings.insert(path, Setting::Exact(value.clone()));
@@ -293,6 +296,7 @@ mod tests {
         };
         let before = json!({
             "jetstream": { "max_file": 100 },
+            "max_subs": 0,
             "no_auth_user": "b",
             "websocket": { "port": 80 },
             "accounts": {
@@ -331,6 +335,8 @@ mod tests {
             ("jetstream.max_file", json!(99), "server: jetstream.max_file_store is lower"),
             ("jetstream.domain", json!("hub"), "server: jetstream.domain is new"),
             ("max_payload", json!(4096), "server: max_payload is lower"),
+            ("max_subs", json!(5), "server: max_subscriptions is different"),
+            ("listen", json!("127.0.0.1:4222"), "server: listen is new"),
             ("setting_of_a_later_server", json!(1), "server: setting_of_a_later_server is new"),
             ("websocket", json!(null), "listener websocket is gone"),
             ("websocket.allowed_origins", json!(["x"]), "listener websocket: allowed_origins is new"),
