@@ -408,7 +408,9 @@ fn copy(from: &Path, to: &Path) {
 #[rstest]
 #[tokio::test]
 async fn detects_a_replica_with_missing_messages(#[values("2.10.26", "2.15.1")] version: &str) {
-    let temp_dir = tempfile::tempdir().unwrap();
+    let mut temp_dir = tempfile::tempdir().unwrap();
+    // After a failure, the harness keeps the logs there.
+    temp_dir.disable_cleanup(true);
     let builder = Cluster::builder()
         .version(parse_version(version).unwrap())
         .temp_dir(temp_dir.path());
@@ -419,7 +421,15 @@ async fn detects_a_replica_with_missing_messages(#[values("2.10.26", "2.15.1")] 
     context.wait_replicas("THREE", 3).await;
     let _exit = audit_with_system_account(&context, &[]).expect_code(0);
     let leader_node = leader(&context, "THREE").await;
-    let node = if leader_node == "n1" { "n2" } else { "n1" };
+    // On 2.10, a meta leader that restarts at once can stay without the first entry of its successor, and unhealthy.
+    let meta_leader = until(TIMEOUT, || async {
+        let name = context.cluster.meta_leader().await;
+        name.map_or(Probe::Pending(String::from("no meta leader")), Probe::Ready)
+    })
+    .await
+    .unwrap();
+    let is_follower = |name: &&str| *name != leader_node && *name != meta_leader;
+    let node = ["n1", "n2", "n3"].into_iter().find(is_follower).unwrap();
     context.cluster.node(node).terminate().await.unwrap();
     let blocks = find(temp_dir.path(), &node.replace('n', "node-"), "THREE/msgs");
     fs::remove_file(blocks.join("2.blk")).unwrap();
@@ -454,6 +464,7 @@ async fn detects_a_replica_with_missing_messages(#[values("2.10.26", "2.15.1")] 
         finding(&report, "replica-divergence", "THREE")["node"],
         node
     );
+    temp_dir.disable_cleanup(false);
 }
 
 /// Returns the directory whose path contains `part` and has this end.
