@@ -65,17 +65,9 @@ impl Release {
         });
         let kubeconfig = directory.write("kubeconfig", &namespace.confine().await?.to_string());
         let kubeconfig = kubeconfig.map_err(io_error("writing a kubeconfig"))?;
-        let confined = |name| {
-            Ok::<_, Error>(
-                Tool::find(name)?
-                    .with_kubeconfig(&kubeconfig)
-                    .in_group(&group),
-            )
-        };
-        let (kubectl, helm) = (
-            confined("kubectl")?,
-            confined("helm")?.in_directory(&chart.directory),
-        );
+        let confine = |tool: Tool| tool.with_kubeconfig(&kubeconfig).in_group(&group);
+        let kubectl = confine(Tool::find("kubectl")?);
+        let helm = confine(Tool::find("helm")?).in_directory(&chart.directory);
         let observer = Observer {
             kubectl: kubectl.clone(),
             namespace: namespace.name.clone(),

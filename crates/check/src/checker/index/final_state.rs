@@ -132,13 +132,8 @@ impl<'a> HistoryIndex<'a> {
                 ttl,
             } => {
                 self.initial_ids.insert(&message.id);
-                let at_us = self.events[number].at_us;
-                (self.stream(stream)).add_initial(
-                    (number, at_us),
-                    message,
-                    *age_us,
-                    ttl.as_deref(),
-                );
+                let at = (number, self.events[number].at_us);
+                (self.stream(stream)).add_initial(at, message, *age_us, ttl.as_deref());
             }
         }
     }
