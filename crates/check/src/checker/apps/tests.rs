@@ -663,12 +663,13 @@ impl Run {
 fn a_publish_without_a_response_explains_only_a_sequence_that_it_can_have_got() {
     // Sequence 3 of the restored stream is unclaimed.
     let has_gap = |position: usize| {
-        let steps: [fn(Run) -> Run; 5] = [
+        let steps: [fn(Run) -> Run; 6] = [
             |run| run.publish(1, "x"),
             |run| run.publish(2, "y"),
             |run| run.outside("backup"),
             |run| run.wait(1).outside("restore").list(2, 1, &[(2, 2)]),
             |run| run.publish(4, "z"),
+            |run| run,
         ];
         let run = (steps.iter().enumerate()).fold(Run::start(), |run, (own, step)| {
             match own == position {
@@ -678,7 +679,27 @@ fn a_publish_without_a_response_explains_only_a_sequence_that_it_can_have_got() 
         });
         run.has_gap(&json!({ "max_msgs_per_subject": 1 }), &[(4, "z")])
     };
-    assert_eq!([1, 2, 3, 4].map(has_gap), [true, false, true, false]);
+    assert_eq!(
+        [1, 2, 3, 4, 5].map(has_gap),
+        [true, false, true, false, true]
+    );
+}
+
+#[test]
+fn a_publish_without_a_response_ends_with_the_last_connection() {
+    let has_gap = |connections: usize| {
+        let connected = || json!({ "connected": { "node": "n1" } });
+        let run = (1..connections).fold(Run::start(), |run, _| run.app(connected()));
+        let run = run.publish(1, "x").outside("backup").wait(1);
+        let unknown =
+            json!({ "sent_at_us": run.now(), "outcome": { "unknown": { "reason": "" } } });
+        let run = run.wait(0).app(json!("disconnected")).wait(1);
+        let run = run.outside("restore").list(1, 1, &[(1, 1)]);
+        let run = run.app(connected()).publish(3, "z");
+        let run = run.publish_with(0, "?", &unknown);
+        run.has_gap(&json!({ "max_msgs_per_subject": 1 }), &[(3, "z")])
+    };
+    assert_eq!([1, 2].map(has_gap), [true, false]);
 }
 
 #[test]

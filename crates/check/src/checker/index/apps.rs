@@ -22,6 +22,27 @@ pub(crate) struct AppIndex<'a> {
     pub(crate) has_gaps: bool,
     /// The stream, sequence and id of each acknowledged message that has one.
     ids: BTreeSet<(&'a str, u64, &'a str)>,
+    connections: BTreeMap<&'a str, Connections>,
+}
+
+#[derive(Debug, Default)]
+struct Connections {
+    open: u64,
+    /// The times and events at which the last one was closed.
+    all_closed: Vec<(u64, EventNumber)>,
+}
+
+impl Connections {
+    fn close(&mut self, at_us: u64, event: EventNumber) {
+        self.open = self.open.saturating_sub(1);
+        (self.all_closed).extend((self.open == 0).then_some((at_us, event)));
+    }
+
+    /// Returns the event from which nothing that was sent at a time is on its way.
+    fn end_after(&self, sent_at_us: u64) -> Option<EventNumber> {
+        let next = (self.all_closed).partition_point(|(at_us, _)| *at_us < sent_at_us);
+        self.all_closed.get(next).map(|(_, event)| *event)
+    }
 }
 
 impl<'a> HistoryIndex<'a> {
@@ -58,6 +79,12 @@ impl<'a> HistoryIndex<'a> {
                 stream.app_config = Some(config);
                 return stream.set_routing(config);
             }
+            AppEvent::Connected { .. } => {
+                return self.apps.connections.entry(app).or_default().open += 1;
+            }
+            AppEvent::Disconnected => {
+                return (self.apps.connections.entry(app).or_default()).close(at_us, event);
+            }
             AppEvent::Unrecorded { .. } => return self.apps.has_gaps = true,
             _ => return,
         };
@@ -70,11 +97,14 @@ impl<'a> HistoryIndex<'a> {
             PublishOutcome::Acknowledged(ack) => ack,
             PublishOutcome::Rejected { .. } => return,
             PublishOutcome::Unknown { .. } => {
+                // It is recorded late, because its response could have come through a later connection.
+                let closed = (self.apps.connections.get(app))
+                    .and_then(|own| own.end_after(publish.sent_at_us));
                 self.apps.unknown_publishes.push(UnknownPublish {
                     id: None,
                     payload: (!publish.is_counter).then_some(publish.payload),
                     sent_at_us: publish.sent_at_us,
-                    ended_event: at.0,
+                    ended_event: closed.unwrap_or(at.0),
                 });
                 return *self.apps.unknown.entry(publish.payload).or_default() += 1;
             }

@@ -148,7 +148,7 @@ pub(crate) struct UnknownPublish<'a> {
     /// Not set if the server changes it.
     pub(crate) payload: Option<Digest>,
     pub(crate) sent_at_us: u64,
-    /// When its client stopped waiting.
+    /// When its client stopped waiting, or had no connection left.
     pub(crate) ended_event: EventNumber,
 }
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::lives::CLOCK_ERROR_NS;
 use super::moments::END;
 use super::stream::StreamCheck;
-use crate::checker::index::{Key, UnknownPublish};
+use crate::checker::index::{AckedMessage, Key, UnknownPublish};
 use crate::history::Inventory;
 
 impl StreamCheck<'_> {
@@ -36,7 +36,7 @@ impl StreamCheck<'_> {
         if is_numbered_by_clients && removes {
             let is_late = self.can_follow_restore();
             let possible = by_payload.values().flatten().filter(|one| is_late(one));
-            all += (self.unclaimed_sequences()).saturating_sub(possible.count() as u64);
+            all += self.unclaimed_sequences(possible.copied());
         }
         if is_numbered_by_clients {
             all = all.max((self.earlier_messages()).saturating_sub(unknown.count() as u64));
@@ -98,14 +98,19 @@ impl StreamCheck<'_> {
         earlier.max(delivered.len() as u64)
     }
 
-    /// Counts the sequences of the last life that no recorded client got, and no replica stores.
-    fn unclaimed_sequences(&self) -> u64 {
+    /// Counts the sequences of the last life that no recorded client got, and no replica stores. Each of these publishes can
+    /// have got one, above those that were acknowledged when it was sent.
+    fn unclaimed_sequences<'b>(
+        &self,
+        unknown: impl Iterator<Item = &'b UnknownPublish<'b>>,
+    ) -> u64 {
         let (stream, lives) = (self.stream, &self.state.lives);
         let began = stream.restores.last().map_or(0, |restore| restore.start);
         let own = (stream.acknowledged.iter()).filter(|one| began <= one.acked_event);
         let certain = own.clone().filter(|one| {
             one.has_new_sequence() && !lives.is_renumbered(one.sent_event, END) && !one.is_initial()
         });
+        let floors = floors_of(unknown, certain.clone());
         let certain: BTreeSet<_> = certain.map(|one| one.sequence).collect();
         let listed = self
             .state
@@ -126,6 +131,31 @@ impl StreamCheck<'_> {
             .map(|one| one.sequence)
             .chain(self.state.by_sequence.keys().copied());
         let known: BTreeSet<_> = known.filter(|one| (first..=*last).contains(one)).collect();
-        (last - first).saturating_add(1) - known.len() as u64
+        let known = Vec::from_iter(known);
+        let unclaimed_up_to = |end: u64| {
+            let all = end.min(*last).saturating_add(1).saturating_sub(first);
+            all.saturating_sub(known.partition_point(|one| *one <= end) as u64)
+        };
+        // Up to each floor, only the publishes with lower floors explain sequences.
+        let ends = (0..).zip(floors.into_iter().chain([*last]));
+        let left = ends.map(|(lower, end)| unclaimed_up_to(end).saturating_sub(lower));
+        left.max().unwrap_or(0)
     }
+}
+
+/// Returns the highest sequence that was acknowledged before each publish was sent, in ascending order.
+fn floors_of<'a, 'b>(
+    publishes: impl Iterator<Item = &'a UnknownPublish<'a>>,
+    acknowledged: impl Iterator<Item = &'b AckedMessage<'b>>,
+) -> Vec<u64> {
+    let mut times: Vec<_> = publishes.map(|one| one.sent_at_us).collect();
+    times.sort_unstable();
+    let (mut earlier, mut highest) = (acknowledged.peekable(), 0);
+    let floors = times.into_iter().map(|sent_at_us| {
+        while let Some(one) = earlier.next_if(|one| one.acked_at_us < sent_at_us) {
+            highest = highest.max(one.sequence);
+        }
+        highest
+    });
+    floors.collect()
 }
