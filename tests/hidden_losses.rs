@@ -83,6 +83,7 @@ fn a_stream_that_an_application_created_after_the_backup_may_be_lost() {
     assert!(run["coverage"].to_string().contains("stream LATE"), "{run}");
 }
 
+const RESTORE_ONE: &str = "lifeboat restore stream \"$LIFEBOAT_WORK/b/O\"";
 const ORDERS: &str = "name = 'O', subjects = ['o.>']";
 const ARCHIVE: &str = "config = { max_msgs = 20 } }, { name = 'A', sources = ['O']";
 
@@ -135,8 +136,32 @@ fn a_stream_of_a_script_does_not_vanish_unnoticed(
     let create = command(&format!("tool add-stream O SIDE && {script}"));
     let create = format!("{{ exec = {{ command = {create} }} }}");
     let before = [&*create, "{ run = '500ms' }", BACK_UP];
-    let restore = "lifeboat restore stream \"$LIFEBOAT_WORK/b/O\"";
-    let (_, findings) = drill(&top, [&before, &["{ run = '500ms' }"]], restore, code);
+    let (_, findings) = drill(&top, [&before, &["{ run = '500ms' }"]], RESTORE_ONE, code);
+    assert!(findings.contains(cause), "{findings}");
+}
+
+#[rstest]
+#[case::restored(RESTORE, 11, "stream SIDE: not checked: everything")]
+#[case::forgotten(
+    RESTORE_ONE,
+    11,
+    "stream SIDE: not checked: whether it should have come back"
+)]
+fn a_stream_that_a_runbook_deletes_has_to_come_back(
+    #[case] restore: &str,
+    #[case] code: i32,
+    #[case] cause: &str,
+) {
+    let exec = |text| format!("{{ exec = {{ command = {} }} }}", command(text));
+    let [create, delete, restore] = [
+        "tool add-stream O SIDE",
+        "tool delete O && tool delete SIDE",
+        restore,
+    ]
+    .map(exec);
+    let pause = "{ run = '500ms' }";
+    let steps = [&create, pause, BACK_UP, &delete, &restore, pause];
+    let (_, findings) = run(&format!("stream = [{{ {ORDERS} }}]"), &steps, code);
     assert!(findings.contains(cause), "{findings}");
 }
 

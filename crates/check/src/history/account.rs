@@ -54,7 +54,7 @@ pub enum AccountFact {
     /// The servers did not list the consumers of a stream, or the streams, so undeclared ones are unknown.
     #[doc(hidden)]
     Unlisted { stream: Option<String> },
-    /// A stream that the scenario does not declare is gone, although nothing deleted it.
+    /// A stream that the scenario does not declare is gone, although nothing deleted it, or although a restore followed.
     #[doc(hidden)]
     UndeclaredGone { stream: String },
     /// The servers have another account with JetStream, which the drill does not use.

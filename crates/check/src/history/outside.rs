@@ -47,6 +47,9 @@ pub enum OutsideOperation {
     /// The command of the last restore had no store, and the servers announced no change of any stream.
     #[doc(hidden)]
     Untouched,
+    /// Likewise, but it stopped or started servers, whose files it can have replaced. All streams had responded before.
+    #[doc(hidden)]
+    Restarted,
     /// While a command ran, a client purged or deleted messages.
     #[doc(hidden)]
     Removal,

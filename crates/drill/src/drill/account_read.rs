@@ -240,11 +240,12 @@ impl Reader<'_, '_> {
             record(self.context, AccountFact::Unlisted { stream: None });
             return Vec::new();
         };
-        let mut followed = self.context.followed_streams();
-        followed
-            .retain(|name| streams.contains(name) && self.context.account_of(name) == self.account);
+        let followed = self.context.followed_streams();
+        let own = (followed.iter())
+            .filter(|name| streams.contains(name) && self.context.account_of(name) == self.account);
+        let own: Vec<_> = own.cloned().collect();
         let deadline = Instant::now() + PATIENCE;
-        let consumers = iter(followed).for_each_concurrent(STREAMS_AT_ONCE, |name| async move {
+        let consumers = iter(own).for_each_concurrent(STREAMS_AT_ONCE, |name| async move {
             let listed = timeout_at(deadline, self.list_consumers(name.clone())).await;
             if !matches!(listed, Ok(Ok(()))) {
                 record(self.context, AccountFact::Unlisted { stream: Some(name) });
@@ -254,23 +255,13 @@ impl Reader<'_, '_> {
         let declared = self.context.setup.streams.iter();
         let declared = declared.filter(|stream| stream.details.account == self.account);
         let declared: BTreeSet<_> = declared.map(|stream| &stream.name).collect();
-        let (announced, followed) = (
-            self.context.outside.lock().announced.clone(),
-            self.context.followed_streams(),
-        );
-        for (_, name) in announced
-            .iter()
-            .filter(|(account, _)| *account == self.account)
-        {
+        let expected = (self.context.outside.lock().announced).expected_in(self.account);
+        for name in expected {
             let is_known =
-                streams.contains(name) || declared.contains(name) || followed.contains(name);
+                streams.contains(&name) || declared.contains(&name) || followed.contains(&name);
             if !is_known && !name.starts_with(PLACEMENT_PROBE_PREFIX) {
-                record(
-                    self.context,
-                    AccountFact::UndeclaredGone {
-                        stream: self.label(name),
-                    },
-                );
+                let stream = self.label(&name);
+                record(self.context, AccountFact::UndeclaredGone { stream });
             }
         }
         streams.retain(|name| !declared.contains(name));

@@ -27,6 +27,52 @@ impl Recent {
     }
 }
 
+/// The streams that the servers have announced, also those that the drill does not follow. Each comes after its account.
+#[derive(Default)]
+pub(crate) struct Announced {
+    /// Those that may have to exist at the end.
+    expected: BTreeSet<(usize, String)>,
+    /// Those that existed when a command began, before any restore. Others can be temporary ones of a runbook.
+    older: BTreeSet<(usize, String)>,
+    /// The older ones that were deleted. A restore shows that this can have been the disaster.
+    deleted: BTreeSet<(usize, String)>,
+    has_restored: bool,
+}
+
+impl Announced {
+    pub(super) fn add(&mut self, account: usize, advisory: &StreamAdvisory) {
+        let stream = (account, advisory.stream.clone());
+        if advisory.operation == StreamOperation::Deleted {
+            self.expected.remove(&stream);
+            self.deleted.extend(self.older.get(&stream).cloned());
+        } else if advisory.operation == StreamOperation::RestoreEnded {
+            self.add_restore();
+        } else if matches!(
+            advisory.operation,
+            StreamOperation::Created | StreamOperation::SnapshotStarted(_)
+        ) {
+            self.deleted.remove(&stream);
+            self.expected.insert(stream);
+        }
+    }
+
+    pub(super) fn begin_command(&mut self) {
+        if !self.has_restored {
+            self.older.clone_from(&self.expected);
+        }
+    }
+
+    pub(super) fn add_restore(&mut self) {
+        self.has_restored = true;
+        self.expected.append(&mut self.deleted);
+    }
+
+    pub(crate) fn expected_in(&self, account: usize) -> Vec<String> {
+        let own = self.expected.iter().filter(|(own, _)| *own == account);
+        own.map(|(_, name)| name.clone()).collect()
+    }
+}
+
 /// What is known of the operations of other programs. Times are those of the history.
 #[derive(Default)]
 pub(crate) struct Outside {
@@ -50,24 +96,17 @@ pub(crate) struct Outside {
     pub(super) followed: BTreeSet<String>,
     /// The backups of commands by name, each with the time at which it began.
     pub(super) backups: BTreeMap<String, u64>,
-    /// The streams that the servers have announced and not deleted, each after its account.
-    pub(crate) announced: BTreeSet<(usize, String)>,
+    /// The pods that served when the last command began.
+    pub(super) pods: BTreeSet<(String, String)>,
+    /// Whether every stream responded when the last restore by a command began.
+    pub(super) had_all_streams: bool,
+    pub(crate) announced: Announced,
     /// The streams of which an inventory is due.
     pub(super) unlisted: BTreeSet<String>,
     pub(super) has_unlisted: Arc<Notify>,
 }
 
 impl Outside {
-    /// Keeps track of all streams, also of those that the drill does not follow.
-    pub(super) fn announce(&mut self, account: usize, advisory: &StreamAdvisory) {
-        let stream = (account, advisory.stream.clone());
-        if advisory.operation == StreamOperation::Deleted {
-            self.announced.remove(&stream);
-        } else if advisory.operation == StreamOperation::Created {
-            self.announced.insert(stream);
-        }
-    }
-
     /// Returns the operation that an advisory completes.
     #[expect(
         clippy::wildcard_enum_match_arm,

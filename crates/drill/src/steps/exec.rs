@@ -82,7 +82,6 @@ impl Action for Exec {
         let label = format!("exec-{}", context.numbers.commands.next());
         let restores = self.restores.as_ref().map(|name| name.as_str());
         let began_us = context.begin_command(restores.is_some()).await;
-        let pods = context.serving_pods();
         let run = async {
             let ended = match context.start_command(&label, &self.command, &urls, &paths) {
                 Ok(command) => self.finish(context, &label, command).await,
@@ -93,8 +92,7 @@ impl Action for Exec {
             if let (Some(name), Ok(())) = (&self.backup, &ended) {
                 context.record_command_backup(name, began_us);
             }
-            // On Kubernetes, a command can replace the files of a server that it starts.
-            let has_stores = self.store.is_some() || context.serving_pods() != pods;
+            let has_stores = self.store.is_some();
             context.end_command(restores, began_us, has_stores).await;
             ended
         };

@@ -712,6 +712,21 @@ fn a_publish_without_a_response_explains_only_a_stored_message_with_its_payload(
 }
 
 #[test]
+fn a_restart_counts_as_a_restore_only_if_it_changed_the_stream() {
+    let has_gap = |before: u64, stored: &[(u64, &str)]| {
+        let run = Run::start().publish(1, "x").outside("backup");
+        let run = run.publish(2, "y").wait(1);
+        let ranges = Vec::from_iter((before > 0).then_some((1, before)));
+        let run = run.list(before, before, &ranges).wait(0).outside("restore");
+        let run = run.by_script(&json!("restarted"));
+        run.has_gap(&json!({}), stored)
+    };
+    assert!(has_gap(2, &[(1, "x"), (2, "y")]), "unchanged");
+    assert!(!has_gap(2, &[(1, "x")]), "rolled back");
+    assert!(!has_gap(0, &[(1, "x")]), "filled");
+}
+
+#[test]
 fn a_message_that_overtakes_the_inventory_of_a_restore_is_a_gap() {
     let has_gap = |stored_seconds: i64| {
         let started = json!({ "event": "drill-started", "scenario": "", "server": "2.15.1", "server_sha256": "", "runtime": "", "seed": 0, "at": "1970-01-01T00:00:00Z" });

@@ -57,7 +57,7 @@ impl Coverage {
     }
 
     pub(super) fn gone(stream: &str) -> Self {
-        let text = "whether it should have come back, because the scenario does not declare it. It is gone, and nothing deleted it";
+        let text = "whether it should have come back, because the scenario does not declare it. It is gone";
         Self {
             unchecked: vec![String::from(text)],
             ..Self::new(format!("stream {stream}"), Some(stream))

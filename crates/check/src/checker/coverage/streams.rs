@@ -80,7 +80,7 @@ fn recovery_gaps(check: StreamCheck<'_>) -> impl Iterator<Item = String> {
             "whether its messages survive, because it came back as a new stream when it had none to lose",
         ),
         (
-            stream.idle_restores > 0 && stream.idle_restores == stream.restores.len(),
+            check.has_only_idle_restores(),
             "its restore, because the command with `restores` changed no stream",
         ),
     ];

@@ -82,6 +82,10 @@ impl<'a> HistoryIndex<'a> {
             }
             OutsideOperation::Unlisted => self.stream(name).unlisted.push(number),
             OutsideOperation::Untouched => self.stream(name).idle_restores += 1,
+            OutsideOperation::Restarted => {
+                let stream = self.stream(name);
+                (stream.restarting_restores).extend(stream.restores.last().map(|one| one.start));
+            }
             OutsideOperation::Removal => self.stream(name).outside_removals.push(number),
             OutsideOperation::OtherBackup => {
                 self.stream(name).other_backup.get_or_insert(number);

@@ -44,6 +44,32 @@ impl StreamCheck<'_> {
             })
     }
 
+    /// Whether it has restores, and none of their commands has changed any stream.
+    pub(crate) fn has_only_idle_restores(&self) -> bool {
+        let restarts = (self.stream.restarting_restores.iter())
+            .filter(|start| self.model.streams().all(|one| one.is_kept_from(**start)));
+        let idle = self.stream.idle_restores + restarts.count();
+        idle > 0 && idle == self.stream.restores.len()
+    }
+
+    /// Whether the stream has gone on from its last inventory before an event: no message came back, and none was rolled back.
+    fn is_kept_from(&self, event: EventNumber) -> bool {
+        let mut inventories = self.stream.inventories.iter();
+        let Some((events, before)) = inventories.rfind(|(events, _)| events.end <= event) else {
+            return true;
+        };
+        let had = |sequence| sequence <= before.last_sequence && !before.lacks(sequence);
+        let has_returned = (self.stream.acknowledged.iter()).any(|one| {
+            one.acked_event < events.start
+                && !had(one.sequence)
+                && self.state.stored.contains(&one.key)
+        });
+        let is_rolled_back = self.absences().any(|(_, one, reason)| {
+            reason.is_loss() && one.acked_event < events.start && had(one.sequence)
+        });
+        !has_returned && !is_rolled_back
+    }
+
     /// Returns the removals during commands for which no request of an application is near.
     fn removals_by_scripts(&self) -> Vec<EventNumber> {
         let at_us = |event: EventNumber| self.index.events[event].at_us;

@@ -44,7 +44,7 @@ impl DrillContext<'_> {
                     if !recent.add(advisory.id.clone()) {
                         continue;
                     }
-                    self.outside.lock().announce(account, &advisory);
+                    self.outside.lock().announced.add(account, &advisory);
                     if account == self.account_of(&advisory.stream) {
                         self.add_advisory(&advisory);
                     }
@@ -112,14 +112,16 @@ impl DrillContext<'_> {
             self.note(format!("the drill can't log in to account {name}; if this command restores its streams, add `restores`"));
         }
         self.outside.lock().unobserved = unobserved;
-        if restores {
-            // They show what has survived, and what the command destroys if it replaces a stream.
-            self.try_inventories().await;
-        }
-        self.outside.lock().changed = restores.then(BTreeMap::new);
-        let followed = self.followed_streams();
-        self.outside.lock().followed = followed;
-        self.outside.lock().handled.clear();
+        // They show what has survived, and what the command destroys if it replaces a stream.
+        let had_all_streams = restores && self.try_inventories().await.is_empty();
+        let (followed, pods) = (self.followed_streams(), self.serving_pods());
+        let mut outside = self.outside.lock();
+        outside.changed = restores.then(BTreeMap::new);
+        (outside.followed, outside.pods) = (followed, pods);
+        outside.had_all_streams = had_all_streams;
+        outside.handled.clear();
+        outside.announced.begin_command();
+        drop(outside);
         self.recorder.history.now_us()
     }
 
@@ -167,10 +169,18 @@ impl DrillContext<'_> {
         self.take_inventories_now().await;
     }
 
-    /// Whether the servers announce every stream that a command can restore.
-    fn sees_all_streams(&self) -> bool {
-        let cluster = self.cluster();
-        self.setup.recovery_cluster.is_none() && !cluster.reachable().is_empty()
+    /// Returns the doubt about a command that has restored nothing through the API, and had no store.
+    fn doubt_about_restore(&self) -> Option<OutsideOperation> {
+        // The servers do not announce what it has restored elsewhere.
+        if self.setup.recovery_cluster.is_some() || self.cluster().reachable().is_empty() {
+            return None;
+        }
+        // On Kubernetes, a command can replace the files of a server that it starts.
+        let (pods, outside) = (self.serving_pods(), self.outside.lock());
+        match pods == outside.pods {
+            true => Some(OutsideOperation::Untouched),
+            false => (outside.had_all_streams).then_some(OutsideOperation::Restarted),
+        }
     }
 
     /// Records the streams that a command changed through the API. If there are none, it may have replaced the files of any
@@ -181,7 +191,8 @@ impl DrillContext<'_> {
             return;
         };
         let now = self.recorder.history.now_us();
-        let is_idle = changed.is_empty() && !has_stores && self.sees_all_streams();
+        let doubt = (self.doubt_about_restore()).filter(|_| changed.is_empty() && !has_stores);
+        self.outside.lock().announced.add_restore();
         for stream in &self.followed_streams() {
             let is_in_backup = self.intent.lock().is_in_backup(stream, backup);
             let is_newer = !is_in_backup && self.record_empty_backup(stream, backup);
@@ -219,8 +230,8 @@ impl DrillContext<'_> {
                 changed.get(stream).copied().flatten().unwrap_or(now),
             );
             self.record_outside(stream, operation);
-            if is_idle && !is_unobserved {
-                self.record_outside(stream, OutsideOperation::Untouched);
+            if let Some(doubt) = doubt.clone().filter(|_| !is_unobserved) {
+                self.record_outside(stream, doubt);
             }
         }
     }
