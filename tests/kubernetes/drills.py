@@ -142,24 +142,50 @@ def encryption_can_be_switched_on(case: Case) -> None:
     case.expect_whole(case.drill("pass"), 1)
 
 
-def files_can_be_restored_with_kubectl(case: Case) -> None:
-    tar = "kubectl exec -i nats-0 -- tar -C /data"
+TAR = "kubectl exec -i nats-0 -- tar -C /data"
+SAVE_FILES = f'exec = {{ command = "{TAR} -cf - . >$LIFEBOAT_WORK/b", backup = "b" }}'
+
+
+def restore_and_restart(command: str) -> str:
     restart = "kubectl delete pod nats-0 && kubectl rollout status sts/nats && sleep 5"
-    restore = f"{tar} -xf - <$LIFEBOAT_WORK/b && {restart}"
+    return f'exec = {{ command = "{command} && {restart}", restores = "b" }}'
+
+
+def files_can_be_restored_with_kubectl(case: Case) -> None:
     one_pod(
         case,
         "stop_workload = {}",
-        f'exec = {{ command = "{tar} -cf - . >$LIFEBOAT_WORK/b", backup = "b" }}',
+        SAVE_FILES,
         "delete_pod = { volume = true }",
         "wait_ready = {}",
-        f'exec = {{ command = "{restore}", restores = "b" }}',
+        restore_and_restart(f"{TAR} -xf - <$LIFEBOAT_WORK/b"),
     )
     case.expect_whole(case.drill("pass"), 1)
 
 
+def restart_is_no_restore(case: Case) -> None:
+    steps = ("delete_pod = {}", "wait_ready = {}", 'run = "3s"')
+    one_pod(case, SAVE_FILES, *steps, restore_and_restart("true"))
+    assert "changed no stream" in str(case.drill("inconclusive")["findings"])
+
+
+def apply(case: Case, render: str, values: Json) -> None:
+    case.write("next.yaml", values)
+    one_pod(case, f'exec = {{ command = "{render} | kubectl apply -f -" }}')
+
+
+def rendered_charts_can_be_applied(case: Case) -> None:
+    render = "cat next.yaml | helm template nats chart -f - --set pods=1"
+    apply(case, render, merge(max_connections=100_000))
+    case.expect_whole(run := case.drill("pass"), 1)
+    assert "older than the last change" in run["progress"]
+    apply(case, render, merge(jetstream={"store_dir": "/data/other"}))
+    case.expect_all_lost(case.drill("fail"))
+
+
 def settings_without_the_users_of_the_drill_are_named(case: Case) -> None:
-    apply = "helm template nats chart -f values.yaml | kubectl apply -f -"
-    one_pod(case, f'exec = {{ command = "{apply}" }}')
+    case.output("helm template nats chart --set pods=1 | grep -v namespace: >all.yaml")
+    apply(case, "cat all.yaml", {})
     expect_harm(case, "lacks the users of the drill")
 
 
@@ -326,6 +352,8 @@ CASES = [
     recovery_includes_the_shutdown_that_a_script_begins,
     encryption_can_be_switched_on,
     files_can_be_restored_with_kubectl,
+    restart_is_no_restore,
+    rendered_charts_can_be_applied,
     settings_without_the_users_of_the_drill_are_named,
     other_accounts_are_not_called_checked,
     buckets_survive_a_lost_pod,

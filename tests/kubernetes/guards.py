@@ -20,6 +20,7 @@ FORBIDDEN = {
     "helm --namespace production uninstall nats": "forbidden",
     "helm upgrade nats chart --set config.merge.gateway.port=7222": "merge.gateway",
     "cat gateway.yaml | helm upgrade nats chart -f -": "merge.gateway",
+    "helm template nats chart -f gateway.yaml --output-dir out": "merge.gateway",
     "helm install other chart --set pod.hostNetwork=true": "pod.hostNetwork",
 }
 

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tempfile::NamedTempFile;
 
+use super::arguments::{OUTPUT_OPTIONS, VALUE_OPTIONS, installs, is_template, split_options};
 use super::blame::blame;
 use super::config_guards::check_config;
 use super::logins::Logins;
@@ -19,17 +20,6 @@ use super::server::Server;
 use crate::error::{Error, Refusal, Result, io_error};
 use crate::json::{items, text};
 use crate::tool::{CALL_WITHIN, Tool};
-
-/// The options of Helm that set values.
-const VALUE_OPTIONS: [&str; 7] = [
-    "-f",
-    "--values",
-    "--set",
-    "--set-string",
-    "--set-json",
-    "--set-file",
-    "--set-literal",
-];
 
 /// A chart as Helm has rendered it.
 pub(super) struct Rendering {
@@ -149,12 +139,15 @@ impl Guard {
     /// Runs `helm` for a script.
     ///
     /// # Errors
-    /// If it would install a release that is refused, or one that can't be checked.
+    /// If it would install or render a release that is refused, or one that can't be checked.
     pub async fn run_helm(&self, arguments: &[OsString]) -> Result<ExitStatus> {
         let helm = Tool::at("helm", self.helm.clone()).with_kubeconfig(&self.kubeconfig);
-        let values = match installs(arguments)? {
-            true => Some(self.prepare(&helm, arguments, Stdio::inherit()).await?),
-            false => None,
+        let values = if installs(arguments)? {
+            Some(self.prepare(&helm, arguments, Stdio::inherit()).await?)
+        } else if is_template(arguments) {
+            Some(self.prepare_template(&helm, arguments).await?)
+        } else {
+            None
         };
         let arguments = values
             .as_ref()
@@ -175,13 +168,62 @@ impl Guard {
         arguments: &[OsString],
         input: Stdio,
     ) -> Result<ValuesFile> {
-        let mut rendering = dry_run(helm, arguments, input).await?;
+        let rendering = dry_run(helm, arguments, input).await?;
+        let render = async |arguments: &[OsString]| {
+            Ok(dry_run(helm, arguments, Stdio::null()).await?.objects)
+        };
+        self.add_logins(rendering, arguments, render).await
+    }
+
+    /// Does the same for `helm template`, whose output a script can apply. Charts without a `StatefulSet` have no servers, and
+    /// are left to the limits of the namespace, like other objects of scripts.
+    async fn prepare_template(&self, helm: &Tool, arguments: &[OsString]) -> Result<ValuesFile> {
+        let values = self.merge_values(helm, arguments).await?;
+        let (file, whole) = (
+            ValuesFile::write(&values, &self.directory)?,
+            split_options(arguments, &OUTPUT_OPTIONS).1,
+        );
+        let render = async |arguments: &[OsString]| {
+            let output = helm.run(arguments).await;
+            let output = output.map_err(|error| Error::Release(error.to_string()))?;
+            parse_manifest(&String::from_utf8_lossy(&output))
+        };
+        let objects = render(&file.after(&whole)).await?;
+        if objects.of_kind("StatefulSet").next().is_none() {
+            return Ok(file);
+        }
+        (self.add_logins(Rendering { objects, values }, &whole, render)).await
+    }
+
+    /// Returns the values that the options of a call set. Helm prints them only for an installation, so it gets an empty chart.
+    async fn merge_values(&self, helm: &Tool, arguments: &[OsString]) -> Result<Value> {
+        let chart = tempfile::tempdir_in(&self.directory).and_then(|chart| {
+            let text = "{apiVersion: v2, name: values, version: 1.0.0}";
+            std::fs::write(chart.path().join("Chart.yaml"), text).map(|()| chart)
+        });
+        let chart = chart.map_err(io_error("writing a chart"))?;
+        let mut install = vec![
+            "install".into(),
+            "lifeboat-values".into(),
+            chart.path().into(),
+        ];
+        install.extend(split_options(arguments, &VALUE_OPTIONS).0);
+        Ok(dry_run(helm, &install, Stdio::inherit()).await?.values)
+    }
+
+    /// Checks a rendering without and with the users of the drill, and returns the values that have them.
+    async fn add_logins(
+        &self,
+        mut rendering: Rendering,
+        arguments: &[OsString],
+        render: impl AsyncFn(&[OsString]) -> Result<Objects>,
+    ) -> Result<ValuesFile> {
         let render = async |arguments: &[OsString], values: &Value| {
             let file = ValuesFile::write(values, &self.directory)?;
-            let rendering = dry_run(helm, &file.after(arguments), Stdio::null()).await?;
-            Ok::<_, Error>((file, rendering.objects))
+            let objects = render(&file.after(arguments)).await?;
+            Ok::<_, Error>((file, objects))
         };
-        let bare = without_values(arguments);
+        let bare = split_options(arguments, &VALUE_OPTIONS).1;
         let server = self
             .bounds
             .admit(&rendering, async |values| {
@@ -226,104 +268,4 @@ async fn dry_run(helm: &Tool, arguments: &[OsString], input: Stdio) -> Result<Re
 pub(super) fn parse_manifest(text: &str) -> Result<Objects> {
     let objects = parse_yaml(text).map(Objects);
     objects.map_err(|error| Error::Input(format!("the rendered chart is invalid: {error}")))
-}
-
-/// Whether a call of Helm installs or upgrades a release.
-fn installs(arguments: &[OsString]) -> Result<bool> {
-    const READING: [&str; 8] = [
-        "diff", "get", "help", "history", "plugin", "show", "status", "template",
-    ];
-    let words = Vec::from_iter(arguments.iter().map(|word| word.to_string_lossy()));
-    let Some(verb) = words
-        .iter()
-        .position(|word| word == "install" || word == "upgrade")
-    else {
-        return Ok(false);
-    };
-    let is_trial = |word: &str| {
-        [
-            "-h",
-            "--help",
-            "--dry-run",
-            "--dry-run=client",
-            "--dry-run=server",
-        ]
-        .contains(&word)
-    };
-    // A word after an option can be its value.
-    let is_command = |index: &usize| {
-        let follows_option = index.checked_sub(1).is_some_and(|before| {
-            words[before].starts_with('-')
-                && !words[before].contains('=')
-                && words[before] != "--debug"
-        });
-        !words[*index].starts_with('-') && !follows_option
-    };
-    match (0..verb).find(is_command).map(|index| &*words[index]) {
-        None => Ok(!words.iter().any(|word| is_trial(word))),
-        Some(command) if READING.contains(&command) => Ok(false),
-        Some(command) => Err(Error::Input(format!(
-            "a drill can't check what `helm {command} {0}` installs; call `helm {0}`",
-            words[verb]
-        ))),
-    }
-}
-
-fn without_values(arguments: &[OsString]) -> Vec<OsString> {
-    let (mut words, mut kept) = (arguments.iter(), Vec::new());
-    while let Some(word) = words.next() {
-        let text = word.to_string_lossy();
-        if VALUE_OPTIONS.contains(&&*text) {
-            words.next();
-        } else if !text.starts_with("-f")
-            && !VALUE_OPTIONS.contains(&text.split('=').next().unwrap_or_default())
-        {
-            kept.push(word.clone());
-        }
-    }
-    kept
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn words(line: &str) -> Vec<OsString> {
-        line.split(' ').map(OsString::from).collect()
-    }
-
-    #[test]
-    fn every_spelling_of_an_installation_is_checked() {
-        for line in [
-            "upgrade nats chart",
-            "-n nats upgrade --install nats chart",
-            "--debug --namespace=x install nats chart --dry-run=none",
-        ] {
-            assert!(installs(&words(line)).unwrap(), "{line}");
-        }
-        for line in [
-            "rollback nats",
-            "diff upgrade nats chart",
-            "upgrade --help",
-            "upgrade nats chart --dry-run",
-        ] {
-            assert!(!installs(&words(line)).unwrap(), "{line}");
-        }
-        for line in [
-            "secrets upgrade nats chart",
-            "--debug secrets upgrade nats chart",
-        ] {
-            assert!(installs(&words(line)).is_err(), "{line}");
-        }
-    }
-
-    #[test]
-    fn values_are_removed_from_arguments() {
-        let all =
-            words("upgrade -f a -fb --values=c nats --set x=1 --set-json=y=2 chart --force --wait");
-        assert_eq!(
-            without_values(&all),
-            words("upgrade nats chart --force --wait")
-        );
-    }
 }

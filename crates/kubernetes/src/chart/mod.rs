@@ -1,5 +1,6 @@
 //! Renders a chart, and checks the result before anything of it reaches a cluster.
 
+mod arguments;
 mod blame;
 mod client_view;
 mod config_guards;

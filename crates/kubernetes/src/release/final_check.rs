@@ -98,7 +98,7 @@ impl Release {
         }
         if !Logins::are_in(&server) {
             return Err(Error::Failed(String::from(
-                "the configuration lacks the users of the drill; `helm upgrade` adds them, but `helm template` and `kubectl` do not",
+                "the configuration lacks the users of the drill; render it in the drill, where `helm upgrade` and `helm template` add them",
             )));
         }
         Ok((server, objects))
