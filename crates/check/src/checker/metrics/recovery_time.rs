@@ -146,9 +146,7 @@ fn workload_back_at(stream: &StreamIndex<'_>, led_us: u64) -> u64 {
     let Some(first_us) = acks().next().map(|one| one.acked_at_us) else {
         return led_us;
     };
-    let failed =
-        (stream.rejected.keys().chain(&stream.unknown)).filter_map(|id| stream.sent.get(id));
-    let mut failed: Vec<_> = failed.map(|sent| sent.at_us).collect();
+    let mut failed: Vec<_> = failures(stream).collect();
     failed.sort_unstable();
     let (mut since_us, mut published_us) = (led_us, led_us);
     for at_us in acks().map(|one| one.acked_at_us) {

@@ -220,6 +220,15 @@ mod tests {
     use crate::history::{LossScope, NodeObservation, PublishOutcome, TimedEvent};
     use lifeboat_archive::model::Digest;
 
+    fn finished(id: &str, outcome: PublishOutcome) -> Event {
+        Event::PublishFinished {
+            stream: String::from("S"),
+            id: id.to_owned(),
+            region: None,
+            outcome,
+        }
+    }
+
     /// Parses one event per second. An observation has the last sequence of each node's replica: `*` marks the leader, `-` a
     /// stopped node, `?` one that did not respond, and `/` precedes a lower number of messages.
     fn event(text: &str) -> Event {
@@ -241,25 +250,19 @@ mod tests {
             }
             "waited" => return Event::Recovered { stream },
             "aborted" => return Event::DrillAborted { reason: stream },
-            "sent" => {
-                let (id, subject, digest) = (String::from("S-1"), String::new(), Digest::of(b""));
+            "sent" | "next" => {
                 return Event::PublishStarted {
                     stream,
-                    id,
-                    subject,
-                    headers: digest,
-                    payload: digest,
+                    id: text.to_owned(),
+                    subject: String::new(),
+                    headers: Digest::of(b""),
+                    payload: Digest::of(b""),
                 };
             }
+            "acked" => return finished("next", PublishOutcome::acknowledged(8)),
             "too large" | "maximum bytes exceeded" => {
-                let (id, reason) = (String::from("S-1"), text.to_owned());
-                let outcome = PublishOutcome::Rejected { reason };
-                return Event::PublishFinished {
-                    stream,
-                    id,
-                    region: None,
-                    outcome,
-                };
+                let reason = text.to_owned();
+                return finished("sent", PublishOutcome::Rejected { reason });
             }
             "restore" => {
                 let backup = String::from("b");
@@ -318,6 +321,11 @@ mod tests {
     #[case::rejected_until_the_end("- *5 5, 7 *7 7, 7 *7 7, 7 *7 7, sent, too large", None)]
     #[case::full(
         "- *5 5, 7 *7 7, 7 *7 7, 7 *7 7, sent, maximum bytes exceeded",
+        Some(3)
+    )]
+    #[case::accepted_later("- *5 5, 7 *7 7, 7 *7 7, sent, too large, next, acked", Some(8))]
+    #[case::full_for_a_while(
+        "- *5 5, 7 *7 7, 7 *7 7, sent, maximum bytes exceeded, next, acked",
         Some(3)
     )]
     #[case::never("- *5 5, - *7 7", None)]
