@@ -85,6 +85,7 @@ cases! {
     copies_of_removed_messages_are_not_checked,
     copies_that_were_created_again_are_not_taken_back,
     empty_upstream_gets_its_sequences_back,
+    upstreams_are_restored_before_their_copies,
 }
 
 cases! {

@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from advice import TRIAGE, cases_of
-from fixtures import follow_triage
+from fixtures import follow_triage, read_all
 from jwts import Json
 from plain import Plain
 from servers import VERSION, Result, Servers, upstream
@@ -138,3 +138,25 @@ async def empty_upstream_gets_its_sequences_back(path: Path) -> None:
         await servers.expect(15, resume, "it exists, but differs from its backup")
         await follow_triage(servers, "--backups b")
         assert (await shop.request("ORDERS.x"))["seq"] == 21
+
+
+async def upstreams_are_restored_before_their_copies(path: Path) -> None:
+    async with Servers(path, accounts=ACCOUNTS) as servers:
+        shop, billing = await begin(servers)
+        await billing.create("A", mirror={"name": "MIRROR"})
+        await billing.wait_for("A", await shop.read("ORDERS"))
+        await servers.expect(0, f"backup system b/1 {servers.logins()}")
+        await publish(servers, 5, [*COPIES, "A"])
+        # These are newer, and need a command for each stream.
+        for name in reversed(ACCOUNTS):
+            await servers.expect(0, f"backup account b/{name} --context {name}")
+        before = await read_all(servers)
+        await servers.rebuild()
+        steps = (await triage(servers)).expect(10).json["steps"]
+        order = [one["streams"] for one in steps if one["action"] == "restore"]
+        names = ["shop/ORDERS", "billing/MIRROR", "billing/SOURCED", "billing/A"]
+        assert order == [[name] for name in names], steps
+        for step in steps:
+            (await servers.run(step["command"] or "true")).expect(0)
+        assert await read_all(servers) == before
+        await publish(servers, 5, [*COPIES, "A"])

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use serde_json::{Map, Value};
+
 use super::result::{Case, Condition};
 use crate::audit::Backup;
 use crate::copies::StreamKey;
@@ -15,6 +17,8 @@ pub(super) struct Finding {
     pub(super) detail: String,
     pub(super) missing: Vec<Condition>,
     pub(super) backup: Option<Backup>,
+    /// The configuration in that backup, if it can be read.
+    pub(super) saved_config: Option<Map<String, Value>>,
     /// The servers whose disks have to be copied before anything changes.
     pub(super) disks: Vec<String>,
     /// The kind and the number of the servers that it lacks.
@@ -28,6 +32,7 @@ impl Finding {
             detail: detail.into(),
             missing: Vec::new(),
             backup: None,
+            saved_config: None,
             disks: Vec::new(),
             new_nodes: None,
         }

@@ -8,9 +8,10 @@ use super::finding::list;
 use super::result::{Action, NodeState, Step};
 use super::situation::Situation;
 use crate::audit::{Backup, SavedSystem};
-use crate::copies::StreamKey;
+use crate::copies::{StreamKey, UpstreamName};
 use crate::jetstream::absolute;
 use lifeboat_archive::files::is_repository;
+use lifeboat_archive::model::group_by_upstreams;
 
 const RESTORE: [&str; 2] = [
     "Restore",
@@ -44,7 +45,7 @@ impl Plan<'_> {
                     .or_insert((saved, Vec::new()))
                     .1
                     .push(key),
-                None => singles.push(self.restore_stream(key, backup, at)),
+                None => singles.push((vec![key], self.restore_stream(key, backup, at))),
             }
         }
         let is_everything = situation.last.streams.is_empty()
@@ -58,6 +59,7 @@ impl Plan<'_> {
             self.push_saved_jwts();
         }
         self.push_newer_jwts();
+        let mut restores = Vec::new();
         for ((_, at), (saved, keys)) in by_system {
             let text = if is_everything {
                 ["Restore", "."]
@@ -72,11 +74,44 @@ impl Plan<'_> {
                 step.text.push_str(" A backup that ran during a failure gives exit code 12: continue if these streams were restored.");
             }
             step.text.extend(self.describe_lacking_logins(&keys));
-            self.steps
-                .push(step.by(commands.restore_streams((saved, at), &keys, is_everything)));
+            let step = step.by(commands.restore_streams((saved, at), &keys, is_everything));
+            restores.push((keys, step));
         }
-        self.steps.extend(singles);
+        restores.extend(singles);
+        self.push_upstreams_first(restores);
         self.republish();
+    }
+
+    /// A copy that is restored first is ahead of its upstream, for which servers up to 2.12 damage it.
+    fn push_upstreams_first(&mut self, restores: Vec<(Vec<&StreamKey>, Step)>) {
+        let mut by_name = BTreeMap::<&str, Vec<_>>::new();
+        for (number, (keys, _)) in restores.iter().enumerate() {
+            for key in keys {
+                let own = by_name.entry(&key.name).or_default();
+                own.push((&key.account, number));
+            }
+        }
+        let needed_by = |key: &StreamKey| {
+            let seen = || self.situation.last.streams.get(key)?.config();
+            let config = self.findings[key].saved_config.as_ref().or_else(seen);
+            let mut numbers = Vec::new();
+            for name in config.into_iter().flat_map(UpstreamName::all_of) {
+                // The imports are read only for the copies that exist.
+                let known = self.situation.imports.resolve(&key.account, name);
+                let fits = |account: &String| match &known {
+                    Some(upstream) => upstream.account == *account,
+                    None => key.account != *account,
+                };
+                let namesakes = by_name.get(name.name).into_iter().flatten();
+                numbers.extend(namesakes.filter(|one| fits(one.0)).map(|one| one.1));
+            }
+            numbers
+        };
+        let needs = (restores.iter())
+            .map(|(keys, _)| Vec::from_iter(keys.iter().flat_map(|key| needed_by(key))));
+        let all = (Vec::from_iter(needs).into_iter().zip(restores).enumerate())
+            .map(|(number, (needs, (_, step)))| (number, needs, step));
+        (self.steps).extend(group_by_upstreams(all.collect()).into_iter().flatten());
     }
 
     /// Names the accounts that the servers know, and to which none of the given logins belongs.

@@ -106,17 +106,18 @@ impl<'a> Stream<'a> {
                 .iter()
                 .flat_map(|part| ["; the backup is incomplete: ", part]),
         );
+        let saved = BackupFiles::open(&backup.path)
+            .ok()
+            .and_then(|files| files.config().cloned());
         let finding = Finding {
             backup: Some(backup.clone()),
+            saved_config: saved.clone(),
             ..Finding::new(NeedsRestore, detail)
         };
         let call = self.situation.call();
         if call.members.is_empty() {
             return finding;
         }
-        let saved = BackupFiles::open(&backup.path)
-            .ok()
-            .and_then(|files| files.config().cloned());
         let placement = Placement::new(&saved.map_or(Value::Null, Value::Object), 0);
         // The stream that exists has its own reservation.
         let seen = self.situation.last.streams.get(self.key);
