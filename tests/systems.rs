@@ -86,6 +86,7 @@ cases! {
     copies_that_were_created_again_are_not_taken_back,
     empty_upstream_gets_its_sequences_back,
     upstreams_are_restored_before_their_copies,
+    mirror_that_takes_no_messages_is_not_healthy,
 }
 
 cases! {

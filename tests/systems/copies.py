@@ -160,3 +160,17 @@ async def upstreams_are_restored_before_their_copies(path: Path) -> None:
             (await servers.run(step["command"] or "true")).expect(0)
         assert await read_all(servers) == before
         await publish(servers, 5, [*COPIES, "A"])
+
+
+async def mirror_that_takes_no_messages_is_not_healthy(path: Path) -> None:
+    async with Servers(path, accounts=("shop",)) as servers:
+        await servers.start()
+        shop = await servers.login("shop")
+        await shop.create("ORDERS")
+        payloads = await shop.publish("ORDERS", 20)
+        await shop.create("FULL", mirror={"name": "ORDERS"}, max_msgs=5, discard="new")
+        await shop.create("FREE", mirror={"name": "ORDERS"}, max_msgs=5)
+        await shop.wait_for("FULL", payloads[:5])
+        await shop.wait_for("FREE", payloads[-5:])
+        result = (await servers.run(TRIAGE)).expect(11, "it stays at sequence").json
+        assert cases_of(result)["shop/FREE"] == "healthy", result

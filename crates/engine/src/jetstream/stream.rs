@@ -46,6 +46,9 @@ pub struct UpstreamInfo {
     /// Nanoseconds since the copy last heard from it. Negative if it has not since the election of its leader.
     #[serde(default)]
     active: i64,
+    /// The number of messages that followed the last one that the copy was sent.
+    #[serde(default)]
+    pub(crate) lag: u64,
 }
 
 /// The JetStream API of another domain or account.

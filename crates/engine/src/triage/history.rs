@@ -226,7 +226,7 @@ impl Stream<'_> {
                 "{node} has dropped damaged messages; salvage a copy of its disk together with the backups, or pass --dismiss"
             ));
         }
-        if let Some(doubt) = self.find_broken_link() {
+        if let Some(doubt) = self.find_broken_link().or_else(|| self.find_stall(seen)) {
             return Some(doubt);
         }
         let mut earlier = facts_of(situation.first.streams.get(key).unwrap_or(seen));
@@ -273,6 +273,23 @@ impl Stream<'_> {
             ));
         }
         None
+    }
+
+    /// Servers up to 2.12 leave a mirror stuck for good, after it was ahead of its upstream.
+    fn find_stall(self, seen: &SeenStream) -> Option<String> {
+        let Self { situation, key, .. } = self;
+        let upstream = situation.mirrored(key)?;
+        let (own, end) = (
+            seen.info.state,
+            situation.last.streams.get(&upstream)?.info.state.last_seq,
+        );
+        (own.last_seq < end && situation.is_lasting && situation.is_stalled(key, seen)).then(|| {
+            format!(
+                "it stays at sequence {} of {end} of {}; if that lasts two minutes and it is not full, back it up, delete it, and create it again",
+                own.last_seq,
+                situation.label(&upstream)
+            )
+        })
     }
 
     /// A lost stream keeps its creation time, and begins at sequence 1 again on a server that was restarted or has inherited it.

@@ -238,6 +238,7 @@ impl Situation {
                 && now.consumers.values().all(Option::is_some);
             (is_led || now.quorum(self.call()).survives.is_none())
                 && self.differences(key, now).is_empty()
+                && !self.is_stalled(key, now)
         };
         (self.call().is_led() || self.lacks_meta_quorum())
             && self.health.streams.is_empty()

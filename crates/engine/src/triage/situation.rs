@@ -11,6 +11,13 @@ use crate::copies::{StreamKey, UpstreamName};
 use crate::jetstream::Connection;
 use crate::survey::{Health, Imports, RollCall, SeenStream, Survey, is_same_node};
 
+/// The settings with which a mirror leaves out messages.
+const SELECTIONS: [&str; 4] = [
+    "filter_subject",
+    "subject_transforms",
+    "opt_start_seq",
+    "opt_start_time",
+];
 pub(super) const UNKNOWN_ACCOUNT: &str = "is unknown to the servers";
 const RESCUES_SINCE: Version = Version::new(2, 15, 0);
 
@@ -102,6 +109,30 @@ impl Situation {
                 .any(|one| one.version() < Some(RESCUES_SINCE))
         };
         self.lacks_meta_quorum() && self.undecided().is_empty() && is_old()
+    }
+
+    /// Whether messages wait for a mirror, and it has taken none since the first survey.
+    pub(super) fn is_stalled(&self, key: &StreamKey, now: &SeenStream) -> bool {
+        let (Some(mirror), Some(earlier)) = (&now.info.mirror, self.first.streams.get(key)) else {
+            return false;
+        };
+        let (config, last) = (&now.info.config["mirror"], now.info.state.last_seq);
+        // A mirror that retries reports no lag. Without filters and gaps, it needs the newest message of its upstream.
+        let takes_all = SELECTIONS.iter().all(|name| config[name].is_null());
+        let has_more = |upstream: StreamKey| {
+            self.first.streams.get(&upstream).is_some_and(|one| {
+                let own = one.info.state;
+                let sequences = own.last_seq.saturating_sub(own.first_seq).saturating_add(1);
+                last < own.last_seq && own.messages == sequences
+            })
+        };
+        let lacks_newest = || match self.mirrored(key) {
+            Some(upstream) => has_more(upstream),
+            // The imports are read after the last survey.
+            None => (self.first.accounts.keys())
+                .any(|id| *id != key.account && has_more(StreamKey::new(id, &mirror.name))),
+        };
+        last <= earlier.info.state.last_seq && (mirror.lag > 0 || (takes_all && lacks_newest()))
     }
 
     /// Returns the stream of the system that a stream mirrors.
