@@ -254,8 +254,11 @@ fn selects(service: &Value, (labels, _): Target<'_>) -> bool {
     selector.peek().is_some() && selector.all(|(key, value)| labels[key] == *value)
 }
 
-/// Returns the port of a pod to which a port of a service leads.
+/// Returns the port of a pod to which a port of a service leads. Servers have only ports for TCP.
 pub(crate) fn target_of(service: &Value, port: &Value, pods: &[Target<'_>]) -> Option<u64> {
+    if port["protocol"].as_str().is_some_and(|own| own != "TCP") {
+        return None;
+    }
     let (target, mut selected) = (
         &port["targetPort"],
         pods.iter().filter(|pod| selects(service, **pod)),
@@ -342,6 +345,7 @@ mod tests {
             ("websocket.allowed_origins", json!(["x"]), "listener websocket: allowed_origins is new"),
             ("spec.selector.app", json!("b"), "service s is gone"),
             ("spec.ports", json!([{ "port": 443, "targetPort": 443 }]), "service s: port 443 is different"),
+            ("spec.ports", json!([{ "port": 443, "targetPort": "nats", "protocol": "UDP" }]), "service s: port 443 is gone"),
             ("spec.ports", json!([{ "port": 444, "targetPort": "nats" }]), "service s: port 443 is gone"),
         ] {
             assert_eq!(changes(path, value), expected, "{path}");
