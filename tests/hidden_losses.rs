@@ -38,9 +38,14 @@ fn drill(top: &str, steps: [&[&str]; 2], restore: &str, code: i32) -> (Value, St
 
 #[track_caller]
 fn run(top: &str, steps: &[&str], code: i32) -> (Value, String) {
+    run_expecting("after-backup", top, steps, code)
+}
+
+#[track_caller]
+fn run_expecting(lost: &str, top: &str, steps: &[&str], code: i32) -> (Value, String) {
     let text = format!(
         "name = 'hidden'\nguarantee = 'restore-r1'\nabout = 'A runbook.'\ncluster.nodes = 1\n\
-         expect.lost = 'after-backup'\nexpect.unchecked = 'nothing'\nexpect.min_acknowledged = 1\n{top}\n\
+         expect.lost = '{lost}'\nexpect.unchecked = 'nothing'\nexpect.min_acknowledged = 1\n{top}\n\
          step = [{}]\n",
         steps.join(", ")
     );
@@ -70,6 +75,31 @@ fn keys_that_an_application_writes_again_are_checked(
     assert!(findings.contains(cause), "{findings}");
     // The values after the backup were rolled back, not replaced.
     assert!(run["lost"].as_u64() > Some(3), "{run}");
+}
+
+#[test]
+fn publishes_of_a_long_outage_hide_no_rollback() {
+    let keys = "keys = 20, config.max_msgs_per_subject = 1";
+    let top = format!("workload.rate = 100\nstream = [{{ {ORDERS}, {keys} }}]");
+    let (kill, start) = ("{ kill_all = {} }", "{ start_all = {} }");
+    let publish = "{ publish = { stream = 'O', messages = 30 } }";
+    let steps = [
+        "{ stop_workload = {} }",
+        publish,
+        kill,
+        "{ copy_disk = { node = 'n1', as = 'old' } }",
+        start,
+        publish,
+        kill,
+        "{ roll_back = { node = 'n1', to = 'old' } }",
+        // The first hundred publishes time out.
+        "{ start_workload = {} }",
+        "{ run = '6s' }",
+        start,
+        publish,
+    ];
+    let (_, findings) = run_expecting("nothing", &top, &steps, 10);
+    assert!(findings.contains("no replica stores"), "{findings}");
 }
 
 #[test]

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures_util::StreamExt as _;
-use lifeboat_wait::pause_for;
+use lifeboat_wait::{Probe, pause_for, until};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval};
@@ -140,8 +140,11 @@ impl Publisher {
         let number = self.next_number();
         let (id, payload, message) = self.message(number);
         let region = self.begin(client, &id, payload, &message);
-        let response = client.publish(&message, ANSWER_WITHIN).await;
-        let is_acknowledged = self.finish(id, region, publish_outcome(response, self.stream()));
+        let outcome = match wait_for_connection(client).await {
+            Ok(()) => publish_outcome(client.publish(&message, ANSWER_WITHIN).await, self.stream()),
+            Err(reason) => PublishOutcome::Unknown { reason },
+        };
+        let is_acknowledged = self.finish(id, region, outcome);
         if is_acknowledged {
             let mut first = self.first.lock().unwrap_or_else(PoisonError::into_inner);
             if first.numbers.len() < MAX_REPUBLISHED {
@@ -367,6 +370,21 @@ impl Turns {
         }
         None
     }
+}
+
+/// A client would buffer a message for the whole outage, and send it after its time is over. Such messages would take the
+/// sequences and keys of lost ones without an acknowledgement, and so hide their loss.
+async fn wait_for_connection(client: &Connection) -> Result<(), String> {
+    if client.is_connected() {
+        return Ok(());
+    }
+    let connected = until(ANSWER_WITHIN, || async {
+        match client.is_connected() {
+            true => Probe::Ready(()),
+            false => Probe::Pending(String::new()),
+        }
+    });
+    (connected.await).map_err(|_| format!("no connection within {ANSWER_WITHIN:?}"))
 }
 
 pub(super) fn publish_outcome(
