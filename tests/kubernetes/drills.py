@@ -143,12 +143,12 @@ def encryption_can_be_switched_on(case: Case) -> None:
 
 
 TAR = "kubectl exec -i nats-0 -- tar -C /data"
+RESTART = "kubectl delete pod nats-0 && kubectl rollout status sts/nats && sleep 5"
 SAVE_FILES = f'exec = {{ command = "{TAR} -cf - . >$LIFEBOAT_WORK/b", backup = "b" }}'
 
 
 def restore_and_restart(command: str) -> str:
-    restart = "kubectl delete pod nats-0 && kubectl rollout status sts/nats && sleep 5"
-    return f'exec = {{ command = "{command} && {restart}", restores = "b" }}'
+    return f'exec = {{ command = "{command} && {RESTART}", restores = "b" }}'
 
 
 def files_can_be_restored_with_kubectl(case: Case) -> None:
@@ -165,8 +165,30 @@ def files_can_be_restored_with_kubectl(case: Case) -> None:
 
 def restart_is_no_restore(case: Case) -> None:
     steps = ("delete_pod = {}", "wait_ready = {}", 'run = "3s"')
-    one_pod(case, SAVE_FILES, *steps, restore_and_restart("true"))
-    assert "changed no stream" in str(case.drill("inconclusive")["findings"])
+    # The second command ends while no server runs.
+    restart = 'exec = { command = "kubectl delete pod nats-0", restores = "b" }'
+    for restore in (restore_and_restart("true"), restart):
+        one_pod(case, SAVE_FILES, *steps, restore)
+        assert "changed no stream" in str(case.drill("inconclusive")["findings"])
+
+
+def stop_for_a_backup_is_no_disaster(case: Case) -> None:
+    save = f"{TAR} -cf - . >$LIFEBOAT_WORK/b && {RESTART}"
+    one_pod(
+        case,
+        "stop_workload = {}",
+        f'exec = {{ command = "{save}", backup = "b" }}',
+        "start_workload = {}",
+        'run = "5s"',
+        "stop_workload = {}",
+        "delete_pod = { volume = true }",
+        "wait_ready = {}",
+        restore_and_restart(f"{TAR} -xf - <$LIFEBOAT_WORK/b"),
+    )
+    file = case.directory / "drill.toml"
+    file.write_text(file.read_text().replace('"nothing"', '"after-backup"', 1))
+    run = case.drill("pass")
+    assert run["recovery_point_seconds"] > 3 and not run["destroyed_in_recovery"], run
 
 
 def apply(case: Case, render: str, values: Json) -> None:
@@ -353,6 +375,7 @@ CASES = [
     encryption_can_be_switched_on,
     files_can_be_restored_with_kubectl,
     restart_is_no_restore,
+    stop_for_a_backup_is_no_disaster,
     rendered_charts_can_be_applied,
     settings_without_the_users_of_the_drill_are_named,
     other_accounts_are_not_called_checked,

@@ -44,6 +44,9 @@ pub enum OutsideOperation {
     /// A command has ended, and the stream did not respond to the request for an inventory.
     #[doc(hidden)]
     Unlisted,
+    /// The servers announced nothing of the last restore, so its command can only have replaced files.
+    #[doc(hidden)]
+    Unannounced,
     /// The command of the last restore had no store, and the servers announced no change of any stream.
     #[doc(hidden)]
     Untouched,

@@ -501,6 +501,26 @@ fn a_stop_for_a_backup_does_not_start_the_recovery_time() {
 }
 
 #[test]
+fn a_stop_inside_a_backup_starts_the_recovery_time_only_without_a_later_fault() {
+    let start = |has_later_fault: bool| {
+        let fault = |kind| json!({ "event": "fault-started", "fault": kind, "node": "n1" });
+        let run = Run::start().wait(1);
+        let backup = json!({ "backup": { "backup": "b", "began_us": run.now() } });
+        let run = run.wait(0).wait(1).event(fault("stop")).by_script(&backup);
+        let mut run = run.publish(1, "x").wait(8);
+        if has_later_fault {
+            run = run.event(fault("kill"));
+        }
+        let run = run.outside("restore").event(fault("stop")).publish(2, "y");
+        let run = run.event(json!({ "event": "recovered", "stream": "S" }));
+        let rules = rules(LossScope::AfterBackup, &Value::Null);
+        let span = recovery_span(&Model::new(&rules, &HistoryIndex::new(&run.0)));
+        span.unwrap().0 / 1_000_000
+    };
+    assert_eq!([true, false].map(start), [10, 2]);
+}
+
+#[test]
 fn a_purge_that_keeps_messages_has_removed_the_older_ones() {
     let run = Run::start().publish(1, "x").publish(2, "y");
     let purge = json!({ "stream": "S", "first": 0, "last": u64::MAX, "keep": 1, "certain_until_us": run.now() });
@@ -724,6 +744,27 @@ fn a_restart_counts_as_a_restore_only_if_it_changed_the_stream() {
     assert!(has_gap(2, &[(1, "x"), (2, "y")]), "unchanged");
     assert!(!has_gap(2, &[(1, "x")]), "rolled back");
     assert!(!has_gap(0, &[(1, "x")]), "filled");
+}
+
+#[test]
+fn buffered_publishes_leave_a_restore_of_files_unproved() {
+    // The backup needs sequence 2, and the stream keeps three messages.
+    let has_gap = |buffered: u64, restored: u64| {
+        let run = Run::start().publish(1, "x").publish(2, "y").wait(0);
+        let run = run.outside("backup").wait(1);
+        let run = (0..buffered).fold(run, |run, _| run.publish_without_response("?"));
+        let run = run.outside("restore").by_script(&json!("unannounced"));
+        let last = restored + buffered;
+        let run = run.list(last, 3, &[(last - 2, last)]);
+        let new = [(last + 1, "a"), (last + 2, "b"), (last + 3, "c")];
+        let run = (new.iter()).fold(run, |run, (own, text)| run.publish(*own, text));
+        let bounds = json!({ "event": "stream-bounds", "stream": "S", "first_sequence": last + 1, "last_sequence": last + 3 });
+        run.event(bounds).has_gap(&json!({ "max_msgs": 3 }), &new)
+    };
+    assert!(!has_gap(1, 2), "the inventory has the backup");
+    assert!(has_gap(3, 2), "all was evicted before it");
+    assert!(has_gap(2, 1), "the backup was too old");
+    assert!(has_gap(3, 0), "the backup was empty");
 }
 
 #[test]

@@ -22,6 +22,17 @@ impl<'a> HistoryIndex<'a> {
         self.event_at(self.events[event].at_us.saturating_sub(LAG_US))
     }
 
+    /// Returns the event after which a fault can be the reason for the last restore of a stream. On Kubernetes, the command of
+    /// a backup can stop the servers itself.
+    pub(crate) fn after_restored_backup(&self, stream: &StreamIndex<'_>) -> Option<EventNumber> {
+        let (backup, restore) = (stream.restored_backup()?, stream.restores.last()?);
+        let has_later_fault = |end: &EventNumber| {
+            (self.faults.iter()).any(|one| (*end..restore.start).contains(&one.start_event))
+        };
+        let end = backup.end.filter(|_| restore.outside.is_some());
+        Some(end.filter(has_later_fault).unwrap_or(backup.event))
+    }
+
     /// Without a fault, the deletion of a stream is the disaster.
     fn add_first_disaster(&mut self, event: EventNumber) {
         if self.faults.is_empty() {
@@ -81,6 +92,10 @@ impl<'a> HistoryIndex<'a> {
                 (self.stream(name).witnesses).push((events, inventory.as_ref()));
             }
             OutsideOperation::Unlisted => self.stream(name).unlisted.push(number),
+            OutsideOperation::Unannounced => {
+                let stream = self.stream(name);
+                stream.last_unannounced = stream.restores.last().map(|one| one.start);
+            }
             OutsideOperation::Untouched => self.stream(name).idle_restores += 1,
             OutsideOperation::Restarted => {
                 let stream = self.stream(name);

@@ -66,6 +66,8 @@ pub struct StreamIndex<'a> {
     pub(crate) idle_restores: usize,
     /// The starts of those in which it changed none through the API, but restarted servers.
     pub(crate) restarting_restores: Vec<EventNumber>,
+    /// The start of the last one that the servers did not announce.
+    pub(crate) last_unannounced: Option<EventNumber>,
     /// What it had after other programs had run, each with the events between which it was taken.
     pub(crate) inventories: Vec<(Range<EventNumber>, &'a Inventory)>,
     /// The same between the steps of a lab, unless the stream was not found.

@@ -103,8 +103,7 @@ fn has_lost_everything(check: StreamCheck<'_>) -> bool {
 /// Returns the fault from which a stream had to recover: the first one after the backup that was restored, or else the
 /// last one.
 fn disaster<'a>(index: &'a HistoryIndex<'_>, stream: &StreamIndex<'_>) -> Option<&'a Fault> {
-    let after_backup = stream
-        .restored_backup()
-        .and_then(|backup| (index.faults.iter()).find(|fault| fault.start_event > backup.event));
+    let after_backup = (index.after_restored_backup(stream))
+        .and_then(|event| (index.faults.iter()).find(|fault| fault.start_event > event));
     after_backup.or(index.faults.last())
 }

@@ -83,7 +83,7 @@ fn first_disaster<'a>(index: &'a HistoryIndex<'_>) -> Option<&'a Fault> {
     let streams = || index.streams.values();
     let restored = streams().filter(|one| one.outside_backup().is_some());
     let after_backup = || {
-        let backup = (restored.filter_map(|one| Some(one.restored_backup()?.event))).min()?;
+        let backup = (restored.filter_map(|one| index.after_restored_backup(one))).min()?;
         let (planned, later) =
             (index.faults).split_at(index.faults.partition_point(|one| one.start_event < backup));
         let is_planned = |one: &Fault| matches!(&index.events[one.start_event].event, Event::FaultStarted { fault, .. } if fault == "stop" || fault == "pause");

@@ -3,7 +3,7 @@
 use super::lives::ExpectedState;
 use super::reason::Reason;
 use super::stream::StreamCheck;
-use crate::checker::index::{EventNumber, LAG_US};
+use crate::checker::index::{AckedMessage, EventNumber, LAG_US};
 
 impl StreamCheck<'_> {
     /// Returns why the messages that the stream has removed may have been lost before.
@@ -25,11 +25,48 @@ impl StreamCheck<'_> {
             .any(|end| matters(end) && self.is_listed_late(*end))
         {
             Some("it did not list its messages in time after a script")
+        } else if self.is_overwritten_after_restore() {
+            Some("clients may have replaced the restored ones before it listed them")
         } else if inventories.any(|(events, one)| matters(&events.start) && !one.is_exact()) {
             Some("it could not list all of its deleted messages")
         } else {
             None
         }
+    }
+
+    /// Whether the first inventory after a restore of files proves neither the end of the backup, nor any message of it. The
+    /// servers start before the drill can ask them, and clients then send at once what they have buffered.
+    fn is_overwritten_after_restore(&self) -> bool {
+        let stream = self.stream;
+        let restore =
+            (stream.restores.last()).filter(|one| stream.last_unannounced == Some(one.start));
+        let Some((restore, backup)) = restore.zip(stream.restored_backup()) else {
+            return false;
+        };
+        let is_removed = self.absences().any(|(_, one, reason)| {
+            matches!(reason, Reason::Evicted | Reason::Replaced)
+                && one.acked_event < backup.event
+                && one.sequence == backup.last_sequence
+        });
+        let listed = (self.state.inventories.0.first()).map(|own| &stream.inventories[*own]);
+        let Some((events, inventory)) = listed.filter(|_| is_removed) else {
+            return false;
+        };
+        let all = || stream.acknowledged.iter();
+        let last = all().rfind(|one| one.acked_event < restore.start);
+        let last_event = last.map_or(0, |one| one.acked_event);
+        let listed_us = self.index.events[events.end].at_us;
+        let unknown = (stream.unknown_publishes.iter())
+            .chain(&self.index.apps.unknown_publishes)
+            .filter(|one| last_event < one.ended_event && one.sent_at_us <= listed_us);
+        let newer = all().filter(|one| {
+            restore.start <= one.acked_event && one.sequence <= inventory.last_sequence
+        });
+        let is_early = |one: &AckedMessage<'_>| restore.end.is_none_or(|end| one.sent_event < end);
+        let (unknown, has_early) = (unknown.count(), newer.clone().any(is_early));
+        let restored = (inventory.last_sequence).saturating_sub((unknown + newer.count()) as u64);
+        let has_old = (inventory.ranges.first()).is_some_and(|(first, _)| *first <= restored);
+        (unknown > 0 || has_early) && !(has_old && backup.last_sequence <= restored)
     }
 
     /// Whether the stream has lost its sequences at a time when it had removed all of its messages anyway.

@@ -172,13 +172,14 @@ impl DrillContext<'_> {
     /// Returns the doubt about a command that has restored nothing through the API, and had no store.
     fn doubt_about_restore(&self) -> Option<OutsideOperation> {
         // The servers do not announce what it has restored elsewhere.
-        if self.setup.recovery_cluster.is_some() || self.cluster().reachable().is_empty() {
+        if self.setup.recovery_cluster.is_some() {
             return None;
         }
+        let has_servers = !self.cluster().reachable().is_empty();
         // On Kubernetes, a command can replace the files of a server that it starts.
         let (pods, outside) = (self.serving_pods(), self.outside.lock());
         match pods == outside.pods {
-            true => Some(OutsideOperation::Untouched),
+            true => has_servers.then_some(OutsideOperation::Untouched),
             false => (outside.had_all_streams).then_some(OutsideOperation::Restarted),
         }
     }
@@ -230,6 +231,9 @@ impl DrillContext<'_> {
                 changed.get(stream).copied().flatten().unwrap_or(now),
             );
             self.record_outside(stream, operation);
+            if changed.is_empty() && !is_unobserved && self.setup.recovery_cluster.is_none() {
+                self.record_outside(stream, OutsideOperation::Unannounced);
+            }
             if let Some(doubt) = doubt.clone().filter(|_| !is_unobserved) {
                 self.record_outside(stream, doubt);
             }
