@@ -222,6 +222,7 @@ fn drills_are_selected_and_listed_by_their_old_guarantee() {
 #[case(FIRST, "lab-not-run", "inconclusive", "ORDERS has no follower")]
 #[case(SECOND, "rolled-back", "fail", "lost-suffix")]
 #[case("result-3", "rolled-back", "fail", "lost-suffix")]
+#[case("result-3", "restarted", "inconclusive", "changed no stream")]
 fn checkers_reach_the_stored_result_of_a_drill(
     #[case] release: &str,
     #[case] drill: &str,
@@ -232,7 +233,12 @@ fn checkers_reach_the_stored_result_of_a_drill(
         &Lifeboat::new(),
         &sample(release, &format!("drill/{drill}")),
     );
-    assert!(html.contains(&format!("{drill} on nats-server 2.15.1: {result}")));
+    let server = if drill == "restarted" {
+        "2.14.6"
+    } else {
+        "2.15.1"
+    };
+    assert!(html.contains(&format!("{drill} on nats-server {server}: {result}")));
     assert!(html.contains(text));
     for problem in ["in the history", "scenario is invalid", "truncated:"] {
         assert!(!html.contains(problem), "{problem}");
