@@ -114,27 +114,34 @@ impl<'a> HistoryIndex<'a> {
                 backup,
                 began_us,
                 ended_us,
-            } => {
-                let start = self.event_at(*began_us);
-                // A server can stop the stream before it has sent the advisory of its deletion.
-                self.add_first_disaster(start);
-                // The backup of an account can save consumers before its first stream.
-                let backups = (self.streams.values()).filter_map(|one| one.backups.get(&**backup));
-                let saved = backups.map(|backup| backup.event).min();
-                let saved = saved.map(|event| self.shortly_before(event));
-                let (deliveries_from, end) = (self.shortly_before(start), self.event_at(*ended_us));
-                let outside = OutsideRestore {
-                    deliveries_from,
-                    saved,
-                };
-                self.stream(name).restores.push(Restore {
-                    start,
-                    end: Some(end),
-                    backup,
-                    outside: Some(outside),
-                });
-            }
+            } => self.add_outside_restore(name, backup, (*began_us, *ended_us)),
         }
+    }
+
+    fn add_outside_restore(
+        &mut self,
+        name: &'a str,
+        backup: &'a str,
+        (began_us, ended_us): (u64, u64),
+    ) {
+        let start = self.event_at(began_us);
+        // A server can stop the stream before it has sent the advisory of its deletion.
+        self.add_first_disaster(start);
+        // The backup of an account can save consumers before its first stream.
+        let backups = (self.streams.values()).filter_map(|one| one.backups.get(backup));
+        let saved = backups.map(|backup| backup.event).min();
+        let saved = saved.map(|event| self.shortly_before(event));
+        let (deliveries_from, end) = (self.shortly_before(start), self.event_at(ended_us));
+        let outside = OutsideRestore {
+            deliveries_from,
+            saved,
+        };
+        self.stream(name).restores.push(Restore {
+            start,
+            end: Some(end),
+            backup,
+            outside: Some(outside),
+        });
     }
 }
 
