@@ -2,7 +2,8 @@
 
 use semver::Version;
 
-use super::publisher::{Publisher, publish_outcome};
+use super::outcome::publish_outcome;
+use super::publisher::Publisher;
 use super::recorder::ANSWER_WITHIN;
 use crate::history::{ClientEvent, PublishOutcome};
 use lifeboat_engine::jetstream::{Connection, RequestError};

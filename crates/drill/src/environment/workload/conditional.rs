@@ -2,7 +2,8 @@
 
 use futures_util::future::join_all;
 
-use super::publisher::{Publisher, publish_outcome};
+use super::outcome::publish_outcome;
+use super::publisher::Publisher;
 use super::recorder::ANSWER_WITHIN;
 use crate::history::ClientEvent;
 use lifeboat_engine::jetstream::{Connection, RequestError};

@@ -4,6 +4,7 @@ mod batches;
 mod clients;
 mod conditional;
 mod consumer;
+mod outcome;
 mod progress;
 mod publisher;
 mod reader;

@@ -6,18 +6,19 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures_util::StreamExt as _;
-use lifeboat_wait::{Probe, pause_for, until};
+use lifeboat_wait::pause_for;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval};
 
 use super::clients::Clients;
+use super::outcome::{publish_outcome, wait_for_connection};
 use super::progress::LoadCounters;
 use super::recorder::{ANSWER_WITHIN, RETRY_DELAY, Recorder};
-use crate::history::{ClientEvent, Event, PubAck, PublishOutcome};
+use crate::history::{ClientEvent, Event, PublishOutcome};
 use crate::spec::{PublishMode, StreamSpec, Workload};
 use lifeboat_archive::model::Digest;
-use lifeboat_engine::jetstream::{Acknowledgement, Connection, OutgoingMessage, RequestError};
+use lifeboat_engine::jetstream::{Connection, OutgoingMessage};
 
 /// The most concurrent publishes of the workload. If servers hang, publishers wait.
 const MAX_IN_FLIGHT: usize = 256;
@@ -369,46 +370,5 @@ impl Turns {
             }
         }
         None
-    }
-}
-
-/// A client would buffer a message for the whole outage, and send it after its time is over. Such messages would take the
-/// sequences and keys of lost ones without an acknowledgement, and so hide their loss.
-async fn wait_for_connection(client: &Connection) -> Result<(), String> {
-    if client.is_connected() {
-        return Ok(());
-    }
-    let connected = until(ANSWER_WITHIN, || async {
-        match client.is_connected() {
-            true => Probe::Ready(()),
-            false => Probe::Pending(String::new()),
-        }
-    });
-    (connected.await).map_err(|_| format!("no connection within {ANSWER_WITHIN:?}"))
-}
-
-pub(super) fn publish_outcome(
-    response: Result<Acknowledgement, RequestError>,
-    own_stream: &str,
-) -> PublishOutcome {
-    match response {
-        Ok(Acknowledgement {
-            sequence,
-            stream,
-            domain,
-            ..
-        }) => PublishOutcome::Acknowledged(PubAck {
-            sequence,
-            stream: Some(stream).filter(|stream| stream != own_stream),
-            domain,
-        }),
-        Err(error @ (RequestError::Rejected { .. } | RequestError::NoResponders { .. })) => {
-            PublishOutcome::Rejected {
-                reason: error.to_string(),
-            }
-        }
-        Err(error) => PublishOutcome::Unknown {
-            reason: error.to_string(),
-        },
     }
 }
