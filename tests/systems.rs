@@ -87,6 +87,7 @@ cases! {
     empty_upstream_gets_its_sequences_back,
     upstreams_are_restored_before_their_copies,
     mirror_that_takes_no_messages_is_not_healthy,
+    filtered_mirror_of_a_rolled_back_upstream_is_found,
 }
 
 cases! {

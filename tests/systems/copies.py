@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import shutil
+import signal
 from collections.abc import Iterable
 from pathlib import Path
 
 from advice import TRIAGE, cases_of
 from fixtures import follow_triage, read_all
 from jwts import Json
-from plain import Plain
+from plain import Plain, until
 from servers import VERSION, Result, Servers, upstream
 
 COPIES: dict[str, Json] = {
@@ -174,3 +175,60 @@ async def mirror_that_takes_no_messages_is_not_healthy(path: Path) -> None:
         await shop.wait_for("FREE", payloads[-5:])
         result = (await servers.run(TRIAGE)).expect(11, "it stays at sequence").json
         assert cases_of(result)["shop/FREE"] == "healthy", result
+        # The surveys end before they show that it lasts.
+        running = asyncio.create_task(servers.run(TRIAGE))
+        await asyncio.sleep(2.5)
+        servers.processes["n1"].send_signal(signal.SIGSTOP)
+        cut = await running
+        cases = cases_of(cut.json) if cut.code == 11 else {}
+        assert cut.code != 0 and cases.get("shop/FULL") != "healthy", cut
+
+
+async def filtered_mirror_of_a_rolled_back_upstream_is_found(path: Path) -> None:
+    async def publish_both(count: int) -> None:
+        shop, billing = await servers.login("shop"), await servers.login("billing")
+        payloads = []
+        for _ in range(count):
+            await shop.request("ORDERS.y", {"other": True})
+            payloads += await shop.publish("ORDERS", 1)
+        for name in mirrors:
+            await billing.wait_for(name, payloads[-1:])
+
+    async def wait_for_reset() -> None:
+        for name in mirrors:
+            state = (await billing.api(f"STREAM.INFO.{name}"))["state"]
+            assert state["last_seq"] == 20, state
+
+    of_shop = upstream("billing", "shop", "ORDERS")
+    transforms = [{"src": f"ORDERS.{one}", "dest": f"new.{one}"} for one in "xz"]
+    mirrors: dict[str, Json] = {
+        "FILTERED": {"filter_subject": "ORDERS.x"},
+        "RENAMED": {"subject_transforms": transforms},
+    }
+    logins = f"{TRIAGE} --context shop --context billing --time-limit 2m"
+    async with Servers(path, accounts=ACCOUNTS, version="2.12.8") as servers:
+        await servers.start()
+        shop, billing = await servers.login("shop"), await servers.login("billing")
+        await shop.create("ORDERS")
+        for name, selection in mirrors.items():
+            await billing.create(name, mirror=of_shop | selection)
+        await publish_both(10)
+        servers.stop()
+        disk = path / "n1/jetstream/shop"
+        shutil.copytree(disk, path / "snapshot")
+        await servers.start()
+        await publish_both(5)
+        unchecked = str((await servers.run(logins)).expect(0).json["unchecked"])
+        assert "filtered mirrors" not in unchecked, unchecked
+        servers.stop()
+        shutil.rmtree(disk)
+        shutil.copytree(path / "snapshot", disk)
+        await servers.start()
+        shop, billing = await servers.login("shop"), await servers.login("billing")
+        await until(wait_for_reset)
+        unchecked = str((await servers.run(TRIAGE)).json["unchecked"])
+        assert all(f"billing/{name}" in unchecked for name in mirrors), unchecked
+        result = (await servers.run(logins)).expect(11, "it counts 5 messages").json
+        assert {cases_of(result)[f"billing/{one}"] for one in mirrors} == {"unknown"}
+        # Reading a message beyond their end would have moved them ahead again.
+        await wait_for_reset()

@@ -64,6 +64,7 @@ class Servers(contextlib.AsyncExitStack):
         nodes: int = 1,
         has_operator: bool = False,
         accounts: Sequence[str] = ACCOUNTS,
+        version: str = VERSION,
     ) -> None:
         super().__init__()
         directory.mkdir(exist_ok=True)
@@ -80,7 +81,7 @@ class Servers(contextlib.AsyncExitStack):
         self.gateways = {node: self.reserve_port() for node in self.nodes}
         self.urls = [f"nats://127.0.0.1:{port}" for port, _ in self.ports.values()]
         self.binary = subprocess.check_output(
-            [LIFEBOAT, "servers", "fetch", VERSION], text=True
+            [LIFEBOAT, "servers", "fetch", version], text=True
         ).strip()
         for name, key in self.keys.items():
             login = {"user": name, "password": f"secret-{name}"}

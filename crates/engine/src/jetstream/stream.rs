@@ -86,6 +86,11 @@ pub struct StreamState {
 }
 
 impl StreamState {
+    /// Whether messages are missing between the first one and the last sequence.
+    pub(crate) fn has_gaps(&self) -> bool {
+        (1..=self.last_seq.saturating_sub(self.first_seq)).contains(&self.messages)
+    }
+
     /// Returns the sequence that its messages reach at least. Servers up to 2.12 set the last sequence of a mirror back to
     /// that of its upstream, and keep the later messages.
     pub(crate) fn reached_sequence(&self) -> u64 {

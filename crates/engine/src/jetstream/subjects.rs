@@ -10,6 +10,7 @@ use serde_json::json;
 use super::connection::Connection;
 use super::error::{RequestError, Result};
 use super::messages::ReadAhead;
+use super::stream::StreamState;
 use lifeboat_archive::model::StoredMessage;
 
 /// The number of subjects in a page of the server.
@@ -32,6 +33,8 @@ struct Page {
 struct State {
     #[serde(default)]
     subjects: BTreeMap<String, u64>,
+    #[serde(flatten)]
+    totals: StreamState,
 }
 
 /// Which message of a subject to read.
@@ -114,6 +117,19 @@ impl Connection {
             subjects.into_iter().for_each(&mut on_subject);
         }
         Ok(())
+    }
+
+    /// Returns the state of a stream, and the number of its messages that match a filter.
+    pub(crate) async fn count_messages(
+        &self,
+        stream: &str,
+        filter: &str,
+        reached: u64,
+    ) -> Result<(StreamState, u64)> {
+        let body = json!({ "subjects_filter": filter });
+        let Page { state, .. } = self.ask_leader(stream, &body, reached).await?;
+        let messages = state.subjects.into_values().fold(0, u64::saturating_add);
+        Ok((state.totals, messages))
     }
 
     /// Whether the leader keeps listing a subject whose last message it does not find.

@@ -1,7 +1,6 @@
 //! Finds what the streams lack of their backups, with the code of the audit.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use tokio::time::{Instant, timeout_at};
 
@@ -25,17 +24,17 @@ struct Read {
 }
 
 impl Situation {
-    /// Logins read messages for no longer than `within`.
+    /// Logins read messages until the deadline.
     pub(super) async fn compare_with_backups(
         &mut self,
         system: &Connection,
         options: &TriageOptions,
-        within: Duration,
+        deadline: Instant,
     ) {
         let Some(backups) = &options.backups else {
             return;
         };
-        let (deadline, mut unread, mut late) = (Instant::now() + within, Vec::new(), Vec::new());
+        let (mut unread, mut late) = (Vec::new(), Vec::new());
         let (mut by_logins, forks) = tokio::join!(
             self.compare_through_logins(backups, deadline),
             self.compare_copies(backups, deadline)

@@ -251,6 +251,14 @@ impl Stream<'_> {
                 situation.label(upstream)
             ));
         }
+        if let Some((surplus, upstream)) = situation.surpluses.get(key).zip(situation.mirrored(key))
+        {
+            return Some(format!(
+                "it counts {} that {} no longer has, so that has gone back, and the mirror can skip new ones; keep a copy of its disk, delete it, and create it again, or pass --dismiss",
+                count(*surplus, "message"),
+                situation.label(&upstream)
+            ));
+        }
         for (upstream, position) in situation.positions.get(key).into_iter().flatten() {
             let upstream = situation
                 .imports
@@ -283,9 +291,15 @@ impl Stream<'_> {
             seen.info.state,
             situation.last.streams.get(&upstream)?.info.state.last_seq,
         );
-        (own.last_seq < end && situation.is_lasting && situation.is_stalled(key, seen)).then(|| {
+        let remedy = match situation.is_lasting {
+            true => {
+                "if that lasts two minutes and it is not full, back it up, delete it, and create it again"
+            }
+            false => "raise --time-limit to see whether that lasts",
+        };
+        (own.last_seq < end && situation.is_stalled(key, seen)).then(|| {
             format!(
-                "it stays at sequence {} of {end} of {}; if that lasts two minutes and it is not full, back it up, delete it, and create it again",
+                "it stays at sequence {} of {end} of {}; {remedy}",
                 own.last_seq,
                 situation.label(&upstream)
             )

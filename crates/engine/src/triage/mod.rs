@@ -22,6 +22,7 @@ mod run;
 mod situation;
 mod steps;
 mod stream;
+mod surplus;
 
 pub use options::TriageOptions;
 pub use result::{

@@ -89,7 +89,9 @@ impl Situation {
             .within
             .saturating_sub(began.elapsed())
             .min(request_within);
-        own.compare_with_backups(connection, options, within.max(rest()))
+        let deadline = tokio::time::Instant::now() + within.max(rest());
+        own.count_filtered_mirrors(deadline).boxed().await;
+        own.compare_with_backups(connection, options, deadline)
             .boxed()
             .await;
         Ok(own)

@@ -11,13 +11,8 @@ use crate::copies::{StreamKey, UpstreamName};
 use crate::jetstream::Connection;
 use crate::survey::{Health, Imports, RollCall, SeenStream, Survey, is_same_node};
 
-/// The settings with which a mirror leaves out messages.
-const SELECTIONS: [&str; 4] = [
-    "filter_subject",
-    "subject_transforms",
-    "opt_start_seq",
-    "opt_start_time",
-];
+/// The settings with which a mirror leaves out the first messages.
+const STARTS: [&str; 2] = ["opt_start_seq", "opt_start_time"];
 pub(super) const UNKNOWN_ACCOUNT: &str = "is unknown to the servers";
 const RESCUES_SINCE: Version = Version::new(2, 15, 0);
 
@@ -47,6 +42,8 @@ pub(super) struct Situation {
     pub(super) absences: BTreeMap<StreamKey, Vec<Absence>>,
     /// The copies that have another message than an upstream, with that and its sequence.
     pub(super) forks: BTreeMap<StreamKey, (StreamKey, u64)>,
+    /// The filtered mirrors that have more messages than their upstreams have for them, with that number.
+    pub(super) surpluses: BTreeMap<StreamKey, u64>,
     /// Only its checks that were not made are used.
     pub(super) facts: Facts,
 }
@@ -118,12 +115,12 @@ impl Situation {
         };
         let (config, last) = (&now.info.config["mirror"], now.info.state.last_seq);
         // A mirror that retries reports no lag. Without filters and gaps, it needs the newest message of its upstream.
-        let takes_all = SELECTIONS.iter().all(|name| config[name].is_null());
+        let takes_all =
+            now.info.is_full_mirror() && STARTS.iter().all(|name| config[name].is_null());
         let has_more = |upstream: StreamKey| {
             self.first.streams.get(&upstream).is_some_and(|one| {
                 let own = one.info.state;
-                let sequences = own.last_seq.saturating_sub(own.first_seq).saturating_add(1);
-                last < own.last_seq && own.messages == sequences
+                last < own.last_seq && own.messages > 0 && !own.has_gaps()
             })
         };
         let lacks_newest = || match self.mirrored(key) {
