@@ -749,6 +749,59 @@ fn a_backup_of_another_program_has_what_preceded_it(
     assert_eq!(kinds(&report), expected, "{:?}", report.findings);
 }
 
+/// The backup has five messages. The stream gives its last inventory then, and none before the command that restarts it.
+#[rstest::rstest]
+#[case::no_response(5, false, 5, true)]
+#[case::no_response_and_rolled_back(8, false, 5, false)]
+#[case::down_and_kept(8, true, 8, true)]
+#[case::down_and_rolled_back(8, true, 5, false)]
+#[case::down_and_possibly_destroyed(5, true, 5, false)]
+fn a_restart_is_no_restore_of_a_stream_that_goes_on(
+    #[case] published: u64,
+    #[case] has_fault: bool,
+    #[case] kept: usize,
+    #[case] is_idle: bool,
+) {
+    let add = |history: &mut HistoryBuilder, operation: &dyn Fn(u64) -> _| {
+        let (stream, operation) = (S.into(), operation(history.events.len() as u64));
+        history.events.push(Event::Outside { stream, operation });
+    };
+    let mut history = HistoryBuilder::new();
+    history.publish(1..=5);
+    add(&mut history, &|now| {
+        OutsideOperation::backup("b", now, None)
+    });
+    add(&mut history, &|requested_us| {
+        OutsideOperation::Left(Inventory {
+            requested_us,
+            last_sequence: 5,
+            last_time_ns: None,
+            messages: 5,
+            bytes: 500,
+            ranges: vec![(1, 5)],
+            subjects: None,
+        })
+    });
+    history.publish(6..=published);
+    if has_fault {
+        history.fault();
+    }
+    add(&mut history, &|now| {
+        OutsideOperation::restore("b", now, now)
+    });
+    add(&mut history, &|_| OutsideOperation::Unannounced);
+    add(&mut history, &|_| OutsideOperation::Restarted);
+    history.stream.truncate(kept);
+    let (rules, events) = (rules(LossScope::AfterBackup, 1), history.end(&[unchanged]));
+    let (report, details) = verdict::judge(&state::Model::new(
+        &rules,
+        &index::HistoryIndex::new(&events),
+    ));
+    let gaps = details.coverage[0].unchecked.join("; ");
+    assert_eq!(kinds(&report), []);
+    assert_eq!(gaps.contains("changed no stream"), is_idle, "{gaps}");
+}
+
 #[test]
 fn a_restore_allows_one_redelivery_per_message() {
     let mut history = HistoryBuilder::new();

@@ -98,8 +98,8 @@ pub(crate) struct Outside {
     pub(super) backups: BTreeMap<String, u64>,
     /// The pods that served when the last command began.
     pub(super) pods: BTreeSet<(String, String)>,
-    /// Whether every stream responded when the last restore by a command began.
-    pub(super) had_all_streams: bool,
+    /// Whether the servers did not find a stream when the last restore by a command began. A timeout does not count.
+    pub(super) lacked_stream: bool,
     pub(crate) announced: Announced,
     /// The streams of which an inventory is due.
     pub(super) unlisted: BTreeSet<String>,

@@ -229,6 +229,25 @@ pub(crate) struct OutsideRestore {
     pub(crate) deliveries_from: EventNumber,
     /// The backup has the acknowledgements from before this event. Not set if no backup is known.
     pub(crate) saved: Option<EventNumber>,
+    pub(crate) evidence: RestoreEvidence,
+}
+
+/// What shows that another program has restored a stream.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum RestoreEvidence {
+    /// The servers announced it, or could not be heard.
+    Announced,
+    /// The command can have replaced files.
+    Files,
+    /// It only stopped or started servers, as far as the drill has seen.
+    Restart,
+    Nothing,
+}
+
+impl Restore<'_> {
+    pub(crate) fn evidence(&self) -> RestoreEvidence {
+        (self.outside.as_ref()).map_or(RestoreEvidence::Announced, |one| one.evidence)
+    }
 }
 
 /// The replica of a stream on one node.

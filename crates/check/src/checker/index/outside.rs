@@ -3,7 +3,7 @@
 //! Nothing has read such a backup. It must have what was acknowledged before it began, and every message before the newest
 //! one that it brought back. It may have more.
 
-use super::events::{Backup, EventNumber, OutsideRestore, Restore, events_before};
+use super::events::{Backup, EventNumber, OutsideRestore, Restore, RestoreEvidence, events_before};
 use super::stream::StreamIndex;
 use super::{Fault, HistoryIndex};
 use crate::history::{AppEvent, Event, OBSERVED, OutsideOperation};
@@ -92,15 +92,9 @@ impl<'a> HistoryIndex<'a> {
                 (self.stream(name).witnesses).push((events, inventory.as_ref()));
             }
             OutsideOperation::Unlisted => self.stream(name).unlisted.push(number),
-            OutsideOperation::Unannounced => {
-                let stream = self.stream(name);
-                stream.last_unannounced = stream.restores.last().map(|one| one.start);
-            }
-            OutsideOperation::Untouched => self.stream(name).idle_restores += 1,
-            OutsideOperation::Restarted => {
-                let stream = self.stream(name);
-                (stream.restarting_restores).extend(stream.restores.last().map(|one| one.start));
-            }
+            OutsideOperation::Unannounced => self.set_evidence(name, RestoreEvidence::Files),
+            OutsideOperation::Untouched => self.set_evidence(name, RestoreEvidence::Nothing),
+            OutsideOperation::Restarted => self.set_evidence(name, RestoreEvidence::Restart),
             OutsideOperation::Removal => self.stream(name).outside_removals.push(number),
             OutsideOperation::OtherBackup => {
                 self.stream(name).other_backup.get_or_insert(number);
@@ -115,6 +109,13 @@ impl<'a> HistoryIndex<'a> {
                 began_us,
                 ended_us,
             } => self.add_outside_restore(name, backup, (*began_us, *ended_us)),
+        }
+    }
+
+    fn set_evidence(&mut self, name: &'a str, evidence: RestoreEvidence) {
+        let last = self.stream(name).restores.last_mut();
+        if let Some(outside) = last.and_then(|one| one.outside.as_mut()) {
+            outside.evidence = evidence;
         }
     }
 
@@ -135,6 +136,7 @@ impl<'a> HistoryIndex<'a> {
         let outside = OutsideRestore {
             deliveries_from,
             saved,
+            evidence: RestoreEvidence::Announced,
         };
         self.stream(name).restores.push(Restore {
             start,

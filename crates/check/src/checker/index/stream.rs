@@ -62,12 +62,6 @@ pub struct StreamIndex<'a> {
     /// The last deletion by another program. Unlike that of a step, it excuses nothing.
     pub(crate) outside_deletion: Option<EventNumber>,
     pub(crate) restores: Vec<Restore<'a>>,
-    /// The number of those in which a command changed no stream.
-    pub(crate) idle_restores: usize,
-    /// The starts of those in which it changed none through the API, but restarted servers.
-    pub(crate) restarting_restores: Vec<EventNumber>,
-    /// The start of the last one that the servers did not announce.
-    pub(crate) last_unannounced: Option<EventNumber>,
     /// What it had after other programs had run, each with the events between which it was taken.
     pub(crate) inventories: Vec<(Range<EventNumber>, &'a Inventory)>,
     /// The same between the steps of a lab, unless the stream was not found.

@@ -3,7 +3,7 @@
 use super::lives::ExpectedState;
 use super::reason::Reason;
 use super::stream::StreamCheck;
-use crate::checker::index::{AckedMessage, EventNumber, LAG_US};
+use crate::checker::index::{AckedMessage, EventNumber, LAG_US, Restore, RestoreEvidence};
 
 impl StreamCheck<'_> {
     /// Returns why the messages that the stream has removed may have been lost before.
@@ -39,7 +39,7 @@ impl StreamCheck<'_> {
     fn is_overwritten_after_restore(&self) -> bool {
         let stream = self.stream;
         let restore =
-            (stream.restores.last()).filter(|one| stream.last_unannounced == Some(one.start));
+            (stream.restores.last()).filter(|one| one.evidence() != RestoreEvidence::Announced);
         let Some((restore, backup)) = restore.zip(stream.restored_backup()) else {
             return false;
         };
@@ -83,28 +83,41 @@ impl StreamCheck<'_> {
 
     /// Whether it has restores, and none of their commands has changed any stream.
     pub(crate) fn has_only_idle_restores(&self) -> bool {
-        let restarts = (self.stream.restarting_restores.iter())
-            .filter(|start| self.model.streams().all(|one| one.is_kept_from(**start)));
-        let idle = self.stream.idle_restores + restarts.count();
-        idle > 0 && idle == self.stream.restores.len()
+        let is_idle = |restore: &Restore<'_>| match restore.evidence() {
+            RestoreEvidence::Announced | RestoreEvidence::Files => false,
+            RestoreEvidence::Restart => self.model.streams().all(|one| one.is_kept_by(restore)),
+            RestoreEvidence::Nothing => true,
+        };
+        !self.stream.restores.is_empty() && self.stream.restores.iter().all(is_idle)
     }
 
-    /// Whether the stream has gone on from its last inventory before an event: no message came back, and none was rolled back.
-    fn is_kept_from(&self, event: EventNumber) -> bool {
-        let mut inventories = self.stream.inventories.iter();
-        let Some((events, before)) = inventories.rfind(|(events, _)| events.end <= event) else {
-            return true;
+    /// Whether the stream has gone on as before a restore: no message came back, and none was rolled back.
+    fn is_kept_by(&self, restore: &Restore<'_>) -> bool {
+        let (stream, start) = (self.stream, restore.start);
+        let is_stored = |one: &AckedMessage<'_>| self.state.stored.contains(&one.key);
+        let listed = (stream.inventories.iter()).rfind(|(events, _)| events.end <= start);
+        let was_absent = |one: &AckedMessage<'_>| {
+            listed.is_some_and(|(events, own)| {
+                one.acked_event < events.start
+                    && (own.last_sequence < one.sequence || own.lacks(one.sequence))
+            })
         };
-        let had = |sequence| sequence <= before.last_sequence && !before.lacks(sequence);
-        let has_returned = (self.stream.acknowledged.iter()).any(|one| {
-            one.acked_event < events.start
-                && !had(one.sequence)
-                && self.state.stored.contains(&one.key)
+        let has_returned =
+            (stream.acknowledged.iter()).any(|one| was_absent(one) && is_stored(one));
+        let is_rolled_back = (self.absences()).any(|(_, one, reason)| {
+            reason.is_loss() && one.acked_event < start && !was_absent(one)
         });
-        let is_rolled_back = self.absences().any(|(_, one, reason)| {
-            reason.is_loss() && one.acked_event < events.start && had(one.sequence)
+        // A fault since that inventory can have destroyed the stream. Then only what the backup lacks shows that it was kept.
+        let listed_at = listed.map_or(0, |(events, _)| events.end);
+        let is_outdated =
+            (self.index.faults.iter()).any(|one| (listed_at..start).contains(&one.start_event));
+        let saved = stream.backups.get(restore.backup).and_then(|one| one.end);
+        let has_newer = stream.acknowledged.iter().any(|one| {
+            saved.is_some_and(|end| end < one.sent_event)
+                && one.acked_event < start
+                && is_stored(one)
         });
-        !has_returned && !is_rolled_back
+        !has_returned && !is_rolled_back && (has_newer || !is_outdated)
     }
 
     /// Returns the removals during commands for which no request of an application is near.

@@ -3,7 +3,7 @@
 //!
 //! In a lab, inventories also show what a stream had before it was purged.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -27,6 +27,17 @@ const RETRY_AFTER: Duration = Duration::from_millis(100);
 const STEP_DELAY: Duration = Duration::from_millis(500);
 const STREAMS_AT_ONCE: usize = 8;
 
+/// Why a stream has no inventory yet.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Unlisted {
+    NoResponse,
+    NotFound,
+}
+
+fn without_response(streams: BTreeSet<String>) -> BTreeMap<String, Unlisted> {
+    BTreeMap::from_iter(streams.into_iter().map(|one| (one, Unlisted::NoResponse)))
+}
+
 impl DrillContext<'_> {
     /// Asks for an inventory of streams, as soon as they respond.
     pub(super) fn request_inventories(&self, streams: impl IntoIterator<Item = String>) {
@@ -38,15 +49,15 @@ impl DrillContext<'_> {
     /// Takes an inventory of all streams, before the next step changes them. Those that do not respond at once get a later one.
     pub(super) async fn take_inventories_now(&self) {
         let open = self.try_inventories().await;
-        for stream in &open {
+        for stream in open.keys() {
             self.record_outside(stream, OutsideOperation::Unlisted);
         }
-        self.request_inventories(open);
+        self.request_inventories(open.into_keys());
     }
 
-    /// Asks all streams once, and returns those that did not respond.
-    pub(super) async fn try_inventories(&self) -> BTreeSet<String> {
-        let mut open = self.followed_streams();
+    /// Asks all streams once, and returns those that gave no inventory.
+    pub(super) async fn try_inventories(&self) -> BTreeMap<String, Unlisted> {
+        let mut open = without_response(self.followed_streams());
         if !self.cluster().reachable().is_empty() {
             let _taken = timeout(STEP_DELAY, self.take_round(&mut open)).await;
         }
@@ -71,33 +82,31 @@ impl DrillContext<'_> {
         let requested = Arc::clone(&self.outside.lock().has_unlisted);
         loop {
             let _requested = timeout(RETRY_AFTER, requested.notified()).await;
-            let mut open = std::mem::take(&mut self.outside.lock().unlisted);
+            let mut open = without_response(std::mem::take(&mut self.outside.lock().unlisted));
             if !open.is_empty() {
                 self.take_round(&mut open).await;
-                self.outside.lock().unlisted.extend(open);
+                self.outside.lock().unlisted.extend(open.into_keys());
                 pause_for(PAUSE).await;
             }
         }
     }
 
-    /// Asks each stream once, and removes those that respond.
-    async fn take_round(&self, open: &mut BTreeSet<String>) {
-        let take =
-            |stream: String| async move { self.take_inventory(&stream).await.map(|()| stream) };
-        let mut taken = iter(open.clone())
-            .map(take)
+    /// Asks each stream once, and removes those that give an inventory.
+    async fn take_round(&self, open: &mut BTreeMap<String, Unlisted>) {
+        let read = |stream: String| async move { (self.read_inventory(&stream).await, stream) };
+        let mut responses = iter(Vec::from_iter(open.keys().cloned()))
+            .map(read)
             .buffer_unordered(STREAMS_AT_ONCE);
-        while let Some(stream) = taken.next().await {
-            if let Some(stream) = stream {
-                open.remove(&stream);
+        while let Some((response, stream)) = responses.next().await {
+            match response {
+                Some(Some(inventory)) => {
+                    self.record_outside(&stream, OutsideOperation::Left(inventory));
+                    open.remove(&stream);
+                }
+                Some(None) => open.extend([(stream, Unlisted::NotFound)]),
+                None => {}
             }
         }
-    }
-
-    async fn take_inventory(&self, stream: &str) -> Option<()> {
-        let inventory = self.read_inventory(stream).await??;
-        self.record_outside(stream, OutsideOperation::Left(inventory));
-        Some(())
     }
 
     /// Returns nothing without a response of the leader, and no inventory if the stream was not found.

@@ -9,6 +9,7 @@ use futures_util::stream::select_all;
 use lifeboat_engine::jetstream::{StreamAdvisory, StreamOperation};
 use lifeboat_wait::pause_for;
 
+use super::inventories::Unlisted;
 use crate::environment::context::DrillContext;
 use crate::environment::outside_state::Recent;
 use crate::history::{Event, OBSERVED, OutsideOperation};
@@ -113,12 +114,17 @@ impl DrillContext<'_> {
         }
         self.outside.lock().unobserved = unobserved;
         // They show what has survived, and what the command destroys if it replaces a stream.
-        let had_all_streams = restores && self.try_inventories().await.is_empty();
+        let lacked_stream = restores
+            && self
+                .try_inventories()
+                .await
+                .values()
+                .any(|one| *one == Unlisted::NotFound);
         let (followed, pods) = (self.followed_streams(), self.serving_pods());
         let mut outside = self.outside.lock();
         outside.changed = restores.then(BTreeMap::new);
         (outside.followed, outside.pods) = (followed, pods);
-        outside.had_all_streams = had_all_streams;
+        outside.lacked_stream = lacked_stream;
         outside.handled.clear();
         outside.announced.begin_command();
         drop(outside);
@@ -176,11 +182,11 @@ impl DrillContext<'_> {
             return None;
         }
         let has_servers = !self.cluster().reachable().is_empty();
-        // On Kubernetes, a command can replace the files of a server that it starts.
+        // On Kubernetes, a command can replace the files of a server that it starts, or that starts after it.
         let (pods, outside) = (self.serving_pods(), self.outside.lock());
-        match pods == outside.pods {
-            true => has_servers.then_some(OutsideOperation::Untouched),
-            false => (outside.had_all_streams).then_some(OutsideOperation::Restarted),
+        match has_servers && pods == outside.pods {
+            true => Some(OutsideOperation::Untouched),
+            false => (!outside.lacked_stream).then_some(OutsideOperation::Restarted),
         }
     }
 
