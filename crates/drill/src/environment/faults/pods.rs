@@ -1,9 +1,10 @@
 //! The faults of a release on Kubernetes.
 
 use std::collections::BTreeSet;
+use std::pin::pin;
 use std::time::{Duration, Instant};
 
-use futures_util::future::join_all;
+use futures_util::future::{join_all, maybe_done};
 use lifeboat_wait::pause_for;
 
 use crate::environment::context::DrillContext;
@@ -42,15 +43,29 @@ impl DrillContext<'_> {
             [] => super::names_of(&cluster.nodes()),
             nodes => nodes.join(", "),
         };
+        // Helm renders and applies a chart for seconds, during which all servers still work.
+        let (is_upgrade, mut serving) = (
+            matches!(operation, Operation::Upgrade(_)),
+            self.serving_pods(),
+        );
+        let within = within.unwrap_or(PODS_WITHIN);
+        let mut change = pin!(maybe_done(release.change(
+            cluster,
+            (operation, &ordinals),
+            within
+        )));
+        if is_upgrade && !serving.is_empty() {
+            tokio::select! {
+                _ = self.next_stops(&mut serving) => {}
+                () = &mut change => {}
+            }
+        }
         self.record(Event::FaultStarted {
             fault: fault.to_owned(),
             node: node.clone(),
         });
-        let within = within.unwrap_or(PODS_WITHIN);
-        if let Some(note) = release
-            .change(cluster, (operation, &ordinals), within)
-            .await?
-        {
+        change.as_mut().await;
+        if let Some(note) = change.take_output().transpose()?.flatten() {
             self.note(note);
         }
         self.record(Event::FaultInjected { node });
@@ -131,16 +146,25 @@ impl DrillContext<'_> {
             std::future::pending::<()>().await;
         }
         loop {
-            pause_for(STOPS_INTERVAL).await;
-            let now = self.serving_pods();
-            for (node, _) in before.difference(&now).cloned() {
+            for node in self.next_stops(&mut before).await {
                 self.record(Event::FaultStarted {
                     fault: String::from("stop"),
                     node: node.clone(),
                 });
                 self.record(Event::FaultInjected { node });
             }
-            before = now;
+        }
+    }
+
+    /// Waits until servers begin to stop, and returns their names. It keeps `serving` up to date.
+    async fn next_stops(&self, serving: &mut BTreeSet<(String, String)>) -> Vec<String> {
+        loop {
+            pause_for(STOPS_INTERVAL).await;
+            let before = std::mem::replace(serving, self.serving_pods());
+            let stopped = Vec::from_iter(before.difference(serving).map(|one| one.0.clone()));
+            if !stopped.is_empty() {
+                return stopped;
+            }
         }
     }
 
