@@ -139,7 +139,14 @@ def recovery_includes_the_shutdown_that_a_script_begins(case: Case) -> None:
 def encryption_can_be_switched_on(case: Case) -> None:
     case.write("next.yaml", merge(jetstream={"key": "hush"}))
     one_pod(case, 'helm_upgrade = { values = ["values.yaml", "next.yaml"] }')
-    case.expect_whole(case.drill("pass"), 1)
+    case.expect_whole(run := case.drill("pass"), 1)
+    # The stream works while Helm renders the chart.
+    fault = case.events(run, "fault-started")[0]["at_us"]
+    step = max(
+        us for one in case.events(run, "step-started") if (us := one["at_us"]) < fault
+    )
+    acks = case.events(run, "publish-finished")
+    assert sum(step < one["at_us"] < fault for one in acks) > 3
 
 
 TAR = "kubectl exec -i nats-0 -- tar -C /data"
@@ -170,6 +177,10 @@ def restart_is_no_restore(case: Case) -> None:
     for restore in (restore_and_restart("true"), restart):
         one_pod(case, SAVE_FILES, *steps, restore)
         assert "changed no stream" in str(case.drill("inconclusive")["findings"])
+    # No server can say what it has before this command.
+    start = 'exec = { command = "kubectl scale sts/nats --replicas 1", restores = "b" }'
+    one_pod(case, SAVE_FILES, 'run = "3s"', "scale = { pods = 0 }", start)
+    assert "changed no stream" in str(case.drill("inconclusive")["findings"])
 
 
 def stop_for_a_backup_is_no_disaster(case: Case) -> None:
@@ -203,6 +214,10 @@ def rendered_charts_can_be_applied(case: Case) -> None:
     assert "older than the last change" in run["progress"]
     apply(case, render, merge(jetstream={"store_dir": "/data/other"}))
     case.expect_all_lost(case.drill("fail"))
+    unchanged = f"{render} | kubectl apply --server-side --force-conflicts -f -"
+    case.write("next.yaml", {})
+    one_pod(case, f'exec = {{ command = "{unchanged}" }}')
+    assert "is restarted" not in case.drill("pass")["progress"]
 
 
 def settings_without_the_users_of_the_drill_are_named(case: Case) -> None:

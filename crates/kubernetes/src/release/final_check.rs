@@ -38,6 +38,11 @@ fn find<'a>(objects: &'a [Value], (kind, name): (&str, &str)) -> Option<&'a Valu
     (objects.iter()).find(|one| one["kind"] == kind && name_of(one) == name)
 }
 
+/// Returns what a pod reads of a `ConfigMap` or a `Secret`. A server-side apply changes its version in any case.
+fn content(object: Option<&Value>) -> Option<[&Value; 2]> {
+    object.map(|one| [&one["data"], &one["binaryData"]])
+}
+
 /// Returns when a field of an object was last set. Removing a field leaves no time.
 fn changed_at(object: &Value) -> &str {
     let changes = items(&object["metadata"]["managedFields"]).iter();
@@ -107,7 +112,12 @@ impl Release {
     pub(super) async fn read_baseline(&self) -> Result<Baseline> {
         let (server, objects) = self.read_current().await?;
         let view = ClientView::of(&server, &objects, &targets(&self.current_pods()));
-        Ok(Baseline { objects, view })
+        let containers = self.serving().into_iter().map(|one| one.1).collect();
+        Ok(Baseline {
+            objects,
+            view,
+            containers,
+        })
     }
 
     fn baseline(&self) -> Result<&Baseline> {
@@ -120,13 +130,18 @@ impl Release {
     /// # Errors
     /// If a request fails.
     pub async fn find_outdated_pod(&self) -> Result<Option<String>> {
-        let (installed, objects) = (&self.baseline()?.objects, self.read_current().await?.1);
+        let (baseline, objects) = (self.baseline()?, self.read_current().await?.1);
         let set = &objects[0];
         Ok(self.current_pods().iter().find_map(|pod| {
             let mut references = BTreeSet::new();
             add_references(&pod.spec, &mut references);
+            let is_first =
+                (pod.running_container()).is_some_and(|id| baseline.containers.contains(id));
             let changed = references.into_iter().find(|one| {
-                can_lack_change(&pod.created, find(installed, *one), find(&objects, *one))
+                let (installed, now) = (find(&baseline.objects, *one), find(&objects, *one));
+                // A later pod can have started with a change that was taken back.
+                !(is_first && content(installed) == content(now))
+                    && can_lack_change(&pod.created, installed, now)
             });
             let is_old = pod.revision != text(&set["status"]["updateRevision"]);
             let (kind, name) = changed.or(is_old.then(|| ("StatefulSet", name_of(set))))?;

@@ -28,6 +28,8 @@ const RENAMED_WITHIN_SECONDS: u32 = 10;
 pub(super) struct Baseline {
     pub(super) objects: Vec<Value>,
     pub(super) view: ClientView,
+    /// The containers of the servers that have started with these objects.
+    pub(super) containers: BTreeSet<String>,
 }
 
 /// A copy of a release in a namespace of its own. Dropping it deletes the namespace.
