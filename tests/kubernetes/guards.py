@@ -45,6 +45,7 @@ def scripts_reach_only_their_namespace(case: Case) -> None:
     ]
     case.write("runbook.sh", "\n".join(lines))
     case.write("values.yaml", {"config": {"merge": {"max_connections": 500}}})
+    case.rate = 30
     case.scenario('exec = { command = "bash runbook.sh" }')
     case.expect_whole(run := case.drill("pass"), 3)
     assert run["recovery_seconds"], "the deleted pod is no fault"
