@@ -54,8 +54,28 @@ impl fmt::Display for ServerBinary {
 /// The path of a file, its inode, and when it was last changed, in seconds and nanoseconds.
 type FileState = (PathBuf, u64, i64, i64);
 
-/// The binaries that this process has identified. Hundreds of drills use the same few.
-static IDENTIFIED: Mutex<Vec<(FileState, ServerBinary)>> = Mutex::new(Vec::new());
+/// What this process has found out about files. Hundreds of drills use the same few binaries.
+struct Memo<T>(Mutex<Vec<(FileState, T)>>);
+
+static BINARIES: Memo<ServerBinary> = Memo(Mutex::new(Vec::new()));
+/// The cache checks a digest before it runs the file, and the identity of the binary needs it again.
+static DIGESTS: Memo<String> = Memo(Mutex::new(Vec::new()));
+
+impl<T: Clone> Memo<T> {
+    fn get_or_compute<E>(
+        &self,
+        state: FileState,
+        compute: impl FnOnce(&Path) -> Result<T, E>,
+    ) -> Result<T, E> {
+        let lock = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((_, known)) = lock().iter().find(|(own, _)| *own == state) {
+            return Ok(known.clone());
+        }
+        let value = compute(&state.0)?;
+        lock().push((state, value.clone()));
+        Ok(value)
+    }
+}
 
 /// Runs a file with `--version` and computes its digest, unless it is the same file as last time.
 pub(super) fn identify(path: &Path, source: ServerSource) -> Result<ServerBinary, BinaryError> {
@@ -63,26 +83,14 @@ pub(super) fn identify(path: &Path, source: ServerSource) -> Result<ServerBinary
         path: path.to_owned(),
         reason: error.to_string(),
     })?;
-    if let Some(server) = find_identified(&state) {
-        return Ok(ServerBinary { source, ..server });
-    }
-    let server = examine(&state.0, source)?;
-    let mut identified = IDENTIFIED.lock().unwrap_or_else(PoisonError::into_inner);
-    identified.push((state, server.clone()));
-    Ok(server)
+    let server = BINARIES.get_or_compute(state, |path| examine(path, source))?;
+    Ok(ServerBinary { source, ..server })
 }
 
 fn file_state(path: &Path) -> io::Result<FileState> {
     let path = path.canonicalize()?;
     let file = fs::metadata(&path)?;
     Ok((path, file.ino(), file.ctime(), file.ctime_nsec()))
-}
-
-fn find_identified(state: &FileState) -> Option<ServerBinary> {
-    let identified = IDENTIFIED.lock().unwrap_or_else(PoisonError::into_inner);
-    let mut identified = identified.iter();
-    let (_, server) = identified.find(|(known, _)| known == state)?;
-    Some(server.clone())
 }
 
 fn examine(path: &Path, source: ServerSource) -> Result<ServerBinary, BinaryError> {
@@ -109,12 +117,9 @@ fn examine(path: &Path, source: ServerSource) -> Result<ServerBinary, BinaryErro
     })
 }
 
-/// Returns the SHA-256 digest of a file, in hexadecimal. That of a known binary is not computed again.
+/// Returns the SHA-256 digest of a file, in hexadecimal. That of an unchanged file is not computed again.
 pub(super) fn sha256_of(path: &Path) -> io::Result<String> {
-    match find_identified(&file_state(path)?) {
-        Some(server) => Ok(server.sha256),
-        None => Ok(sha256(&fs::read(path)?)),
-    }
+    DIGESTS.get_or_compute(file_state(path)?, |path| Ok(sha256(&fs::read(path)?)))
 }
 
 /// Returns the SHA-256 digest of data, in hexadecimal.
