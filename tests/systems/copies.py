@@ -185,50 +185,69 @@ async def mirror_that_takes_no_messages_is_not_healthy(path: Path) -> None:
 
 
 async def filtered_mirror_of_a_rolled_back_upstream_is_found(path: Path) -> None:
-    async def publish_both(count: int) -> None:
-        shop, billing = await servers.login("shop"), await servers.login("billing")
-        payloads = []
-        for _ in range(count):
-            await shop.request("ORDERS.y", {"other": True})
-            payloads += await shop.publish("ORDERS", 1)
-        for name in mirrors:
-            await billing.wait_for(name, payloads[-1:])
+    async def publish_pairs(count: int, first: int = 0) -> None:
+        shop = await servers.login("shop")
+        for number in range(first, first + count):
+            await shop.request("ORDERS.y" if number % 4 else "ORDERS.rare", {})
+            await shop.publish("ORDERS", 1)
 
-    async def wait_for_reset() -> None:
-        for name in mirrors:
+    async def expect_ends(*ends: int) -> None:
+        for name, last in zip(mirrors, ends, strict=True):
             state = (await billing.api(f"STREAM.INFO.{name}"))["state"]
-            assert state["last_seq"] == 20, state
+            assert state["last_seq"] == last, state
+
+    async def expect_found(*ends: int) -> None:
+        await until(lambda: expect_ends(*ends))
+        result = (await servers.run(f"{logins} --backups b")).expect(11).json
+        assert {cases_of(result)[f"billing/{one}"] for one in mirrors} == {"unknown"}
+        assert str(result).count("more than it has") >= len(mirrors), result
+        # Reading a message would have moved them ahead again.
+        await expect_ends(*ends)
 
     of_shop = upstream("billing", "shop", "ORDERS")
     transforms = [{"src": f"ORDERS.{one}", "dest": f"new.{one}"} for one in "xz"]
+    # The last two count just as many lost messages as they have gaps.
     mirrors: dict[str, Json] = {
-        "FILTERED": {"filter_subject": "ORDERS.x"},
-        "RENAMED": {"subject_transforms": transforms},
+        "LIMITED": {
+            "mirror": of_shop | {"filter_subject": "ORDERS.rare"},
+            "max_msgs": 5,
+        },
+        "FILTERED": {"mirror": of_shop | {"filter_subject": "ORDERS.x"}},
+        "RENAMED": {"mirror": of_shop | {"subject_transforms": transforms}},
     }
-    logins = f"{TRIAGE} --context shop --context billing --time-limit 2m"
+    contexts = "--context shop --context billing"
+    logins = f"{TRIAGE} {contexts} --time-limit 2m"
     async with Servers(path, accounts=ACCOUNTS, version="2.12.8") as servers:
         await servers.start()
         shop, billing = await servers.login("shop"), await servers.login("billing")
         await shop.create("ORDERS")
-        for name, selection in mirrors.items():
-            await billing.create(name, mirror=of_shop | selection)
-        await publish_both(10)
+        for name, config in mirrors.items():
+            await billing.create(name, **config)
+        await publish_pairs(10)
+        await until(lambda: expect_ends(17, 20, 20))
+        backup = f"lifeboat backup system b --sys-context sys {contexts}"
+        (await servers.run(backup)).expect(0)
         servers.stop()
         disk = path / "n1/jetstream/shop"
         shutil.copytree(disk, path / "snapshot")
         await servers.start()
-        await publish_both(5)
+        billing = await servers.login("billing")
+        await publish_pairs(9)
+        await until(lambda: expect_ends(37, 38, 38))
         unchecked = str((await servers.run(logins)).expect(0).json["unchecked"])
-        assert "filtered mirrors" not in unchecked, unchecked
+        assert "set back" not in unchecked, unchecked
         servers.stop()
         shutil.rmtree(disk)
         shutil.copytree(path / "snapshot", disk)
         await servers.start()
-        shop, billing = await servers.login("shop"), await servers.login("billing")
-        await until(wait_for_reset)
-        unchecked = str((await servers.run(TRIAGE)).json["unchecked"])
-        assert all(f"billing/{name}" in unchecked for name in mirrors), unchecked
-        result = (await servers.run(logins)).expect(11, "it counts 5 messages").json
-        assert {cases_of(result)[f"billing/{one}"] for one in mirrors} == {"unknown"}
-        # Reading a message beyond their end would have moved them ahead again.
-        await wait_for_reset()
+        billing = await servers.login("billing")
+        await expect_found(20, 20, 20)
+        for command in (TRIAGE, "lifeboat audit --sys-context sys --json"):
+            unchecked = (await servers.run(command)).stdout
+            assert "set back" in unchecked, unchecked
+        # They follow again, but can't return these messages.
+        await (await servers.login("shop")).request("ORDERS.y", {"other": True})
+        await publish_pairs(2, first=1)
+        await expect_found(20, 25, 25)
+        audit = await servers.run("lifeboat audit --context billing --json")
+        assert audit.stdout.count("more than it has") == len(mirrors), audit.stdout

@@ -11,6 +11,7 @@ use super::check_cluster::{Resilience, check_cluster};
 use super::collect::{POLL_INTERVAL, SETTLE_TIMEOUT, skip_busy};
 use super::facts::{Facts, StreamFacts};
 use super::reader::Reader;
+use super::surplus::skip_counts;
 use super::system::SystemFinding;
 use super::system_backups::{SavedAccount, SystemBackups};
 use super::upstreams::{MirrorProgress, Upstream, name_of};
@@ -107,6 +108,7 @@ fn audit_system_boxed<'a>(
             }
             skip_busy(&mut account.facts);
             account.note_silent_upstreams(id, &survey, &imports);
+            skip_counts(&survey, id, &mut account.facts);
             if let Some(backups) = backups {
                 let absences = compare_with_backups(
                     (connection, &survey),

@@ -64,6 +64,7 @@ fn observe_boxed<'a>(
         collect_consumers(connection, &mut facts).await;
         refresh_overtaken(connection, &mut facts).await;
         collect_upstreams::collect(connection, &mut facts).await;
+        collect_upstreams::count_surpluses(connection, &mut facts).await;
         let mut poller = None;
         match system {
         None => facts.skip_check(

@@ -4,6 +4,7 @@
 use futures_util::StreamExt as _;
 
 use super::facts::{Facts, StreamFacts};
+use super::surplus::{UNCOUNTED, can_hide_surplus, count_surplus, describe_surplus};
 use super::upstreams::{MirrorProgress, Upstream, name_of};
 use crate::jetstream::{Connection, RequestError, UpstreamInfo};
 
@@ -43,6 +44,42 @@ pub(super) async fn collect(connection: &Connection, facts: &mut Facts) {
         };
         let upstream = Upstream { info, progress };
         facts.streams[index].upstreams.push(upstream);
+    }
+}
+
+/// Finds the mirrors that were set back. Nothing shows what they lack, so the audit is inconclusive.
+pub(super) async fn count_surpluses(connection: &Connection, facts: &mut Facts) {
+    let infos = facts.streams.iter().filter_map(|one| one.info.as_ref());
+    let counts = infos.filter_map(|info| {
+        let is_local = info.mirror.as_ref()?.external.is_none();
+        Some(async move {
+            let is_due = can_hide_surplus(info, None)
+                && can_hide_surplus(info, connection.leader_version(info).await.as_ref());
+            let counted = match is_due {
+                true => count_surplus(connection, info, is_local.then_some(connection)).await,
+                false => Ok(Some(0)),
+            };
+            (info.name().to_owned(), counted)
+        })
+    });
+    let counts = futures_util::stream::iter(Vec::from_iter(counts)).buffered(MAX_CONCURRENT);
+    let mut uncounted = Vec::new();
+    for (name, counted) in counts.collect::<Vec<_>>().await {
+        let what = format!("whether {name} has all messages of its upstream");
+        match counted {
+            Ok(Some(0)) => {}
+            Ok(Some(surplus)) => {
+                facts.check_unanswered(format!("{what}: {}", describe_surplus(surplus)));
+            }
+            Err(error) if error.is_stream_not_found() => {}
+            Err(error) if error.is_transient() => {
+                facts.check_unanswered(format!("{what}: {error}"));
+            }
+            Ok(None) | Err(_) => uncounted.push(name),
+        }
+    }
+    if !uncounted.is_empty() {
+        facts.skip_check(format!("{UNCOUNTED}: {}", uncounted.join(", ")));
     }
 }
 

@@ -15,13 +15,14 @@ use serde_json::json;
 use super::connection::Connection;
 use super::error::Result;
 use super::messages::ReadAhead;
-use super::stream::StreamInfo;
+use super::size_bounds::digits;
+use super::stream::{StreamInfo, StreamState};
 use lifeboat_archive::Sequences;
 use lifeboat_archive::model::StoredMessage;
 
 /// The longest list of deleted sequences that is requested: about 1 MB.
 pub(super) const MAX_LISTED: u64 = 100_000;
-/// The same for users who may not read single messages.
+/// The same if single messages may not be read.
 const MAX_LISTED_WITHOUT_PROBES: u64 = 1_000_000;
 
 /// The sequences of a stream that have a message.
@@ -144,6 +145,27 @@ impl Connection {
             state = self.state(stream, true, reached).await?;
         }
         Ok((candidates & state.range()) - state.deleted.into_iter().collect::<Sequences>())
+    }
+
+    /// Returns the state of a stream, and the number of its sequences that are not listed as deleted, unless those are too
+    /// many to list. It reads no message.
+    pub(crate) async fn count_stored(&self, stream: &str) -> Result<Option<(StreamState, u64)>> {
+        let state = self.state(stream, false, 0).await?;
+        let most = MAX_LISTED_WITHOUT_PROBES.min(self.max_deleted(stream, state.last_seq));
+        if state.num_deleted > most {
+            return Ok(None);
+        }
+        let bytes = state.num_deleted * (digits(state.last_seq) + 1);
+        let _room = self.reserve_link(bytes).await;
+        let state = self.state(stream, true, 0).await?;
+        let stored = state.range() - state.deleted.iter().collect::<Sequences>();
+        let counts = StreamState {
+            messages: state.messages,
+            first_seq: state.first_seq,
+            last_seq: state.last_seq,
+            ..StreamState::default()
+        };
+        Ok(Some((counts, stored.len())))
     }
 
     /// Returns the tenure of a stream's leader, if its gaps are too many to list.

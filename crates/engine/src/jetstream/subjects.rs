@@ -17,6 +17,8 @@ use lifeboat_archive::model::StoredMessage;
 pub(crate) const SUBJECTS_PER_PAGE: u64 = 100_000;
 /// Pages are addressed by offset, so removed subjects move others to an earlier page. Pages overlap by this number.
 const OVERLAP: u64 = 2000;
+/// The most subjects whose messages are counted. They have to fit through a leaf connection.
+const MAX_COUNTED: u64 = 2000;
 /// The number of pages in a row that may bring no new subject.
 const MAX_REPEATS: u32 = 50;
 /// How often a subject has to be listed and not found. One that comes and goes does so in at most a quarter of the attempts.
@@ -33,6 +35,8 @@ struct Page {
 struct State {
     #[serde(default)]
     subjects: BTreeMap<String, u64>,
+    #[serde(default)]
+    num_subjects: u64,
     #[serde(flatten)]
     totals: StreamState,
 }
@@ -119,17 +123,20 @@ impl Connection {
         Ok(())
     }
 
-    /// Returns the state of a stream, and the number of its messages that match a filter.
+    /// Returns the state of a stream, and the number of its messages that match a filter, unless it has too many subjects.
     pub(crate) async fn count_messages(
         &self,
         stream: &str,
         filter: &str,
-        reached: u64,
-    ) -> Result<(StreamState, u64)> {
+    ) -> Result<Option<(StreamState, u64)>> {
+        let Page { state, .. } = self.ask_leader(stream, &json!({}), 0).await?;
+        if state.num_subjects > MAX_COUNTED {
+            return Ok(None);
+        }
         let body = json!({ "subjects_filter": filter });
-        let Page { state, .. } = self.ask_leader(stream, &body, reached).await?;
+        let Page { state, .. } = (self.ask_leader(stream, &body, state.totals.last_seq)).await?;
         let messages = state.subjects.into_values().fold(0, u64::saturating_add);
-        Ok((state.totals, messages))
+        Ok(Some((state.totals, messages)))
     }
 
     /// Whether the leader keeps listing a subject whose last message it does not find.

@@ -106,7 +106,9 @@ impl Situation {
         let logins = self.logins.iter().filter(|_| self.call().is_led());
         let reads = for_each_account(logins.map(|(id, login)| async move {
             let (found, mut facts) = (&backups.accounts.get(id)?.found, self.facts_of_account(id));
-            facts.backups = Some(found.backups.clone());
+            let mut saved = found.backups.clone();
+            (saved.newest).retain(|name, _| !self.is_set_back(&StreamKey::new(id, name)));
+            facts.backups = Some(saved);
             let mut losses = None;
             if Instant::now() < deadline {
                 losses = timeout_at(deadline, find_absences(login, &mut facts, &found.contents))

@@ -47,10 +47,14 @@ pub(super) fn diagnose(situation: &Situation, options: &TriageOptions) -> Findin
                 .filter_map(|key| Some((key.clone(), stream(key).judge_mirror(&findings)?))),
         );
         if changed.is_empty() {
-            return findings;
+            break;
         }
         findings.extend(changed);
     }
+    for key in &keys {
+        findings.extend((stream(key).judge_surplus(&findings)).map(|one| (key.clone(), one)));
+    }
+    findings
 }
 
 impl Stream<'_> {

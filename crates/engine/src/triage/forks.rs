@@ -56,6 +56,7 @@ impl Situation {
         let copies = self.last.streams.keys();
         let links = copies.flat_map(|key| self.upstreams(key).map(move |link| (key, link)));
         let links = links.filter(|(_, (_, upstream))| self.last.streams.contains_key(upstream));
+        let links = links.filter(|(copy, _)| !self.is_set_back(copy));
         for_each_account(links.map(|(copy, (name, upstream))| async move {
             let search = self.find_fork(copy, (name, &upstream), backups, deadline);
             let fork = timeout_at(deadline, search)
@@ -135,7 +136,8 @@ impl Situation {
 
     async fn readable(&self, key: &StreamKey, deadline: Instant) -> Result<Readable<'_>, Unread> {
         let info = self.last.streams.get(key).map(|one| &one.info);
-        let info = info.filter(|info| self.call().is_led() && info.is_from_leader());
+        let info = info
+            .filter(|info| self.call().is_led() && info.is_from_leader() && !self.is_set_back(key));
         let (login, info) = self
             .logins
             .get(&key.account)

@@ -4,7 +4,9 @@ use super::finding::{Finding, Findings, list};
 use super::result::Case::{Blocked, Healthy, Repairing, Unknown};
 use super::result::NodeState;
 use super::stream::Stream;
-use crate::audit::{Absence, AbsenceKind, Backup, Severity, dismissal_of, facts_of, is_dismissed};
+use crate::audit::{
+    Absence, AbsenceKind, Backup, Severity, describe_surplus, dismissal_of, facts_of, is_dismissed,
+};
 use crate::backup::restart_source;
 use crate::copies::{UpstreamName, skipped_messages};
 use crate::survey::SeenStream;
@@ -251,14 +253,6 @@ impl Stream<'_> {
                 situation.label(upstream)
             ));
         }
-        if let Some((surplus, upstream)) = situation.surpluses.get(key).zip(situation.mirrored(key))
-        {
-            return Some(format!(
-                "it counts {} that {} no longer has, so that has gone back, and the mirror can skip new ones; keep a copy of its disk, delete it, and create it again, or pass --dismiss",
-                count(*surplus, "message"),
-                situation.label(&upstream)
-            ));
-        }
         for (upstream, position) in situation.positions.get(key).into_iter().flatten() {
             let upstream = situation
                 .imports
@@ -320,6 +314,18 @@ impl Stream<'_> {
             created_ns < start_ns && is_new
         });
         seen.info.mirror.is_none() && is_fragile && (is_inherited || has_restarted)
+    }
+
+    /// Finds a mirror that was set back, and that no restore repairs.
+    pub(super) fn judge_surplus(self, findings: &Findings) -> Option<Finding> {
+        let Self { situation, key, .. } = self;
+        let account = Some(situation.account_name(&key.account).as_str());
+        let surplus = situation.surpluses.get(key).filter(|_| {
+            findings[key].case == Healthy
+                && !is_dismissed(account, &key.name, &self.options.dismissed)
+        })?;
+        let detail = format!("{}, or pass --dismiss", describe_surplus(*surplus));
+        Some(Finding::new(Unknown, detail))
     }
 
     /// Finds a mirror that is ahead of its upstream, or will be after the restore of that.

@@ -90,7 +90,7 @@ impl Situation {
             .saturating_sub(began.elapsed())
             .min(request_within);
         let deadline = tokio::time::Instant::now() + within.max(rest());
-        own.count_filtered_mirrors(deadline).boxed().await;
+        own.count_surpluses(deadline).boxed().await;
         own.compare_with_backups(connection, options, deadline)
             .boxed()
             .await;

@@ -42,7 +42,7 @@ pub(super) struct Situation {
     pub(super) absences: BTreeMap<StreamKey, Vec<Absence>>,
     /// The copies that have another message than an upstream, with that and its sequence.
     pub(super) forks: BTreeMap<StreamKey, (StreamKey, u64)>,
-    /// The filtered mirrors that have more messages than their upstreams have for them, with that number.
+    /// The mirrors that count more messages than they have, with that number.
     pub(super) surpluses: BTreeMap<StreamKey, u64>,
     /// Only its checks that were not made are used.
     pub(super) facts: Facts,
