@@ -179,8 +179,22 @@ def restart_is_no_restore(case: Case) -> None:
         assert "changed no stream" in str(case.drill("inconclusive")["findings"])
     # No server can say what it has before this command.
     start = 'exec = { command = "kubectl scale sts/nats --replicas 1", restores = "b" }'
-    one_pod(case, SAVE_FILES, 'run = "3s"', "scale = { pods = 0 }", start)
+    one_pod(case, "stop_workload = {}", SAVE_FILES, "scale = { pods = 0 }", start)
     assert "changed no stream" in str(case.drill("inconclusive")["findings"])
+
+
+def files_can_be_restored_while_no_server_runs(case: Case) -> None:
+    """Only the new claim shows that the data was gone."""
+    lose = "kubectl scale sts/nats --replicas 0 && kubectl delete pvc --all"
+    start = "kubectl scale sts/nats --replicas 1 && kubectl rollout status sts/nats"
+    one_pod(
+        case,
+        "stop_workload = {}",
+        SAVE_FILES,
+        f'exec = {{ command = "{lose}" }}',
+        restore_and_restart(f"{start} && {TAR} -xf - <$LIFEBOAT_WORK/b"),
+    )
+    case.expect_whole(case.drill("pass"), 1)
 
 
 def stop_for_a_backup_is_no_disaster(case: Case) -> None:
@@ -390,6 +404,7 @@ CASES = [
     encryption_can_be_switched_on,
     files_can_be_restored_with_kubectl,
     restart_is_no_restore,
+    files_can_be_restored_while_no_server_runs,
     stop_for_a_backup_is_no_disaster,
     rendered_charts_can_be_applied,
     settings_without_the_users_of_the_drill_are_named,

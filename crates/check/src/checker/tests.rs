@@ -755,7 +755,8 @@ fn a_backup_of_another_program_has_what_preceded_it(
 #[case::no_response_and_rolled_back(8, false, 5, false)]
 #[case::down_and_kept(8, true, 8, true)]
 #[case::down_and_rolled_back(8, true, 5, false)]
-#[case::down_and_possibly_destroyed(5, true, 5, false)]
+#[case::down_with_only_the_messages_of_the_backup(5, true, 5, true)]
+#[case::down_and_cut_short_by_the_disaster(8, true, 7, true)]
 fn a_restart_is_no_restore_of_a_stream_that_goes_on(
     #[case] published: u64,
     #[case] has_fault: bool,

@@ -50,7 +50,7 @@ pub enum OutsideOperation {
     /// The command of the last restore had no store, and the servers announced no change of any stream.
     #[doc(hidden)]
     Untouched,
-    /// Likewise, but servers were stopped or started, so it can have replaced their files. No stream was known to be gone before.
+    /// Likewise, but servers were stopped or started, so it can have replaced their files. No data was known to be gone before.
     #[doc(hidden)]
     Restarted,
     /// While a command ran, a client purged or deleted messages.

@@ -44,6 +44,10 @@ impl Release {
         self.never()
     }
 
+    pub(crate) fn stores(&self) -> Ready<Option<BTreeSet<String>>> {
+        ready(self.never())
+    }
+
     pub(crate) fn pods(&self) -> BTreeMap<usize, String> {
         self.never()
     }

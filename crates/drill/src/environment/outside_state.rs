@@ -27,6 +27,23 @@ impl Recent {
     }
 }
 
+/// What holds the files of the servers of a release.
+#[derive(Default)]
+pub(crate) struct Stores {
+    known: BTreeSet<String>,
+    /// Whether all were gone at once since the last backup or restore by a command. Otherwise replicas can have kept the data.
+    pub(super) were_lost: bool,
+}
+
+impl Stores {
+    /// Takes their ids, if they are known.
+    pub(crate) fn update(&mut self, now: Option<BTreeSet<String>>) {
+        let is_lost = |now: &BTreeSet<_>| !self.known.is_empty() && self.known.is_disjoint(now);
+        self.were_lost |= now.as_ref().is_some_and(is_lost);
+        self.known = now.unwrap_or_default();
+    }
+}
+
 /// The streams that the servers have announced, also those that the drill does not follow. Each comes after its account.
 #[derive(Default)]
 pub(crate) struct Announced {
@@ -100,6 +117,7 @@ pub(crate) struct Outside {
     pub(super) pods: BTreeSet<(String, String)>,
     /// Whether the servers did not find a stream when the last restore by a command began. A timeout does not count.
     pub(super) lacked_stream: bool,
+    pub(crate) stores: Stores,
     pub(crate) announced: Announced,
     /// The streams of which an inventory is due.
     pub(super) unlisted: BTreeSet<String>,

@@ -175,6 +175,11 @@ impl Release {
         self.inner.serving()
     }
 
+    /// Returns what holds the files of the servers, unless the request fails.
+    pub(crate) async fn stores(&self) -> Option<BTreeSet<String>> {
+        self.inner.stores().await.ok()
+    }
+
     pub(crate) fn unused_accounts(&self) -> Vec<String> {
         self.inner.unused_accounts()
     }

@@ -1,5 +1,6 @@
 //! Reads the volumes after the servers have stopped, through pods that mount them read-only.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::{self, Read as _, Seek as _, SeekFrom};
 use std::path::{Path, PathBuf};
@@ -43,6 +44,20 @@ impl Release {
         let slots = self.slots();
         let mut started = slots.values().filter(|slot| slot.server.is_some());
         !self.is_encrypted.load(Ordering::Relaxed) && started.all(|slot| slot.store().is_some())
+    }
+
+    /// Returns the UIDs of what holds the files of the servers: their claims, or the pods that have none.
+    ///
+    /// # Errors
+    /// If a request fails.
+    pub async fn stores(&self) -> Result<BTreeSet<String>> {
+        let (claims, slots) = (self.claims().await?, self.slots());
+        let is_used =
+            |name: &str| (slots.values()).any(|one| one.pod.claims().any(|own| own == name));
+        let used = claims.into_iter().filter(|(name, _)| is_used(name));
+        let pods = (slots.values()).filter(|one| one.has_pod && one.pod.claims().next().is_none());
+        let pods = pods.map(|one| one.pod.uid.clone());
+        Ok(used.map(|(_, uid)| uid).chain(pods).collect())
     }
 
     /// Stops all servers, and mounts their volumes for [`Self::copy_store`].

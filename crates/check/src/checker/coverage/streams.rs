@@ -81,7 +81,7 @@ fn recovery_gaps(check: StreamCheck<'_>) -> impl Iterator<Item = String> {
         ),
         (
             check.has_only_idle_restores(),
-            "its restore, because the command with `restores` changed no stream",
+            "its restore, because the command with `restores` changed no stream, as far as their messages show",
         ),
     ];
     let gaps = gaps.into_iter().filter(|(applies, _)| *applies);

@@ -91,7 +91,7 @@ impl StreamCheck<'_> {
         !self.stream.restores.is_empty() && self.stream.restores.iter().all(is_idle)
     }
 
-    /// Whether the stream has gone on as before a restore: no message came back, and none was rolled back.
+    /// Whether the stream can have gone on without a restore: no message came back, and it was not rolled back to the backup.
     fn is_kept_by(&self, restore: &Restore<'_>) -> bool {
         let (stream, start) = (self.stream, restore.start);
         let is_stored = |one: &AckedMessage<'_>| self.state.stored.contains(&one.key);
@@ -104,20 +104,17 @@ impl StreamCheck<'_> {
         };
         let has_returned =
             (stream.acknowledged.iter()).any(|one| was_absent(one) && is_stored(one));
-        let is_rolled_back = (self.absences()).any(|(_, one, reason)| {
+        let has_lost = (self.absences()).any(|(_, one, reason)| {
             reason.is_loss() && one.acked_event < start && !was_absent(one)
         });
-        // A fault since that inventory can have destroyed the stream. Then only what the backup lacks shows that it was kept.
-        let listed_at = listed.map_or(0, |(events, _)| events.end);
-        let is_outdated =
-            (self.index.faults.iter()).any(|one| (listed_at..start).contains(&one.start_event));
-        let saved = stream.backups.get(restore.backup).and_then(|one| one.end);
-        let has_newer = stream.acknowledged.iter().any(|one| {
-            saved.is_some_and(|end| end < one.sent_event)
-                && one.acked_event < start
-                && is_stored(one)
+        // A disaster loses messages too, but only a restore leaves just those of the backup.
+        let kept =
+            || (stream.acknowledged.iter()).filter(|one| one.acked_event < start && is_stored(one));
+        let is_as_saved = stream.backups.get(restore.backup).is_some_and(|backup| {
+            kept().any(|one| one.acked_event < backup.event)
+                && !kept().any(|one| backup.end.is_some_and(|end| end < one.sent_event))
         });
-        !has_returned && !is_rolled_back && (has_newer || !is_outdated)
+        !(has_returned || (has_lost && is_as_saved))
     }
 
     /// Returns the removals during commands for which no request of an application is near.

@@ -43,6 +43,7 @@ impl DrillContext<'_> {
             [] => super::names_of(&cluster.nodes()),
             nodes => nodes.join(", "),
         };
+        self.track_stores().await;
         // Helm renders and applies a chart for seconds, during which all servers still work.
         let (is_upgrade, mut serving) = (
             matches!(operation, Operation::Upgrade(_)),
@@ -69,6 +70,7 @@ impl DrillContext<'_> {
             self.note(note);
         }
         self.record(Event::FaultInjected { node });
+        self.track_stores().await;
         Ok(())
     }
 
@@ -153,6 +155,15 @@ impl DrillContext<'_> {
                 });
                 self.record(Event::FaultInjected { node });
             }
+            self.track_stores().await;
+        }
+    }
+
+    /// Notices when a release has lost the files of all its servers.
+    pub(crate) async fn track_stores(&self) {
+        if let Some(release) = self.clusters.release() {
+            let now = release.stores().await;
+            self.outside.lock().stores.update(now);
         }
     }
 

@@ -113,6 +113,7 @@ impl DrillContext<'_> {
             self.note(format!("the drill can't log in to account {name}; if this command restores its streams, add `restores`"));
         }
         self.outside.lock().unobserved = unobserved;
+        self.track_stores().await;
         // They show what has survived, and what the command destroys if it replaces a stream.
         let lacked_stream = restores
             && self
@@ -137,6 +138,7 @@ impl DrillContext<'_> {
             .lock()
             .backups
             .insert(backup.to_owned(), began_us);
+        self.outside.lock().stores.were_lost = false;
         let streams = std::mem::take(&mut self.outside.lock().followed).into_iter();
         for stream in streams.filter(|stream| !self.intent.lock().may_be_deleted(stream)) {
             let operation = OutsideOperation::backup(backup, began_us, None);
@@ -170,7 +172,7 @@ impl DrillContext<'_> {
             // Clients may write again while the drill waits for advisories.
             self.request_inventories(self.followed_streams());
         }
-        pause_for(ADVISORY_DELAY).await;
+        tokio::join!(pause_for(ADVISORY_DELAY), self.track_stores());
         self.record_command_restore(restores, began_us, has_stores);
         self.take_inventories_now().await;
     }
@@ -184,9 +186,10 @@ impl DrillContext<'_> {
         let has_servers = !self.cluster().reachable().is_empty();
         // On Kubernetes, a command can replace the files of a server that it starts, or that starts after it.
         let (pods, outside) = (self.serving_pods(), self.outside.lock());
+        let was_gone = outside.lacked_stream || outside.stores.were_lost;
         match has_servers && pods == outside.pods {
             true => Some(OutsideOperation::Untouched),
-            false => (!outside.lacked_stream).then_some(OutsideOperation::Restarted),
+            false => (!was_gone).then_some(OutsideOperation::Restarted),
         }
     }
 
@@ -200,6 +203,7 @@ impl DrillContext<'_> {
         let now = self.recorder.history.now_us();
         let doubt = (self.doubt_about_restore()).filter(|_| changed.is_empty() && !has_stores);
         self.outside.lock().announced.add_restore();
+        self.outside.lock().stores.were_lost = false;
         for stream in &self.followed_streams() {
             let is_in_backup = self.intent.lock().is_in_backup(stream, backup);
             let is_newer = !is_in_backup && self.record_empty_backup(stream, backup);
