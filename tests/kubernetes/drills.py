@@ -197,6 +197,31 @@ def files_can_be_restored_while_no_server_runs(case: Case) -> None:
     case.expect_whole(case.drill("pass"), 1)
 
 
+def each_restore_of_a_bucket_needs_evidence(case: Case) -> None:
+    def drill(result: str, *more: str) -> Json:
+        case.write("values.yaml", {"pods": 1})
+        config = "keys = 5, config = { max_msgs_per_subject = 1 }"
+        stream = f'{{ name = "KV_a", subjects = ["$KV.a.>"], {config} }}'
+        case.scenario(*steps, *more, more="[cluster]\nnodes = 1", stream=stream)
+        file = case.directory / "drill.toml"
+        file.write_text(file.read_text().replace('"nothing"', '"after-backup"', 1))
+        return case.drill(result)
+
+    publish = 'publish = { stream = "KV_a", messages = 50 }'
+    replace = "kubectl exec nats-0 -- rm -r /data/jetstream"
+    load = f"{TAR} -xf - <$LIFEBOAT_WORK/b"
+    steps = (
+        "stop_workload = {}",
+        SAVE_FILES,
+        publish,
+        restore_and_restart(f"{replace} && {load}"),
+        publish,
+    )
+    drill("pass")
+    again = drill("inconclusive", restore_and_restart("true"))
+    assert "changed no stream" in str(again["findings"])
+
+
 def stop_for_a_backup_is_no_disaster(case: Case) -> None:
     save = f"{TAR} -cf - . >$LIFEBOAT_WORK/b && {RESTART}"
     one_pod(
@@ -404,6 +429,7 @@ CASES = [
     encryption_can_be_switched_on,
     files_can_be_restored_with_kubectl,
     restart_is_no_restore,
+    each_restore_of_a_bucket_needs_evidence,
     files_can_be_restored_while_no_server_runs,
     stop_for_a_backup_is_no_disaster,
     rendered_charts_can_be_applied,

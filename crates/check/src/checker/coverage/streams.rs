@@ -80,8 +80,8 @@ fn recovery_gaps(check: StreamCheck<'_>) -> impl Iterator<Item = String> {
             "whether its messages survive, because it came back as a new stream when it had none to lose",
         ),
         (
-            check.has_only_idle_restores(),
-            "its restore, because the command with `restores` changed no stream, as far as their messages show",
+            check.has_idle_restore(),
+            "its restore, because a command with `restores` changed no stream, as far as their messages show",
         ),
     ];
     let gaps = gaps.into_iter().filter(|(applies, _)| *applies);

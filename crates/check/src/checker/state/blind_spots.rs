@@ -3,7 +3,7 @@
 use super::lives::ExpectedState;
 use super::reason::Reason;
 use super::stream::StreamCheck;
-use crate::checker::index::{AckedMessage, EventNumber, LAG_US, Restore, RestoreEvidence};
+use crate::checker::index::{AckedMessage, EventNumber, LAG_US, RestoreEvidence};
 
 impl StreamCheck<'_> {
     /// Returns why the messages that the stream has removed may have been lost before.
@@ -79,42 +79,6 @@ impl StreamCheck<'_> {
                     && lives.state(one) == ExpectedState::Stored
                     && lives.restart_after(one).is_some()
             })
-    }
-
-    /// Whether it has restores, and none of their commands has changed any stream.
-    pub(crate) fn has_only_idle_restores(&self) -> bool {
-        let is_idle = |restore: &Restore<'_>| match restore.evidence() {
-            RestoreEvidence::Announced | RestoreEvidence::Files => false,
-            RestoreEvidence::Restart => self.model.streams().all(|one| one.is_kept_by(restore)),
-            RestoreEvidence::Nothing => true,
-        };
-        !self.stream.restores.is_empty() && self.stream.restores.iter().all(is_idle)
-    }
-
-    /// Whether the stream can have gone on without a restore: no message came back, and it was not rolled back to the backup.
-    fn is_kept_by(&self, restore: &Restore<'_>) -> bool {
-        let (stream, start) = (self.stream, restore.start);
-        let is_stored = |one: &AckedMessage<'_>| self.state.stored.contains(&one.key);
-        let listed = (stream.inventories.iter()).rfind(|(events, _)| events.end <= start);
-        let was_absent = |one: &AckedMessage<'_>| {
-            listed.is_some_and(|(events, own)| {
-                one.acked_event < events.start
-                    && (own.last_sequence < one.sequence || own.lacks(one.sequence))
-            })
-        };
-        let has_returned =
-            (stream.acknowledged.iter()).any(|one| was_absent(one) && is_stored(one));
-        let has_lost = (self.absences()).any(|(_, one, reason)| {
-            reason.is_loss() && one.acked_event < start && !was_absent(one)
-        });
-        // A disaster loses messages too, but only a restore leaves just those of the backup.
-        let kept =
-            || (stream.acknowledged.iter()).filter(|one| one.acked_event < start && is_stored(one));
-        let is_as_saved = stream.backups.get(restore.backup).is_some_and(|backup| {
-            kept().any(|one| one.acked_event < backup.event)
-                && !kept().any(|one| backup.end.is_some_and(|end| end < one.sent_event))
-        });
-        !(has_returned || (has_lost && is_as_saved))
     }
 
     /// Returns the removals during commands for which no request of an application is near.

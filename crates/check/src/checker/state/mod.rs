@@ -15,6 +15,7 @@ mod moments;
 mod others;
 mod reason;
 mod repeats;
+mod restarts;
 mod results;
 mod size_limit;
 mod stream;

@@ -1,0 +1,81 @@
+//! Finds out whether a command that only restarted servers, as far as the drill saw, has restored their files.
+
+use std::collections::BTreeSet;
+
+use super::stream::StreamCheck;
+use crate::checker::index::{AckedMessage, Restore, RestoreEvidence};
+use crate::history::Inventory;
+
+fn lists(inventory: &Inventory, message: &AckedMessage<'_>) -> bool {
+    message.sequence <= inventory.last_sequence && !inventory.lacks(message.sequence)
+}
+
+impl StreamCheck<'_> {
+    /// Whether it has a restore whose command has changed no stream.
+    pub(crate) fn has_idle_restore(&self) -> bool {
+        self.stream
+            .restores
+            .iter()
+            .any(|restore| match restore.evidence() {
+                RestoreEvidence::Announced | RestoreEvidence::Files => false,
+                RestoreEvidence::Restart => {
+                    !self.model.streams().any(|one| one.is_changed_by(restore))
+                }
+                RestoreEvidence::Nothing => true,
+            })
+    }
+
+    /// Whether a message came back with a restore, or the stream went back to just its backup. A disaster loses messages too.
+    fn is_changed_by(&self, restore: &Restore<'_>) -> bool {
+        let (stream, start) = (self.stream, restore.start);
+        let next = (stream.restores.iter().map(|one| one.start)).find(|own| start < *own);
+        let before = (stream.inventories.iter()).rfind(|(events, _)| events.end <= start);
+        let after = (stream.inventories.iter())
+            .find(|(events, _)| restore.end.is_some_and(|end| end <= events.end))
+            .filter(|(events, _)| next.is_none_or(|next| events.end <= next));
+        let after = after.map(|(_, inventory)| *inventory);
+        let earlier = || (stream.acknowledged.iter()).filter(|one| one.acked_event < start);
+        let later = (stream.acknowledged.iter()).filter(|one| {
+            start <= one.acked_event && next.is_none_or(|next| one.acked_event < next)
+        });
+        let reused = BTreeSet::from_iter(
+            later
+                .filter(|one| one.has_new_sequence())
+                .map(|one| one.sequence),
+        );
+        // The end of the drill shows only what its last restore has done.
+        let losses = self
+            .absences()
+            .filter(|one| next.is_none() && one.2.is_loss());
+        let lost = BTreeSet::from_iter(losses.map(|(_, one, _)| one.acked_event));
+        let is_kept = |one: &AckedMessage<'_>| {
+            let is_listed = after.is_some_and(|own| lists(own, one))
+                && !reused.contains(&one.sequence)
+                && !lost.contains(&one.acked_event);
+            is_listed || (next.is_none() && self.state.stored.contains(&one.key))
+        };
+        let was_absent = |one: &AckedMessage<'_>| {
+            before.is_some_and(|(events, own)| one.acked_event < events.start && !lists(own, one))
+        };
+        let Some((backup, newest)) = stream
+            .backups
+            .get(restore.backup)
+            .zip(earlier().next_back())
+        else {
+            return false;
+        };
+        let has_gone_back = reused.contains(&newest.sequence)
+            || after.map_or_else(
+                || lost.contains(&newest.acked_event),
+                |own| own.last_sequence < newest.sequence,
+            );
+        let is_saved = |one: &AckedMessage<'_>| one.acked_event < backup.event;
+        let is_newer = |one: &AckedMessage<'_>| backup.end.is_some_and(|end| end < one.sent_event);
+        let kept = || earlier().filter(|one| is_kept(one));
+        kept().any(was_absent)
+            || (has_gone_back
+                && !was_absent(newest)
+                && kept().any(is_saved)
+                && !kept().any(is_newer))
+    }
+}
