@@ -122,7 +122,10 @@ async fn for_release(
     (chart.directory, chart.chart) = (path.clone(), release.chart.clone());
     (chart.version, chart.values) = (release.version.clone(), release.values.clone());
     let summary = check_chart(&chart).await?;
-    if !summary.has_volumes {
+    if summary.pods == 0 {
+        let reason = "the StatefulSet of the chart has 0 replicas; set their number in the values";
+        return Err(lifeboat_kubernetes::Error::Input(reason.into()).into());
+    } else if !summary.has_volumes {
         report_notes(&[String::from(
             "the release has no volumes, so the loss of all pods loses every stream",
         )]);
