@@ -101,6 +101,7 @@ pub(super) async fn check_copies(
             check_linked_upstreams(&account.connection, backup, plan, &ends).await?;
         }
     }
+    reject_copies_of_refused(accounts);
     let connection = &system.connection;
     let imports = Imports::read(connection, survey, connection.request_timeout()).await;
     if let Some(Err(error)) = imports.0.values().find(|one| one.is_err()) {
@@ -110,6 +111,31 @@ pub(super) async fn check_copies(
     }
     check_copies_of_skipped((survey, &imports), &restored, accounts).await?;
     check_survivors((survey, &imports), &restored, accounts).await
+}
+
+/// A copy would adjust to the stream that is in the way of its upstream, and lose or repeat messages once that is replaced.
+fn reject_copies_of_refused(accounts: &mut BTreeMap<String, PlannedAccount>) {
+    let refused = BTreeSet::from_iter(accounts.iter().flat_map(|(id, account)| {
+        (account.plan.not_restorable.keys()).map(move |name| StreamKey::new(id, name))
+    }));
+    for (id, account) in accounts {
+        let key_of = |name: UpstreamName<'_>| match name.api {
+            None => Some(StreamKey::new(id, name.name)),
+            Some(_) => name.key(&account.connection),
+        };
+        let harmed =
+            (account.plan.streams()).filter(|one| one.sends_messages() && !one.harms.is_empty());
+        let waiting = Vec::from_iter(harmed.filter_map(|copy| {
+            let upstream = UpstreamName::all_of(&copy.config)
+                .find(|one| key_of(*one).is_some_and(|key| refused.contains(&key)))?;
+            Some((copy.stream.clone(), upstream.label()))
+        }));
+        for (copy, upstream) in waiting {
+            account.plan.reject(&copy, format!(
+                "it would be ahead of its upstream {upstream}, which can't be restored; restore that first, or select only this stream with --include"
+            ));
+        }
+    }
 }
 
 /// Checks the copies that stay, and whose upstreams are skipped. A repeated restore must not hide what the first has reported.

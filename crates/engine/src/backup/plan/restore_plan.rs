@@ -48,7 +48,7 @@ pub struct RestorePlan {
     /// Additional information, in sentences.
     pub notes: Vec<String>,
     /// Those notes that say that a copy will skip or repeat messages.
-    pub(super) harms: Vec<String>,
+    pub(crate) harms: Vec<String>,
     /// What happens to clients that publish during the restore.
     pub warning: Option<String>,
 }
