@@ -91,6 +91,13 @@ cases! {
 }
 
 cases! {
+    rollbacks:
+    bucket_with_an_old_value_is_found,
+    overtaken_mirror_of_a_bucket_is_found,
+    copies_wait_for_an_upstream_that_is_refused,
+}
+
+cases! {
     records:
     streams_that_a_backup_lacks_are_missed,
     jwt_that_was_rolled_back_is_pushed_again,

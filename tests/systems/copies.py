@@ -66,7 +66,8 @@ async def copies_that_have_skipped_messages_are_found(path: Path) -> None:
             12, resume, *(f"billing/{name} is ahead" for name in COPIES)
         )
         cases = cases_of((await triage(servers)).json)
-        assert cases["billing/MIRROR"] == "needs-restore", cases
+        expected = "unknown" if RESETS_MIRRORS else "needs-restore"
+        assert cases["billing/MIRROR"] == expected, cases
         ahead = ["SOURCED"] if RESETS_MIRRORS else list(COPIES)
         await publish(servers, 15, ahead)
         shop, billing = await servers.login("shop"), await servers.login("billing")

@@ -46,6 +46,9 @@ pub struct ArchiveFacts {
     /// The number of sequences that only its index has. A restored stream can leave them out.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub late_sequences: u64,
+    /// The last sequence of the stream when the backup began. After it, a repair adds only the messages that it needs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub start_sequence: Option<u64>,
 }
 
 fn digest_of(origin: &Origin) -> String {

@@ -8,6 +8,7 @@ use time::OffsetDateTime;
 
 use super::backups::{AccountBackups, Backup, BackupContent, Ends, RejectedBackup};
 use super::finding::Kind;
+use super::pair::MAX_EARLIER_READS;
 use crate::backup::Baseline;
 use lifeboat_archive::model::{Identity, NameFilter, Origin};
 use lifeboat_archive::offline::{BackupFiles, assess};
@@ -64,6 +65,18 @@ impl Reading<'_> {
             assessment.scan.unwrap_or_default(),
             &assessment.consumers,
         )))
+    }
+}
+
+/// Replaces the outlines of recent backups with gaps. Only their archives show which messages have returned in a rollback.
+pub(super) fn read_earlier_gaps(found: &mut AccountBackups, reading: Reading<'_>) {
+    let contents = found.contents.values_mut();
+    let recent = contents.flat_map(|one| one.earlier.iter_mut().take(MAX_EARLIER_READS));
+    for (backup, outline) in recent.filter(|(_, outline)| outline.has_unplaced_gaps()) {
+        match reading.read(backup) {
+            Ok(Some(read)) => *outline = read,
+            Ok(None) | Err(_) => found.unread += 1,
+        }
     }
 }
 

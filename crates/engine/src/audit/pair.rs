@@ -142,6 +142,12 @@ impl<'a> Pair<'a> {
             }
         }
         if result.absences.is_empty() && is_continued {
+            match self.find_returned(&pairs, info).await {
+                Ok(doubt) => result.absences.extend(doubt),
+                Err(reason) => result.unchecked = result.unchecked.or(Some(reason)),
+            }
+        }
+        if result.absences.is_empty() && is_continued {
             result
                 .absences
                 .extend(Self::find_doubt(&pairs, stream, info));

@@ -86,7 +86,7 @@ pub(crate) async fn count_surplus(
 
 pub(crate) fn describe_surplus(surplus: u64) -> String {
     format!(
-        "it counts {} more than it has, so its upstream has gone back, and it can lack later ones; keep a copy of its disk, delete it, and create it again",
+        "it counts {} more than it has, so its upstream has gone back, and it can lack later ones; keep a copy of its disk, delete it, and restore or create it again after its upstream",
         count(surplus, "message")
     )
 }

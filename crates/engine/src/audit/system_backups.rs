@@ -11,7 +11,7 @@ use time::OffsetDateTime;
 use super::absence::{Absence, AbsenceKind};
 use super::absences::find_absences_through;
 use super::backups::{AccountBackups, Backup, BackupContent, Backups, RejectedBackup};
-use super::candidates::Reading;
+use super::candidates::{Reading, read_earlier_gaps};
 use super::facts::Facts;
 use super::finding::Kind;
 use super::reader::Reader;
@@ -202,23 +202,24 @@ impl SystemBackups {
             }
         }
         let is_listed = search.unlisted.is_none();
+        let reading = Reading {
+            on_read: Some(&on_read),
+            deadline,
+        };
         for (id, search) in search.by_account() {
             let mut origin = system.clone();
             origin.account.clone_from(&id);
             if let Some(id) = id {
-                let found = search.choose(
-                    &origin,
-                    &NameFilter::default(),
-                    Reading {
-                        on_read: Some(&on_read),
-                        deadline,
-                    },
-                );
+                let found = search.choose(&origin, &NameFilter::default(), reading);
                 backups.accounts.entry(id).or_default().found = found;
             } else if let paths @ [first, ..] = &search.paths()[..] {
                 let (number, first) = (count(paths.len() as u64, "backup"), first.display());
                 backups.ignored.push(format!("{number} of an unknown account, such as {first}; use `lifeboat audit --context` for them"));
             }
+        }
+        // The newest archives come first. An audit has no limit, and reads no messages to compare.
+        for account in backups.accounts.values_mut().filter(|_| deadline.is_some()) {
+            read_earlier_gaps(&mut account.found, reading);
         }
         let complete = Vec::from_iter(backups.systems.iter().rev().map(|one| one.location.clone()));
         for location in complete.iter().filter(|_| is_listed) {

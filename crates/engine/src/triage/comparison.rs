@@ -32,12 +32,13 @@ impl Situation {
         deadline: Instant,
     ) {
         let Some(backups) = &options.backups else {
-            return;
+            let forks = self.compare_copies(None, deadline).await;
+            return self.add_forks(forks);
         };
         let (mut unread, mut late) = (Vec::new(), Vec::new());
         let (mut by_logins, forks) = tokio::join!(
             self.compare_through_logins(backups, deadline),
-            self.compare_copies(backups, deadline)
+            self.compare_copies(Some(backups), deadline)
         );
         self.add_forks(forks);
         for (id, name) in &self.names {

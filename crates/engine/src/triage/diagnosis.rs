@@ -47,14 +47,10 @@ pub(super) fn diagnose(situation: &Situation, options: &TriageOptions) -> Findin
                 .filter_map(|key| Some((key.clone(), stream(key).judge_mirror(&findings)?))),
         );
         if changed.is_empty() {
-            break;
+            return findings;
         }
         findings.extend(changed);
     }
-    for key in &keys {
-        findings.extend((stream(key).judge_surplus(&findings)).map(|one| (key.clone(), one)));
-    }
-    findings
 }
 
 impl Stream<'_> {
@@ -90,6 +86,7 @@ impl Stream<'_> {
         // A silent replica can have the history, and a restore needs all of them.
         (self.judge_disks(seen))
             .or_else(|| self.judge_group(seen))
+            .or_else(|| self.judge_surplus())
             .or_else(|| self.judge_history(seen))
             .or_else(|| self.judge_progress(seen))
             .or_else(|| {

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use futures_util::future::try_join;
 use tokio::time::{Instant, timeout_at};
 
 use super::finding::list;
@@ -14,6 +13,11 @@ use crate::jetstream::{Connection, RequestError, StreamInfo};
 
 /// The most sequences that are searched for a message of one source.
 const MAX_SEARCHED: u64 = 16;
+
+/// The distances from the end of a mirror at which it is compared.
+const DISTANCES: [u64; 8] = [0, 3, 9, 27, 100, 400, 2000, 10_000];
+/// By how much a new leader's clock can be behind, so that a later message is older.
+const CLOCK_SKEW_NS: i64 = 100_000_000;
 
 /// Why a copy was not compared with its upstream.
 #[derive(Clone, Copy)]
@@ -50,7 +54,7 @@ impl Situation {
     /// Returns each copy with each of its upstreams.
     pub(super) async fn compare_copies(
         &self,
-        backups: &SystemBackups,
+        backups: Option<&SystemBackups>,
         deadline: Instant,
     ) -> Vec<(StreamKey, StreamKey, Fork)> {
         let copies = self.last.streams.keys();
@@ -80,7 +84,7 @@ impl Situation {
         }
         if !unread.is_empty() {
             self.facts.skip_check(format!(
-                "whether a restored upstream has overtaken these copies, which needs its backups, the messages that followed them, the logins of both, and for a source nats-server 2.11: {}",
+                "whether a restored upstream has overtaken these copies, which needs its backups from before the restore, that both still have the messages that followed those, the logins of both, and for a source nats-server 2.11: {}",
                 list(&unread)
             ));
         }
@@ -92,33 +96,35 @@ impl Situation {
         }
     }
 
-    /// Two histories part after the end of the backup that was restored, or at the start.
+    /// Two histories part after the end of the backup that was restored, or at the start. That backup can be unknown, so a
+    /// mirror is also compared at growing distances from its end.
     async fn find_fork(
         &self,
         copy: &StreamKey,
         (name, upstream): (UpstreamName<'_>, &StreamKey),
-        backups: &SystemBackups,
+        backups: Option<&SystemBackups>,
         deadline: Instant,
     ) -> Fork {
-        let mut sequences = first_after_backups(upstream, backups).ok_or(Unread::NotPossible)?;
+        let after_backups = backups.and_then(|all| first_after_backups(upstream, all));
         let (own, other) = (
             self.readable(copy, deadline).await?,
             self.readable(upstream, deadline).await?,
         );
-        let is_mirror = own.info.mirror.is_some();
-        sequences.insert(
-            other
-                .info
-                .state
-                .first_seq
-                .max(if is_mirror {
-                    own.info.state.first_seq
-                } else {
-                    1
-                })
-                .max(1),
+        let (is_mirror, states) = (
+            own.info.mirror.is_some(),
+            [own.info.state, other.info.state],
         );
-        let mut outcome = Ok(None);
+        let first = states[1]
+            .first_seq
+            .max(if is_mirror { states[0].first_seq } else { 1 })
+            .max(1);
+        let last = states[0].last_seq.min(states[1].last_seq);
+        let mut outcome = after_backups
+            .as_ref()
+            .map(|_| None)
+            .ok_or(Unread::NotPossible);
+        let mut sequences = after_backups.unwrap_or_default();
+        sequences.insert(first);
         for sequence in sequences {
             let fork = match is_mirror {
                 true => compare_mirror(&own, &other, sequence).await,
@@ -129,6 +135,13 @@ impl Situation {
                 // Another sequence can still show a fork.
                 Err(Unread::NotPossible) => outcome = fork,
                 Ok(Some(_)) | Err(Unread::Late) => return fork,
+            }
+        }
+        let samples = DISTANCES.iter().filter_map(|one| last.checked_sub(*one));
+        for sequence in samples.filter(|one| is_mirror && first < *one) {
+            match compare_mirror(&own, &other, sequence).await {
+                Ok(None) | Err(Unread::NotPossible) => {}
+                fork @ (Ok(Some(_)) | Err(Unread::Late)) => return fork,
             }
         }
         outcome
@@ -165,15 +178,30 @@ fn first_after_backups(key: &StreamKey, backups: &SystemBackups) -> Option<BTree
     )
 }
 
-/// A mirror keeps the sequences and times of its messages.
-async fn compare_mirror(mirror: &Readable<'_>, upstream: &Readable<'_>, sequence: u64) -> Fork {
-    let [own, other] =
-        [mirror, upstream].map(|one| one.login.message_at(one.info.name(), sequence));
-    let (own, other) = try_join(own, other).await?;
-    match own.zip(other) {
-        Some((own, other)) => Ok((own.time_ns != other.time_ns).then_some(sequence)),
-        None if mirror.ends_before(sequence) || upstream.ends_before(sequence) => Ok(None),
-        None => Err(Unread::NotPossible),
+/// A mirror keeps the sequences and times of its messages. So from the sequence of a message of its upstream on, it has no
+/// older one, whatever filters and limits have left out.
+async fn compare_mirror(mirror: &Readable<'_>, upstream: &Readable<'_>, from: u64) -> Fork {
+    let (own, other) = (mirror.info.name(), upstream.info.name());
+    if mirror.ends_before(from) || upstream.ends_before(from) {
+        return Ok(None);
+    }
+    let original = upstream.login.next_message(other, from).await?;
+    let original = original.ok_or(Unread::NotPossible)?;
+    let copied = mirror.login.next_message(own, original.sequence).await?;
+    let is_fork = match copied {
+        Some(one) if one.sequence == original.sequence => one.time_ns != original.time_ns,
+        // The upstream has the older message too if its clock was set back.
+        Some(one) if one.time_ns.saturating_add(CLOCK_SKEW_NS) < original.time_ns => {
+            let same = upstream.login.message_at(other, one.sequence).await?;
+            same.is_none_or(|same| same.time_ns != one.time_ns)
+        }
+        Some(_) | None => false,
+    };
+    match is_fork {
+        true => Ok(Some(original.sequence)),
+        // The histories can have parted and met again among the messages that either has removed.
+        false if original.sequence == from && mirror.info.state.first_seq <= from => Ok(None),
+        false => Err(Unread::NotPossible),
     }
 }
 

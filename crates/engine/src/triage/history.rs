@@ -316,14 +316,12 @@ impl Stream<'_> {
         seen.info.mirror.is_none() && is_fragile && (is_inherited || has_restarted)
     }
 
-    /// Finds a mirror that was set back, and that no restore repairs.
-    pub(super) fn judge_surplus(self, findings: &Findings) -> Option<Finding> {
+    /// Finds a mirror that was set back. A restore can't replace it, because its snapshot is damaged.
+    pub(super) fn judge_surplus(self) -> Option<Finding> {
         let Self { situation, key, .. } = self;
         let account = Some(situation.account_name(&key.account).as_str());
-        let surplus = situation.surpluses.get(key).filter(|_| {
-            findings[key].case == Healthy
-                && !is_dismissed(account, &key.name, &self.options.dismissed)
-        })?;
+        let surplus = (situation.surpluses.get(key))
+            .filter(|_| !is_dismissed(account, &key.name, &self.options.dismissed))?;
         let detail = format!("{}, or pass --dismiss", describe_surplus(*surplus));
         Some(Finding::new(Unknown, detail))
     }

@@ -139,8 +139,10 @@ fn find_unchecked(situation: &Situation, backups: Option<&SystemBackups>) -> Vec
         .flat_map(|one| &one.backups.rejected)
         .filter(|one| one.kind == Kind::BackupUnusable)
     {
+        let part =
+            (damaged.stream.as_ref()).map_or_else(String::new, |name| format!("stream {name} of "));
         facts.skip_check(format!(
-            "{} is ignored: {}",
+            "{part}{} is ignored: {}",
             damaged.path.display(),
             damaged.reason
         ));

@@ -13,8 +13,19 @@ use crate::jetstream::StreamInfo;
 impl Situation {
     /// It has to run before any message is read.
     pub(super) async fn count_surpluses(&mut self, deadline: Instant) {
+        let mirrors = (self.last.streams.iter()).filter(|(_, one)| one.info.mirror.is_some());
+        let visible = mirrors.map(|(key, one)| {
+            (
+                key,
+                one.info.state.reached_sequence() - one.info.state.last_seq,
+            )
+        });
+        self.surpluses = (visible
+            .filter(|one| one.1 > 0)
+            .map(|(key, surplus)| (key.clone(), surplus)))
+        .collect();
         let this = &*self;
-        let mirrors = find_countable(&this.last);
+        let mirrors = find_countable(&this.last).filter(|(key, _)| !this.is_set_back(key));
         let counts = for_each_account(mirrors.map(|(key, info)| async move {
             let counted = timeout_at(deadline, this.count_surplus(key, info)).await;
             (key.clone(), counted.unwrap_or(Err(Unread::Late)))
@@ -39,18 +50,12 @@ impl Situation {
         }
     }
 
-    /// Whether reading a message can move a mirror ahead of its upstream again.
+    /// Reading a message of such a mirror can move it ahead of its upstream again.
     pub(super) fn is_set_back(&self, key: &StreamKey) -> bool {
-        let state = self.last.streams.get(key).map(|one| one.info.state);
         self.surpluses.contains_key(key)
-            || state.is_some_and(|one| one.last_seq < one.reached_sequence())
     }
 
     async fn count_surplus(&self, key: &StreamKey, mirror: &StreamInfo) -> Result<u64, Unread> {
-        let visible = mirror.state.reached_sequence() - mirror.state.last_seq;
-        if visible > 0 {
-            return Ok(visible);
-        }
         let login = (self.logins.get(&key.account)).filter(|_| self.call().is_led());
         let upstream = (self.mirrored(key)).filter(|one| self.last.streams.contains_key(one));
         let upstream = upstream.and_then(|one| self.logins.get(&one.account));

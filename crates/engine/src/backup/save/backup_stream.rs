@@ -220,10 +220,15 @@ pub(super) async fn finish(
         ..Manifest::default()
     };
     let notes = [manifest.describe(), remarks.notes].concat();
-    let origin = before.origin.clone();
+    let (origin, start) = (before.origin.clone(), before.info.state.last_seq);
     // The syncs of parallel streams then overlap.
     let sealing = run_blocking(move || {
-        seal(&staging, &received, &gaps.saved, (manifest, &origin, notes))?;
+        seal(
+            &staging,
+            &received,
+            (&gaps.saved, Some(start)),
+            (manifest, &origin, notes),
+        )?;
         Ok::<_, BackupError>((staging.sync()?, received.scan))
     });
     let (staging, scan) = sealing.await??;

@@ -25,7 +25,7 @@ use lifeboat_archive::{Archive, BackupLayout, Level, MANIFEST_FILE, Scan};
 pub(super) fn seal(
     staging: &Staging,
     received: &ReceivedArchive,
-    saved: &[SavedConsumer],
+    (saved, start_sequence): (&[SavedConsumer], Option<u64>),
     (manifest, origin, mut notes): (Manifest, &Origin, Vec<String>),
 ) -> Result<()> {
     let mut saved_consumers_sha256 = None;
@@ -60,6 +60,7 @@ pub(super) fn seal(
     let temporary = scan.consumers.iter().filter(|one| !is_lasting(&one.config));
     facts.temporary_consumers = temporary.map(|one| one.name.clone()).collect();
     facts.late_sequences = scan.indexed_sequence.saturating_sub(scan.last_sequence);
+    facts.start_sequence = start_sequence;
     Ok(manifest.write_with_facts(origin, staging, notes, facts)?)
 }
 
@@ -162,10 +163,18 @@ impl SealedBackup {
         }
         self.files.source_positions()?.write(&staging)?;
         let saved = self.files.saved_consumers.clone();
-        let origin = self.files.origin();
+        let (origin, start) = (
+            self.files.origin(),
+            self.files.archive_facts().start_sequence,
+        );
         let sealing = run_blocking(move || {
-            seal(&staging, &repaired, &saved, (manifest, &origin, notes))
-                .map(|()| (staging, repaired))
+            seal(
+                &staging,
+                &repaired,
+                (&saved, start),
+                (manifest, &origin, notes),
+            )
+            .map(|()| (staging, repaired))
         });
         let (staging, repaired) = sealing.await??;
         let removed = create_staging(directory)?;

@@ -9,7 +9,7 @@ use super::worker::undelivered;
 use crate::jetstream::{Connection, ConsumerInfo, StreamInfo};
 use lifeboat_archive::model::{Retention, RetentionPolicy, parse_time_ns};
 use lifeboat_archive::offline::BackupFiles;
-use lifeboat_archive::{Consumer, Expiry, Level, Message, Scan};
+use lifeboat_archive::{Consumer, Expiry, Level, Message, Scan, Sequences};
 
 /// Whether a message of a backup has a time to live. The archive is read only if its stream allows that.
 fn find_ttls(files: &BackupFiles) -> Option<bool> {
@@ -50,6 +50,28 @@ impl Baseline {
             own.gaps = Some(first.saturating_sub(manifest.first_sequence));
         }
         own
+    }
+
+    /// Returns the sequences from `first` on whose messages the stream is known to have removed.
+    pub(crate) fn removed_from(&self, first: u64) -> Sequences {
+        let mut last = (self.holdings.start_sequence)
+            .map_or(self.last_sequence, |one| one.min(self.last_sequence));
+        if let Some(gaps) = self.gaps {
+            last = last.min(
+                self.live
+                    .min()
+                    .unwrap_or(0)
+                    .saturating_sub(gaps.saturating_add(1)),
+            );
+        }
+        let mut used = Sequences::default();
+        used.insert_range(first.max(1)..=last);
+        used - &self.live
+    }
+
+    /// Whether only its archive shows where its gaps are.
+    pub(crate) fn has_unplaced_gaps(&self) -> bool {
+        self.gaps > Some(0)
     }
 
     /// Whether only its archive shows if its messages can have expired.
@@ -95,6 +117,8 @@ impl Baseline {
         holdings.read_at_ns =
             (files.manifest.as_ref()).and_then(|one| parse_time_ns(&one.taken_at));
         holdings.has_ttls = (!is_set(&config, "allow_msg_ttl")).then_some(false);
+        holdings.start_sequence =
+            (files.archive_facts().start_sequence).or(Some(state.first_seq.saturating_sub(1)));
         let last_ns = parse_time_ns(&state.last_ts);
         let ends = [
             (state.first_seq, parse_time_ns(&state.first_ts)),

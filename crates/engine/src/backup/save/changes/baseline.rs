@@ -358,7 +358,15 @@ impl Baseline {
     /// Compares a full backup with the earlier ones.
     fn compare(&self, previous: &Self, contradicting: &Sequences) -> Continuity {
         let first_new = (&self.live - &previous.live).min().unwrap_or(u64::MAX);
-        if self.cursor() < previous.cursor() || !contradicting.is_disjoint(&self.live) {
+        // A crash can bring back removed messages too, but keeps the newest, unless a worker has finished that.
+        let is_rolled_back = first_new <= previous.last_sequence
+            && !self.holdings.is_queue
+            && (previous.live.max())
+                .is_some_and(|last| first_new < last && !self.live.contains(last));
+        if self.cursor() < previous.cursor()
+            || is_rolled_back
+            || !contradicting.is_disjoint(&self.live)
+        {
             Continuity::Replaced
         } else if first_new <= previous.last_sequence {
             Continuity::Returned

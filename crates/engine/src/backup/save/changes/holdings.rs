@@ -56,6 +56,11 @@ pub(crate) struct Holdings {
     pub(super) worker: Option<Worker>,
     #[serde(skip)]
     age_ns: Option<u64>,
+    /// For a backup in a directory, the sequence after which a repair can have left out messages that the stream keeps.
+    #[serde(skip)]
+    pub(super) start_sequence: Option<u64>,
+    #[serde(skip)]
+    pub(super) is_queue: bool,
 }
 
 fn concealed(name: &str) -> String {
@@ -128,6 +133,8 @@ impl Holdings {
             read_at_ns: None,
             stamps: Vec::new(),
             age_ns: limits.age_ns,
+            start_sequence: None,
+            is_queue,
         }
     }
 
