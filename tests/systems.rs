@@ -93,6 +93,7 @@ cases! {
 cases! {
     rollbacks:
     bucket_with_an_old_value_is_found,
+    bucket_with_a_history_is_not_checked,
     overtaken_mirror_of_a_bucket_is_found,
     copies_wait_for_an_upstream_that_is_refused,
 }

@@ -64,6 +64,24 @@ async def bucket_with_an_old_value_is_found(path: Path) -> None:
             assert cases_of(result)["shop/KEYS"] != "healthy", (source, result)
 
 
+async def bucket_with_a_history_is_not_checked(path: Path) -> None:
+    async def update_and_save() -> None:
+        await put(servers, "cold hot")
+        await servers.expect(0, f"backup system b {servers.logins()}")
+        assert "rolled back" not in (await servers.run(triage)).expect(0).stdout
+
+    triage = f"{LOGINS} --backups b"
+    async with Servers(path, accounts=ACCOUNTS) as servers:
+        await servers.start()
+        shop = await servers.login("shop")
+        await shop.create("KEYS", max_msgs_per_subject=3, allow_rollup_hdrs=True)
+        await put(servers, "cold hot hot hot hot")
+        await roll_back(servers, update_and_save)
+        await put(servers, "hot " * 6)
+        unchecked = str((await servers.run(triage)).json["unchecked"])
+        assert "were rolled back" in unchecked and "KEYS" in unchecked, unchecked
+
+
 async def overtaken_mirror_of_a_bucket_is_found(path: Path) -> None:
     async def wait_for_mirror(last: int) -> None:
         async def probe() -> None:

@@ -8,7 +8,8 @@ use super::finding::list;
 use super::options::TriageOptions;
 use super::situation::Situation;
 use crate::audit::{
-    Absence, AbsenceKind, Facts, SystemBackups, compare_with_backups, facts_of, find_absences,
+    Absence, AbsenceKind, Facts, SystemBackups, Unchecked, compare_with_backups, facts_of,
+    find_absences,
 };
 use crate::backup::for_each_account;
 use crate::copies::StreamKey;
@@ -19,7 +20,8 @@ use lifeboat_archive::model::NameFilter;
 #[derive(Default)]
 struct Read {
     losses: Vec<Absence>,
-    is_complete: bool,
+    unchecked: Vec<Unchecked>,
+    has_login: bool,
     is_late: bool,
 }
 
@@ -56,8 +58,13 @@ impl Situation {
             absences.extend(read.losses);
             if read.is_late {
                 late.push(name);
-            } else if !read.is_complete && !facts.streams.is_empty() {
+            } else if !read.has_login && !facts.streams.is_empty() {
                 unread.push(name);
+            } else {
+                for one in read.unchecked {
+                    self.facts
+                        .skip_check(format!("account {name}: {}", one.what));
+                }
             }
             for one in absences {
                 if one.is_dismissed(Some(name), &options.dismissed)
@@ -79,7 +86,7 @@ impl Situation {
         }
         if !unread.is_empty() {
             self.facts.skip_check(format!(
-                "whether streams of {} were rolled back and have grown again; that needs a login which can read messages, and a meta leader",
+                "whether streams of {} were rolled back and have grown again; that needs a login, and a meta leader",
                 list(unread)
             ));
         }
@@ -121,7 +128,8 @@ impl Situation {
             losses.retain(|one| one.kind == AbsenceKind::MessagesGone);
             let read = Read {
                 losses,
-                is_complete: facts.unchecked.is_empty(),
+                unchecked: facts.unchecked,
+                has_login: true,
                 is_late,
             };
             Some((id.clone(), read))

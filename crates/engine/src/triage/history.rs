@@ -352,7 +352,10 @@ impl Stream<'_> {
             situation.label(&upstream)
         );
         let mut finding = match self.backup_up_to(end) {
-            Some(backup) => self.restore(backup, &reason),
+            Some(backup) => self.restore(
+                backup,
+                &format!("{reason} (if the restore can't save it, keep a copy of its disk, and delete it first)"),
+            ),
             None => Finding::new(
                 Unknown,
                 format!("{reason}; back it up, delete it, and create it again"),

@@ -9,7 +9,7 @@ use crate::jetstream::{ConsumerList, StreamInfo};
 use lifeboat_archive::model::count;
 
 const UNRELATED: &str = "it was created again or restored since its backup, and has none of its messages, which is harmless if you have restored it";
-const UNLISTED: &str = "whether these streams were rolled back, because the last message of their backup is gone, and they have too many gaps to list";
+const UNPROVED: &str = "whether these streams were rolled back, because the last message of their backup was replaced, and they keep several messages for each subject, or have too many gaps to list";
 
 impl Pair<'_> {
     /// Finds signs of a loss that its counts do not prove. The newest backup comes first.
@@ -47,8 +47,10 @@ impl Pair<'_> {
         let pairs = pairs.iter().take(1 + MAX_EARLIER_READS);
         let removals = Vec::from_iter(pairs.filter_map(|one| {
             let removed = one.baseline.removed_from(state.first_seq);
-            let is_due = one.backup.missing.is_empty() && !removed.is_empty() && state.has_gaps();
-            is_due.then_some((one, one.baseline.live().max()?, removed))
+            let newest = one.baseline.live().max()?;
+            let is_due =
+                one.backup.missing.is_empty() && state.first_seq < newest && state.has_gaps();
+            is_due.then_some((one, newest, removed))
         }));
         if removals.is_empty() {
             return Ok(None);
@@ -60,6 +62,9 @@ impl Pair<'_> {
         if !listing.is_exact {
             stored = stored.min().into_iter().collect();
         }
+        // A value that was added to the history of a key has replaced nothing that could return.
+        let can_miss = !listing.is_exact || info.config["max_msgs_per_subject"].as_i64() > Some(1);
+        let mut outcome = Ok(None);
         for (one, newest, removed) in removals {
             let returned = (removed & &stored).len();
             let has_newest = match listing.is_exact {
@@ -74,11 +79,11 @@ impl Pair<'_> {
                     count(returned, "message")
                 );
                 return Ok(Some(one.absence(AbsenceKind::MessagesGone, &what, false)));
-            } else if !has_newest && !listing.is_exact {
-                return Err(UNLISTED);
+            } else if !has_newest && can_miss && one.backup == self.backup {
+                outcome = Err(UNPROVED);
             }
         }
-        Ok(None)
+        outcome
     }
 
     /// A queue, a bucket or a stream with limits that was created again soon has higher sequences than its backups.
