@@ -188,6 +188,7 @@ async fn compare_mirror(mirror: &Readable<'_>, upstream: &Readable<'_>, from: u6
     let original = upstream.login.next_message(other, from).await?;
     let original = original.ok_or(Unread::NotPossible)?;
     let copied = mirror.login.next_message(own, original.sequence).await?;
+    let is_common = copied.as_ref().is_some_and(|one| one.sequence == from);
     let is_fork = match copied {
         Some(one) if one.sequence == original.sequence => one.time_ns != original.time_ns,
         // The upstream has the older message too if its clock was set back.
@@ -199,8 +200,8 @@ async fn compare_mirror(mirror: &Readable<'_>, upstream: &Readable<'_>, from: u6
     };
     match is_fork {
         true => Ok(Some(original.sequence)),
+        false if is_common => Ok(None),
         // The histories can have parted and met again among the messages that either has removed.
-        false if original.sequence == from && mirror.info.state.first_seq <= from => Ok(None),
         false => Err(Unread::NotPossible),
     }
 }
