@@ -465,6 +465,7 @@ impl TestContext {
         );
         let mut expected = serde_json::to_value(manifest).unwrap();
         expected["notes"] = json!(summary.notes);
+        expected["start_sequence"] = json!(info.state.last_seq);
         let written = read_json(&layout.manifest());
         assert_eq!(
             written["origin"]["account"],
