@@ -16,6 +16,7 @@ mod ranges;
 mod reading;
 mod report;
 mod search;
+mod set_back;
 mod source;
 mod stream;
 mod subjects;

@@ -8,6 +8,7 @@ use serde_json::{Map, Value};
 use super::super::manifest::SalvageRecord;
 use super::super::rewrite_source::is_mirror;
 use super::ranges::Ranges;
+use super::set_back::SetBack;
 use super::source::Source;
 use super::subjects::Subjects;
 use super::survey::Survey;
@@ -112,7 +113,14 @@ struct Reading {
 impl Reading {
     fn visit(&mut self, item: Item<'_>) -> VisitResult {
         let survey = &mut self.survey;
+        if (survey.set_back.as_mut()).is_some_and(|one| one.leaves_out(&item)) {
+            return Ok(());
+        }
+        let can_be_mirror = || (survey.meta.as_ref()).is_none_or(|one| is_mirror(&one.config));
         match item {
+            Item::Erased(sequence) if sequence < self.previous && can_be_mirror() => {
+                survey.set_back = Some(SetBack::to(sequence));
+            }
             Item::Defect(defect) => self.add_defect(defect),
             Item::Stream(meta) => {
                 survey.meta = Some(meta).filter(|meta| meta.name == survey.source.stream)
@@ -190,10 +198,13 @@ impl Reading {
     fn finish(mut self) -> Survey {
         self.survey.present = std::mem::take(&mut self.present).finish();
         self.survey.deleted = std::mem::take(&mut self.deleted).finish();
-        let index = self.index.take();
-        let is_accepted = index
-            .as_ref()
-            .is_some_and(|index| index.is_accepted(&self.blocks, self.last_hash));
+        let mut index = self.index.take();
+        let mut is_accepted =
+            (index.as_ref()).is_some_and(|index| index.is_accepted(&self.blocks, self.last_hash));
+        if let Some((set_back, index)) = self.survey.set_back.zip(index.as_mut()) {
+            self.survey.removed_later = set_back.correct(index, self.previous);
+            is_accepted = false;
+        }
         self.find_end(index.as_ref(), is_accepted);
         if let Some(index) = index {
             self.apply_index(index, is_accepted);
@@ -310,7 +321,7 @@ impl Reading {
             survey.first = index.first_sequence;
             survey.deleted |= gone;
         } else {
-            survey.removed_later = gone;
+            survey.removed_later |= gone;
         }
     }
 

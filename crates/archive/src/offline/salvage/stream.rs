@@ -187,6 +187,15 @@ fn add_plan(report: &mut SalvagedStream, plan: &Plan) {
 
 /// Describes what the sources do not show about the end of the stream, and what the newest one lacked already.
 fn add_ends(report: &mut SalvagedStream, newest: &[&Survey]) {
+    for survey in newest {
+        if let Some(set_back) = survey.set_back {
+            let text = set_back.describe(survey.source.path.display());
+            match set_back.has_later {
+                true => report.missing.push(text),
+                false => report.notes.push(text),
+            }
+        }
+    }
     let Some(first) = newest.first() else {
         return;
     };

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use super::ranges::Ranges;
 use super::report::SourceSummary;
+use super::set_back::SetBack;
 use super::source::Source;
 use super::subjects::Subjects;
 use crate::{Archive, Consumer, Defects, Sequences, StreamMeta, StreamState, time_text};
@@ -42,6 +43,7 @@ pub(super) struct Survey {
     pub(super) is_exact: bool,
     /// Whether a gap outside of the suspect ranges proves a deletion. Message archives have no tombstones.
     pub(super) gaps_are_deletions: bool,
+    pub(super) set_back: Option<SetBack>,
     /// The intact configuration in the archive.
     pub(super) meta: Option<StreamMeta>,
     pub(super) state: Option<StreamState>,
