@@ -9,6 +9,8 @@ const RESTORE: &str = "lifeboat restore account \"$LIFEBOAT_WORK/b\"";
 const BACK_UP: &str =
     "{ exec = { command = 'lifeboat backup account \"$LIFEBOAT_WORK/b\"', backup = 'b' } }";
 const WAIT: &str = "{ wait_app = { app = 'a', published = 20 } }";
+const PUBLISH: &str = "{ publish = { stream = 'O', messages = 20 } }";
+const UPDATE: &str = "{ update = { stream = 'O', config = { max_msgs = 1000 } } }";
 const STOP: &str = "{ stop_app = { app = 'a' } }";
 const START: &str = "{ start_app = { app = 'a' } }";
 
@@ -309,4 +311,41 @@ fn what_a_runbook_rolls_back_without_need_is_destroyed(#[case] action: &str, #[c
         code == 10,
         "{findings}"
     );
+}
+
+/// Takes the backup `old`, runs a step, and takes `b`. Each recovery is a list of commands after the loss of the disk.
+#[rstest]
+#[case::right_twice(PUBLISH, &[&["b"][..], &["b"]], 0, "")]
+#[case::one_by_one(PUBLISH, &[&["b --include O", "b --include P"][..], &["b"]], 0, "")]
+#[case::stale_first(PUBLISH, &[&["old"][..], &["b"]], 11, "O: it lacked messages of backup `b`")]
+#[case::partial_first(PUBLISH, &[&["b --include O"][..], &["b"]], 11, "P: it lacked messages")]
+#[case::stale_for_a_script("{ exec = { command = SCRIPT } }", &[&["old"][..]], 11, "saw no publish")]
+#[case::right_configuration(UPDATE, &[&["b"][..]], 0, "")]
+#[case::stale_configuration(UPDATE, &[&["old"][..]], 10, "max_msgs")]
+fn each_recovery_has_to_bring_back_its_backup(
+    #[case] change: &str,
+    #[case] recoveries: &[&[&str]],
+    #[case] code: i32,
+    #[case] cause: &str,
+) {
+    let top = format!(
+        "workload.rate = 0\nstream = [{{ {ORDERS} }}, {{ name = 'P', subjects = ['p.>'] }}]"
+    );
+    let mut steps = vec![
+        String::from(PUBLISH),
+        PUBLISH.replace("'O'", "'P'"),
+        String::from("{ exec = { command = 'lifeboat backup account \"$LIFEBOAT_WORK/old\"' } }"),
+        change.replace("SCRIPT", &command("tool publish O o.1").to_string()),
+        String::from(BACK_UP),
+    ];
+    for commands in recoveries {
+        steps.push(String::from(
+            "{ kill_all = { wipe = true } }, { start_all = {} }",
+        ));
+        steps.extend(commands.iter().map(|one| {
+            format!("{{ exec = {{ command = 'lifeboat restore account \"$LIFEBOAT_WORK\"/{one}', restores = 'b' }} }}")
+        }));
+    }
+    let (_, findings) = run(&top, &[&steps.join(", ")], code);
+    assert!(findings.contains(cause), "{findings}");
 }

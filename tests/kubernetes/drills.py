@@ -179,7 +179,22 @@ def restart_is_no_restore(case: Case) -> None:
         assert "changed no stream" in str(case.drill("inconclusive")["findings"])
     # No server can say what it has before this command.
     start = 'exec = { command = "kubectl scale sts/nats --replicas 1", restores = "b" }'
-    one_pod(case, "stop_workload = {}", SAVE_FILES, "scale = { pods = 0 }", start)
+    for before in ("stop_workload = {}", SAVE_FILES), (SAVE_FILES, 'run = "3s"'):
+        one_pod(case, *before, "scale = { pods = 0 }", start)
+        assert "changed no stream" in str(case.drill("inconclusive")["findings"])
+
+
+def loss_is_evidence_for_one_restore_only(case: Case) -> None:
+    one_pod(
+        case,
+        "stop_workload = {}",
+        'exec = { command = "true", backup = "b" }',
+        'backup_account = { as = "real" }',
+        "delete_pod = { volume = true }",
+        "wait_ready = {}",
+        'restore_account = { backup = "real" }',
+        restore_and_restart("true"),
+    )
     assert "changed no stream" in str(case.drill("inconclusive")["findings"])
 
 
@@ -429,6 +444,7 @@ CASES = [
     encryption_can_be_switched_on,
     files_can_be_restored_with_kubectl,
     restart_is_no_restore,
+    loss_is_evidence_for_one_restore_only,
     each_restore_of_a_bucket_needs_evidence,
     files_can_be_restored_while_no_server_runs,
     stop_for_a_backup_is_no_disaster,

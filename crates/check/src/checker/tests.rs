@@ -803,6 +803,50 @@ fn a_restart_is_no_restore_of_a_stream_that_goes_on(
     assert_eq!(gaps.contains("changed no stream"), is_idle, "{gaps}");
 }
 
+/// The backup has all messages. `g` is that the stream is gone, `s` that it is seen whole, and `r` the restore of a step.
+#[rstest::rstest]
+#[case("g", false)]
+#[case("sg", false)]
+#[case("grg", false)]
+#[case("", true)]
+#[case("gs", true)]
+#[case("gr", true)]
+fn a_loss_shows_only_the_restore_that_has_ended_it(#[case] before: &str, #[case] is_idle: bool) {
+    let add = |history: &mut HistoryBuilder, operation: &dyn Fn(u64) -> _| {
+        let (stream, operation) = (S.into(), operation(history.events.len() as u64));
+        history.events.push(Event::Outside { stream, operation });
+    };
+    let whole = |requested_us| Inventory {
+        requested_us,
+        last_sequence: 5,
+        messages: 5,
+        ranges: vec![(1, 5)],
+        ..Inventory::default()
+    };
+    let mut history = HistoryBuilder::new();
+    history.publish(1..=5).backup(5);
+    add(&mut history, &|now| {
+        OutsideOperation::backup("c", now, None)
+    });
+    history.fault();
+    for event in before.chars() {
+        match event {
+            'g' => add(&mut history, &|_| OutsideOperation::Gone),
+            's' => add(&mut history, &|now| OutsideOperation::Left(whole(now))),
+            _ => _ = history.restore(5),
+        }
+    }
+    add(&mut history, &|now| {
+        OutsideOperation::restore("c", now, now)
+    });
+    add(&mut history, &|_| OutsideOperation::Restarted);
+    let (rules, events) = (rules(LossScope::AfterBackup, 1), history.end(&[unchanged]));
+    let index = index::HistoryIndex::new(&events);
+    let (_, details) = verdict::judge(&state::Model::new(&rules, &index));
+    let gaps = details.coverage[0].unchecked.join("; ");
+    assert_eq!(gaps.contains("changed no stream"), is_idle, "{gaps}");
+}
+
 #[test]
 fn a_restore_allows_one_redelivery_per_message() {
     let mut history = HistoryBuilder::new();

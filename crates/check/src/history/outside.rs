@@ -50,9 +50,12 @@ pub enum OutsideOperation {
     /// The command of the last restore had no store, and the servers announced no change of any stream.
     #[doc(hidden)]
     Untouched,
-    /// Likewise, but servers were stopped or started, so it can have replaced their files. No data was known to be gone before.
+    /// Likewise, but servers were stopped or started, so it can have replaced their files.
     #[doc(hidden)]
     Restarted,
+    /// The servers did not find the stream before a command with a restore, or a release has lost the files of all of them.
+    #[doc(hidden)]
+    Gone,
     /// While a command ran, a client purged or deleted messages.
     #[doc(hidden)]
     Removal,

@@ -10,7 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Map, Value};
 
 use crate::history::{
-    Event, IntendedConsumer, IntendedStream, OutsideOperation, Presence, STANDBY, StepResult,
+    Event, IntendedConsumer, IntendedStream, OBSERVED, OutsideOperation, Presence, STANDBY,
+    StepResult,
 };
 use crate::spec::StreamSpec;
 
@@ -32,6 +33,8 @@ struct StreamIntent {
     initial: Config,
     /// The values that steps have replaced.
     former: Vec<(String, Value)>,
+    /// How many of those were replaced before each backup, by its name.
+    former_before: BTreeMap<String, usize>,
     /// The backups after which a step purged or deleted messages.
     purged_after: BTreeSet<String>,
     /// The settings in each backup and each saved configuration, by its name.
@@ -84,6 +87,20 @@ impl StreamIntent {
 
     fn allow_former(&mut self) {
         self.current.alternatives.extend(self.former.clone());
+    }
+
+    /// Accepts the values that it had from a backup on. Another program can restore a later one.
+    fn allow_since(&mut self, backup: &str) {
+        let known = (self.former_before.get(backup)).filter(|_| backup != OBSERVED);
+        let later = self
+            .former
+            .iter()
+            .skip(known.copied().unwrap_or(0))
+            .cloned();
+        self.current.alternatives.extend(later);
+        if let Some(saved) = self.saved.get(backup) {
+            self.current.allow(saved);
+        }
     }
 
     /// The settings that a backup restores.
@@ -170,6 +187,7 @@ impl Intent {
                 settings.allow(earlier);
             }
             stream.saved.insert(backup.to_owned(), settings);
+            (stream.former_before.entry(backup.to_owned())).or_insert(stream.former.len());
         }
     }
 
@@ -221,11 +239,11 @@ impl Intent {
             Event::DeleteStarted { stream } => self.set_presence(stream, Presence::Either),
             Event::Outside {
                 stream,
-                operation: OutsideOperation::Restore { .. },
+                operation: OutsideOperation::Restore { backup, .. },
             } => {
                 self.set_presence(stream, Presence::Present);
                 self.stream(stream).purged_after.clear();
-                self.allow_former(stream);
+                self.stream(stream).allow_since(backup);
                 self.allow(stream, Config::from_iter([file_storage()]));
             }
             Event::MirrorPromoted { upstream, .. } => self.stream(upstream).is_replaced = true,

@@ -29,18 +29,15 @@ impl Recent {
 
 /// What holds the files of the servers of a release.
 #[derive(Default)]
-pub(crate) struct Stores {
-    known: BTreeSet<String>,
-    /// Whether all were gone at once since the last backup or restore by a command. Otherwise replicas can have kept the data.
-    pub(super) were_lost: bool,
-}
+pub(crate) struct Stores(BTreeSet<String>);
 
 impl Stores {
-    /// Takes their ids, if they are known.
-    pub(crate) fn update(&mut self, now: Option<BTreeSet<String>>) {
-        let is_lost = |now: &BTreeSet<_>| !self.known.is_empty() && self.known.is_disjoint(now);
-        self.were_lost |= now.as_ref().is_some_and(is_lost);
-        self.known = now.unwrap_or_default();
+    /// Takes their ids, if they are known. Returns whether all are gone at once. Otherwise replicas can have kept the data.
+    pub(crate) fn update(&mut self, now: Option<BTreeSet<String>>) -> bool {
+        let are_lost =
+            !self.0.is_empty() && now.as_ref().is_some_and(|now| self.0.is_disjoint(now));
+        self.0 = now.unwrap_or_default();
+        are_lost
     }
 }
 
@@ -115,8 +112,6 @@ pub(crate) struct Outside {
     pub(super) backups: BTreeMap<String, u64>,
     /// The pods that served when the last command began.
     pub(super) pods: BTreeSet<(String, String)>,
-    /// Whether the servers did not find a stream when the last restore by a command began. A timeout does not count.
-    pub(super) lacked_stream: bool,
     pub(crate) stores: Stores,
     pub(crate) announced: Announced,
     /// The streams of which an inventory is due.

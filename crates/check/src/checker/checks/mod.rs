@@ -6,6 +6,7 @@ mod conditions;
 mod configuration;
 mod consumers;
 mod copies;
+mod earlier_restores;
 mod kv_bucket;
 mod message_loss;
 mod mirrors;
@@ -61,6 +62,7 @@ fn check_stream(stream: &StreamCheck<'_>, out: &mut Subject<'_>) {
     }
     stream.check_message_loss(out);
     stream.check_lost_before_removal(out);
+    stream.check_earlier_restores(out);
     if source.upstreams().is_empty() {
         stream.check_published(out);
     } else if !is_gone {

@@ -81,7 +81,7 @@ fn recovery_gaps(check: StreamCheck<'_>) -> impl Iterator<Item = String> {
         ),
         (
             check.has_idle_restore(),
-            "its restore, because a command with `restores` changed no stream, as far as their messages show",
+            "its restore, because a command with `restores` changed no stream, as far as their messages show; if it restores files, publish messages between the backup and the restore",
         ),
     ];
     let gaps = gaps.into_iter().filter(|(applies, _)| *applies);

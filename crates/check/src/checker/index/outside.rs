@@ -92,6 +92,7 @@ impl<'a> HistoryIndex<'a> {
                 (self.stream(name).witnesses).push((events, inventory.as_ref()));
             }
             OutsideOperation::Unlisted => self.stream(name).unlisted.push(number),
+            OutsideOperation::Gone => self.stream(name).gone.push(number),
             OutsideOperation::Unannounced => self.set_evidence(name, RestoreEvidence::Files),
             OutsideOperation::Untouched => self.set_evidence(name, RestoreEvidence::Nothing),
             OutsideOperation::Restarted => self.set_evidence(name, RestoreEvidence::Restart),

@@ -68,6 +68,8 @@ pub struct StreamIndex<'a> {
     pub(crate) witnesses: Vec<(Range<EventNumber>, Option<&'a Inventory>)>,
     /// The ends of the commands after which it gave no inventory at once.
     pub(crate) unlisted: Vec<EventNumber>,
+    /// When it was known to be on no server.
+    pub(crate) gone: Vec<EventNumber>,
     /// The purges and deletions of messages during commands, also those of applications.
     pub(crate) outside_removals: Vec<EventNumber>,
     /// Consumers that were created again, each with the sequence after which it starts.

@@ -39,7 +39,8 @@ impl StreamCheck<'_> {
             all += self.unclaimed_sequences(possible.copied());
         }
         if is_numbered_by_clients {
-            all = all.max((self.earlier_messages()).saturating_sub(unknown.count() as u64));
+            let earlier = self.earlier_messages().max(self.listed_beyond_own());
+            all = all.max(earlier.saturating_sub(unknown.count() as u64));
         }
         all
     }
@@ -96,6 +97,26 @@ impl StreamCheck<'_> {
             .unwrap_or(0)
             .saturating_sub(first.unwrap_or(0).max(1));
         earlier.max(delivered.len() as u64)
+    }
+
+    /// Counts the sequences that an inventory before the last restore had after all recorded ones. That can have lost them.
+    fn listed_beyond_own(&self) -> u64 {
+        let stream = self.stream;
+        let is_known = stream.settings.initial.is_empty() && stream.thinned == 0;
+        let began = (stream.restores.last().filter(|_| is_known)).map_or(0, |one| one.start);
+        let earlier = stream
+            .inventories
+            .iter()
+            .filter(|(events, _)| events.end < began);
+        let Some(listed) = earlier.map(|(_, one)| one.last_sequence).max() else {
+            return 0;
+        };
+        let own = (stream.acknowledged.iter()).filter(|one| one.sent_event < began);
+        let first = stream
+            .config()
+            .and_then(|config| config.get("first_seq")?.as_u64());
+        let known = own.map(|one| one.sequence).chain(first).max();
+        listed.saturating_sub(known.unwrap_or(0))
     }
 
     /// Counts the sequences of the last life that no recorded client got, and no replica stores. Each of these publishes can

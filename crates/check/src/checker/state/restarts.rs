@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::stream::StreamCheck;
-use crate::checker::index::{AckedMessage, Restore, RestoreEvidence};
+use crate::checker::index::{AckedMessage, EventNumber, Restore, RestoreEvidence};
 use crate::history::Inventory;
 
 fn lists(inventory: &Inventory, message: &AckedMessage<'_>) -> bool {
@@ -19,9 +19,29 @@ impl StreamCheck<'_> {
             .any(|restore| match restore.evidence() {
                 RestoreEvidence::Announced | RestoreEvidence::Files => false,
                 RestoreEvidence::Restart => {
-                    !self.model.streams().any(|one| one.is_changed_by(restore))
+                    let mut streams = self.model.streams();
+                    !streams.any(|one| one.was_gone_until(restore) || one.is_changed_by(restore))
                 }
                 RestoreEvidence::Nothing => true,
+            })
+    }
+
+    /// Whether nothing but a restore can have brought it back after an event: no earlier one follows that.
+    fn is_first_after(&self, restore: &Restore<'_>, event: EventNumber) -> bool {
+        let mut earlier = (self.stream.restores.iter()).filter(|one| one.start < restore.start);
+        earlier.all(|one| one.end.unwrap_or(one.start) < event)
+    }
+
+    /// Whether it was on no server after the backup of a restore, and was not seen again before that began.
+    fn was_gone_until(&self, restore: &Restore<'_>) -> bool {
+        let (stream, end) = (self.stream, restore.end.unwrap_or(restore.start));
+        let gone = stream.gone.iter().rfind(|event| **event <= end);
+        gone.zip(stream.backups.get(restore.backup))
+            .is_some_and(|(gone, backup)| {
+                let mut seen = stream.inventories.iter().map(|(events, _)| events);
+                backup.event < *gone
+                    && self.is_first_after(restore, *gone)
+                    && !seen.any(|events| *gone < events.start && events.end <= restore.start)
             })
     }
 
@@ -30,6 +50,7 @@ impl StreamCheck<'_> {
         let (stream, start) = (self.stream, restore.start);
         let next = (stream.restores.iter().map(|one| one.start)).find(|own| start < *own);
         let before = (stream.inventories.iter()).rfind(|(events, _)| events.end <= start);
+        let before = before.filter(|(events, _)| self.is_first_after(restore, events.end));
         let after = (stream.inventories.iter())
             .find(|(events, _)| restore.end.is_some_and(|end| end <= events.end))
             .filter(|(events, _)| next.is_none_or(|next| events.end <= next));

@@ -12,7 +12,7 @@ use crate::environment::observation::is_on_no_server;
 use crate::environment::operation::Operation;
 use crate::environment::step_error::{Outcome, not_run};
 use crate::environment::workload::Publisher;
-use crate::history::{Event, Presence};
+use crate::history::{Event, OutsideOperation, Presence};
 use crate::model::is_stream_full;
 use crate::spec::PODS_WITHIN;
 
@@ -163,7 +163,11 @@ impl DrillContext<'_> {
     pub(crate) async fn track_stores(&self) {
         if let Some(release) = self.clusters.release() {
             let now = release.stores().await;
-            self.outside.lock().stores.update(now);
+            let are_lost = self.outside.lock().stores.update(now);
+            for stream in self.followed_streams().into_iter().filter(|_| are_lost) {
+                let operation = OutsideOperation::Gone;
+                self.record(Event::Outside { stream, operation });
+            }
         }
     }
 

@@ -115,17 +115,17 @@ impl DrillContext<'_> {
         self.outside.lock().unobserved = unobserved;
         self.track_stores().await;
         // They show what has survived, and what the command destroys if it replaces a stream.
-        let lacked_stream = restores
-            && self
-                .try_inventories()
-                .await
-                .values()
-                .any(|one| *one == Unlisted::NotFound);
+        if restores {
+            for (stream, reason) in self.try_inventories().await {
+                if reason == Unlisted::NotFound {
+                    self.record_outside(&stream, OutsideOperation::Gone);
+                }
+            }
+        }
         let (followed, pods) = (self.followed_streams(), self.serving_pods());
         let mut outside = self.outside.lock();
         outside.changed = restores.then(BTreeMap::new);
         (outside.followed, outside.pods) = (followed, pods);
-        outside.lacked_stream = lacked_stream;
         outside.handled.clear();
         outside.announced.begin_command();
         drop(outside);
@@ -138,7 +138,6 @@ impl DrillContext<'_> {
             .lock()
             .backups
             .insert(backup.to_owned(), began_us);
-        self.outside.lock().stores.were_lost = false;
         let streams = std::mem::take(&mut self.outside.lock().followed).into_iter();
         for stream in streams.filter(|stream| !self.intent.lock().may_be_deleted(stream)) {
             let operation = OutsideOperation::backup(backup, began_us, None);
@@ -185,12 +184,11 @@ impl DrillContext<'_> {
         }
         let has_servers = !self.cluster().reachable().is_empty();
         // On Kubernetes, a command can replace the files of a server that it starts, or that starts after it.
-        let (pods, outside) = (self.serving_pods(), self.outside.lock());
-        let was_gone = outside.lacked_stream || outside.stores.were_lost;
-        match has_servers && pods == outside.pods {
-            true => Some(OutsideOperation::Untouched),
-            false => (!was_gone).then_some(OutsideOperation::Restarted),
-        }
+        let pods = self.serving_pods();
+        Some(match has_servers && pods == self.outside.lock().pods {
+            true => OutsideOperation::Untouched,
+            false => OutsideOperation::Restarted,
+        })
     }
 
     /// Records the streams that a command changed through the API. If there are none, it may have replaced the files of any
@@ -203,7 +201,6 @@ impl DrillContext<'_> {
         let now = self.recorder.history.now_us();
         let doubt = (self.doubt_about_restore()).filter(|_| changed.is_empty() && !has_stores);
         self.outside.lock().announced.add_restore();
-        self.outside.lock().stores.were_lost = false;
         for stream in &self.followed_streams() {
             let is_in_backup = self.intent.lock().is_in_backup(stream, backup);
             let is_newer = !is_in_backup && self.record_empty_backup(stream, backup);
