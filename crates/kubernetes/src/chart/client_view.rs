@@ -182,7 +182,13 @@ fn add_block(settings: &mut Settings, prefix: &str, block: &Value) {
         if value.is_object() {
             add_block(settings, &format!("{path}."), value);
         } else if let Some(limit) = value.as_i64().filter(is_limit) {
-            settings.insert(path, Setting::Limit(limit.try_into().unwrap_or(u64::MAX)));
+            // A server with a negative number of connections accepts none.
+            let negative = if path == "max_connections" {
+                0
+            } else {
+                u64::MAX
+            };
+            settings.insert(path, Setting::Limit(limit.try_into().unwrap_or(negative)));
         } else if !path.eq_ignore_ascii_case("jetstream") {
             settings.insert(path, Setting::Exact(value.clone()));
         }
@@ -338,6 +344,7 @@ mod tests {
             ("jetstream.max_file", json!(99), "server: jetstream.max_file_store is lower"),
             ("jetstream.domain", json!("hub"), "server: jetstream.domain is new"),
             ("max_payload", json!(4096), "server: max_payload is lower"),
+            ("max_conn", json!(-1), "server: max_connections is lower"),
             ("max_subs", json!(5), "server: max_subscriptions is different"),
             ("listen", json!("127.0.0.1:4222"), "server: listen is new"),
             ("setting_of_a_later_server", json!(1), "server: setting_of_a_later_server is new"),

@@ -218,7 +218,7 @@ impl Release {
             format!(
                 "your clients may no longer work ({}). If they are prepared for that, add {} to `may_change` in [kubernetes]",
                 Vec::from_iter(shown.iter().map(describe).chain(more)).join("; "),
-                Vec::from_iter(shown.iter().map(|one| Value::from(&*one.name).to_string())).join(", ")
+                Vec::from_iter(others.iter().map(|one| Value::from(&*one.name).to_string())).join(", ")
             )
         })
     }
