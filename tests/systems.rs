@@ -93,9 +93,32 @@ cases! {
 cases! {
     rollbacks:
     bucket_with_an_old_value_is_found,
-    bucket_with_a_history_is_not_checked,
+    value_that_nothing_has_replaced_is_missed,
+    values_that_were_not_compared_are_named,
+    overtaken_copies_are_found_without_an_earlier_backup,
+    source_that_has_copied_twice_is_found,
+    mirror_that_was_set_back_is_salvaged_and_not_read,
+    copies_in_the_same_account_wait_too,
     overtaken_mirror_of_a_bucket_is_found,
     copies_wait_for_an_upstream_that_is_refused,
+}
+
+cases! {
+    buckets:
+    later_writes_do_not_hide_a_purge,
+    compaction_of_saved_markers_is_no_loss,
+    queues_that_were_rolled_back_keep_their_consumers,
+}
+
+cases! {
+    links:
+    copies_without_the_import_of_their_messages_are_named,
+    source_resumes_where_the_restore_says,
+}
+
+cases! {
+    histories:
+    triage_agrees_with_a_model_of_rollbacks,
 }
 
 cases! {

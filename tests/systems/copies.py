@@ -75,13 +75,10 @@ async def copies_that_have_skipped_messages_are_found(path: Path) -> None:
         result = (await triage(servers)).json
         for name in ahead:
             skipped = published - set(await billing.read(name))
-            if VERSION.startswith("2.10."):
-                # Such a source can resume at the end of its upstream.
-                assert len(skipped) in (0, 10), (name, len(skipped))
-                assert f"billing/{name}" in str(result["unchecked"]), result
-            else:
-                assert len(skipped) == 10, (name, len(skipped))
-                assert cases_of(result)[f"billing/{name}"] == "unknown", result
+            # A source up to 2.11 can resume at the end of its upstream.
+            assert len(skipped) == 10 or VERSION < "2.12", (name, len(skipped))
+            expected = "unknown" if skipped else "healthy"
+            assert cases_of(result)[f"billing/{name}"] == expected, result
 
 
 async def sources_with_unknown_positions_are_named(path: Path) -> None:

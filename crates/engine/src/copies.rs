@@ -23,6 +23,8 @@ pub(crate) struct UpstreamName<'a> {
 pub(crate) struct SourcePosition {
     /// Its sequence in the upstream.
     pub(crate) sequence: u64,
+    /// The filters of the source, separated by form feeds. Servers keep a position for each such text.
+    pub(crate) filters: Option<String>,
     /// The [`short_hash`] of the upstream's creation time. Servers record it from 2.15 on.
     pub(crate) identity: Option<String>,
 }
@@ -118,9 +120,22 @@ impl SourcePosition {
         }
         Some(Self {
             sequence: fields.next()?.parse().ok()?,
-            identity: fields.nth(3).map(str::to_owned),
+            filters: fields.next().map(str::to_owned),
+            identity: fields.nth(2).map(str::to_owned),
         })
     }
+}
+
+/// Returns the filters of a mirror or of one source. Servers allow no overlap between them.
+pub(crate) fn filters_of(link: &Value) -> Vec<&str> {
+    let sources = match link["subject_transforms"].as_array() {
+        Some(all) => Vec::from_iter(all.iter().map(|one| &one["src"])),
+        None => vec![&link["filter_subject"]],
+    };
+    let filters = sources
+        .into_iter()
+        .map(|one| one.as_str().filter(|own| !own.is_empty()));
+    filters.map(|one| one.unwrap_or(">")).collect()
 }
 
 /// Describes the harm to a copy that is ahead of its upstream. Returns `None` if it is not ahead.

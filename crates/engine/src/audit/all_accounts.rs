@@ -143,7 +143,10 @@ fn audit_system_boxed<'a>(
 impl AccountAudit {
     fn note_silent_upstreams(&mut self, id: &str, survey: &Survey, imports: &Imports) {
         for copy in self.resilience.keys() {
-            if let Some(upstream) = imports.find_silent(survey, &StreamKey::new(id, copy)) {
+            let key = StreamKey::new(id, copy);
+            if let Some(lack) = imports.find_lacking(survey, &key) {
+                (self.facts).check_unanswered(format!("what {copy} lacks: it {lack}"));
+            } else if let Some(upstream) = imports.find_silent(survey, &key) {
                 self.facts.check_unanswered(format!("whether {copy} has all messages of {upstream}, because it does not hear from it"));
             }
         }

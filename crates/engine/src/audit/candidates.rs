@@ -68,11 +68,11 @@ impl Reading<'_> {
     }
 }
 
-/// Replaces the outlines of recent backups with gaps. Only their archives show which messages have returned in a rollback.
+/// Replaces the outlines of recent backups with gaps, and of buckets. Only their archives show what a rollback has changed.
 pub(super) fn read_earlier_gaps(found: &mut AccountBackups, reading: Reading<'_>) {
     let contents = found.contents.values_mut();
     let recent = contents.flat_map(|one| one.earlier.iter_mut().take(MAX_EARLIER_READS));
-    for (backup, outline) in recent.filter(|(_, outline)| outline.has_unplaced_gaps()) {
+    for (backup, outline) in recent.filter(|(_, outline)| outline.hides_rollbacks()) {
         match reading.read(backup) {
             Ok(Some(read)) => *outline = read,
             Ok(None) | Err(_) => found.unread += 1,

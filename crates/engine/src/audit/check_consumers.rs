@@ -18,10 +18,22 @@ pub(super) fn check(stream: &StreamFacts, findings: &mut Vec<Finding>) {
     let last = stream.info.as_ref().map_or(0, |info| info.state.last_seq);
     for (consumer, position) in stream.consumers_ahead() {
         let harm = skipped_messages(position, last).unwrap_or_default();
+        let remedy = match stream
+            .info
+            .as_ref()
+            .and_then(|info| info.config["retention"].as_str())
+        {
+            Some("workqueue") => String::from("delete the consumer and create it again"),
+            Some("interest") => String::from(
+                "create another consumer before you delete it, because the stream drops the jobs that none waits for",
+            ),
+            Some(_) | None => format!(
+                "delete the consumer and create it again with opt_start_seq {}",
+                last.min(consumer.ack_floor.stream) + 1
+            ),
+        };
         let detail = format!(
-            "its position is sequence {position}, but its stream ends at {last}, so {harm}; delete the consumer and \
-             create it again with opt_start_seq {}",
-            last.min(consumer.ack_floor.stream) + 1
+            "its position is sequence {position}, but its stream ends at {last}, so {harm}; {remedy}"
         );
         let finding = Finding::new(Severity::Warning, Kind::ConsumerAhead, detail);
         let finding = finding.with_stream(&stream.name);

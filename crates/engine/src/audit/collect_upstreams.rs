@@ -4,7 +4,7 @@
 use futures_util::StreamExt as _;
 
 use super::facts::{Facts, StreamFacts};
-use super::surplus::{UNCOUNTED, can_hide_surplus, count_surplus, describe_surplus};
+use super::surplus::{UNCOUNTED, count_own_surplus, describe_surplus};
 use super::upstreams::{MirrorProgress, Upstream, name_of};
 use crate::jetstream::{Connection, RequestError, UpstreamInfo};
 
@@ -50,17 +50,9 @@ pub(super) async fn collect(connection: &Connection, facts: &mut Facts) {
 /// Finds the mirrors that were set back. Nothing shows what they lack, so the audit is inconclusive.
 pub(super) async fn count_surpluses(connection: &Connection, facts: &mut Facts) {
     let infos = facts.streams.iter().filter_map(|one| one.info.as_ref());
-    let counts = infos.filter_map(|info| {
-        let is_local = info.mirror.as_ref()?.external.is_none();
-        Some(async move {
-            let is_due = can_hide_surplus(info, None)
-                && can_hide_surplus(info, connection.leader_version(info).await.as_ref());
-            let counted = match is_due {
-                true => count_surplus(connection, info, is_local.then_some(connection)).await,
-                false => Ok(Some(0)),
-            };
-            (info.name().to_owned(), counted)
-        })
+    let counts = infos.map(|info| async move {
+        let counted = count_own_surplus(connection, info).await;
+        (info.name().to_owned(), counted)
     });
     let counts = futures_util::stream::iter(Vec::from_iter(counts)).buffered(MAX_CONCURRENT);
     let mut uncounted = Vec::new();

@@ -1,8 +1,11 @@
 //! Compares one stream with its backups.
 
+mod consumers;
 mod doubts;
+mod rollbacks;
 
 use self::doubts::listed_consumers;
+use self::rollbacks::Rollback;
 use super::absence::{Absence, AbsenceKind};
 use super::backups::{Backup, BackupContent, Ends};
 use super::coverage::contradicts;
@@ -10,8 +13,9 @@ use super::dismissal::dismissal_of;
 use super::facts::StreamFacts;
 use super::finding::Severity;
 use super::reader::{Reader, read_life};
+use super::surplus::is_set_back;
 use crate::backup::Baseline;
-use crate::jetstream::{ConsumerInfo, RequestError, StreamInfo};
+use crate::jetstream::{RequestError, StreamInfo};
 use lifeboat_archive::model::{Identity, count};
 
 /// The most earlier backups of a stream for which a message is read.
@@ -39,6 +43,15 @@ pub(super) struct Comparison {
     /// Whether the backup is of another life, which the state of the stream alone does not show.
     pub(super) is_void: bool,
     pub(super) unchecked: Option<&'static str>,
+}
+
+impl Comparison {
+    /// No other reason replaces a timeout, because only that makes the result inconclusive.
+    fn skip(&mut self, reason: &'static str) {
+        if self.unchecked.is_none() || reason == UNANSWERED {
+            self.unchecked = Some(reason);
+        }
+    }
 }
 
 fn describe_unread(error: &RequestError) -> &'static str {
@@ -89,7 +102,7 @@ impl<'a> Pair<'a> {
     }
 
     pub(super) async fn compare(self, stream: Option<&StreamFacts>) -> Comparison {
-        let (baseline, messages) = (self.baseline, self.backup.messages);
+        let messages = self.backup.messages;
         let mut result = Comparison {
             stream: self.name.to_owned(),
             unchecked: (self.content.account != Identity::Same).then_some(UNKNOWN_ACCOUNT),
@@ -108,6 +121,25 @@ impl<'a> Pair<'a> {
         let Some(info) = stream.info.as_ref().filter(|info| info.is_from_leader()) else {
             return result;
         };
+        if let Reader::Account(connection) = self.reader
+            && is_set_back(connection, info).await
+        {
+            let what = "it was set back with its upstream, and counts more messages than it has";
+            let is_critical = info.state.last_seq < self.backup.last_sequence;
+            let absence = self.absence(AbsenceKind::MessagesGone, what, is_critical);
+            result.absences.push(absence);
+            return result;
+        }
+        self.compare_messages(stream, info, result).await
+    }
+
+    async fn compare_messages(
+        self,
+        stream: &StreamFacts,
+        info: &StreamInfo,
+        mut result: Comparison,
+    ) -> Comparison {
+        let baseline = self.baseline;
         let (life, read) = read_life(self.reader, info, baseline).await;
         let (own, last_sequence) = (baseline.life(), info.state.last_seq);
         let ends = Ends {
@@ -138,13 +170,18 @@ impl<'a> Pair<'a> {
         if result.absences.is_empty() {
             match self.find_earlier_loss(&pairs, stream, info).await {
                 Ok(loss) => result.absences.extend(loss),
-                Err(error) => result.unchecked = Some(describe_unread(&error)),
+                Err(error) => result.skip(describe_unread(&error)),
             }
         }
-        if result.absences.is_empty() && is_continued {
-            match self.find_returned(&pairs, info).await {
-                Ok(doubt) => result.absences.extend(doubt),
-                Err(reason) => result.unchecked = result.unchecked.or(Some(reason)),
+        if let Reader::Account(connection) = self.reader
+            && result.absences.is_empty()
+            && is_continued
+        {
+            match Self::find_rollback(&pairs, connection, info).await {
+                Ok(Rollback::None) => {}
+                Ok(Rollback::Found(doubt)) => result.absences.push(*doubt),
+                Ok(Rollback::Unproved(reason)) => result.skip(reason),
+                Err(error) => result.skip(describe_unread(&error)),
             }
         }
         if result.absences.is_empty() && is_continued {
@@ -165,27 +202,6 @@ impl<'a> Pair<'a> {
         let is_critical = self.backup.messages > 0 || info.state.last_seq == 0;
         (self.backup.last_sequence > 0)
             .then(|| self.absence(AbsenceKind::MessagesGone, what, is_critical))
-    }
-
-    /// Positions are compared only in a stream that has `continued` its backups.
-    async fn compare_consumers(
-        self,
-        pairs: &[Self],
-        stream: &StreamFacts,
-        continued: Option<&StreamInfo>,
-    ) -> Vec<Absence> {
-        let find = |consumer| {
-            pairs
-                .iter()
-                .find_map(|one| one.find_lost_position(consumer, continued?))
-        };
-        let mut absences = Vec::from_iter(stream.consumers.iter().filter_map(find));
-        // With a login, each backup could cost a request.
-        let is_free = matches!(self.reader, Reader::System { .. });
-        for pair in &pairs[..if is_free { pairs.len() } else { 1 }] {
-            absences.extend(pair.find_lost_consumers(stream).await);
-        }
-        absences
     }
 
     /// Adds the earlier backups since the stream last began again. They show the losses that later ones have saved.
@@ -310,50 +326,5 @@ impl<'a> Pair<'a> {
             Reader::System { .. } => listed_consumers(stream),
         };
         self.unless_continued(info, &consumers)
-    }
-
-    fn find_lost_position(self, consumer: &ConsumerInfo, info: &StreamInfo) -> Option<Absence> {
-        let floor = self
-            .baseline
-            .holdings()
-            .lost_ack_floor(consumer, &info.state)?;
-        let what = format!(
-            "consumer {} had acknowledged up to sequence {floor}, has started again, and is at {} now; create it again with the start sequence {}",
-            consumer.name,
-            consumer.delivered.stream,
-            floor.saturating_add(1)
-        );
-        Some(Absence {
-            consumer: Some(consumer.name.clone()),
-            detail: format!("{what}, or pass --dismiss if that is intended"),
-            ..self.absence(AbsenceKind::PositionGone, &what, false)
-        })
-    }
-
-    async fn find_lost_consumers(self, stream: &StreamFacts) -> Vec<Absence> {
-        let (baseline, listed) = (self.baseline, stream.consumers.iter());
-        let mut lacking = baseline.lacking_consumers(
-            listed
-                .map(|one| &one.name)
-                .chain(&stream.unresponsive_consumers),
-        );
-        if let Reader::Account(connection) = self.reader
-            && !lacking.is_empty()
-        {
-            // The audit reports a list without a response by itself.
-            let names = connection.consumer_names(self.name).await;
-            lacking = names
-                .map(|names| baseline.lacking_consumers(names.iter()))
-                .unwrap_or_default();
-        }
-        let absences = lacking.into_iter().map(|consumer| Absence {
-            consumer: Some(consumer),
-            ..self.absence(
-                AbsenceKind::ConsumerGone,
-                "the stream lacks this consumer",
-                false,
-            )
-        });
-        absences.collect()
     }
 }

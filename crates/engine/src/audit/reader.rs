@@ -26,7 +26,7 @@ impl Reader<'_> {
     }
 }
 
-/// Describes a stream by its first message, and by its last one that the backup can have. Also returns whether that was read.
+/// Describes a stream by its first message, and by its last one up to the end of the backup. Also returns whether that was read.
 pub(super) async fn read_life(
     reader: Reader<'_>,
     info: &StreamInfo,
@@ -35,10 +35,7 @@ pub(super) async fn read_life(
     let state = info.state;
     let first_ns = (state.first_ts).and_then(|time| time.unix_timestamp_nanos().try_into().ok());
     let first = (first_ns.filter(|_| state.messages > 0)).map(|time_ns| (state.first_seq, time_ns));
-    let last = baseline
-        .live()
-        .max()
-        .filter(|last| state.first_seq <= *last);
+    let last = Some(baseline.cursor()).filter(|last| (1..=*last).contains(&state.first_seq));
     let last = match (last, reader) {
         (Some(last), Reader::Account(connection)) => {
             connection

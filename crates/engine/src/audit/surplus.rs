@@ -6,34 +6,42 @@
 
 use lifeboat_archive::model::count;
 use semver::Version;
-use serde_json::Value;
 
 use super::facts::Facts;
 use super::text::names;
-use crate::copies::StreamKey;
+use crate::copies::{StreamKey, filters_of};
 use crate::jetstream::{Connection, RequestError, StreamInfo};
-use crate::survey::Survey;
+use crate::survey::{SeenStream, Survey};
 
 const KEEPS_SEQUENCES_SINCE: Version = Version::new(2, 14, 0);
 
 /// The check, to be followed by the names of the mirrors that it has left out.
 pub(crate) const UNCOUNTED: &str = "whether these mirrors were set back by their upstreams; up to nats-server 2.12, that needs a login, and at most a million gaps";
 
-/// Whether the sequences of a stream on a server of this version can look right after it was set back.
-pub(super) fn can_hide_surplus(info: &StreamInfo, version: Option<&Version>) -> bool {
-    info.mirror.is_some()
-        && version < Some(&KEEPS_SEQUENCES_SINCE)
-        && info.followers().is_empty()
-        && info.state.messages > 1
-        && (info.state.has_gaps() || !info.is_full_mirror())
+fn can_be_set_back(info: &StreamInfo, version: Option<&Version>) -> bool {
+    info.mirror.is_some() && version < Some(&KEEPS_SEQUENCES_SINCE) && info.followers().is_empty()
+}
+
+/// Returns how many more messages a mirror counts than it has sequences.
+pub(crate) fn visible_surplus(info: &StreamInfo) -> u64 {
+    (info.state.reached_sequence() - info.state.last_seq) * u64::from(info.mirror.is_some())
+}
+
+/// Whether the sequences of a stream can look right after it was set back.
+fn can_hide_surplus(info: &StreamInfo) -> bool {
+    info.state.messages > 1 && (info.state.has_gaps() || !info.is_full_mirror())
+}
+
+/// Whether the server of a stream sets it back with its upstream.
+pub(crate) fn is_set_back_by_server(survey: &Survey, stream: &SeenStream) -> bool {
+    let mut servers = (stream.replicas.keys()).filter_map(|node| survey.roll_call.server(node));
+    servers.any(|server| can_be_set_back(&stream.info, server.version().as_ref()))
 }
 
 /// Returns the mirrors of a system that [can hide a surplus](can_hide_surplus).
 pub(crate) fn find_countable(survey: &Survey) -> impl Iterator<Item = (&StreamKey, &StreamInfo)> {
-    let countable = survey.streams.iter().filter(|(_, one)| {
-        let mut servers = (one.replicas.keys()).filter_map(|node| survey.roll_call.server(node));
-        servers.any(|server| can_hide_surplus(&one.info, server.version().as_ref()))
-    });
+    let countable = (survey.streams.iter())
+        .filter(|(_, one)| can_hide_surplus(&one.info) && is_set_back_by_server(survey, one));
     countable.map(|(key, one)| (key, &one.info))
 }
 
@@ -84,21 +92,30 @@ pub(crate) async fn count_surplus(
     })
 }
 
+/// Like [`count_surplus`], for any stream, with only the login of its own account.
+pub(super) async fn count_own_surplus(
+    login: &Connection,
+    info: &StreamInfo,
+) -> Result<Option<u64>, RequestError> {
+    let is_due = can_hide_surplus(info)
+        && can_be_set_back(info, None)
+        && can_be_set_back(info, login.leader_version(info).await.as_ref());
+    let is_local = (info.mirror.as_ref()).is_some_and(|one| one.external.is_none());
+    match is_due {
+        true => count_surplus(login, info, is_local.then_some(login)).await,
+        false => Ok(Some(visible_surplus(info))),
+    }
+}
+
+/// Whether a stream is known to be such a mirror, so that no message of it may be read.
+pub(super) async fn is_set_back(login: &Connection, info: &StreamInfo) -> bool {
+    let counted = Box::pin(count_own_surplus(login, info)).await;
+    visible_surplus(info) > 0 || counted.is_ok_and(|surplus| surplus > Some(0))
+}
+
 pub(crate) fn describe_surplus(surplus: u64) -> String {
     format!(
         "it counts {} more than it has, so its upstream has gone back, and it can lack later ones; keep a copy of its disk, delete it, and restore or create it again after its upstream",
         count(surplus, "message")
     )
-}
-
-/// Servers allow no overlap between the filters of a mirror.
-fn filters_of(mirror: &Value) -> Vec<&str> {
-    let sources = match mirror["subject_transforms"].as_array() {
-        Some(all) => Vec::from_iter(all.iter().map(|one| &one["src"])),
-        None => vec![&mirror["filter_subject"]],
-    };
-    let filters = sources
-        .into_iter()
-        .map(|one| one.as_str().filter(|own| !own.is_empty()));
-    filters.map(|one| one.unwrap_or(">")).collect()
 }

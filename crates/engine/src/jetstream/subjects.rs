@@ -139,6 +139,28 @@ impl Connection {
         Ok(Some((state.totals, messages)))
     }
 
+    /// Returns the number of messages of each subject, unless the subjects need more than one page.
+    pub(crate) async fn count_by_subject(
+        &self,
+        stream: &str,
+    ) -> Result<Option<BTreeMap<String, u64>>> {
+        let Page { state, .. } = self.ask_leader(stream, &json!({}), 0).await?;
+        if state.num_subjects > SUBJECTS_PER_PAGE {
+            return Ok(None);
+        }
+        let body = json!({ "subjects_filter": ">" });
+        let page: Page = (self.ask_leader(stream, &body, state.totals.last_seq)).await?;
+        let subjects = page.state.subjects;
+        Ok((subjects.len() as u64 >= page.total).then_some(subjects))
+    }
+
+    /// Returns the number of messages of one subject.
+    pub(crate) async fn count_subject(&self, stream: &str, subject: &str) -> Result<u64> {
+        let body = json!({ "subjects_filter": subject });
+        let Page { state, .. } = self.ask_leader(stream, &body, 0).await?;
+        Ok(state.subjects.get(subject).copied().unwrap_or(0))
+    }
+
     /// Whether the leader keeps listing a subject whose last message it does not find.
     pub(crate) async fn is_unreadable(&self, stream: &str, subject: &str) -> Result<bool> {
         let last = json!({ "last_by_subj": subject });

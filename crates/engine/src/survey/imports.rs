@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures_util::{FutureExt as _, StreamExt as _, stream};
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use super::roll_call::RollCall;
 use super::streams::{SeenStream, Survey};
 use crate::copies::{StreamKey, UpstreamName};
 use crate::jetstream::{Connection, RequestError, Result};
-use lifeboat_archive::model::SubjectPattern;
-use lifeboat_archive::offline::ImportedStream;
+use lifeboat_archive::model::{SubjectPattern, copy_configs};
+use lifeboat_archive::offline::{ImportedStream, is_mirror};
 
 const PARALLEL_ACCOUNTS: usize = 8;
 /// Upstreams send a heartbeat every second.
@@ -19,7 +19,44 @@ const MAX_SILENCE: Duration = Duration::from_secs(20);
 
 /// The external upstreams of the accounts that have any, by id. Those outside of the system are left out.
 #[derive(Debug, Default)]
-pub(crate) struct Imports(pub(crate) BTreeMap<String, Result<Vec<ImportedStream>>>);
+pub(crate) struct Imports(pub(crate) BTreeMap<String, Result<AccountImports>>);
+
+/// What one account imports.
+#[derive(Debug)]
+pub(crate) struct AccountImports {
+    account: String,
+    pub(crate) streams: Vec<ImportedStream>,
+    /// The subjects on which it receives the messages of other accounts.
+    deliveries: Vec<SubjectPattern>,
+}
+
+impl AccountImports {
+    /// Describes the import that a copy with this configuration lacks for the messages of an upstream. Its requests still
+    /// succeed, so servers report it as active.
+    pub(crate) fn find_lacking(&self, config: &Map<String, Value>) -> Option<String> {
+        let kind = if is_mirror(config) { "M" } else { "S" };
+        copy_configs(config).find_map(|link| {
+            let name = UpstreamName::of(link)?;
+            self.exporter_of(name).filter(|own| *own != self.account)?;
+            let prefix = link["external"]["deliver"].as_str().filter(|own| !own.is_empty());
+            let subject = format!("{}.{kind}.>", prefix.unwrap_or("$JS").trim_end_matches('.'));
+            let needed = subject.parse::<SubjectPattern>().ok()?;
+            (!self.deliveries.iter().any(|one| one.overlaps(&needed))).then(|| {
+                format!(
+                    "receives no new messages of {}, because its account does not import the stream {subject}; add the import",
+                    name.label()
+                )
+            })
+        })
+    }
+
+    fn exporter_of(&self, upstream: UpstreamName<'_>) -> Option<&str> {
+        let mut streams = self.streams.iter();
+        let import =
+            streams.find(|one| Some(&*one.api) == upstream.api && one.stream == upstream.name);
+        import.map(|one| &*one.account)
+    }
+}
 
 impl Imports {
     pub(crate) async fn read(system: &Connection, survey: &Survey, within: Duration) -> Self {
@@ -64,12 +101,23 @@ impl Imports {
 
     /// Returns the upstream of a stream of this account, if it is in the system.
     pub(crate) fn resolve(&self, account: &str, upstream: UpstreamName<'_>) -> Option<StreamKey> {
-        let Some(api) = upstream.api else {
-            return Some(StreamKey::new(account, upstream.name));
+        let exporter = match upstream.api {
+            None => account,
+            Some(_) => self.0.get(account)?.as_ref().ok()?.exporter_of(upstream)?,
         };
-        let mut imports = self.0.get(account)?.iter().flatten();
-        let import = imports.find(|one| one.api == api && one.stream == upstream.name)?;
-        Some(StreamKey::new(&import.account, upstream.name))
+        Some(StreamKey::new(exporter, upstream.name))
+    }
+
+    /// Returns the external upstreams of an account, as far as they are known.
+    pub(crate) fn streams_of(&self, account: &str) -> Vec<ImportedStream> {
+        let own = self.0.get(account).and_then(|own| own.as_ref().ok());
+        own.map(|own| own.streams.clone()).unwrap_or_default()
+    }
+
+    /// See [`AccountImports::find_lacking`].
+    pub(crate) fn find_lacking(&self, survey: &Survey, key: &StreamKey) -> Option<String> {
+        let imports = self.0.get(&key.account)?.as_ref().ok()?;
+        imports.find_lacking(survey.streams.get(key)?.config()?)
     }
 }
 
@@ -98,7 +146,7 @@ pub(crate) async fn find_imports(
     account: &str,
     upstreams: BTreeSet<(&str, &str)>,
     within: Duration,
-) -> Result<Vec<ImportedStream>> {
+) -> Result<AccountImports> {
     let detail = account_detail(system, call, account, within).await?;
     let own_apis = [String::from("$JS.API"), format!("$JS.{}.API", call.domain)];
     let found = upstreams.into_iter().filter_map(|(api, stream)| {
@@ -112,7 +160,14 @@ pub(crate) async fn find_imports(
         (import.api, import.stream, import.account) = (api.into(), stream.into(), exporter.into());
         Some(import)
     });
-    Ok(found.collect())
+    let imports = detail["imports"].as_array().into_iter().flatten();
+    let deliveries = imports.filter(|one| one["type"] == "stream" && one["invalid"] != true);
+    let deliveries = deliveries.filter_map(|one| one["subject"].as_str()?.parse().ok());
+    Ok(AccountImports {
+        account: account.to_owned(),
+        streams: found.collect(),
+        deliveries: deliveries.collect(),
+    })
 }
 
 /// Whether an import takes the requests with which a copy reads a stream to one of these APIs.

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
+use super::logins::Logins;
 use crate::backup::{
     AccountPlan, BackupError, CHECK_TIMEOUT, Result, SearchBudget, TargetAccount,
     check_foreign_copy, check_linked_upstreams, find_position_within,
@@ -46,6 +47,12 @@ pub(super) async fn check_imports(
     )
     .await
     .map_err(failed)?;
+    let lacks = plan.streams().filter_map(|copy| {
+        let lack = imports.find_lacking(&copy.config)?;
+        Some(format!("stream {} {lack}", copy.stream))
+    });
+    plan.missing.extend(Vec::from_iter(lacks));
+    let imports = imports.streams;
     for saved in entry
         .imports
         .iter()
@@ -76,7 +83,7 @@ pub(super) async fn check_imports(
 
 /// Finds the restored and the surviving copies that would skip or repeat messages of another account.
 pub(super) async fn check_copies(
-    system: &SystemConnection,
+    (system, logins): (&SystemConnection, &Logins),
     survey: &Survey,
     accounts: &mut BTreeMap<String, PlannedAccount>,
 ) -> Result<()> {
@@ -110,31 +117,22 @@ pub(super) async fn check_copies(
         ));
     }
     check_copies_of_skipped((survey, &imports), &restored, accounts).await?;
-    check_survivors((survey, &imports), &restored, accounts).await
+    check_survivors((system, logins), (survey, &imports), &restored, accounts).await
 }
 
-/// A copy would adjust to the stream that is in the way of its upstream, and lose or repeat messages once that is replaced.
+/// The plan of an account knows only its own upstreams.
 fn reject_copies_of_refused(accounts: &mut BTreeMap<String, PlannedAccount>) {
     let refused = BTreeSet::from_iter(accounts.iter().flat_map(|(id, account)| {
         (account.plan.not_restorable.keys()).map(move |name| StreamKey::new(id, name))
     }));
-    for (id, account) in accounts {
-        let key_of = |name: UpstreamName<'_>| match name.api {
-            None => Some(StreamKey::new(id, name.name)),
-            Some(_) => name.key(&account.connection),
-        };
-        let harmed =
-            (account.plan.streams()).filter(|one| one.sends_messages() && !one.harms.is_empty());
-        let waiting = Vec::from_iter(harmed.filter_map(|copy| {
-            let upstream = UpstreamName::all_of(&copy.config)
-                .find(|one| key_of(*one).is_some_and(|key| refused.contains(&key)))?;
-            Some((copy.stream.clone(), upstream.label()))
-        }));
-        for (copy, upstream) in waiting {
-            account.plan.reject(&copy, format!(
-                "it would be ahead of its upstream {upstream}, which can't be restored; restore that first, or select only this stream with --include"
-            ));
-        }
+    for PlannedAccount {
+        connection, plan, ..
+    } in accounts.values_mut()
+    {
+        plan.reject_copies_of(|one| {
+            one.key(connection)
+                .is_some_and(|key| refused.contains(&key))
+        });
     }
 }
 
@@ -233,6 +231,7 @@ impl StayingCopy<'_> {
 
 /// Checks the copies that stay, and whose upstreams in other accounts are restored.
 async fn check_survivors(
+    (system, logins): (&SystemConnection, &Logins),
     (survey, imports): (&Survey, &Imports),
     restored: &BTreeSet<StreamKey>,
     accounts: &mut BTreeMap<String, PlannedAccount>,
@@ -251,10 +250,21 @@ async fn check_survivors(
             survivors.extend(upstream.map(|upstream| (key, &copy.info, config, upstream)));
         }
     }
+    // Only its messages show the position of a source, also in an account that is left out.
+    let sourcing = survivors
+        .iter()
+        .filter(|(_, info, ..)| info.mirror.is_none());
+    let mut others = BTreeSet::from_iter(sourcing.map(|(key, ..)| key.account.clone()));
+    others.retain(|id| !accounts.contains_key(id));
+    let others = match others.is_empty() {
+        true => BTreeMap::new(),
+        false => logins.connect(system, &others).await.by_account,
+    };
     let (budget, mut targets) = (&SearchBudget::new(CHECK_TIMEOUT), BTreeMap::new());
     for (key, info, config, upstream) in survivors {
         let label = format!("{}/{}", survey.accounts[&key.account], key.name);
-        let reader = accounts.get(&key.account).map(|one| one.connection.clone());
+        let reader = accounts.get(&key.account).map(|one| &one.connection);
+        let reader = (reader.or(others.get(&key.account).map(|one| &one.connection))).cloned();
         let Some(account) = accounts.get_mut(&upstream.account) else {
             continue;
         };

@@ -176,7 +176,7 @@ impl SystemPlan {
                 (Err(error), _) => drop(self.not_restorable.insert(name, error)),
             }
         }
-        check_copies(&system, &survey, &mut self.planned).await?;
+        check_copies((&system, logins), &survey, &mut self.planned).await?;
         for (_, plan) in self
             .planned
             .values_mut()

@@ -169,9 +169,7 @@ impl Roster {
                 .map(|jwt| (jwt.text, jwt.issued_at))
                 .unzip();
             entry.login = sessions.by_account.get(&id).map(|one| one.source.clone());
-            entry
-                .imports
-                .extend(imports.0.get(&id).into_iter().flatten().flatten().cloned());
+            entry.imports.extend(imports.streams_of(&id));
             entry.clusters = find_homes(&survey, &id, &streams);
             if let Some(connection) = member(&sessions, (&id, &entry), &survey) {
                 let options = AccountOptions {

@@ -17,11 +17,9 @@ use crate::jetstream::Connection;
 use lifeboat_archive::model::NameFilter;
 
 /// What the login of an account has found.
-#[derive(Default)]
 struct Read {
     losses: Vec<Absence>,
     unchecked: Vec<Unchecked>,
-    has_login: bool,
     is_late: bool,
 }
 
@@ -48,23 +46,20 @@ impl Situation {
             let mut absences =
                 compare_with_backups((system, &self.last), (id, name, &all), backups, &mut facts)
                     .await;
-            let mut read = by_logins.remove(id).unwrap_or_default();
-            read.losses.retain(|one| {
-                !absences.iter().any(|known| {
-                    (&known.stream, known.kind, known.severity)
-                        == (&one.stream, one.kind, one.severity)
-                })
-            });
-            absences.extend(read.losses);
-            if read.is_late {
-                late.push(name);
-            } else if !read.has_login && !facts.streams.is_empty() {
-                unread.push(name);
-            } else {
-                for one in read.unchecked {
-                    self.facts
-                        .skip_check(format!("account {name}: {}", one.what));
+            if let Some(mut read) = by_logins.remove(id) {
+                read.losses.retain(|one| {
+                    !absences.iter().any(|known| {
+                        (&known.stream, known.kind, known.severity)
+                            == (&one.stream, one.kind, one.severity)
+                    })
+                });
+                absences.extend(read.losses);
+                late.extend(read.is_late.then_some(name));
+                for one in read.unchecked.iter().filter(|_| !read.is_late) {
+                    (self.facts).skip_check(format!("account {name}: {}", one.what));
                 }
+            } else if !facts.streams.is_empty() {
+                unread.push(name);
             }
             for one in absences {
                 if one.is_dismissed(Some(name), &options.dismissed)
@@ -129,7 +124,6 @@ impl Situation {
             let read = Read {
                 losses,
                 unchecked: facts.unchecked,
-                has_login: true,
                 is_late,
             };
             Some((id.clone(), read))

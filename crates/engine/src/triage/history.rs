@@ -1,14 +1,11 @@
 //! Judges what a stream has lost, or may have lost.
 
-use super::finding::{Finding, Findings, list};
-use super::result::Case::{Blocked, Healthy, Repairing, Unknown};
+use super::finding::{Finding, list};
+use super::result::Case::{Repairing, Unknown};
 use super::result::NodeState;
 use super::stream::Stream;
-use crate::audit::{
-    Absence, AbsenceKind, Backup, Severity, describe_surplus, dismissal_of, facts_of, is_dismissed,
-};
-use crate::backup::restart_source;
-use crate::copies::{UpstreamName, skipped_messages};
+use crate::audit::{Absence, AbsenceKind, Backup, Severity, dismissal_of, facts_of, is_dismissed};
+use crate::copies::skipped_messages;
 use crate::survey::SeenStream;
 use lifeboat_archive::model::{count, parse_time_ns};
 
@@ -140,7 +137,7 @@ impl Stream<'_> {
                 Finding::new(
                     Unknown,
                     format!(
-                        "{}, but it has {} now, and {} has {}; restore that under another name, or {dismiss}",
+                        "{}, but it has {} now, and {} has {}; read that with `lifeboat cat`, or {dismiss}",
                         loss.summary(),
                         count(seen.info.state.messages, "message"),
                         self.place(backup),
@@ -193,11 +190,15 @@ impl Stream<'_> {
             // A restore in place would cost the newer messages.
             let remedy = match absence.kind {
                 AbsenceKind::PositionGone => "",
+                // It has removed the jobs that are done, and a work queue accepts no position.
+                AbsenceKind::ConsumerGone if seen.info.config["retention"] != "limits" => {
+                    "; create it again"
+                }
                 AbsenceKind::ConsumerGone => {
                     "; create it again at the position that `lifeboat info` shows for the backup"
                 }
                 AbsenceKind::MessagesGone | AbsenceKind::StreamGone => {
-                    "; restore the backup under another name"
+                    "; read the backup with `lifeboat cat`"
                 }
             };
             let dismiss = self.dismissal(Some(absence));
@@ -245,61 +246,6 @@ impl Stream<'_> {
         })
     }
 
-    fn find_broken_link(self) -> Option<String> {
-        let Self { situation, key, .. } = self;
-        if let Some((upstream, sequence)) = situation.forks.get(key) {
-            return Some(format!(
-                "its copy of message {sequence} is not that of {}, which was restored or created again, so it has skipped or repeated messages; back it up, delete it, and create it again, or pass --dismiss",
-                situation.label(upstream)
-            ));
-        }
-        for (upstream, position) in situation.positions.get(key).into_iter().flatten() {
-            let upstream = situation
-                .imports
-                .resolve(&key.account, UpstreamName::of(upstream)?);
-            let seen = upstream.as_ref().and_then(|key| {
-                Some((situation.label(key), &situation.last.streams.get(key)?.info))
-            });
-            if let Some((label, info)) = seen.filter(|one| one.1.is_from_leader())
-                && let Some(harm) = skipped_messages(*position, info.state.last_seq)
-            {
-                return Some(format!(
-                    "it is ahead of its source {label}, so {harm}; {}",
-                    restart_source(info.state.last_seq)
-                ));
-            }
-        }
-        if let Some(upstream) = situation.imports.find_silent(&situation.last, key) {
-            return Some(format!(
-                "it does not hear from its upstream {upstream}; if that lasts two minutes, check the imports of its account"
-            ));
-        }
-        None
-    }
-
-    /// Servers up to 2.12 leave a mirror stuck for good, after it was ahead of its upstream.
-    fn find_stall(self, seen: &SeenStream) -> Option<String> {
-        let Self { situation, key, .. } = self;
-        let upstream = situation.mirrored(key)?;
-        let (own, end) = (
-            seen.info.state,
-            situation.last.streams.get(&upstream)?.info.state.last_seq,
-        );
-        let remedy = match situation.is_lasting {
-            true => {
-                "if that lasts two minutes and it is not full, back it up, delete it, and create it again"
-            }
-            false => "raise --time-limit to see whether that lasts",
-        };
-        (own.last_seq < end && situation.is_stalled(key, seen)).then(|| {
-            format!(
-                "it stays at sequence {} of {end} of {}; {remedy}",
-                own.last_seq,
-                situation.label(&upstream)
-            )
-        })
-    }
-
     /// A lost stream keeps its creation time, and begins at sequence 1 again on a server that was restarted or has inherited it.
     fn may_have_begun_again(self, seen: &SeenStream) -> bool {
         let created_ns = seen.info.created.as_deref().and_then(parse_time_ns);
@@ -314,54 +260,5 @@ impl Stream<'_> {
             created_ns < start_ns && is_new
         });
         seen.info.mirror.is_none() && is_fragile && (is_inherited || has_restarted)
-    }
-
-    /// Finds a mirror that was set back. A restore can't replace it, because its snapshot is damaged.
-    pub(super) fn judge_surplus(self) -> Option<Finding> {
-        let Self { situation, key, .. } = self;
-        let account = Some(situation.account_name(&key.account).as_str());
-        let surplus = (situation.surpluses.get(key))
-            .filter(|_| !is_dismissed(account, &key.name, &self.options.dismissed))?;
-        let detail = format!("{}, or pass --dismiss", describe_surplus(*surplus));
-        Some(Finding::new(Unknown, detail))
-    }
-
-    /// Finds a mirror that is ahead of its upstream, or will be after the restore of that.
-    pub(super) fn judge_mirror(self, findings: &Findings) -> Option<Finding> {
-        let Self { situation, key, .. } = self;
-        let mirror = &situation
-            .first
-            .streams
-            .get(key)
-            .filter(|_| matches!(findings[key].case, Healthy | Repairing | Blocked))?
-            .info;
-        let upstream = self.situation.mirrored(self.key)?;
-        let end = match findings.get(&upstream)? {
-            Finding {
-                backup: Some(backup),
-                ..
-            } => backup.last_sequence,
-            Finding { case: Healthy, .. } => {
-                situation.last.streams.get(&upstream)?.info.state.last_seq
-            }
-            _ => return None,
-        };
-        let harm = skipped_messages(mirror.state.reached_sequence(), end)?;
-        let reason = format!(
-            "it is ahead of sequence {end} of {}, so {harm}, and it has the only copy of the later ones",
-            situation.label(&upstream)
-        );
-        let mut finding = match self.backup_up_to(end) {
-            Some(backup) => self.restore(
-                backup,
-                &format!("{reason} (if the restore can't save it, keep a copy of its disk, and delete it first)"),
-            ),
-            None => Finding::new(
-                Unknown,
-                format!("{reason}; back it up, delete it, and create it again"),
-            ),
-        };
-        finding.disks.clone_from(&findings[key].disks);
-        Some(finding)
     }
 }

@@ -13,6 +13,7 @@ mod draft;
 mod finding;
 mod forks;
 mod history;
+mod links;
 mod observe;
 mod options;
 mod plan;

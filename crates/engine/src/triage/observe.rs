@@ -15,7 +15,7 @@ use super::result::NodeState;
 use super::situation::Situation;
 use crate::audit::{LASTING, SystemBackups, account_names};
 use crate::backup::{BackupError, Copied, Result, find_position, for_each_account};
-use crate::copies::StreamKey;
+use crate::copies::{SourcePosition, StreamKey};
 use crate::jetstream::{Connection, StreamInfo};
 use crate::survey::{
     Health, Imports, Resolver, SeenStream, Survey, SystemConnection, is_same_node,
@@ -295,11 +295,14 @@ impl Situation {
 }
 
 /// Returns the sources of a stream with their positions, unless one of them is unknown.
-async fn read_positions(login: &Connection, copy: &StreamInfo) -> Option<Vec<(Value, u64)>> {
+async fn read_positions(
+    login: &Connection,
+    copy: &StreamInfo,
+) -> Option<Vec<(Value, SourcePosition)>> {
     let mut positions = Vec::new();
     for source in copy.config["sources"].as_array()? {
         match find_position(login, copy, source, &[]).await.ok()? {
-            Copied::UpTo(position) => positions.push((source.clone(), position.sequence)),
+            Copied::UpTo(position) => positions.push((source.clone(), position)),
             Copied::Nothing => {}
             Copied::Unknown => return None,
         }

@@ -7,14 +7,22 @@ use serde_json::Value;
 
 use super::result::NodeState;
 use crate::audit::{Absence, Difference, Facts, Severity, compare_replicas};
-use crate::copies::{StreamKey, UpstreamName};
+use crate::copies::{SourcePosition, StreamKey, UpstreamName};
 use crate::jetstream::Connection;
 use crate::survey::{Health, Imports, RollCall, SeenStream, Survey, is_same_node};
 
-/// The settings with which a mirror leaves out the first messages.
-const STARTS: [&str; 2] = ["opt_start_seq", "opt_start_time"];
+/// The settings with which a copy leaves out the first messages.
+pub(super) const STARTS: [&str; 2] = ["opt_start_seq", "opt_start_time"];
 pub(super) const UNKNOWN_ACCOUNT: &str = "is unknown to the servers";
 const RESCUES_SINCE: Version = Version::new(2, 15, 0);
+
+/// How a copy differs from its upstream, at a sequence of that.
+#[derive(Clone, Copy)]
+pub(super) enum Fork {
+    Differs(u64),
+    Lacks(u64),
+    Repeats(u64),
+}
 
 #[derive(Default)]
 pub(super) struct Situation {
@@ -35,13 +43,13 @@ pub(super) struct Situation {
     /// The accounts of which a backup has a newer JWT than the servers.
     pub(super) outdated: BTreeSet<String>,
     /// How far the streams have copied each of their sources, before the last survey. That needs a login.
-    pub(super) positions: BTreeMap<StreamKey, Vec<(Value, u64)>>,
+    pub(super) positions: BTreeMap<StreamKey, Vec<(Value, SourcePosition)>>,
     pub(super) logins: BTreeMap<String, Connection>,
     /// The streams that the meta leader lists, for the accounts with a login.
     pub(super) listed: BTreeMap<String, Vec<String>>,
     pub(super) absences: BTreeMap<StreamKey, Vec<Absence>>,
-    /// The copies that have another message than an upstream, with that and its sequence.
-    pub(super) forks: BTreeMap<StreamKey, (StreamKey, u64)>,
+    /// The copies that differ from an upstream, each with that.
+    pub(super) forks: BTreeMap<StreamKey, (StreamKey, Fork)>,
     /// The mirrors that count more messages than they have, with that number.
     pub(super) surpluses: BTreeMap<StreamKey, u64>,
     /// Only its checks that were not made are used.

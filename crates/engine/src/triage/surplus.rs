@@ -5,7 +5,7 @@ use tokio::time::{Instant, timeout_at};
 use super::finding::list;
 use super::forks::Unread;
 use super::situation::Situation;
-use crate::audit::{UNCOUNTED, count_surplus, find_countable};
+use crate::audit::{UNCOUNTED, count_surplus, find_countable, visible_surplus};
 use crate::backup::for_each_account;
 use crate::copies::StreamKey;
 use crate::jetstream::StreamInfo;
@@ -13,13 +13,8 @@ use crate::jetstream::StreamInfo;
 impl Situation {
     /// It has to run before any message is read.
     pub(super) async fn count_surpluses(&mut self, deadline: Instant) {
-        let mirrors = (self.last.streams.iter()).filter(|(_, one)| one.info.mirror.is_some());
-        let visible = mirrors.map(|(key, one)| {
-            (
-                key,
-                one.info.state.reached_sequence() - one.info.state.last_seq,
-            )
-        });
+        let visible =
+            (self.last.streams.iter()).map(|(key, one)| (key, visible_surplus(&one.info)));
         self.surpluses = (visible
             .filter(|one| one.1 > 0)
             .map(|(key, surplus)| (key.clone(), surplus)))

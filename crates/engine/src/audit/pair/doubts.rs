@@ -1,6 +1,6 @@
 //! Finds signs of losses that the work of clients can explain too. They are warnings, for which no restore in place is advised.
 
-use super::{MAX_EARLIER_READS, Pair, describe_unread};
+use super::Pair;
 use crate::audit::absence::{Absence, AbsenceKind};
 use crate::audit::facts::StreamFacts;
 use crate::audit::reader::Reader;
@@ -9,7 +9,6 @@ use crate::jetstream::{ConsumerList, StreamInfo};
 use lifeboat_archive::model::count;
 
 const UNRELATED: &str = "it was created again or restored since its backup, and has none of its messages, which is harmless if you have restored it";
-const UNPROVED: &str = "whether these streams were rolled back, because the last message of their backup was replaced, and they keep several messages for each subject, or have too many gaps to list";
 
 impl Pair<'_> {
     /// Finds signs of a loss that its counts do not prove. The newest backup comes first.
@@ -32,58 +31,6 @@ impl Pair<'_> {
             })
             .or_else(|| pairs.first()?.find_unread_purge(stream, info))
             .or_else(|| counted().find_map(|one| one.find_dropped_jobs(stream, info)))
-    }
-
-    /// Finds a rollback whose new messages were replaced, so that none is left to compare. Older ones have returned then. A
-    /// crash can bring those back too, but keeps the last message of the backup. The error is why it was not checked.
-    pub(super) async fn find_returned(
-        self,
-        pairs: &[Self],
-        info: &StreamInfo,
-    ) -> Result<Option<Absence>, &'static str> {
-        let (Reader::Account(connection), state) = (self.reader, info.state) else {
-            return Ok(None);
-        };
-        let pairs = pairs.iter().take(1 + MAX_EARLIER_READS);
-        let removals = Vec::from_iter(pairs.filter_map(|one| {
-            let removed = one.baseline.removed_from(state.first_seq);
-            let newest = one.baseline.live().max()?;
-            let is_due =
-                one.backup.missing.is_empty() && state.first_seq < newest && state.has_gaps();
-            is_due.then_some((one, newest, removed))
-        }));
-        if removals.is_empty() {
-            return Ok(None);
-        }
-        let connection = connection.guarded(info).await;
-        let listing = connection.list_sequences(self.name, None).await;
-        let listing = listing.map_err(|error| describe_unread(&error))?;
-        let mut stored = listing.sequences;
-        if !listing.is_exact {
-            stored = stored.min().into_iter().collect();
-        }
-        // A value that was added to the history of a key has replaced nothing that could return.
-        let can_miss = !listing.is_exact || info.config["max_msgs_per_subject"].as_i64() > Some(1);
-        let mut outcome = Ok(None);
-        for (one, newest, removed) in removals {
-            let returned = (removed & &stored).len();
-            let has_newest = match listing.is_exact {
-                true => stored.contains(newest),
-                false => (connection.message_at(self.name, newest).await)
-                    .map_err(|error| describe_unread(&error))?
-                    .is_some(),
-            };
-            if returned > 0 && !has_newest {
-                let what = format!(
-                    "it lacks the last message of its backup, and has {} again that it had removed before, as after a rollback",
-                    count(returned, "message")
-                );
-                return Ok(Some(one.absence(AbsenceKind::MessagesGone, &what, false)));
-            } else if !has_newest && can_miss && one.backup == self.backup {
-                outcome = Err(UNPROVED);
-            }
-        }
-        outcome
     }
 
     /// A queue, a bucket or a stream with limits that was created again soon has higher sequences than its backups.

@@ -14,6 +14,7 @@ use super::surroundings::check_surroundings;
 use super::target_account::TargetAccount;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::options::{AccountRestoreOptions, RestoreOptions};
+use crate::copies::UpstreamName;
 use crate::jetstream::Connection;
 use lifeboat_archive::model::{NameFilter, group_upstreams_first};
 use lifeboat_archive::offline::{AccountFiles, AccountStreams};
@@ -111,6 +112,21 @@ impl AccountPlan {
         self.not_restorable.insert(stream.to_owned(), error);
     }
 
+    /// Rejects the copies that would be ahead of an upstream that is refused. They would adjust to the stream that is in its
+    /// way, and lose or repeat messages once that is replaced.
+    pub(crate) fn reject_copies_of(&mut self, is_refused: impl Fn(UpstreamName<'_>) -> bool) {
+        let harmed = (self.streams()).filter(|one| one.sends_messages() && !one.harms.is_empty());
+        let waiting = Vec::from_iter(harmed.filter_map(|copy| {
+            let upstream = UpstreamName::all_of(&copy.config).find(|one| is_refused(*one))?;
+            Some((copy.stream.clone(), upstream.label()))
+        }));
+        for (copy, upstream) in waiting {
+            self.reject(&copy, format!(
+                "it would be ahead of its upstream {upstream}, which can't be restored; restore that first, or select only this stream with --include"
+            ));
+        }
+    }
+
     /// Moves streams with obstacles to `not_restorable`. Returns the others.
     fn exclude_impossible(&mut self, streams: Vec<PlannedStream>) -> Vec<PlannedStream> {
         let mut possible = Vec::new();
@@ -185,6 +201,8 @@ fn plan_account_boxed<'a>(
         account.groups = group_upstreams_first(streams, |stream: &PlannedStream| {
             (stream.plan.stream.as_str(), &stream.plan.config)
         });
+        let refused = BTreeSet::from_iter(account.not_restorable.keys().cloned());
+        account.reject_copies_of(|one| one.api.is_none() && refused.contains(one.name));
         Ok(account)
     })
 }

@@ -4,7 +4,7 @@
 use serde_json::Value;
 
 use super::search_budget::SearchBudget;
-use crate::copies::{SOURCE_HEADER, SourcePosition, UpstreamName};
+use crate::copies::{SOURCE_HEADER, SourcePosition, UpstreamName, filters_of};
 use crate::jetstream::{Connection, RequestError, StreamInfo};
 use lifeboat_archive::model::StoredMessage;
 
@@ -64,8 +64,10 @@ pub(crate) async fn find_position(
     let key = &UpstreamName::of(source)
         .map(UpstreamName::header_key)
         .unwrap_or_default();
-    let position =
-        |message: &StoredMessage| SourcePosition::parse(message.header(SOURCE_HEADER)?, key);
+    let position = |message: &StoredMessage| {
+        let found = SourcePosition::parse(message.header(SOURCE_HEADER)?, key)?;
+        Some(unless_filters_changed(found, copy, source))
+    };
     let state = copy.state;
     let absent = match state.messages == state.last_seq {
         true => Copied::Nothing,
@@ -92,6 +94,27 @@ pub(crate) async fn find_position(
     }
     let is_searched = earlier.end.saturating_sub(earlier.start) <= MAX_SEARCHED as u64;
     Ok(if is_searched { absent } else { Copied::Unknown })
+}
+
+/// A source that has got other filters begins at its start again.
+fn unless_filters_changed(
+    found: SourcePosition,
+    copy: &StreamInfo,
+    source: &Value,
+) -> SourcePosition {
+    let all = copy.config["sources"].as_array().into_iter().flatten();
+    let mut own = all.filter(|one| UpstreamName::of(one) == UpstreamName::of(source));
+    let is_kept = (found.filters.as_ref())
+        .is_none_or(|filters| own.any(|one| filters_of(one).join("\x0c") == *filters));
+    let start = source["opt_start_seq"].as_u64().unwrap_or(0);
+    SourcePosition {
+        sequence: if is_kept {
+            found.sequence
+        } else {
+            start.saturating_sub(1)
+        },
+        ..found
+    }
 }
 
 /// Returns patterns that match all subjects under which the copy stores the messages of the source.

@@ -198,7 +198,8 @@ impl Survivor<'_> {
             ));
         }
         let existing = self.plan.existing.as_ref();
-        let may_be_ahead = existing.is_none_or(|existing| existing.last_sequence > end);
+        // A stream that ends earlier has lost what its copies have.
+        let may_be_ahead = existing.is_none_or(|existing| existing.last_sequence != end);
         may_be_ahead.then(|| {
             format!(
                 "stream {copy} sources it, and its position is unknown: if it has copied sequences after {end}, it \

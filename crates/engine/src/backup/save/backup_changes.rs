@@ -270,7 +270,8 @@ async fn find_change(
         info.state.last_seq = info.state.last_seq.max(change.baseline.cursor());
         let removal = previous.removal(previous.live() - change.baseline.live());
         let later = Some(change.baseline.holdings());
-        change.loss.messages = removal.count_unexplained(connection, &info, later).await;
+        let counted = removal.count_unexplained(connection, &info, later).await;
+        change.loss.messages = change.loss.messages.max(counted);
     }
     Ok(change)
 }
@@ -282,7 +283,10 @@ fn compare(
     previous: Option<&Baseline>,
 ) -> Result<StreamChange> {
     let (backup, mut baseline) = (BackupFiles::open(&directory)?, capture.baseline);
-    let continuity = baseline.complete(&backup, capture.retained.as_ref(), previous)?;
+    let retained = capture.retained.as_ref();
+    let mut values = Baseline::begin_values(&backup, previous, retained.is_some());
+    let continuity = baseline.complete(&backup, retained, previous, &mut values)?;
+    let lost_values = baseline.end_values(&backup, previous, values);
     let mut added = baseline.live().clone();
     if let (Some(previous), Continuity::Continued) = (previous, continuity) {
         added -= previous.live();
@@ -310,7 +314,7 @@ fn compare(
         missing: backup.missing(),
         notes: Vec::new(),
         loss: Loss {
-            messages: 0,
+            messages: lost_values * u64::from(continuity != Continuity::Replaced),
             doubtful_messages: capture.doubtful_messages,
             consumers: capture.lost_consumers,
             is_copy: capture.info.mirror.is_some() || !capture.info.sources.is_empty(),

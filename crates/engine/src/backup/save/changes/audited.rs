@@ -4,6 +4,7 @@ use serde_json::json;
 
 use super::baseline::Baseline;
 use super::holdings::{Holdings, count_gaps, is_set};
+use super::last_values::{READ_VALUES, ValueCollector, replaces_values};
 use super::losses::{Observation, Removal, own_time_ns};
 use super::worker::undelivered;
 use crate::jetstream::{Connection, ConsumerInfo, StreamInfo};
@@ -11,22 +12,21 @@ use lifeboat_archive::model::{Retention, RetentionPolicy, parse_time_ns};
 use lifeboat_archive::offline::BackupFiles;
 use lifeboat_archive::{Consumer, Expiry, Level, Message, Scan, Sequences};
 
-/// Whether a message of a backup has a time to live. The archive is read only if its stream allows that.
-fn find_ttls(files: &BackupFiles) -> Option<bool> {
-    let mut has_ttls = false;
-    if files
-        .config()?
-        .get("allow_msg_ttl")
-        .is_some_and(|allows| allows == true)
-    {
-        let on_message = &mut |message: &Message<'_>| has_ttls |= Expiry::has_own_ttl(message);
-        files
-            .archive
-            .as_ref()?
-            .scan_with(Level::Checksums, on_message)
-            .ok()?;
+/// Returns whether a message of a backup has a time to live, and its last values. It reads the archive only if its stream can
+/// have either.
+fn read_messages(files: &BackupFiles) -> Option<(bool, Option<ValueCollector>)> {
+    let config = files.config()?;
+    let (mut has_ttls, mut values) = (false, ValueCollector::new(config, READ_VALUES));
+    let allows_ttls = is_set(config, "allow_msg_ttl");
+    if allows_ttls || values.is_some() {
+        let on_message = &mut |message: &Message<'_>| {
+            has_ttls |= allows_ttls && Expiry::has_own_ttl(message);
+            values.iter_mut().for_each(|all| all.add(message));
+        };
+        let archive = files.archive.as_ref()?;
+        archive.scan_with(Level::Checksums, on_message).ok()?;
     }
-    Some(has_ttls)
+    Some((has_ttls, values))
 }
 
 impl Baseline {
@@ -35,7 +35,11 @@ impl Baseline {
         let mut own = Self::of_files(files, consumers);
         own.holdings.add_scan(&scan);
         own.live = scan.live;
-        own.holdings.has_ttls = find_ttls(files);
+        let (has_ttls, values) = read_messages(files).unzip();
+        own.holdings.has_ttls = has_ttls;
+        if let Some(values) = values.flatten() {
+            own.add_values(values);
+        }
         own
     }
 
@@ -52,26 +56,25 @@ impl Baseline {
         own
     }
 
-    /// Returns the sequences from `first` on whose messages the stream is known to have removed.
-    pub(crate) fn removed_from(&self, first: u64) -> Sequences {
-        let mut last = (self.holdings.start_sequence)
-            .map_or(self.last_sequence, |one| one.min(self.last_sequence));
+    /// Counts the messages that it had removed and a stream has again, if that lacks its newest one. A crash can bring back
+    /// removed messages too, but keeps the newest.
+    pub(crate) fn count_returned(&self, stored: &Sequences) -> u64 {
+        let Some(newest) = self.live.max().filter(|last| !stored.contains(*last)) else {
+            return 0;
+        };
+        let mut last = (self.holdings.start_sequence).unwrap_or(u64::MAX);
+        last = last.min(self.last_sequence).min(newest);
         if let Some(gaps) = self.gaps {
-            last = last.min(
-                self.live
-                    .min()
-                    .unwrap_or(0)
-                    .saturating_sub(gaps.saturating_add(1)),
-            );
+            let first = self.live.min().unwrap_or(0);
+            last = last.min(first.saturating_sub(gaps.saturating_add(1)));
         }
-        let mut used = Sequences::default();
-        used.insert_range(first.max(1)..=last);
-        used - &self.live
+        (stored - &self.live).rank(last)
     }
 
-    /// Whether only its archive shows where its gaps are.
-    pub(crate) fn has_unplaced_gaps(&self) -> bool {
-        self.gaps > Some(0)
+    /// Whether only its archive shows where its gaps are, or which values it has.
+    pub(crate) fn hides_rollbacks(&self) -> bool {
+        self.gaps
+            .is_some_and(|gaps| gaps > 0 || self.holdings.replaces_values)
     }
 
     /// Whether only its archive shows if its messages can have expired.
@@ -117,6 +120,7 @@ impl Baseline {
         holdings.read_at_ns =
             (files.manifest.as_ref()).and_then(|one| parse_time_ns(&one.taken_at));
         holdings.has_ttls = (!is_set(&config, "allow_msg_ttl")).then_some(false);
+        holdings.replaces_values = replaces_values(&config);
         holdings.start_sequence =
             (files.archive_facts().start_sequence).or(Some(state.first_seq.saturating_sub(1)));
         let last_ns = parse_time_ns(&state.last_ts);
@@ -184,12 +188,16 @@ impl Baseline {
 
     fn least_removal<'a>(&'a self, info: &StreamInfo, earlier: &'a Holdings) -> Removal<'a> {
         let (mut removed, state) = (self.live.clone(), info.state);
-        // A stream with fewer messages lacks some in the middle. Its limits explain the oldest ones best.
+        // A stream with fewer messages lacks some in the middle. A compaction explains markers best, and limits the oldest ones.
         let before = removed.rank(state.first_seq.saturating_sub(1));
-        if let Some(kept) = removed.select(before.max(removed.len().saturating_sub(state.messages)))
-        {
+        let number = before.max(removed.len().saturating_sub(state.messages));
+        let markers = earlier.markers.iter().filter(|one| *one >= state.first_seq);
+        let markers = Sequences::from_iter(markers.zip(before..number).map(|(own, _)| own));
+        removed -= &markers;
+        if let Some(kept) = removed.select(number - markers.len()) {
             removed.remove_range(kept..);
         }
+        removed |= markers;
         Removal {
             earlier,
             ..self.removal(removed)

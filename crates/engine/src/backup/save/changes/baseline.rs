@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use time::OffsetDateTime;
 
 use super::holdings::Holdings;
+use super::last_values::{LastValues, ValueCollector};
 use super::losses::Removal;
 use crate::backup::error::Result;
 use crate::backup::save::preflight::SourceState;
@@ -23,7 +24,7 @@ use lifeboat_archive::{Expiry, Level, Sequences, sequences_as_text};
 /// How much the creation times differ that the servers of a cluster report for one stream.
 const CREATION_JITTER_NS: i64 = 1_000_000_000;
 
-/// What the backups of a stream contain. It has no subjects, headers or payloads. Repositories store its serialized form.
+/// What the backups of a stream contain. It has no headers or payloads, and of subjects only digests. Repositories store its serialized form.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Baseline {
     #[serde(with = "sequences_as_text")]
@@ -52,6 +53,8 @@ pub struct Baseline {
     /// The number of messages, the last sequence and the bytes that the leader has reported together.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) totals: Option<(u64, u64, u64)>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) last_values: Option<LastValues>,
     #[serde(skip)]
     needs_full_backup: bool,
     /// When its consumers were created, if its server can change the creation time of a stream.
@@ -105,8 +108,9 @@ impl Baseline {
         self.needs_full_backup = true;
     }
 
-    /// Replaces the names of the consumers by digests, for a repository that is encrypted.
+    /// Replaces the names of the consumers by digests, and removes those of subjects, for a repository that is encrypted.
     pub fn conceal_consumers(&mut self) {
+        self.last_values = None;
         self.holdings.conceal_consumers();
     }
 
@@ -272,6 +276,7 @@ impl Baseline {
         backup: &BackupFiles,
         retained: Option<&Sequences>,
         previous: Option<&Self>,
+        values: &mut Option<ValueCollector>,
     ) -> Result<Continuity> {
         let mut contradicting = Sequences::default();
         if let Some((previous, retained)) = previous.zip(retained) {
@@ -290,6 +295,7 @@ impl Baseline {
         let scan = archive.scan_with(Level::Checksums, &mut |message| {
             let (sequence, time_ns) = (message.sequence, message.time_ns);
             self.holdings.add_message(sequence, time_ns);
+            values.iter_mut().for_each(|all| all.add(message));
             if Expiry::has_own_ttl(message) {
                 self.holdings.has_ttls = Some(true);
             }
@@ -358,11 +364,8 @@ impl Baseline {
     /// Compares a full backup with the earlier ones.
     fn compare(&self, previous: &Self, contradicting: &Sequences) -> Continuity {
         let first_new = (&self.live - &previous.live).min().unwrap_or(u64::MAX);
-        // A crash can bring back removed messages too, but keeps the newest, unless a worker has finished that.
-        let is_rolled_back = first_new <= previous.last_sequence
-            && !self.holdings.is_queue
-            && (previous.live.max())
-                .is_some_and(|last| first_new < last && !self.live.contains(last));
+        // Workers finish the newest job of a queue.
+        let is_rolled_back = !self.holdings.is_queue && previous.count_returned(&self.live) > 0;
         if self.cursor() < previous.cursor()
             || is_rolled_back
             || !contradicting.is_disjoint(&self.live)

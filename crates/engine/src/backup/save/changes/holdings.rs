@@ -13,7 +13,7 @@ use lifeboat_archive::model::{
     Retention, RetentionPolicy, SequencePair, filter_subjects, parse_time_ns, starts_at_end,
 };
 use lifeboat_archive::offline::{BackupFiles, is_mirror, sha256};
-use lifeboat_archive::{Scan, Sequences};
+use lifeboat_archive::{Scan, Sequences, sequences_as_text};
 
 /// The number of messages whose times are kept for each `max_age`.
 const STAMPS_PER_AGE: u64 = 8;
@@ -48,6 +48,12 @@ pub(crate) struct Holdings {
     /// The sequences and times of a few messages, in ascending order. Only for a stream with `max_age`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) stamps: Vec<(u64, i64)>,
+    /// The messages that only say that a key was deleted.
+    #[serde(
+        with = "sequences_as_text",
+        skip_serializing_if = "Sequences::is_empty"
+    )]
+    pub(super) markers: Sequences,
     /// The stream of the same account that it mirrors.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) mirror_of: Option<String>,
@@ -61,6 +67,9 @@ pub(crate) struct Holdings {
     pub(super) start_sequence: Option<u64>,
     #[serde(skip)]
     pub(super) is_queue: bool,
+    /// Only for a backup in a directory.
+    #[serde(skip)]
+    pub(super) replaces_values: bool,
 }
 
 fn concealed(name: &str) -> String {
@@ -132,9 +141,11 @@ impl Holdings {
             late_sequences: None,
             read_at_ns: None,
             stamps: Vec::new(),
+            markers: Sequences::default(),
             age_ns: limits.age_ns,
             start_sequence: None,
             is_queue,
+            replaces_values: false,
         }
     }
 
@@ -300,8 +311,9 @@ impl Holdings {
         }
     }
 
-    /// Keeps the times of the earlier messages that the stream has retained.
+    /// Keeps what is known of the earlier messages that the stream has retained.
     pub(super) fn retain_from(&mut self, earlier: &Self, retained: &Sequences) {
+        self.markers = &earlier.markers & retained;
         let stamps = earlier.stamps.iter();
         for (sequence, time_ns) in stamps.filter(|(sequence, _)| retained.contains(*sequence)) {
             self.add_message(*sequence, *time_ns);

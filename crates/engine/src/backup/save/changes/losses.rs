@@ -59,7 +59,7 @@ pub(crate) struct Observation {
     pub(crate) max_payload: u64,
 }
 
-pub(super) fn own_time_ns() -> Option<i64> {
+pub(crate) fn own_time_ns() -> Option<i64> {
     OffsetDateTime::now_utc()
         .unix_timestamp_nanos()
         .try_into()
@@ -197,7 +197,8 @@ impl Removal<'_> {
             };
         }
         let is_object_store = now.info.name().starts_with("OBJ_");
-        if state.messages == 0 && !is_object_store {
+        let had_only_deleted = (1..=earlier.markers.len()).contains(&earlier.subjects.unwrap_or(0));
+        if state.messages == 0 && !is_object_store && !had_only_deleted {
             return rest.len();
         }
         if let Some(messages) = limits.messages {
@@ -231,8 +232,13 @@ impl Removal<'_> {
             }
             (None, _) => 0,
         };
+        // A compaction removes deleted keys with their histories.
+        let compacted = rest.intersection_len(&earlier.markers);
+        let replaced =
+            replaced.saturating_add(compacted.saturating_mul(limits.per_subject.unwrap_or(1)));
         // A replaced message leaves its subject, and a deleted object one of its two.
         let kept = earlier.subjects.unwrap_or(0) / if is_object_store { 3 } else { 1 };
+        let kept = kept.saturating_sub(earlier.markers.len());
         let has_evicted = rest.len() < self.sequences.len();
         let lost_subjects = if has_evicted {
             0

@@ -1,0 +1,73 @@
+//! The [last values](super::last_values) of a baseline, and which of them a stream has lost.
+
+use serde_json::{Map, Value};
+
+use super::baseline::Baseline;
+use super::holdings::is_set;
+use super::last_values::{LastValues, STORED_VALUES, ValueCollector, can_remove_oldest};
+use lifeboat_archive::Sequences;
+use lifeboat_archive::offline::BackupFiles;
+
+impl Baseline {
+    /// Not set if the archive was not read, or the stream replaces no values.
+    pub(crate) fn last_values(&self) -> Option<&LastValues> {
+        self.last_values.as_ref()
+    }
+
+    /// Whether a value can be gone because its successor has expired.
+    pub(crate) fn has_used_ttls(&self, config: &Map<String, Value>) -> bool {
+        // Clients allow TTLs for every bucket, but use them only with this setting.
+        let has_markers = config
+            .get("subject_delete_marker_ttl")
+            .and_then(Value::as_u64)
+            > Some(0);
+        is_set(config, "allow_msg_ttl") && (has_markers || self.holdings.has_ttls != Some(false))
+    }
+
+    /// Returns the earlier values that are gone without a newer one.
+    pub(super) fn add_values(&mut self, values: ValueCollector) -> Sequences {
+        self.holdings.markers |= &values.markers & &self.live;
+        let (values, unreplaced) = values.finish(&self.live);
+        self.last_values = Some(values);
+        unreplaced
+    }
+
+    /// Prepares for the messages of a point.
+    pub(crate) fn begin_values(
+        backup: &BackupFiles,
+        previous: Option<&Self>,
+        is_incremental: bool,
+    ) -> Option<ValueCollector> {
+        let mut values = ValueCollector::new(backup.config()?, STORED_VALUES)?;
+        if let Some(previous) = previous {
+            let unknown = LastValues::unknown_until(previous.cursor());
+            values.follow(previous.last_values().unwrap_or(&unknown), is_incremental);
+        }
+        Some(values)
+    }
+
+    /// Takes the values of a point. Returns how many of the previous one are gone and were not replaced, or lack their chunks.
+    pub(crate) fn end_values(
+        &mut self,
+        backup: &BackupFiles,
+        previous: Option<&Self>,
+        values: Option<ValueCollector>,
+    ) -> u64 {
+        let Some((values, config)) = values.zip(backup.config()) else {
+            return 0;
+        };
+        let mut lost = self.add_values(values);
+        let Some(previous) = previous.filter(|one| {
+            !one.holdings.has_other_limits(config)
+                && !self.has_used_ttls(config)
+                && backup.missing().is_empty()
+        }) else {
+            return 0;
+        };
+        lost.extend((previous.last_values().iter()).flat_map(|all| all.lost_chunks(&self.live)));
+        if can_remove_oldest(config) {
+            lost.remove_range(..self.live.min().unwrap_or(u64::MAX));
+        }
+        lost.len()
+    }
+}

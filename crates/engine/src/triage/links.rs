@@ -1,0 +1,146 @@
+//! Judges whether a mirror or a stream with sources still follows its upstreams.
+
+use serde_json::Value;
+
+use super::finding::{Finding, Findings};
+use super::result::Case::{Blocked, Healthy, Repairing, Unknown};
+use super::situation::Fork;
+use super::stream::Stream;
+use crate::audit::{describe_surplus, is_dismissed, is_set_back_by_server};
+use crate::backup::restart_source;
+use crate::copies::{SourcePosition, UpstreamName, skipped_messages};
+use crate::survey::SeenStream;
+use lifeboat_archive::offline::short_hash;
+
+impl Stream<'_> {
+    pub(super) fn find_broken_link(self) -> Option<String> {
+        let Self { situation, key, .. } = self;
+        if let Some((upstream, fork)) = situation.forks.get(key) {
+            let upstream = situation.label(upstream);
+            let sign = match fork {
+                Fork::Differs(sequence) => format!(
+                    "its copy of message {sequence} is not that of {upstream}, which was restored or created again, so it has skipped messages"
+                ),
+                Fork::Lacks(sequence) => format!(
+                    "it lacks message {sequence} of {upstream}, which its limits do not remove"
+                ),
+                Fork::Repeats(sequence) => {
+                    format!("it has copied message {sequence} of {upstream} a second time")
+                }
+            };
+            return Some(format!(
+                "{sign}; back it up, delete it, and create it again, or pass --dismiss"
+            ));
+        }
+        let mut positions = situation.positions.get(key).into_iter().flatten();
+        if let Some(harm) = positions.find_map(|(source, own)| self.find_lead(source, own)) {
+            return Some(harm);
+        } else if let Some(lack) = situation.imports.find_lacking(&situation.last, key) {
+            return Some(format!("it {lack}"));
+        }
+        if let Some(upstream) = situation.imports.find_silent(&situation.last, key) {
+            return Some(format!(
+                "it does not hear from its upstream {upstream}; if that lasts two minutes, check the imports of its account"
+            ));
+        }
+        None
+    }
+
+    /// Finds a source that is ahead of its upstream.
+    fn find_lead(self, source: &Value, position: &SourcePosition) -> Option<String> {
+        let Self { situation, key, .. } = self;
+        let upstream = (situation.imports).resolve(&key.account, UpstreamName::of(source)?)?;
+        let info = Some(&situation.last.streams.get(&upstream)?.info);
+        let info = info.filter(|info| info.is_from_leader())?;
+        // From 2.15 on, it begins at its start again when its upstream was created again.
+        let identities = (position.identity.as_ref()).zip(info.created.as_deref().map(short_hash));
+        let start = (source["opt_start_seq"].as_u64())
+            .filter(|_| identities.is_some_and(|(own, now)| *own != now));
+        let position = start.map_or(position.sequence, |start| start.saturating_sub(1));
+        let (label, end) = (situation.label(&upstream), info.state.last_seq);
+        let harm = skipped_messages(position, end)?;
+        Some(match situation.has_certain_loss(&upstream) {
+            true => format!(
+                "it is ahead of its source {label}, which has lost messages; the --dry-run of its restore says where the source has to resume"
+            ),
+            false => format!(
+                "it is ahead of its source {label}, so {harm}; {}",
+                restart_source(end)
+            ),
+        })
+    }
+
+    /// Servers up to 2.12 leave a mirror stuck for good, after it was ahead of its upstream.
+    pub(super) fn find_stall(self, seen: &SeenStream) -> Option<String> {
+        let Self { situation, key, .. } = self;
+        let upstream = situation.mirrored(key)?;
+        let (own, end) = (
+            seen.info.state,
+            situation.last.streams.get(&upstream)?.info.state.last_seq,
+        );
+        let remedy = match situation.is_lasting {
+            true => {
+                "if that lasts two minutes and it is not full, back it up, delete it, and create it again"
+            }
+            false => "raise --time-limit to see whether that lasts",
+        };
+        (own.last_seq < end && situation.is_stalled(key, seen)).then(|| {
+            format!(
+                "it stays at sequence {} of {end} of {}; {remedy}",
+                own.last_seq,
+                situation.label(&upstream)
+            )
+        })
+    }
+
+    /// Finds a mirror that was set back. A restore can't replace it, because its snapshot is damaged.
+    pub(super) fn judge_surplus(self) -> Option<Finding> {
+        let Self { situation, key, .. } = self;
+        let account = Some(situation.account_name(&key.account).as_str());
+        let surplus = (situation.surpluses.get(key))
+            .filter(|_| !is_dismissed(account, &key.name, &self.options.dismissed))?;
+        let detail = format!("{}, or pass --dismiss", describe_surplus(*surplus));
+        Some(Finding::new(Unknown, detail))
+    }
+
+    /// Finds a mirror that is ahead of its upstream, or will be after the restore of that.
+    pub(super) fn judge_mirror(self, findings: &Findings) -> Option<Finding> {
+        let Self { situation, key, .. } = self;
+        let mirror = (situation.first.streams.get(key))
+            .filter(|_| matches!(findings[key].case, Healthy | Repairing | Blocked))?;
+        let upstream = self.situation.mirrored(self.key)?;
+        let end = match findings.get(&upstream)? {
+            Finding {
+                backup: Some(backup),
+                ..
+            } => backup.last_sequence,
+            Finding { case: Healthy, .. } => {
+                situation.last.streams.get(&upstream)?.info.state.last_seq
+            }
+            _ => return None,
+        };
+        let harm = skipped_messages(mirror.info.state.reached_sequence(), end)?;
+        let reason = format!(
+            "it is ahead of sequence {end} of {}, so {harm}, and it has the only copy of the later ones",
+            situation.label(&upstream)
+        );
+        // A reader moves it ahead again after it was set back, but its snapshot stays damaged.
+        let may_be_damaged =
+            findings[&upstream].backup.is_none() && is_set_back_by_server(&situation.last, mirror);
+        let mut finding = match self.backup_up_to(end) {
+            _ if may_be_damaged => Finding::new(
+                Unknown,
+                format!(
+                    "{reason}; keep a copy of its disk, delete it, and restore or create it again"
+                ),
+            ),
+            Some(backup) => self.restore(backup, &reason),
+            None => Finding::new(
+                Unknown,
+                format!("{reason}; back it up, delete it, and create it again"),
+            ),
+        };
+        finding.disks.clone_from(&findings[key].disks);
+        Some(finding)
+    }
+}

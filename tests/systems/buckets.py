@@ -1,0 +1,112 @@
+"""Cases of the buckets and queues of a client library, whose later writes can hide a loss."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from advice import TRIAGE, cases_of
+from nats.js.api import RetentionPolicy
+from rollbacks import roll_back
+from servers import Servers
+
+LOGIN = f"{TRIAGE} --context shop --time-limit 2m"
+SOURCES = ("--backups b", "--repo r")
+
+
+async def save(servers: Servers, number: int) -> None:
+    for target in (f"b/{number}", "--repo r"):
+        await servers.expect(0, f"backup system {target} {servers.logins()}")
+
+
+async def later_writes_do_not_hide_a_purge(path: Path) -> None:
+    async def expect_missed() -> None:
+        for source in SOURCES:
+            cases = cases_of((await servers.run(f"{LOGIN} {source}")).json)
+            assert "healthy" not in cases.values() and len(cases) == 2, (source, cases)
+
+    async with Servers(path, accounts=("shop",)) as servers:
+        await servers.start()
+        client = (await servers.login("shop")).client.jetstream()
+        keys = await client.create_key_value(bucket="keys")
+        objects = await client.create_object_store("objects")
+        for name in ("user.a", "user.b", "other"):
+            await keys.put(name, b"1")
+            await objects.put(name, b"1")
+        await save(servers, 1)
+        await objects.put("user.a", b"2")
+        await objects.delete("user.b")
+        for source in SOURCES:
+            (await servers.run(f"{LOGIN} {source}")).expect(0)
+        await client.purge_stream("KV_keys", subject="$KV.keys.user.>")
+        await client.purge_stream("OBJ_objects", subject="$O.objects.C.>")
+        for name in "abcd":
+            await keys.put(name, b"1")
+            await objects.put(name, b"1")
+        await expect_missed()
+        await save(servers, 2)
+        await expect_missed()
+
+
+async def compaction_of_saved_markers_is_no_loss(path: Path) -> None:
+    async with Servers(path, accounts=("shop",)) as servers:
+        await servers.start()
+        client = (await servers.login("shop")).client.jetstream()
+        buckets = [
+            await client.create_key_value(bucket=f"keys{history}", history=history)
+            for history in (1, 5)
+        ]
+        for keys in buckets:
+            for number in range(20):
+                await keys.put(f"k{number}", b"1")
+            for number in range(5, 20):
+                await keys.delete(f"k{number}")
+        await save(servers, 1)
+        for keys in buckets:
+            await keys.put("k0", b"2")
+            await keys.purge_deletes(olderthan=-1)
+            assert (await keys.status()).values <= 6
+        for number in (2, 3):
+            for source in SOURCES:
+                (await servers.run(f"{LOGIN} {source}")).expect(0)
+            await save(servers, number)
+        for keys in buckets:
+            await client.purge_stream(f"KV_{(await keys.status()).bucket}")
+        cases = cases_of((await servers.run(f"{LOGIN} --backups b")).expect(10).json)
+        assert set(cases.values()) == {"needs-restore"}, cases
+
+
+async def queues_that_were_rolled_back_keep_their_consumers(path: Path) -> None:
+    async def work(stream: str, published: int, done: int) -> None:
+        shop = await servers.login("shop")
+        await shop.publish(stream, published)
+        worker = await shop.client.jetstream().pull_subscribe_bind("w", stream)
+        for _ in range(done):
+            await (await worker.fetch(1, 10))[0].ack_sync()
+
+    async def work_and_save() -> None:
+        for name, (_, lost, _) in queues.items():
+            await work(name, *lost)
+        await save(servers, 1)
+
+    # The jobs that are published and done before the copy, until the backup, and later.
+    queues = {
+        "REPEATED": ((20, 0), (0, 5), (0, 0)),
+        "REUSED": ((5, 5), (5, 5), (8, 0)),
+        "PASSED": ((5, 5), (5, 0), (8, 8)),
+    }
+    async with Servers(path, accounts=("shop",)) as servers:
+        await servers.start()
+        shop = await servers.login("shop")
+        for name, (before, _, _) in queues.items():
+            await shop.create(name, retention=RetentionPolicy.INTEREST.value)
+            await shop.add_consumer(name, "w")
+            await work(name, *before)
+        await roll_back(servers, work_and_save)
+        for name, (_, _, later) in queues.items():
+            await work(name, *later)
+        result = await servers.run(f"{LOGIN} --backups b")
+        lines = {one["stream"]: one["detail"] for one in result.json["streams"]}
+        assert "do not delete it" in lines["REPEATED"], lines
+        assert "has lost its history" in lines["REUSED"], lines
+        assert "start sequence" not in result.stdout, result.stdout
+        assert "as if it were done: PASSED" in result.stdout, result.stdout
