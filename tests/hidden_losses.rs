@@ -318,6 +318,7 @@ fn what_a_runbook_rolls_back_without_need_is_destroyed(#[case] action: &str, #[c
 #[case::right_twice(PUBLISH, &[&["b"][..], &["b"]], 0, "")]
 #[case::one_by_one(PUBLISH, &[&["b --include O", "b --include P"][..], &["b"]], 0, "")]
 #[case::stale_first(PUBLISH, &[&["old"][..], &["b"]], 11, "O: it lacked messages of backup `b`")]
+#[case::stale_then_right(PUBLISH, &[&["old", "b --if-exists replace"][..]], 11, "`b` after step 8")]
 #[case::partial_first(PUBLISH, &[&["b --include O"][..], &["b"]], 11, "P: it lacked messages")]
 #[case::stale_for_a_script("{ exec = { command = SCRIPT } }", &[&["old"][..]], 11, "saw no publish")]
 #[case::right_configuration(UPDATE, &[&["b"][..]], 0, "")]
@@ -347,5 +348,30 @@ fn each_recovery_has_to_bring_back_its_backup(
         }));
     }
     let (_, findings) = run(&top, &[&steps.join(", ")], code);
+    assert!(findings.contains(cause), "{findings}");
+}
+
+/// The first of two recoveries makes a mistake. The consumer has acknowledged half of the backup.
+#[rstest]
+#[case::right("", 0, "")]
+#[case::without_a_consumer("&& tool delete-consumer O w", 11, "it lacked consumer w")]
+#[case::other_setting("--set max_msgs=1000", 11, "max_msgs")]
+#[case::at_the_start("&& tool recreate-consumer O w {}", 11, "started before that again")]
+#[case::at_the_end("&& tool advance-consumer O w", 11, "which no client had received")]
+fn each_recovery_has_to_bring_back_consumers_and_settings(
+    #[case] mistake: &str,
+    #[case] code: i32,
+    #[case] cause: &str,
+) {
+    let top = format!("workload.rate = 0\nstream = [{{ {ORDERS}, consumers = ['w'] }}]");
+    let [first, second] = [mistake, ""].map(|mistake| {
+        let restore = command(&format!("{RESTORE} {mistake}"));
+        format!(
+            "{{ kill_all = {{ wipe = true }} }}, {{ start_all = {{}} }}, {{ exec = {{ command = {restore}, restores = 'b' }} }}"
+        )
+    });
+    let pause = "{ run = '3s' }, { stop_workload = {} }";
+    let steps = [PUBLISH, pause, PUBLISH, BACK_UP, &first, &second];
+    let (_, findings) = run(&top, &steps, code);
     assert!(findings.contains(cause), "{findings}");
 }

@@ -241,7 +241,7 @@ pub enum Lookup<T> {
 }
 
 /// The configuration and the backlog of a consumer.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct ConsumerState {
     /// The configuration.

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::account::ConsumerState;
+
 /// The name of the first backup of a stream that the servers announced. Scenarios can't use it.
 pub const OBSERVED: &str = "(observed)";
 
@@ -53,6 +55,16 @@ pub enum OutsideOperation {
     /// Likewise, but servers were stopped or started, so it can have replaced their files.
     #[doc(hidden)]
     Restarted,
+    /// The command of the last restore has changed other streams, and not this one.
+    #[doc(hidden)]
+    Omitted,
+    /// What a declared stream was like after a restore, before a step that another restore follows.
+    #[doc(hidden)]
+    Recovered {
+        /// How it and its consumers differed from the intended ones.
+        differences: Vec<String>,
+        consumers: BTreeMap<String, ConsumerState>,
+    },
     /// The servers did not find the stream before a command with a restore, or a release has lost the files of all of them.
     #[doc(hidden)]
     Gone,

@@ -86,6 +86,24 @@ pub(super) fn record(context: &DrillContext<'_>, fact: AccountFact) {
     context.record(Event::Account { fact });
 }
 
+pub(super) async fn consumer_state(
+    connection: &Connection,
+    stream: &str,
+    name: &str,
+) -> Result<ConsumerState, RequestError> {
+    // Other clients can add messages between the requests, and messages can expire.
+    let before = connection.stream_info(stream).await?.state;
+    let info = connection.consumer(stream, name).info().await?;
+    let after = connection.stream_info(stream).await?.state;
+    let mut state = ConsumerState::default();
+    state.config = info.config;
+    (state.delivered, state.deliveries) = (info.delivered.stream, Some(info.delivered.consumer));
+    state.backlog = info.num_pending.saturating_add(info.num_ack_pending);
+    state.messages = before.messages.min(after.messages);
+    (state.first_sequence, state.last_sequence) = (after.first_seq, after.last_seq);
+    Ok(state)
+}
+
 struct Reader<'c, 'a> {
     context: &'c DrillContext<'a>,
     account: usize,
@@ -175,7 +193,7 @@ impl Reader<'_, '_> {
         let (context, name) = (self.context, &intended.name);
         let last = RefCell::new(None);
         let found = until(within, || async {
-            match self.consumer_state(stream, name).await {
+            match consumer_state(&self.connection, stream, name).await {
                 Ok(state) => Probe::Ready(Lookup::Exists(state)),
                 Err(error) if error.is_consumer_not_found() => {
                     last.replace(Some(Lookup::Missing));
@@ -209,25 +227,6 @@ impl Reader<'_, '_> {
                 <= (state.last_sequence).max(ConsumerRules(&state.config).skipped_sequences())
             && (state.backlog == 0 || !context.stuck.contains(stream, name));
         is_correct.then(|| (intended.clone(), state))
-    }
-
-    async fn consumer_state(
-        &self,
-        stream: &str,
-        name: &str,
-    ) -> Result<ConsumerState, RequestError> {
-        // Other clients can add messages between the requests, and messages can expire.
-        let before = self.connection.stream_info(stream).await?.state;
-        let info = self.connection.consumer(stream, name).info().await?;
-        let after = self.connection.stream_info(stream).await?.state;
-        let mut state = ConsumerState::default();
-        state.config = info.config;
-        (state.delivered, state.deliveries) =
-            (info.delivered.stream, Some(info.delivered.consumer));
-        state.backlog = info.num_pending.saturating_add(info.num_ack_pending);
-        state.messages = before.messages.min(after.messages);
-        (state.first_sequence, state.last_sequence) = (after.first_seq, after.last_seq);
-        Ok(state)
     }
 
     /// Returns the streams that the scenario does not declare in this account, and records those that have vanished.

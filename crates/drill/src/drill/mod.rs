@@ -14,6 +14,7 @@ mod kubernetes;
 mod lab;
 mod machine;
 mod placement;
+mod recovery_read;
 mod replica_read_api;
 mod replica_read_disk;
 mod rules;

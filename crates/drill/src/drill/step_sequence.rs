@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Instant;
 
+use super::recovery_read::read_recoveries;
 use crate::environment::{DrillContext, StepError, failed};
 use crate::history::{Event, StepResult};
 use crate::steps::Step;
@@ -38,6 +39,9 @@ pub(super) async fn run_steps(
         if rule.is_some_and(|rule| !rule.runs_without(skipped)) {
             skipped.insert(index);
             continue;
+        }
+        if steps[index..].iter().any(Step::restores) {
+            read_recoveries(context).await;
         }
         let can_be_skipped = rule.is_some_and(|rule| !rule.must_succeed);
         let conclude = |result| match result {

@@ -114,6 +114,8 @@ pub(crate) struct Outside {
     pub(super) pods: BTreeSet<(String, String)>,
     pub(crate) stores: Stores,
     pub(crate) announced: Announced,
+    /// The streams that commands have restored, and that were not seen as intended since.
+    pub(crate) uncompared: BTreeSet<String>,
     /// The streams of which an inventory is due.
     pub(super) unlisted: BTreeSet<String>,
     pub(super) has_unlisted: Arc<Notify>,

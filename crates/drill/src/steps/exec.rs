@@ -107,6 +107,10 @@ impl Action for Exec {
 }
 
 impl Exec {
+    pub(super) fn restores(&self) -> bool {
+        self.restores.is_some()
+    }
+
     /// Waits for the command, and records its output.
     async fn finish(
         &self,

@@ -80,6 +80,20 @@ impl StepKind {
     }
 }
 
+impl Step {
+    /// Whether it says that it restores streams.
+    pub(crate) fn restores(&self) -> bool {
+        matches!(self, Self::Exec(step) if step.restores())
+            || matches!(
+                self,
+                Self::Restore(_)
+                    | Self::BeginRestore(_)
+                    | Self::RestoreAccount(_)
+                    | Self::RestoreSystem(_)
+            )
+    }
+}
+
 macro_rules! registry {
     ($($module:ident::$step:ident,)*) => {
         $(mod $module;)*

@@ -1,63 +1,72 @@
-//! Checks the recoveries by other programs that another disaster has followed. The end of a drill shows only the last one.
+//! Checks the recoveries by other programs that another restore has followed.
 //!
-//! Commands without a disaster between them are one recovery, because a runbook can restore its streams one by one.
+//! A runbook can restore its streams one by one. So a stream that a command has left alone is due only at the next disaster.
+
+use std::collections::BTreeSet;
 
 use super::subject::Subject;
-use crate::checker::index::{EventNumber, Restore};
-use crate::checker::state::{ExpectedState, StreamCheck, Write};
-use crate::history::OBSERVED;
+use crate::checker::index::{AckedMessage, EventNumber, RestoreEvidence};
+use crate::checker::state::{Consumer, EarlierRecovery, ExpectedState, StreamCheck, Write};
+use crate::history::ConsumerState;
 
-impl StreamCheck<'_> {
+impl<'a> StreamCheck<'a> {
     pub(super) fn check_earlier_restores(&self, out: &mut Subject<'_>) {
-        let all = self.model.streams().flat_map(|one| &one.stream.restores);
-        let mut named = all.filter(|one| one.outside.is_some() && one.backup != OBSERVED);
-        let is_due = self.stream_rules.source.is_published() && !self.stream.has_tail;
-        if let Some(restore) = named.find(|one| is_due && self.is_incomplete_after(one)) {
-            out.not_checked(&format!(
-                "it lacked messages of backup `{}` after an earlier command had restored that; only a later restore has brought them back",
-                restore.backup
-            ));
-        }
+        let is_published = self.stream_rules.source.is_published() && !self.stream.has_tail;
+        let mistake = self.earlier_recoveries().into_iter().find_map(|one| {
+            let (backup, step) = (one.restore.backup, self.command_of(one.restore));
+            if is_published && self.lacks_messages(&one) {
+                return Some(format!(
+                    "it lacked messages of backup `{backup}` after {step} had restored that; only a later restore has brought them back"
+                ));
+            }
+            let recovered = one.recovered.filter(|_| one.is_own)?;
+            let positions = recovered.consumers.iter().filter_map(|(name, state)| {
+                let what = self.find_wrong_position(&one, self.state.consumers.get(name.as_str())?, state)?;
+                Some(format!("consumer {name} {what}"))
+            });
+            let all = Vec::from_iter(recovered.differences.iter().cloned().chain(positions));
+            (!all.is_empty()).then(|| {
+                format!(
+                    "it was not as intended after {step} had restored backup `{backup}`, and a later restore has hidden that: {}",
+                    all.join("; ")
+                )
+            })
+        });
+        mistake.into_iter().for_each(|text| out.not_checked(&text));
     }
 
-    /// Whether it lacked messages of the backup between a restore, which can be that of another stream, and the next disaster.
-    fn is_incomplete_after(&self, restore: &Restore<'_>) -> bool {
-        let stream = self.stream;
-        let backup = (stream.backups.get(restore.backup)).filter(|one| one.event <= restore.start);
-        let Some((backup, end)) = backup.zip(restore.end) else {
+    /// Returns the messages that a backup which began at an event has to have.
+    fn saved_at(&self, backup: EventNumber) -> impl Iterator<Item = &AckedMessage<'a>> + Clone {
+        self.stream.acknowledged.iter().filter(move |one| {
+            one.acked_event < backup
+                && one.has_new_sequence()
+                && self.state.lives.state_at(Write::of(one), backup) == ExpectedState::Stored
+        })
+    }
+
+    fn lacks_messages(&self, recovery: &EarlierRecovery<'_>) -> bool {
+        let (stream, restore, end) = (self.stream, recovery.restore, recovery.end);
+        let backup = stream.backups.get(restore.backup);
+        let Some(backup) = backup.filter(|one| one.event <= restore.start) else {
             return false;
         };
-        // A command restores its streams one after the other.
-        let own = stream.restores.iter().filter(|one| one.start <= end);
-        let end = own.filter_map(|one| one.end).fold(end, EventNumber::max);
-        let Some(next) = stream.restores.iter().find(|one| end < one.start) else {
-            return false;
-        };
-        let faults = self.index.faults.iter().map(|one| one.start_event);
-        let disasters = faults.chain(stream.delete_events.iter().copied());
-        let disaster = disasters
-            .filter(|event| (end..=next.start).contains(event))
-            .min();
+        let (until, next) = (recovery.until(), recovery.next);
         let is_gone =
             |from: EventNumber, to| stream.gone.iter().any(|one| (from..=to).contains(one));
-        let until = disaster.unwrap_or(next.start);
-        let mut inventories = stream.inventories.iter();
-        let listed = inventories.rfind(|(events, _)| end <= events.start && events.end < until);
-        let Some((events, inventory)) = listed else {
-            let is_restored =
-                (stream.restores.iter()).any(|one| (backup.event..=end).contains(&one.start));
+        let Some((events, inventory)) = recovery.inventory else {
             let mut seen = stream.inventories.iter().map(|(events, _)| events.start);
-            let last_seen = seen.rfind(|event| *event < until).unwrap_or(0);
-            return disaster.is_some() && !is_restored && is_gone(backup.event.max(last_seen), end);
+            let since = seen.rfind(|event| *event < until).unwrap_or(0);
+            let since = since.max(backup.event);
+            let is_restored = stream.restores.iter().any(|one| {
+                (since..=end).contains(&one.end.unwrap_or(one.start))
+                    && one.evidence() != RestoreEvidence::Omitted
+            });
+            return recovery.disaster.is_some() && !is_restored && is_gone(since, end);
         };
-        if disaster.is_none() && !is_gone(events.end, next.end.unwrap_or(next.start)) {
-            return false;
-        }
-        let saved = stream.acknowledged.iter().filter(|one| {
-            one.acked_event < backup.event
-                && one.has_new_sequence()
-                && self.state.lives.state_at(Write::of(one), backup.event) == ExpectedState::Stored
-        });
+        let is_due = recovery.is_own
+            || recovery.disaster.is_some()
+            || is_gone(events.end, next.end.unwrap_or(next.start));
+        let saved = self.saved_at(backup.event);
         let last = saved.clone().map(|one| one.sequence).max().unwrap_or(0);
         let mut new = (stream.acknowledged.iter()).filter(|one| {
             end <= one.sent_event && one.acked_event < until && one.has_new_sequence()
@@ -66,8 +75,55 @@ impl StreamCheck<'_> {
             && !stream.has_markers()
             && (stream.purges.len() + stream.deletions.len() + stream.outside_removals.len()) == 0
             && stream.removals.requests().next().is_none();
-        inventory.last_sequence < last
-            || new.any(|one| one.sequence <= last)
-            || (keeps_all && saved.clone().any(|one| inventory.lacks(one.sequence)))
+        is_due
+            && (inventory.last_sequence < last
+                || new.any(|one| one.sequence <= last)
+                || (keeps_all && saved.clone().any(|one| inventory.lacks(one.sequence))))
+    }
+
+    /// Describes a consumer that had passed messages which no client had received, or was before its acknowledgements.
+    fn find_wrong_position(
+        &self,
+        recovery: &EarlierRecovery<'_>,
+        consumer: &Consumer<'a>,
+        state: &ConsumerState,
+    ) -> Option<String> {
+        let (_, inventory) = recovery.inventory?;
+        let backup = self.stream.backups.get(recovery.restore.backup)?;
+        let stored = self.saved_at(backup.event).filter(|one| {
+            (state.first_sequence..=inventory.last_sequence).contains(&one.sequence)
+                && !inventory.lacks(one.sequence)
+                && consumer.keeps(one, Some(one.sequence))
+                && consumer.wants(&self.stream.subject_of(one), || Some(one.sent_event))
+        });
+        let restore =
+            (consumer.restores.iter()).find(|one| Some(one.end) == recovery.restore.end)?;
+        let floor = restore.position.ack_floor.stream;
+        if !self.index.allows_repeats
+            && (stored.clone()).any(|one| state.delivered < one.sequence && one.sequence <= floor)
+        {
+            return Some(format!(
+                "had acknowledged up to sequence {floor}, and started before that again"
+            ));
+        }
+        let deliveries = consumer.deliveries.iter();
+        let earlier = deliveries.filter(|one| one.event < recovery.next.start);
+        let received = BTreeSet::from_iter(earlier.map(|one| one.key));
+        let open = stored.filter(|one| !received.contains(&one.key));
+        let open = Vec::from_iter(open.map(|one| one.sequence));
+        let is_recorded = !consumer.is_unrecorded()
+            && !self.index.apps.has_gaps
+            && !self
+                .stream
+                .settings
+                .initial_positions
+                .contains_key(consumer.name)
+            && consumer.attempts().is_none();
+        let first = open
+            .iter()
+            .min()
+            .filter(|first| **first <= state.delivered)?;
+        (is_recorded && state.backlog < open.len() as u64)
+            .then(|| format!("had passed message {first}, which no client had received"))
     }
 }

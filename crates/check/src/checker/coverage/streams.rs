@@ -79,13 +79,16 @@ fn recovery_gaps(check: StreamCheck<'_>) -> impl Iterator<Item = String> {
             check.has_restarted_without_loss(),
             "whether its messages survive, because it came back as a new stream when it had none to lose",
         ),
-        (
-            check.has_idle_restore(),
-            "its restore, because a command with `restores` changed no stream, as far as their messages show; if it restores files, publish messages between the backup and the restore",
-        ),
     ];
+    let idle = check.find_idle_restore().map(|restore| {
+        format!(
+            "its restore, because {} with `restores` changed no stream, as far as their messages show; if it restores files, publish messages between the backup and the restore",
+            check.command_of(restore)
+        )
+    });
     let gaps = gaps.into_iter().filter(|(applies, _)| *applies);
-    gaps.map(|(_, text)| String::from(text))
+    let gaps = gaps.map(|(_, text)| String::from(text));
+    gaps.chain(idle).chain(check.earlier_recovery_gap())
 }
 
 /// Describes what was compared of a stream. `foreign` is the number of its other messages, if it has copies of upstreams.

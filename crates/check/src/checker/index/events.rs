@@ -1,10 +1,11 @@
 //! What the index of a history keeps of the events of a stream.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use serde_json::{Map, Value};
 
-use crate::history::{AppPublish, TimedEvent};
+use crate::history::{AppPublish, ConsumerState, TimedEvent};
 use lifeboat_archive::model::{ConsumerPosition, Digest, Fingerprint};
 
 /// The number of an event in its history. Checkers compare these numbers to order events.
@@ -242,6 +243,17 @@ pub(crate) enum RestoreEvidence {
     /// It only stopped or started servers, as far as the drill has seen.
     Restart,
     Nothing,
+    /// It has restored other streams. This one was due too, because a step had deleted it or its messages.
+    Omitted,
+}
+
+/// A declared stream between two restores.
+#[derive(Debug)]
+pub(crate) struct Recovered<'a> {
+    pub(crate) event: EventNumber,
+    /// How it and its consumers differed from the intended ones.
+    pub(crate) differences: &'a [String],
+    pub(crate) consumers: &'a BTreeMap<String, ConsumerState>,
 }
 
 impl Restore<'_> {

@@ -23,8 +23,8 @@ pub(crate) use account::AccountIndex;
 pub(crate) use clients::{Condition, ReturnedJob};
 pub use events::Replica;
 pub(crate) use events::{
-    AckedMessage, Client, Config, EventNumber, Key, Restore, RestoreEvidence, SentMessage,
-    UnknownPublish,
+    AckedMessage, Client, Config, EventNumber, Key, Recovered, Restore, RestoreEvidence,
+    SentMessage, UnknownPublish,
 };
 pub(crate) use outside::LAG_US;
 pub(crate) use settings::CreatedConsumer;

@@ -3,7 +3,9 @@
 //! Nothing has read such a backup. It must have what was acknowledged before it began, and every message before the newest
 //! one that it brought back. It may have more.
 
-use super::events::{Backup, EventNumber, OutsideRestore, Restore, RestoreEvidence, events_before};
+use super::events::{
+    Backup, EventNumber, OutsideRestore, Recovered, Restore, RestoreEvidence, events_before,
+};
 use super::stream::StreamIndex;
 use super::{Fault, HistoryIndex};
 use crate::history::{AppEvent, Event, OBSERVED, OutsideOperation};
@@ -31,6 +33,15 @@ impl<'a> HistoryIndex<'a> {
         };
         let end = backup.end.filter(|_| restore.outside.is_some());
         Some(end.filter(has_later_fault).unwrap_or(backup.event))
+    }
+
+    /// Returns the number of the last step that began before an event.
+    pub(crate) fn step_at(&self, event: EventNumber) -> Option<usize> {
+        let start = self.step_starts.iter().rfind(|start| **start <= event)?;
+        let Event::StepStarted { number, .. } = self.events[*start].event else {
+            return None;
+        };
+        Some(number)
     }
 
     /// Without a fault, the deletion of a stream is the disaster.
@@ -96,6 +107,15 @@ impl<'a> HistoryIndex<'a> {
             OutsideOperation::Unannounced => self.set_evidence(name, RestoreEvidence::Files),
             OutsideOperation::Untouched => self.set_evidence(name, RestoreEvidence::Nothing),
             OutsideOperation::Restarted => self.set_evidence(name, RestoreEvidence::Restart),
+            OutsideOperation::Omitted => self.set_evidence(name, RestoreEvidence::Omitted),
+            OutsideOperation::Recovered {
+                differences,
+                consumers,
+            } => self.stream(name).recovered.push(Recovered {
+                event: number,
+                differences,
+                consumers,
+            }),
             OutsideOperation::Removal => self.stream(name).outside_removals.push(number),
             OutsideOperation::OtherBackup => {
                 self.stream(name).other_backup.get_or_insert(number);

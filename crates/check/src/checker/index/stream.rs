@@ -7,7 +7,7 @@ use std::ops::{Range, RangeInclusive};
 use super::account::AccountIndex;
 use super::clients::ClientIndex;
 use super::events::{
-    AckedMessage, Backup, Client, Config, Delivery, EventNumber, FinalPosition, Key,
+    AckedMessage, Backup, Client, Config, Delivery, EventNumber, FinalPosition, Key, Recovered,
     RegionalPublish, Replica, Restore, SentMessage, Sizes, UnknownPublish,
 };
 use super::removals::Removals;
@@ -68,6 +68,7 @@ pub struct StreamIndex<'a> {
     pub(crate) witnesses: Vec<(Range<EventNumber>, Option<&'a Inventory>)>,
     /// The ends of the commands after which it gave no inventory at once.
     pub(crate) unlisted: Vec<EventNumber>,
+    pub(crate) recovered: Vec<Recovered<'a>>,
     /// When it was known to be on no server.
     pub(crate) gone: Vec<EventNumber>,
     /// The purges and deletions of messages during commands, also those of applications.

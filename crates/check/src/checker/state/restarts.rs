@@ -11,19 +11,17 @@ fn lists(inventory: &Inventory, message: &AckedMessage<'_>) -> bool {
 }
 
 impl StreamCheck<'_> {
-    /// Whether it has a restore whose command has changed no stream.
-    pub(crate) fn has_idle_restore(&self) -> bool {
-        self.stream
-            .restores
-            .iter()
-            .any(|restore| match restore.evidence() {
-                RestoreEvidence::Announced | RestoreEvidence::Files => false,
-                RestoreEvidence::Restart => {
-                    let mut streams = self.model.streams();
-                    !streams.any(|one| one.was_gone_until(restore) || one.is_changed_by(restore))
-                }
-                RestoreEvidence::Nothing => true,
-            })
+    /// Returns its first restore whose command has changed no stream.
+    pub(crate) fn find_idle_restore(&self) -> Option<&Restore<'_>> {
+        let mut restores = self.stream.restores.iter();
+        restores.find(|restore| match restore.evidence() {
+            RestoreEvidence::Announced | RestoreEvidence::Files | RestoreEvidence::Omitted => false,
+            RestoreEvidence::Restart => {
+                let mut streams = self.model.streams();
+                !streams.any(|one| one.was_gone_until(restore) || one.is_changed_by(restore))
+            }
+            RestoreEvidence::Nothing => true,
+        })
     }
 
     /// Whether nothing but a restore can have brought it back after an event: no earlier one follows that.

@@ -94,7 +94,7 @@ impl DrillContext<'_> {
         streams
     }
 
-    pub(super) fn record_outside(&self, stream: &str, operation: OutsideOperation) {
+    pub(crate) fn record_outside(&self, stream: &str, operation: OutsideOperation) {
         let stream = stream.to_owned();
         self.record(Event::Outside { stream, operation });
     }
@@ -238,6 +238,11 @@ impl DrillContext<'_> {
                 changed.get(stream).copied().flatten().unwrap_or(now),
             );
             self.record_outside(stream, operation);
+            if changed.is_empty() || changed.contains_key(stream) || is_unobserved {
+                self.outside.lock().uncompared.insert(stream.clone());
+            } else {
+                self.record_outside(stream, OutsideOperation::Omitted);
+            }
             if changed.is_empty() && !is_unobserved && self.setup.recovery_cluster.is_none() {
                 self.record_outside(stream, OutsideOperation::Unannounced);
             }

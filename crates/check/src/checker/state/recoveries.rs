@@ -1,0 +1,98 @@
+//! The recoveries by other programs that another restore has followed. The end of a drill shows only the last one.
+
+use std::ops::Range;
+
+use super::stream::StreamCheck;
+use crate::checker::index::{EventNumber, Recovered, Restore, RestoreEvidence};
+use crate::history::{Inventory, OBSERVED};
+
+/// What a stream was like between a command that names a backup, and its own next restore.
+pub(crate) struct EarlierRecovery<'a> {
+    /// It can be that of another stream.
+    pub(crate) restore: &'a Restore<'a>,
+    /// Whether the command has changed this stream, or can have.
+    pub(crate) is_own: bool,
+    /// When the command had restored its last stream.
+    pub(crate) end: EventNumber,
+    pub(crate) disaster: Option<EventNumber>,
+    pub(crate) next: &'a Restore<'a>,
+    /// The last one before the disaster or the next restore.
+    pub(crate) inventory: Option<&'a (Range<EventNumber>, &'a Inventory)>,
+    /// The last comparison with the intended stream.
+    pub(crate) recovered: Option<&'a Recovered<'a>>,
+}
+
+impl EarlierRecovery<'_> {
+    pub(crate) fn until(&self) -> EventNumber {
+        self.disaster.unwrap_or(self.next.start)
+    }
+}
+
+impl<'a> StreamCheck<'a> {
+    pub(crate) fn command_of(&self, restore: &Restore<'_>) -> String {
+        let step = self.index.step_at(restore.end.unwrap_or(restore.start));
+        step.map_or_else(
+            || String::from("a command"),
+            |number| format!("step {number}"),
+        )
+    }
+
+    pub(crate) fn earlier_recoveries(&self) -> Vec<EarlierRecovery<'a>> {
+        let all = self.model.streams().flat_map(|one| &one.stream.restores);
+        let named = all.filter(|one| one.outside.is_some() && one.backup != OBSERVED);
+        Vec::from_iter(named.filter_map(|one| self.recovery_by(one)))
+    }
+
+    fn recovery_by(&self, restore: &'a Restore<'a>) -> Option<EarlierRecovery<'a>> {
+        let (stream, end) = (self.stream, restore.end?);
+        // A command restores its streams one after the other.
+        let own = stream.restores.iter().filter(|one| one.start <= end);
+        let end = own.filter_map(|one| one.end).fold(end, EventNumber::max);
+        let next = stream.restores.iter().find(|one| end < one.start)?;
+        let faults = self.index.faults.iter().map(|one| one.start_event);
+        let disasters = faults.chain(stream.delete_events.iter().copied());
+        let disaster = disasters
+            .filter(|event| (end..=next.start).contains(event))
+            .min();
+        let until = disaster.unwrap_or(next.start);
+        let (mut inventories, mut recovered) = (stream.inventories.iter(), stream.recovered.iter());
+        Some(EarlierRecovery {
+            restore,
+            is_own: restore.evidence() != RestoreEvidence::Omitted
+                && stream.restores.iter().any(|one| std::ptr::eq(one, restore)),
+            end,
+            disaster,
+            next,
+            inventory: inventories.rfind(|(events, _)| end <= events.start && events.end < until),
+            recovered: recovered.rfind(|one| (end..next.start).contains(&one.event)),
+        })
+    }
+
+    /// Describes what the drill has not seen of an earlier recovery.
+    pub(crate) fn earlier_recovery_gap(&self) -> Option<String> {
+        // Commands can restore the files of stopped servers one by one.
+        let is_due = |one: &EarlierRecovery<'_>| {
+            one.is_own
+                && (one.disaster.is_some() || one.restore.evidence() == RestoreEvidence::Announced)
+        };
+        let mut consumers = self.state.consumers.values();
+        let is_of_apps = !self.is_declared()
+            || consumers.any(|one| !one.requests.is_empty() && !one.is_ephemeral());
+        let mut all = self.earlier_recoveries().into_iter().filter(is_due);
+        all.find_map(|one| {
+            let step = self.command_of(one.restore);
+            let (what, why) = if one.inventory.is_none() {
+                ("its messages", "it did not respond in between; add `wait_ready`")
+            } else if !self.stream_rules.source.is_published() || self.stream.has_tail {
+                ("its messages", "copies and objects are compared only at the end; give each runbook a drill of its own")
+            } else if is_of_apps {
+                ("the settings and consumers of applications", "they are compared only at the end; give each runbook a drill of its own")
+            } else if one.recovered.is_none() {
+                ("its settings and consumers", "they were not read in between; add `wait_ready`, and `restores` to the later command")
+            } else {
+                return None;
+            };
+            Some(format!("{what} after the restore of {step}, because another restore has followed, and {why}"))
+        })
+    }
+}
