@@ -107,6 +107,8 @@ cases! {
     buckets:
     later_writes_do_not_hide_a_purge,
     compaction_of_saved_markers_is_no_loss,
+    chunks_are_missed_whenever_their_object_was_described,
+    expired_keys_are_no_loss,
     queues_that_were_rolled_back_keep_their_consumers,
 }
 
@@ -119,6 +121,11 @@ cases! {
 cases! {
     histories:
     triage_agrees_with_a_model_of_rollbacks,
+}
+
+cases! {
+    purges:
+    triage_and_points_agree_with_a_model_of_purges,
 }
 
 cases! {

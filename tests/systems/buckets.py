@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+import json
 from pathlib import Path
 
 from advice import TRIAGE, cases_of
@@ -73,6 +75,49 @@ async def compaction_of_saved_markers_is_no_loss(path: Path) -> None:
             await client.purge_stream(f"KV_{(await keys.status()).bucket}")
         cases = cases_of((await servers.run(f"{LOGIN} --backups b")).expect(10).json)
         assert set(cases.values()) == {"needs-restore"}, cases
+
+
+async def chunks_are_missed_whenever_their_object_was_described(path: Path) -> None:
+    async def describe(store: str) -> None:
+        body = json.dumps({"name": "a", "nuid": "id", "chunks": 2}).encode()
+        await client.publish(f"$O.{store}.M.a", body, headers={"Nats-Rollup": "sub"})
+
+    # How often the object is described before the first point, and before the second.
+    stores = {"uploading": (0, 1), "renamed": (1, 1), "shortened": (1, 0)}
+    async with Servers(path, accounts=("shop",)) as servers:
+        await servers.start()
+        client = (await servers.login("shop")).client.jetstream()
+        for name in stores:
+            await (await client.create_object_store(name)).put("cold", b"1")
+            for _ in range(2):
+                await client.publish(f"$O.{name}.C.id", b"chunk")
+        for number in (0, 1):
+            for name in (one for one in stores if stores[one][number]):
+                await describe(name)
+            await save(servers, number)
+        for name in stores:
+            subject, keep = f"$O.{name}.C.id", int(name == "shortened")
+            await client.purge_stream(f"OBJ_{name}", subject=subject, keep=keep)
+            await (await client.object_store(name)).put("new", b"1")
+        for source in SOURCES:
+            cases = cases_of((await servers.run(f"{LOGIN} {source}")).json)
+            assert list(cases.values()) == ["unknown"] * 3, (source, cases)
+
+
+async def expired_keys_are_no_loss(path: Path) -> None:
+    async with Servers(path, accounts=("shop",)) as servers:
+        await servers.start()
+        client = (await servers.login("shop")).client.jetstream()
+        keys = await client.create_key_value(bucket="keys", ttl=3, history=2)
+        for turn in range(3):
+            for number in range(10):
+                await keys.put(f"k{turn * 5 + number}", b"1")
+                await asyncio.sleep(0.1)
+            await save(servers, turn)
+            for source in SOURCES if turn == 2 else ():
+                await keys.put("k0", b"1")
+                (await servers.run(f"{LOGIN} {source}")).expect(0)
+        assert (await keys.status()).stream_info.state.first_seq > 1
 
 
 async def queues_that_were_rolled_back_keep_their_consumers(path: Path) -> None:

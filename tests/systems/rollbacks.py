@@ -107,7 +107,7 @@ async def value_that_nothing_has_replaced_is_missed(path: Path) -> None:
 
 
 async def values_that_were_not_compared_are_named(path: Path) -> None:
-    keys = " ".join(f"k{number}" for number in range(70))
+    keys = " ".join(f"k{number}" for number in range(300))
     async with Servers(path, accounts=ACCOUNTS) as servers:
         await servers.start()
         await (await servers.login("shop")).create("KEYS", max_msgs_per_subject=1)

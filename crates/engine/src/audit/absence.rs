@@ -72,6 +72,9 @@ pub struct Absence {
     /// Whether it relies on what the servers list now. An incident does not.
     #[serde(skip)]
     pub(super) is_observed: bool,
+    /// Whether it is a doubt of the system account that a comparison through a login decides.
+    #[serde(skip)]
+    pub(crate) needs_login: bool,
 }
 
 impl Absence {
@@ -90,6 +93,7 @@ impl Absence {
             detail,
             evidence: None,
             is_observed: false,
+            needs_login: false,
         }
     }
 

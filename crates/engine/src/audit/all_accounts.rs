@@ -26,7 +26,7 @@ use lifeboat_archive::model::{NameFilter, SystemFilter};
 const SURVEY_WITHIN: Duration = Duration::from_secs(300);
 /// A mirror is counted before and after its upstream.
 const MIN_SURVEYS: usize = 3;
-const UNREAD: &str = "streams that were rolled back and have grown again, because the system account reads no messages; audit an \
+const UNREAD: &str = "streams that were rolled back or purged and have grown again, because the system account reads no messages; audit an \
     account with its own login for these";
 
 /// The state of a system.

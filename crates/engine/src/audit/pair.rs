@@ -101,6 +101,11 @@ impl<'a> Pair<'a> {
         }
     }
 
+    /// Whether so many messages are at least half of the backup. Their loss is critical.
+    fn is_most(self, lost: u64) -> bool {
+        lost >= self.backup.messages.div_ceil(2)
+    }
+
     pub(super) async fn compare(self, stream: Option<&StreamFacts>) -> Comparison {
         let messages = self.backup.messages;
         let mut result = Comparison {
@@ -260,26 +265,20 @@ impl<'a> Pair<'a> {
         stream: &StreamFacts,
         info: &StreamInfo,
     ) -> Result<Option<Absence>, RequestError> {
-        if let Reader::System { observe, .. } = self.reader {
-            let losses = Self::under_same_limits(pairs, info)
-                .skip(1)
-                .filter_map(|one| {
-                    let lost =
-                        one.baseline
-                            .count_observed(info, &stream.consumers, observe(self.name));
-                    (lost > 0).then(|| {
-                        let what = format!(
-                            "before its newest backup, it lost {} that its limits do not remove",
-                            count(lost, "message")
-                        );
-                        one.absence(
-                            AbsenceKind::MessagesGone,
-                            &what,
-                            lost >= one.backup.messages.div_ceil(2),
-                        )
-                    })
-                });
-            return Ok(losses.min_by_key(|one| one.severity != Severity::Critical));
+        let (mut losses, is_system) = (Vec::new(), matches!(self.reader, Reader::System { .. }));
+        // A login adds to the counts of the system account only which markers are gone.
+        let counted = Self::under_same_limits(pairs, info).skip(1);
+        for one in Vec::from_iter(counted.filter(|one| is_system || one.baseline.has_markers())) {
+            let lost = one.count_lost(stream, info).await;
+            let what = format!(
+                "before its newest backup, it lost {} that its limits do not remove",
+                count(lost, "message")
+            );
+            let kind = AbsenceKind::MessagesGone;
+            losses.extend((lost > 0).then(|| one.absence(kind, &what, one.is_most(lost))));
+        }
+        if is_system || !losses.is_empty() {
+            return Ok((losses.into_iter()).min_by_key(|one| one.severity != Severity::Critical));
         }
         for one in pairs.iter().skip(1).take(MAX_EARLIER_READS) {
             let (life, read) = read_life(self.reader, info, one.baseline).await;
@@ -292,24 +291,25 @@ impl<'a> Pair<'a> {
         Ok(None)
     }
 
+    async fn count_lost(self, stream: &StreamFacts, info: &StreamInfo) -> u64 {
+        let (baseline, consumers) = (self.baseline, &stream.consumers);
+        match self.reader {
+            Reader::Account(connection) => baseline.count_lost(connection, info, consumers).await,
+            Reader::System { observe, .. } => {
+                baseline.count_observed(info, consumers, observe(self.name))
+            }
+        }
+    }
+
     async fn find_lost_messages(self, stream: &StreamFacts, info: &StreamInfo) -> Option<Absence> {
         let (baseline, kind) = (self.baseline, AbsenceKind::MessagesGone);
-        let lost = match self.reader {
-            Reader::Account(connection) => {
-                baseline
-                    .count_lost(connection, info, &stream.consumers)
-                    .await
-            }
-            Reader::System { observe, .. } => {
-                baseline.count_observed(info, &stream.consumers, observe(self.name))
-            }
-        };
+        let lost = self.count_lost(stream, info).await;
         if lost > 0 {
             let what = format!(
                 "it has lost {} that its limits do not remove",
                 count(lost, "message")
             );
-            return Some(self.absence(kind, &what, lost >= self.backup.messages.div_ceil(2)));
+            return Some(self.absence(kind, &what, self.is_most(lost)));
         }
         let has_none = baseline
             .live()

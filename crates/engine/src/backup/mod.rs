@@ -63,10 +63,10 @@ pub use save::backup_changes::{back_up_changes_together, back_up_changes_within}
 pub use save::backup_stream::back_up_stream;
 pub(crate) use save::backup_stream::now;
 pub use save::changes::baseline::{Baseline, Continuity};
-#[doc(hidden)]
 pub(crate) use save::changes::last_values::{
     LastValues, can_remove_oldest, replaces_values, subject_digest,
 };
+#[doc(hidden)]
 pub use save::changes::limits::{Excess, RoundLimits};
 pub use save::changes::losses::Loss;
 pub(crate) use save::changes::losses::{Observation, own_time_ns};

@@ -129,14 +129,11 @@ impl Connection {
         stream: &str,
         filter: &str,
     ) -> Result<Option<(StreamState, u64)>> {
-        let Page { state, .. } = self.ask_leader(stream, &json!({}), 0).await?;
-        if state.num_subjects > MAX_COUNTED {
-            return Ok(None);
-        }
-        let body = json!({ "subjects_filter": filter });
-        let Page { state, .. } = (self.ask_leader(stream, &body, state.totals.last_seq)).await?;
-        let messages = state.subjects.into_values().fold(0, u64::saturating_add);
-        Ok(Some((state.totals, messages)))
+        let page = self.count_up_to(MAX_COUNTED, stream, filter).await?;
+        Ok(page.map(|state| {
+            let messages = state.subjects.into_values().fold(0, u64::saturating_add);
+            (state.totals, messages)
+        }))
     }
 
     /// Returns the number of messages of each subject, unless the subjects need more than one page.
@@ -144,14 +141,19 @@ impl Connection {
         &self,
         stream: &str,
     ) -> Result<Option<BTreeMap<String, u64>>> {
+        let page = self.count_up_to(SUBJECTS_PER_PAGE, stream, ">").await?;
+        Ok(page.map(|state| state.subjects))
+    }
+
+    /// Counts the messages of all subjects that match a filter, unless the stream has more than `most` subjects.
+    async fn count_up_to(&self, most: u64, stream: &str, filter: &str) -> Result<Option<State>> {
         let Page { state, .. } = self.ask_leader(stream, &json!({}), 0).await?;
-        if state.num_subjects > SUBJECTS_PER_PAGE {
+        if state.num_subjects > most {
             return Ok(None);
         }
-        let body = json!({ "subjects_filter": ">" });
-        let page: Page = (self.ask_leader(stream, &body, state.totals.last_seq)).await?;
-        let subjects = page.state.subjects;
-        Ok((subjects.len() as u64 >= page.total).then_some(subjects))
+        let body = json!({ "subjects_filter": filter });
+        let Page { state, total } = (self.ask_leader(stream, &body, state.totals.last_seq)).await?;
+        Ok((state.subjects.len() as u64 >= total).then_some(state))
     }
 
     /// Returns the number of messages of one subject.

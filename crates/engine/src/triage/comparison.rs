@@ -47,6 +47,7 @@ impl Situation {
                 compare_with_backups((system, &self.last), (id, name, &all), backups, &mut facts)
                     .await;
             if let Some(mut read) = by_logins.remove(id) {
+                absences.retain(|one| !one.needs_login || read.is_late);
                 read.losses.retain(|one| {
                     !absences.iter().any(|known| {
                         (&known.stream, known.kind, known.severity)
@@ -81,13 +82,13 @@ impl Situation {
         }
         if !unread.is_empty() {
             self.facts.skip_check(format!(
-                "whether streams of {} were rolled back and have grown again; that needs a login, and a meta leader",
+                "whether streams of {} were rolled back or purged and have grown again; that needs a login, and a meta leader",
                 list(unread)
             ));
         }
         if !late.is_empty() {
             self.facts.check_unanswered(format!(
-                "whether streams of {} were rolled back and have grown again, because their messages were not read in time; raise --time-limit",
+                "whether streams of {} were rolled back or purged and have grown again, because their messages were not read in time; raise --time-limit",
                 list(late)
             ));
         }

@@ -31,6 +31,7 @@ impl Pair<'_> {
             })
             .or_else(|| pairs.first()?.find_unread_purge(stream, info))
             .or_else(|| counted().find_map(|one| one.find_dropped_jobs(stream, info)))
+            .or_else(|| counted().find_map(|one| one.find_purge_among_markers(pairs[0], info)))
     }
 
     /// A queue, a bucket or a stream with limits that was created again soon has higher sequences than its backups.
@@ -80,6 +81,23 @@ impl Pair<'_> {
         );
         (lost > self.backup.messages / 2)
             .then(|| self.absence(AbsenceKind::MessagesGone, &what, false))
+    }
+
+    /// Counts can't show whether a bucket has lost values, or the markers of its deleted keys.
+    fn find_purge_among_markers(self, newest: Self, info: &StreamInfo) -> Option<Absence> {
+        let Reader::System { observe, .. } = self.reader else {
+            return None;
+        };
+        let lost =
+            (self.baseline).count_unless_compacted(info, newest.baseline, observe(self.name));
+        let what = format!(
+            "it has lost {}, unless a compaction has removed its deleted keys, which a login for its account shows",
+            count(lost, "message")
+        );
+        (lost > 0).then(|| Absence {
+            needs_login: true,
+            ..self.absence(AbsenceKind::MessagesGone, &what, false)
+        })
     }
 
     fn find_gaps(self, info: &StreamInfo, left_out: u64) -> Option<Absence> {

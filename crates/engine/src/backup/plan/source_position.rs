@@ -96,7 +96,7 @@ pub(crate) async fn find_position(
     Ok(if is_searched { absent } else { Copied::Unknown })
 }
 
-/// A source that has got other filters begins at its start again.
+/// A source that has got other filters begins at its start again. A start time is no sequence, so it is ahead of no upstream.
 fn unless_filters_changed(
     found: SourcePosition,
     copy: &StreamInfo,

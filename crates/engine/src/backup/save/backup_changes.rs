@@ -259,7 +259,7 @@ async fn find_change(
     let (mut info, permit) = (capture.info.clone(), comparing.acquire().await);
     let earlier = previous.cloned();
     let compare = move || compare(saved.directory, capture, earlier.as_ref());
-    let mut change = run_blocking(compare).await??;
+    let (mut change, unreplaced) = run_blocking(compare).await??;
     drop(permit);
     change.notes = saved.notes;
     if let Some(previous) = previous
@@ -271,22 +271,25 @@ async fn find_change(
         let removal = previous.removal(previous.live() - change.baseline.live());
         let later = Some(change.baseline.holdings());
         let counted = removal.count_unexplained(connection, &info, later).await;
-        change.loss.messages = change.loss.messages.max(counted);
+        let first = change.baseline.live().min().unwrap_or(u64::MAX);
+        let values = previous.count_unevicted((connection, &info), unreplaced, first);
+        change.loss.messages = counted.max(values.await);
     }
     Ok(change)
 }
 
-/// Compares a backup with the earlier ones, and removes the messages that they have.
+/// Compares a backup with the earlier ones, and removes the messages that they have. Also returns their values that are gone
+/// without a successor.
 fn compare(
     mut directory: PathBuf,
     capture: Capture,
     previous: Option<&Baseline>,
-) -> Result<StreamChange> {
+) -> Result<(StreamChange, Sequences)> {
     let (backup, mut baseline) = (BackupFiles::open(&directory)?, capture.baseline);
     let retained = capture.retained.as_ref();
     let mut values = Baseline::begin_values(&backup, previous, retained.is_some());
     let continuity = baseline.complete(&backup, retained, previous, &mut values)?;
-    let lost_values = baseline.end_values(&backup, previous, values);
+    let unreplaced = baseline.end_values(&backup, previous, values);
     let mut added = baseline.live().clone();
     if let (Some(previous), Continuity::Continued) = (previous, continuity) {
         added -= previous.live();
@@ -305,7 +308,7 @@ fn compare(
             directory = target;
         }
     }
-    Ok(StreamChange {
+    let change = StreamChange {
         directory,
         added,
         baseline,
@@ -314,10 +317,11 @@ fn compare(
         missing: backup.missing(),
         notes: Vec::new(),
         loss: Loss {
-            messages: lost_values * u64::from(continuity != Continuity::Replaced),
+            messages: 0,
             doubtful_messages: capture.doubtful_messages,
             consumers: capture.lost_consumers,
             is_copy: capture.info.mirror.is_some() || !capture.info.sources.is_empty(),
         },
-    })
+    };
+    Ok((change, unreplaced))
 }

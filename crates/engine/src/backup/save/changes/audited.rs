@@ -12,35 +12,36 @@ use lifeboat_archive::model::{Retention, RetentionPolicy, parse_time_ns};
 use lifeboat_archive::offline::BackupFiles;
 use lifeboat_archive::{Consumer, Expiry, Level, Message, Scan, Sequences};
 
-/// Returns whether a message of a backup has a time to live, and its last values. It reads the archive only if its stream can
-/// have either.
-fn read_messages(files: &BackupFiles) -> Option<(bool, Option<ValueCollector>)> {
-    let config = files.config()?;
-    let (mut has_ttls, mut values) = (false, ValueCollector::new(config, READ_VALUES));
-    let allows_ttls = is_set(config, "allow_msg_ttl");
-    if allows_ttls || values.is_some() {
-        let on_message = &mut |message: &Message<'_>| {
-            has_ttls |= allows_ttls && Expiry::has_own_ttl(message);
-            values.iter_mut().for_each(|all| all.add(message));
-        };
-        let archive = files.archive.as_ref()?;
-        archive.scan_with(Level::Checksums, on_message).ok()?;
-    }
-    Some((has_ttls, values))
-}
-
 impl Baseline {
     /// Describes a full backup with these messages and consumers.
     pub(crate) fn of_backup(files: &BackupFiles, scan: Scan, consumers: &[Consumer]) -> Self {
         let mut own = Self::of_files(files, consumers);
         own.holdings.add_scan(&scan);
         own.live = scan.live;
-        let (has_ttls, values) = read_messages(files).unzip();
-        own.holdings.has_ttls = has_ttls;
-        if let Some(values) = values.flatten() {
-            own.add_values(values);
-        }
+        own.holdings.has_ttls = own.read_messages(files);
         own
+    }
+
+    /// Takes the last values of a backup and the times of its messages, and returns whether one has a time to live. It reads the
+    /// archive only if its stream can have values or TTLs.
+    fn read_messages(&mut self, files: &BackupFiles) -> Option<bool> {
+        let config = files.config()?;
+        let (mut has_ttls, mut values) = (false, ValueCollector::new(config, READ_VALUES));
+        let allows_ttls = is_set(config, "allow_msg_ttl");
+        if allows_ttls || values.is_some() {
+            let archive = files.archive.as_ref()?;
+            self.holdings.stamps.clear();
+            let on_message = &mut |message: &Message<'_>| {
+                has_ttls |= allows_ttls && Expiry::has_own_ttl(message);
+                self.holdings.add_message(message.sequence, message.time_ns);
+                values.iter_mut().for_each(|all| all.add(message));
+            };
+            archive.scan_with(Level::Checksums, on_message).ok()?;
+            let last = (self.last_sequence, self.latest_time_ns);
+            (self.holdings.stamps).extend(self.live.contains(last.0).then_some(last));
+        }
+        values.into_iter().for_each(|all| _ = self.add_values(all));
+        Some(has_ttls)
     }
 
     /// Describes a backup without reading its archive.
@@ -146,9 +147,28 @@ impl Baseline {
         consumers: &[ConsumerInfo],
     ) -> u64 {
         let earlier = &self.holdings.with_worker_among(consumers);
-        self.least_removal(info, earlier)
-            .count_unexplained(connection, info, None)
-            .await
+        let count = async |compacted: &Sequences| {
+            let removal = self.least_removal(info, earlier, compacted);
+            removal.count_unexplained(connection, info, None).await
+        };
+        // A count holds if no marker was removed before it that it does not know of.
+        let mut compacted = Sequences::default();
+        for _ in 0..2 {
+            let lost = count(&compacted).await;
+            if lost == 0 || compacted == earlier.markers {
+                return lost;
+            }
+            let guarded = connection.guarded(info).await;
+            let listing = guarded.list_sequences(info.name(), None).await;
+            match (listing.ok().filter(|one| one.is_exact))
+                .map(|one| &earlier.markers - one.sequences)
+            {
+                Some(gone) if gone == compacted => return lost,
+                Some(gone) => compacted = gone,
+                None => break,
+            }
+        }
+        count(&earlier.markers).await
     }
 
     /// Like [`Self::count_lost`], without a login.
@@ -159,8 +179,23 @@ impl Baseline {
         seen: Observation,
     ) -> u64 {
         let earlier = &self.holdings.with_worker_among(consumers);
-        self.least_removal(info, earlier)
+        self.least_removal(info, earlier, &earlier.markers)
             .count_observed(info, consumers, seen)
+    }
+
+    /// Like [`Self::count_observed`], if a stream still has the markers of its `newest` backup, unless its state shows otherwise.
+    pub(crate) fn count_unless_compacted(
+        &self,
+        info: &StreamInfo,
+        newest: &Self,
+        seen: Observation,
+    ) -> u64 {
+        let markers = &self.holdings.markers;
+        if markers.is_empty() {
+            return 0;
+        }
+        self.least_removal(info, &self.holdings, &(markers - &newest.live))
+            .count_observed(info, &[], seen)
     }
 
     /// Counts the removed jobs of a queue that only consumers can have received which were deleted since.
@@ -181,17 +216,26 @@ impl Baseline {
         let mut earlier = self.holdings.clone();
         earlier.worker = Some(worker);
         undelivered(
-            self.least_removal(info, &earlier).count_jobs(info),
+            self.least_removal(info, &earlier, &earlier.markers)
+                .count_jobs(info),
             Some(deliveries),
         )
     }
 
-    fn least_removal<'a>(&'a self, info: &StreamInfo, earlier: &'a Holdings) -> Removal<'a> {
+    /// `compacted` are the markers after the first message of the stream that can be gone.
+    fn least_removal<'a>(
+        &'a self,
+        info: &StreamInfo,
+        earlier: &'a Holdings,
+        compacted: &Sequences,
+    ) -> Removal<'a> {
         let (mut removed, state) = (self.live.clone(), info.state);
         // A stream with fewer messages lacks some in the middle. A compaction explains markers best, and limits the oldest ones.
-        let before = removed.rank(state.first_seq.saturating_sub(1));
+        let start = state.first_seq.saturating_sub(1);
+        let before = removed.rank(start);
         let number = before.max(removed.len().saturating_sub(state.messages));
-        let markers = earlier.markers.iter().filter(|one| *one >= state.first_seq);
+        let markers = compacted.iter().filter(|one| *one > start);
+        let compacted = earlier.markers.rank(start) + compacted.len() - compacted.rank(start);
         let markers = Sequences::from_iter(markers.zip(before..number).map(|(own, _)| own));
         removed -= &markers;
         if let Some(kept) = removed.select(number - markers.len()) {
@@ -199,6 +243,7 @@ impl Baseline {
         }
         removed |= markers;
         Removal {
+            compacted,
             earlier,
             ..self.removal(removed)
         }

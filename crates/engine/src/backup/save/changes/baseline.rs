@@ -53,7 +53,7 @@ pub struct Baseline {
     /// The number of messages, the last sequence and the bytes that the leader has reported together.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) totals: Option<(u64, u64, u64)>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(default, rename = "keys", skip_serializing_if = "Option::is_none")]
     pub(super) last_values: Option<LastValues>,
     #[serde(skip)]
     needs_full_backup: bool,
@@ -165,6 +165,8 @@ impl Baseline {
     /// Describes that the stream no longer has these of its messages.
     pub(crate) fn removal(&self, sequences: Sequences) -> Removal<'_> {
         Removal {
+            compacted: sequences.intersection_len(&self.holdings.markers),
+            is_unreplaced: false,
             sequences,
             earlier: &self.holdings,
             last_sequence: self.last_sequence,

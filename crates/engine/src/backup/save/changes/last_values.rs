@@ -1,30 +1,65 @@
-//! The last values of the keys that a bucket has changed most recently.
+//! The last values of the keys of a bucket: all of them, or the newest ones and a sample of the others.
 //!
 //! Counts can't show which message has replaced which. A value is gone without a loss only if its own subject has a newer one.
 
-use std::collections::BTreeMap;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::holdings::is_set;
+use crate::jetstream::SUBJECTS_PER_PAGE;
 use lifeboat_archive::model::{Retention, RetentionPolicy};
 use lifeboat_archive::{Expiry, Message, Sequences};
 
 /// The number of values that a point stores.
-pub(super) const STORED_VALUES: usize = 64;
-/// The number of values that an audit takes from an archive.
-pub(super) const READ_VALUES: usize = 4096;
+pub(super) const STORED_VALUES: usize = 256;
+/// The number of values that an audit takes from an archive. It lists no more subjects.
+#[expect(clippy::cast_possible_truncation, reason = "it fits 32 bits")]
+pub(super) const READ_VALUES: usize = SUBJECTS_PER_PAGE as usize;
+/// If not all values fit, one in this many is chosen for being new. A rollback hits those, and a purge any.
+const NEWEST_SHARE: usize = 4;
 
-/// The newest message of each subject that has changed after a sequence.
+/// The newest message of each subject that has changed after a sequence, and of some others.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct LastValues {
-    pub(crate) after: u64,
+    after: u64,
     /// The sequence of each, and the [digest](subject_digest) of its subject.
+    #[serde(with = "pairs_as_text")]
     pub(crate) values: Vec<(u64, u64)>,
-    /// The sequences of the values that describe an object, each with that of its last chunk.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    /// The sequences of the values that describe an object, each with that of its first chunk.
+    #[serde(default, with = "pairs_as_text", skip_serializing_if = "Vec::is_empty")]
     objects: Vec<(u64, u64)>,
+    /// The sequences of these chunks and of the first ones of uploads, each with the digest of its subject.
+    #[serde(default, with = "pairs_as_text", skip_serializing_if = "Vec::is_empty")]
+    chunks: Vec<(u64, u64)>,
+}
+
+/// Writes `1:ff 2:a0`. Points limit the number of their JSON values.
+mod pairs_as_text {
+    use serde::de::Error as _;
+    use serde::{Deserialize as _, Deserializer, Serializer};
+
+    pub(super) fn serialize<S: Serializer>(all: &[(u64, u64)], to: S) -> Result<S::Ok, S::Error> {
+        let all = all
+            .iter()
+            .map(|(left, right)| format!("{left:x}:{right:x}"));
+        to.serialize_str(&Vec::from_iter(all).join(" "))
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(
+        from: D,
+    ) -> Result<Vec<(u64, u64)>, D::Error> {
+        let number = |text| u64::from_str_radix(text, 16).ok();
+        let text = String::deserialize(from)?;
+        let pairs = text.split_whitespace().map(|pair| {
+            let (left, right) = pair.split_once(':')?;
+            number(left).zip(number(right))
+        });
+        let pairs: Option<_> = pairs.collect();
+        pairs.ok_or_else(|| D::Error::custom("expected pairs of hexadecimal numbers"))
+    }
 }
 
 impl LastValues {
@@ -34,6 +69,16 @@ impl LastValues {
             after,
             ..Self::default()
         }
+    }
+
+    pub(crate) fn has_objects(&self) -> bool {
+        !self.objects.is_empty()
+    }
+
+    /// Whether it has every last value among these messages.
+    pub(crate) fn covers(&self, sequences: &Sequences) -> bool {
+        let known = self.values.iter().chain(&self.chunks).map(|one| one.0);
+        (sequences - Sequences::from_iter(known)).rank(self.after) == 0
     }
 
     /// Returns the chunks that a stream lacks of the objects that it still describes. Clients replace the description first.
@@ -59,7 +104,7 @@ fn chunks_of(message: &Message<'_>) -> Option<u64> {
     let object: Value = serde_json::from_slice(message.payload).ok()?;
     let id = object["nuid"]
         .as_str()
-        .filter(|_| object["deleted"] != true)?;
+        .filter(|_| object["deleted"] != true && object["chunks"].as_u64() > Some(0))?;
     Some(subject_digest(format!("$O.{store}.C.{id}").as_bytes()))
 }
 
@@ -81,28 +126,27 @@ pub(crate) fn replaces_values(config: &Map<String, Value>) -> bool {
         && !is_set(config, "allow_msg_schedules")
 }
 
-/// Whether servers can also remove all messages before a sequence. Clients of buckets roll up only single subjects.
+/// Whether a rollup can replace all messages of a stream. Clients of buckets roll up only single subjects.
+pub(super) fn can_roll_up_all(config: &Map<String, Value>) -> bool {
+    let name = config.get("name").and_then(Value::as_str);
+    is_set(config, "allow_rollup_hdrs")
+        && !name.is_some_and(|name| name.starts_with("KV_") || name.starts_with("OBJ_"))
+}
+
+/// Whether servers can also remove all messages before a sequence.
 pub(crate) fn can_remove_oldest(config: &Map<String, Value>) -> bool {
     let limits = Retention::from_config(config);
-    let name = config
-        .get("name")
-        .and_then(Value::as_str)
-        .unwrap_or_default();
-    let is_bucket = name.starts_with("KV_") || name.starts_with("OBJ_");
-    (limits.age_ns.or(limits.messages).or(limits.bytes)).is_some()
-        || (is_set(config, "allow_rollup_hdrs") && !is_bucket)
+    (limits.age_ns.or(limits.messages).or(limits.bytes)).is_some() || can_roll_up_all(config)
 }
 
 /// Collects [`LastValues`] from messages in the order of their sequences.
 pub(crate) struct ValueCollector {
     capacity: usize,
-    /// Without it, only rollups are values: clients purge the other messages of an object store.
-    has_limit_per_subject: bool,
     after: u64,
     by_digest: BTreeMap<u64, u64>,
     /// The earlier values whose subjects have had no newer message so far.
     unchanged: BTreeMap<u64, u64>,
-    /// The last chunks of the objects that are not described yet, by the digests of their subjects.
+    /// The first chunks of objects, by the digests of their subjects.
     chunks: BTreeMap<u64, u64>,
     objects: BTreeMap<u64, u64>,
     /// The sequences of all [markers](is_marker) that were added.
@@ -114,7 +158,6 @@ impl ValueCollector {
     pub(super) fn new(config: &Map<String, Value>, capacity: usize) -> Option<Self> {
         replaces_values(config).then(|| Self {
             capacity,
-            has_limit_per_subject: Retention::from_config(config).per_subject.is_some(),
             after: 0,
             by_digest: BTreeMap::new(),
             unchanged: BTreeMap::new(),
@@ -133,6 +176,7 @@ impl ValueCollector {
         if is_incremental {
             (self.after, self.by_digest) = (earlier.after, self.unchanged.clone());
             self.objects.extend(earlier.objects.iter().copied());
+            (self.chunks).extend(earlier.chunks.iter().map(|(own, digest)| (*digest, *own)));
         }
     }
 
@@ -149,53 +193,63 @@ impl ValueCollector {
         self.markers.extend(is_marker.then_some(sequence));
         if is_marker || Expiry::has_own_ttl(message) {
             self.by_digest.remove(&digest);
-        } else if self.has_limit_per_subject || message.header("Nats-Rollup") == Some("sub") {
+        } else if message.subject.starts_with(b"$O.") && message.header("Nats-Rollup").is_none() {
+            // Clients purge the chunks of an object when they replace it.
+            self.chunks.entry(digest).or_insert(sequence);
+        } else {
             self.by_digest.insert(digest, sequence);
-            let chunk = chunks_of(message).and_then(|own| self.chunks.remove(&own));
-            self.objects.extend(chunk.map(|chunk| (sequence, chunk)));
-        } else if message.subject.starts_with(b"$O.") {
-            self.chunks.insert(digest, sequence);
+            match chunks_of(message).map(|own| self.chunks.get(&own)) {
+                Some(Some(chunk)) => _ = self.objects.insert(sequence, *chunk),
+                Some(None) => self.after = sequence,
+                None => {}
+            }
         }
-        if self.by_digest.len().max(self.objects.len()) > self.capacity * 2 {
-            self.keep_newest();
-        }
-        if self.chunks.len() > READ_VALUES {
-            self.chunks.pop_first();
+        let sizes = [self.by_digest.len(), self.objects.len(), self.chunks.len()];
+        if sizes.into_iter().max() > Some(self.capacity * 2) {
+            self.shrink();
         }
     }
 
-    fn keep_newest(&mut self) {
-        let mut sequences = Vec::from_iter(self.by_digest.values().copied());
-        if let Some(last_dropped) = sequences.len().checked_sub(self.capacity + 1) {
-            self.after = self
-                .after
-                .max(*sequences.select_nth_unstable(last_dropped).1);
-            self.by_digest.retain(|_, sequence| *sequence > self.after);
+    /// The sample depends only on the subjects, so later points follow the same keys.
+    fn shrink(&mut self) {
+        let newest = self.capacity / NEWEST_SHARE;
+        if self.by_digest.len() > self.capacity {
+            let mut all = Vec::from_iter(std::mem::take(&mut self.by_digest));
+            all.sort_unstable_by_key(|(_, sequence)| Reverse(*sequence));
+            // Similar subjects have similar digests.
+            all[newest..].sort_unstable_by_key(|one| one.0.wrapping_mul(0x9e37_79b9_7f4a_7c15));
+            self.after = (all.drain(self.capacity..)).fold(self.after, |last, one| last.max(one.1));
+            self.by_digest.extend(all);
         }
         let kept = Sequences::from_iter(self.by_digest.values().copied());
         self.objects.retain(|sequence, _| kept.contains(*sequence));
+        let described = BTreeSet::from_iter(self.objects.values().copied());
+        let all = BTreeSet::from_iter(self.chunks.values().copied());
+        let oldest = Vec::from_iter(all.difference(&described));
+        let oldest = oldest.into_iter().nth_back(newest).copied();
+        (self.chunks).retain(|_, own| described.contains(own) || Some(*own) > oldest);
     }
 
     /// Returns the values among the `live` messages, and the earlier ones that are gone without a newer one.
     pub(super) fn finish(mut self, live: &Sequences) -> (LastValues, Sequences) {
-        self.keep_newest();
-        let values = self
-            .by_digest
-            .into_iter()
-            .map(|(digest, own)| (own, digest));
-        let mut values = Vec::from_iter(values.filter(|(own, _)| live.contains(*own)));
-        values.sort_unstable();
-        let after = self.after;
-        let unreplaced = Sequences::from_iter(self.unchanged.into_values()) - live;
-        let is_whole = |(own, chunk): &(u64, u64)| live.contains(*own) && live.contains(*chunk);
-        let objects = self.objects.into_iter().filter(is_whole).collect();
+        for all in [&mut self.by_digest, &mut self.chunks] {
+            all.retain(|_, own| live.contains(*own));
+        }
+        self.objects.retain(|_, chunk| live.contains(*chunk));
+        self.shrink();
+        let by_sequence = |all: BTreeMap<u64, u64>| {
+            let all = all.into_iter().map(|(digest, own)| (own, digest));
+            Vec::from_iter(BTreeSet::from_iter(all))
+        };
+        let values = LastValues {
+            after: self.after,
+            values: by_sequence(self.by_digest),
+            objects: Vec::from_iter(self.objects),
+            chunks: by_sequence(self.chunks),
+        };
         (
-            LastValues {
-                after,
-                values,
-                objects,
-            },
-            unreplaced,
+            values,
+            Sequences::from_iter(self.unchanged.into_values()) - live,
         )
     }
 }
@@ -212,7 +266,7 @@ mod tests {
         live: &[u64],
     ) -> (LastValues, Vec<u64>) {
         let config = json!({ "max_msgs_per_subject": 1 });
-        let mut collector = ValueCollector::new(config.as_object().unwrap(), 2).unwrap();
+        let mut collector = ValueCollector::new(config.as_object().unwrap(), 4).unwrap();
         collector.follow(earlier, true);
         for (sequence, key) in (first..).zip(keys.split(' ')) {
             collector.add(&Message {
@@ -228,12 +282,25 @@ mod tests {
     }
 
     #[test]
-    fn keeps_the_newest_values_and_finds_those_without_a_successor() {
-        let (first, _) = collect(&LastValues::default(), (1, "a b c d e a"), &[2, 3, 4, 5, 6]);
-        let expected = [(5, subject_digest(b"e")), (6, 0xdc4c_8601_43ef)];
-        assert_eq!((first.after, &first.values[..]), (4, &expected[..]));
-        assert_eq!(collect(&first, (7, "a e"), &[7, 8]).1, [0; 0]);
-        assert_eq!(collect(&first, (7, "a f"), &[5, 7, 8]).1, [0; 0]);
-        assert_eq!(collect(&first, (7, "a f"), &[7, 8]).1, [5]);
+    fn finds_the_values_without_a_successor() {
+        let (first, _) = collect(&LastValues::default(), (1, "a e a"), &[2, 3]);
+        let stored = json!({ "after": 0, "values": "2:d84c86014aa3 3:dc4c860143ef" });
+        assert_eq!(json!(first), stored);
+        assert_eq!(LastValues::deserialize(stored).unwrap(), first);
+        assert_eq!(collect(&first, (4, "a e"), &[4, 5]).1, [0; 0]);
+        assert_eq!(collect(&first, (4, "a f"), &[2, 4, 5]).1, [0; 0]);
+        assert_eq!(collect(&first, (4, "a f"), &[4, 5]).1, [2]);
+    }
+
+    #[test]
+    fn knows_which_values_it_has_dropped() {
+        let live = Vec::from_iter(1..=10);
+        let (kept, _) = collect(&LastValues::default(), (1, "a b c d e f g h i j"), &live);
+        let covered = live
+            .iter()
+            .filter(|one| kept.covers(&Sequences::from([**one])));
+        let covered = Vec::from_iter(covered.copied());
+        assert_eq!(covered, Vec::from_iter(kept.values.iter().map(|one| one.0)));
+        assert_eq!((covered.len(), covered.last()), (4, Some(&10)));
     }
 }

@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use time::OffsetDateTime;
 
 use super::holdings::{Holdings, is_set};
+use super::last_values::can_roll_up_all;
 use super::worker::undelivered;
 use crate::jetstream::{Connection, ConsumerInfo, StreamInfo};
 use lifeboat_archive::Sequences;
@@ -34,6 +35,10 @@ pub struct Loss {
 /// The messages of an earlier backup that a stream no longer has.
 pub(crate) struct Removal<'a> {
     pub(super) sequences: Sequences,
+    /// The most markers that a compaction can have removed, each with its subject.
+    pub(super) compacted: u64,
+    /// Whether they are known to have no successors on their subjects.
+    pub(super) is_unreplaced: bool,
     pub(super) earlier: &'a Holdings,
     /// The last sequence of the stream at that backup.
     pub(super) last_sequence: u64,
@@ -80,12 +85,7 @@ impl Removal<'_> {
             max_payload,
         } = seen;
         let has_ttls = self.earlier.has_ttls != Some(false);
-        let may_be_rollup = info.config["allow_rollup_hdrs"] == true
-            && !info.name().starts_with("KV_")
-            && !info.name().starts_with("OBJ_")
-            && info.state.messages > 0
-            && info.state.first_seq > self.last_sequence;
-        if may_be_rollup {
+        if self.may_be_rollup(info) {
             return 0;
         }
         let lost = self.unexplained(Now {
@@ -98,6 +98,13 @@ impl Removal<'_> {
         self.earlier.worker.map_or(lost, |worker| {
             undelivered(lost, worker.deliveries_in(consumers))
         })
+    }
+
+    /// Whether a rollup of all subjects can have come since.
+    fn may_be_rollup(&self, info: &StreamInfo) -> bool {
+        info.config.as_object().is_some_and(can_roll_up_all)
+            && info.state.messages > 0
+            && info.state.first_seq > self.last_sequence
     }
 
     /// Counts the jobs that the worker had not received, and that the limits of the queue do not explain.
@@ -173,6 +180,7 @@ impl Removal<'_> {
             || is_set(&config, "allow_msg_schedules")
             || (is_set(&config, "allow_msg_ttl") && now.has_ttls)
             || earlier.has_other_limits(&config)
+            || (self.is_unreplaced && self.may_be_rollup(now.info))
         {
             return 0;
         }
@@ -223,6 +231,9 @@ impl Removal<'_> {
             now.info.name().starts_with("OBJ_"),
         );
         let is_few = earlier.subjects.unwrap_or(0).saturating_sub(now.subjects) <= MAX_HALF_DELETED;
+        if self.is_unreplaced {
+            return rest.len();
+        }
         let replaced = match (limits.per_subject, has_rollups) {
             (Some(history), true) => added.saturating_mul(history),
             (Some(_), false) => added,
@@ -238,7 +249,7 @@ impl Removal<'_> {
             replaced.saturating_add(compacted.saturating_mul(limits.per_subject.unwrap_or(1)));
         // A replaced message leaves its subject, and a deleted object one of its two.
         let kept = earlier.subjects.unwrap_or(0) / if is_object_store { 3 } else { 1 };
-        let kept = kept.saturating_sub(earlier.markers.len());
+        let kept = kept.saturating_sub(self.compacted);
         let has_evicted = rest.len() < self.sequences.len();
         let lost_subjects = if has_evicted {
             0
@@ -278,6 +289,8 @@ mod tests {
         (1..=100).for_each(|hour: i64| earlier.add_message(hour.cast_unsigned(), hour * HOUR));
         let removal = Removal {
             sequences: (1..=40).collect(),
+            compacted: 0,
+            is_unreplaced: false,
             earlier: &earlier,
             last_sequence: 100,
             newest: Some((100, 100 * HOUR)),

@@ -4,7 +4,9 @@ use serde_json::{Map, Value};
 
 use super::baseline::Baseline;
 use super::holdings::is_set;
-use super::last_values::{LastValues, STORED_VALUES, ValueCollector, can_remove_oldest};
+use super::last_values::{LastValues, STORED_VALUES, ValueCollector};
+use super::losses::Removal;
+use crate::jetstream::{Connection, StreamInfo};
 use lifeboat_archive::Sequences;
 use lifeboat_archive::offline::BackupFiles;
 
@@ -22,6 +24,31 @@ impl Baseline {
             .and_then(Value::as_u64)
             > Some(0);
         is_set(config, "allow_msg_ttl") && (has_markers || self.holdings.has_ttls != Some(false))
+    }
+
+    pub(crate) fn has_markers(&self) -> bool {
+        !self.holdings.markers.is_empty()
+    }
+
+    /// Returns its messages that a stream lacks, except for the markers of deleted keys.
+    pub(crate) fn lacking_in(&self, stored: &Sequences) -> Sequences {
+        &self.live - stored - &self.holdings.markers
+    }
+
+    /// Counts those of its values and chunks that are gone without a successor, and that limits do not explain. Limits remove
+    /// only messages before the `first` one.
+    pub(crate) async fn count_unevicted(
+        &self,
+        (connection, info): (&Connection, &StreamInfo),
+        mut gone: Sequences,
+        first: u64,
+    ) -> u64 {
+        let later = gone.remove_range(first..);
+        let oldest = Removal {
+            is_unreplaced: true,
+            ..self.removal(gone)
+        };
+        later + oldest.count_unexplained(connection, info, None).await
     }
 
     /// Returns the earlier values that are gone without a newer one.
@@ -46,15 +73,15 @@ impl Baseline {
         Some(values)
     }
 
-    /// Takes the values of a point. Returns how many of the previous one are gone and were not replaced, or lack their chunks.
+    /// Takes the values of a point. Returns those of the previous one that are gone and were not replaced, and its lost chunks.
     pub(crate) fn end_values(
         &mut self,
         backup: &BackupFiles,
         previous: Option<&Self>,
         values: Option<ValueCollector>,
-    ) -> u64 {
+    ) -> Sequences {
         let Some((values, config)) = values.zip(backup.config()) else {
-            return 0;
+            return Sequences::default();
         };
         let mut lost = self.add_values(values);
         let Some(previous) = previous.filter(|one| {
@@ -62,12 +89,9 @@ impl Baseline {
                 && !self.has_used_ttls(config)
                 && backup.missing().is_empty()
         }) else {
-            return 0;
+            return Sequences::default();
         };
         lost.extend((previous.last_values().iter()).flat_map(|all| all.lost_chunks(&self.live)));
-        if can_remove_oldest(config) {
-            lost.remove_range(..self.live.min().unwrap_or(u64::MAX));
-        }
-        lost.len()
+        lost
     }
 }

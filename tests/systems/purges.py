@@ -1,0 +1,111 @@
+"""Generated buckets that clients use and compact. Some are purged, and then grow again."""
+
+from __future__ import annotations
+
+import json
+import os
+from dataclasses import dataclass, field
+from pathlib import Path
+from random import Random
+
+from advice import TRIAGE, cases_of
+from jwts import Json
+from nats.js import JetStreamContext
+from nats.js.kv import KeyValue
+from servers import Servers
+
+SEED = int(os.environ.get("SEED", "1"))
+BUCKETS = 24
+#: Points record fewer keys than a large bucket has.
+SMALL, LARGE = 20, 150
+
+
+@dataclass
+class Bucket:
+    name: str
+    size: int
+    is_purged: bool
+    is_compacted: bool
+    has_grown: bool
+    client: KeyValue = field(repr=False)
+    keys: list[str] = field(default_factory=list, repr=False)
+
+    async def fill(self, random: Random) -> None:
+        groups = random.sample(["user", "other", "deleted"], 3)
+        for group in ["cold", *groups] if random.random() < 0.7 else groups:
+            for number in range(1 if group == "cold" else self.size):
+                await self.client.put(f"{group}.{number}", b"1")
+                if group == "deleted":
+                    await self.client.delete(f"{group}.{number}")
+                elif group == "other":
+                    self.keys.append(f"{group}.{number}")
+
+    async def work(self, client: JetStreamContext, random: Random) -> None:
+        if self.is_compacted:
+            await self.client.purge_deletes(olderthan=-1)
+        if self.is_purged:
+            subject = f"$KV.{self.name}.user.>"
+            await client.purge_stream(f"KV_{self.name}", subject=subject)
+        for key in random.choices(self.keys, k=random.choice([0, 3, 2 * self.size])):
+            if random.random() < 0.5:
+                await self.client.put(key, b"2")
+            else:
+                await self.client.delete(key)
+        for number in range(3 * self.size if self.has_grown else 0):
+            await self.client.put(f"new.{number}", b"1")
+
+
+async def create(client: JetStreamContext, number: int, random: Random) -> Bucket:
+    """Each 16 buckets have all combinations."""
+    flags = [bool(number & bit) for bit in (1, 2, 4)]
+    name, size = f"b{number}x", LARGE if number & 8 else SMALL
+    limits: Json = {"history": random.choice([1, 5]), "ttl": random.choice([0, 86400])}
+    own = await client.create_key_value(bucket=name, **limits)
+    return Bucket(name, size, flags[0], flags[1], flags[2], own)
+
+
+async def triage_and_points_agree_with_a_model_of_purges(path: Path) -> None:
+    async def save(directory: str) -> None:
+        recipient = os.environ["AGE_KEYS"].split()[0]
+        for target in (directory, "--repo r", f"--repo e --recipient {recipient}"):
+            await servers.expect(0, f"backup system {target} {servers.logins()}")
+
+    async def judge(options: str, found: list[Bucket], doubted: list[Bucket]) -> None:
+        """Other purges have to be named as not checked, and other buckets healthy."""
+        result = (await servers.run(f"{TRIAGE} --time-limit 2m {options}")).json
+        cases, unchecked = cases_of(result), json.dumps(result["unchecked"])
+        for one in buckets:
+            line = [own for own in result["streams"] if one.name in own["stream"]]
+            text = f"seed {SEED}, {options}: {one}: {line}, {unchecked}"
+            is_healthy = cases[f"shop/KV_{one.name}"] == "healthy"
+            if not one.is_purged:
+                assert is_healthy or one in doubted, text
+            elif is_healthy:
+                name = one.name if "--context" in options else "shop were rolled back"
+                assert one not in found and name in unchecked, text
+
+    random = Random(SEED)
+    async with Servers(path, accounts=("shop",)) as servers:
+        await servers.start()
+        client = (await servers.login("shop")).client.jetstream()
+        buckets = [await create(client, number, random) for number in range(BUCKETS)]
+        for one in buckets:
+            await one.fill(random)
+        await save("b/1")
+        for one in buckets:
+            await one.work(client, random)
+        smaller = [one for one in buckets if not one.has_grown]
+        compacted = [one for one in buckets if one.is_compacted]
+        for source in ("--backups b", "--repo r", "--repo e"):
+            await judge(source, smaller, compacted)
+            is_blind = source == "--repo e"
+            await judge(
+                f"{source} --context shop", smaller if is_blind else buckets, []
+            )
+        await save("b/2")
+        for source in ("--backups b", "--repo r"):
+            await judge(source, smaller, compacted)
+            await judge(f"{source} --context shop", buckets, [])
+        # A point compares only its own keys, and has no place for doubts.
+        buckets = [one for one in buckets if not (one.is_purged and one.has_grown)]
+        await judge("--repo e --context shop", buckets, [])
