@@ -1,5 +1,7 @@
 //! Mistakes of runbooks that leave no trace at the end, because later writes and limits remove the same messages.
 
+mod recoveries;
+
 use rstest::rstest;
 use serde_json::{Value, json};
 
@@ -10,7 +12,6 @@ const BACK_UP: &str =
     "{ exec = { command = 'lifeboat backup account \"$LIFEBOAT_WORK/b\"', backup = 'b' } }";
 const WAIT: &str = "{ wait_app = { app = 'a', published = 20 } }";
 const PUBLISH: &str = "{ publish = { stream = 'O', messages = 20 } }";
-const UPDATE: &str = "{ update = { stream = 'O', config = { max_msgs = 1000 } } }";
 const STOP: &str = "{ stop_app = { app = 'a' } }";
 const START: &str = "{ start_app = { app = 'a' } }";
 
@@ -45,9 +46,13 @@ fn run(top: &str, steps: &[&str], code: i32) -> (Value, String) {
 
 #[track_caller]
 fn run_expecting(lost: &str, top: &str, steps: &[&str], code: i32) -> (Value, String) {
+    let unchecked = match top.contains("expect.unchecked") {
+        true => "",
+        false => "expect.unchecked = 'nothing'",
+    };
     let text = format!(
         "name = 'hidden'\nguarantee = 'restore-r1'\nabout = 'A runbook.'\ncluster.nodes = 1\n\
-         expect.lost = '{lost}'\nexpect.unchecked = 'nothing'\nexpect.min_acknowledged = 1\n{top}\n\
+         expect.lost = '{lost}'\n{unchecked}\nexpect.min_acknowledged = 1\n{top}\n\
          step = [{}]\n",
         steps.join(", ")
     );
@@ -311,67 +316,4 @@ fn what_a_runbook_rolls_back_without_need_is_destroyed(#[case] action: &str, #[c
         code == 10,
         "{findings}"
     );
-}
-
-/// Takes the backup `old`, runs a step, and takes `b`. Each recovery is a list of commands after the loss of the disk.
-#[rstest]
-#[case::right_twice(PUBLISH, &[&["b"][..], &["b"]], 0, "")]
-#[case::one_by_one(PUBLISH, &[&["b --include O", "b --include P"][..], &["b"]], 0, "")]
-#[case::stale_first(PUBLISH, &[&["old"][..], &["b"]], 11, "O: it lacked messages of backup `b`")]
-#[case::stale_then_right(PUBLISH, &[&["old", "b --if-exists replace"][..]], 11, "`b` after step 8")]
-#[case::partial_first(PUBLISH, &[&["b --include O"][..], &["b"]], 11, "P: it lacked messages")]
-#[case::stale_for_a_script("{ exec = { command = SCRIPT } }", &[&["old"][..]], 11, "saw no publish")]
-#[case::right_configuration(UPDATE, &[&["b"][..]], 0, "")]
-#[case::stale_configuration(UPDATE, &[&["old"][..]], 10, "max_msgs")]
-fn each_recovery_has_to_bring_back_its_backup(
-    #[case] change: &str,
-    #[case] recoveries: &[&[&str]],
-    #[case] code: i32,
-    #[case] cause: &str,
-) {
-    let top = format!(
-        "workload.rate = 0\nstream = [{{ {ORDERS} }}, {{ name = 'P', subjects = ['p.>'] }}]"
-    );
-    let mut steps = vec![
-        String::from(PUBLISH),
-        PUBLISH.replace("'O'", "'P'"),
-        String::from("{ exec = { command = 'lifeboat backup account \"$LIFEBOAT_WORK/old\"' } }"),
-        change.replace("SCRIPT", &command("tool publish O o.1").to_string()),
-        String::from(BACK_UP),
-    ];
-    for commands in recoveries {
-        steps.push(String::from(
-            "{ kill_all = { wipe = true } }, { start_all = {} }",
-        ));
-        steps.extend(commands.iter().map(|one| {
-            format!("{{ exec = {{ command = 'lifeboat restore account \"$LIFEBOAT_WORK\"/{one}', restores = 'b' }} }}")
-        }));
-    }
-    let (_, findings) = run(&top, &[&steps.join(", ")], code);
-    assert!(findings.contains(cause), "{findings}");
-}
-
-/// The first of two recoveries makes a mistake. The consumer has acknowledged half of the backup.
-#[rstest]
-#[case::right("", 0, "")]
-#[case::without_a_consumer("&& tool delete-consumer O w", 11, "it lacked consumer w")]
-#[case::other_setting("--set max_msgs=1000", 11, "max_msgs")]
-#[case::at_the_start("&& tool recreate-consumer O w {}", 11, "started before that again")]
-#[case::at_the_end("&& tool advance-consumer O w", 11, "which no client had received")]
-fn each_recovery_has_to_bring_back_consumers_and_settings(
-    #[case] mistake: &str,
-    #[case] code: i32,
-    #[case] cause: &str,
-) {
-    let top = format!("workload.rate = 0\nstream = [{{ {ORDERS}, consumers = ['w'] }}]");
-    let [first, second] = [mistake, ""].map(|mistake| {
-        let restore = command(&format!("{RESTORE} {mistake}"));
-        format!(
-            "{{ kill_all = {{ wipe = true }} }}, {{ start_all = {{}} }}, {{ exec = {{ command = {restore}, restores = 'b' }} }}"
-        )
-    });
-    let pause = "{ run = '3s' }, { stop_workload = {} }";
-    let steps = [PUBLISH, pause, PUBLISH, BACK_UP, &first, &second];
-    let (_, findings) = run(&top, &steps, code);
-    assert!(findings.contains(cause), "{findings}");
 }

@@ -1,4 +1,4 @@
-//! Checks the recoveries by other programs that another restore has followed.
+//! Finds mistakes of the recoveries by other programs that another restore has followed. Finding none proves nothing.
 //!
 //! A runbook can restore its streams one by one. So a stream that a command has left alone is due only at the next disaster.
 
@@ -7,12 +7,13 @@ use std::collections::BTreeSet;
 use super::subject::Subject;
 use crate::checker::index::{AckedMessage, EventNumber, RestoreEvidence};
 use crate::checker::state::{Consumer, EarlierRecovery, ExpectedState, StreamCheck, Write};
-use crate::history::ConsumerState;
+use crate::history::{ConsumerState, OBSERVED};
 
 impl<'a> StreamCheck<'a> {
     pub(super) fn check_earlier_restores(&self, out: &mut Subject<'_>) {
         let is_published = self.stream_rules.source.is_published() && !self.stream.has_tail;
-        let mistake = self.earlier_recoveries().into_iter().find_map(|one| {
+        let all = self.earlier_recoveries().into_iter();
+        let mistake = all.filter(|one| one.restore.backup != OBSERVED).find_map(|one| {
             let (backup, step) = (one.restore.backup, self.command_of(one.restore));
             if is_published && self.lacks_messages(&one) {
                 return Some(format!(
@@ -73,7 +74,8 @@ impl<'a> StreamCheck<'a> {
         });
         let keeps_all = !self.stream_rules.retention.removes_messages()
             && !stream.has_markers()
-            && (stream.purges.len() + stream.deletions.len() + stream.outside_removals.len()) == 0
+            && stream.purges.is_empty()
+            && stream.deletions.is_empty()
             && stream.removals.requests().next().is_none();
         is_due
             && (inventory.last_sequence < last

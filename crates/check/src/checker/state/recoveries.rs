@@ -4,9 +4,9 @@ use std::ops::Range;
 
 use super::stream::StreamCheck;
 use crate::checker::index::{EventNumber, Recovered, Restore, RestoreEvidence};
-use crate::history::{Inventory, OBSERVED};
+use crate::history::Inventory;
 
-/// What a stream was like between a command that names a backup, and its own next restore.
+/// What a stream was like between a restore of another program, and its own next restore.
 pub(crate) struct EarlierRecovery<'a> {
     /// It can be that of another stream.
     pub(crate) restore: &'a Restore<'a>,
@@ -39,8 +39,8 @@ impl<'a> StreamCheck<'a> {
 
     pub(crate) fn earlier_recoveries(&self) -> Vec<EarlierRecovery<'a>> {
         let all = self.model.streams().flat_map(|one| &one.stream.restores);
-        let named = all.filter(|one| one.outside.is_some() && one.backup != OBSERVED);
-        Vec::from_iter(named.filter_map(|one| self.recovery_by(one)))
+        let outside = all.filter(|one| one.outside.is_some());
+        Vec::from_iter(outside.filter_map(|one| self.recovery_by(one)))
     }
 
     fn recovery_by(&self, restore: &'a Restore<'a>) -> Option<EarlierRecovery<'a>> {
@@ -50,7 +50,11 @@ impl<'a> StreamCheck<'a> {
         let end = own.filter_map(|one| one.end).fold(end, EventNumber::max);
         let next = stream.restores.iter().find(|one| end < one.start)?;
         let faults = self.index.faults.iter().map(|one| one.start_event);
-        let disasters = faults.chain(stream.delete_events.iter().copied());
+        let deletions = self
+            .model
+            .streams()
+            .flat_map(|one| &one.stream.delete_events);
+        let disasters = faults.chain(deletions.copied());
         let disaster = disasters
             .filter(|event| (end..=next.start).contains(event))
             .min();
@@ -68,31 +72,22 @@ impl<'a> StreamCheck<'a> {
         })
     }
 
-    /// Describes what the drill has not seen of an earlier recovery.
+    /// Only the end of a drill reads the replicas, and lets the consumers finish. So no earlier recovery is proved.
     pub(crate) fn earlier_recovery_gap(&self) -> Option<String> {
-        // Commands can restore the files of stopped servers one by one.
-        let is_due = |one: &EarlierRecovery<'_>| {
-            one.is_own
-                && (one.disaster.is_some() || one.restore.evidence() == RestoreEvidence::Announced)
+        let is_hidden = |one: &&EarlierRecovery<'_>| {
+            // Commands can restore the files of stopped servers one by one.
+            let was_usable =
+                one.inventory.is_some() || one.restore.evidence() == RestoreEvidence::Announced;
+            let is_later = self.command_of(one.restore) != self.command_of(one.next);
+            one.disaster.is_some() || (one.is_own && was_usable && is_later)
         };
-        let mut consumers = self.state.consumers.values();
-        let is_of_apps = !self.is_declared()
-            || consumers.any(|one| !one.requests.is_empty() && !one.is_ephemeral());
-        let mut all = self.earlier_recoveries().into_iter().filter(is_due);
-        all.find_map(|one| {
-            let step = self.command_of(one.restore);
-            let (what, why) = if one.inventory.is_none() {
-                ("its messages", "it did not respond in between; add `wait_ready`")
-            } else if !self.stream_rules.source.is_published() || self.stream.has_tail {
-                ("its messages", "copies and objects are compared only at the end; give each runbook a drill of its own")
-            } else if is_of_apps {
-                ("the settings and consumers of applications", "they are compared only at the end; give each runbook a drill of its own")
-            } else if one.recovered.is_none() {
-                ("its settings and consumers", "they were not read in between; add `wait_ready`, and `restores` to the later command")
-            } else {
-                return None;
-            };
-            Some(format!("{what} after the restore of {step}, because another restore has followed, and {why}"))
+        let all = self.earlier_recoveries();
+        all.iter().find(is_hidden).map(|one| {
+            format!(
+                "whether it was whole after the restore of {}, because {} has restored it since; give each recovery a drill of its own",
+                self.command_of(one.restore),
+                self.command_of(one.next)
+            )
         })
     }
 }
