@@ -126,6 +126,7 @@ cases! {
 cases! {
     purges:
     triage_and_points_agree_with_a_model_of_purges,
+    compaction_during_points_is_no_incident,
 }
 
 cases! {

@@ -204,6 +204,7 @@ async fn add_repository(
         point => point?,
     };
     saved.newest_points.insert(location.into(), point.number);
+    (saved.encrypted).extend(repository.is_encrypted().then(|| location.into()));
     let identity = point.origin.compare(account);
     if point.owner().compare(account) == Identity::Another {
         saved.found.other_accounts.insert(point.owner().to_string());

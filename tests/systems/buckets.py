@@ -71,6 +71,7 @@ async def compaction_of_saved_markers_is_no_loss(path: Path) -> None:
             for source in SOURCES:
                 (await servers.run(f"{LOGIN} {source}")).expect(0)
             await save(servers, number)
+        await servers.expect(0, "audit --sys-context sys --backups b")
         for keys in buckets:
             await client.purge_stream(f"KV_{(await keys.status()).bucket}")
         cases = cases_of((await servers.run(f"{LOGIN} --backups b")).expect(10).json)
@@ -78,30 +79,43 @@ async def compaction_of_saved_markers_is_no_loss(path: Path) -> None:
 
 
 async def chunks_are_missed_whenever_their_object_was_described(path: Path) -> None:
-    async def describe(store: str) -> None:
-        body = json.dumps({"name": "a", "nuid": "id", "chunks": 2}).encode()
-        await client.publish(f"$O.{store}.M.a", body, headers={"Nats-Rollup": "sub"})
+    async def describe(store: str, name: str = "a") -> None:
+        body = json.dumps({"name": name, "nuid": "id", "chunks": 3}).encode()
+        headers = {"Nats-Rollup": "sub"}
+        await client.publish(f"$O.{store}.M.{name}", body, headers=headers)
 
-    # How often the object is described before the first point, and before the second.
-    stores = {"uploading": (0, 1), "renamed": (1, 1), "shortened": (1, 0)}
+    async def expect_missed() -> None:
+        for source in SOURCES:
+            cases = cases_of((await servers.run(f"{LOGIN} {source}")).json)
+            healthy = [name for name in cases if cases[name] == "healthy"]
+            assert healthy == ["shop/OBJ_renamed"], (source, cases)
+
+    stores = ("uploading", "updated", "shortened", "holed", "renamed")
     async with Servers(path, accounts=("shop",)) as servers:
         await servers.start()
         client = (await servers.login("shop")).client.jetstream()
         for name in stores:
             await (await client.create_object_store(name)).put("cold", b"1")
-            for _ in range(2):
+            for _ in range(3):
                 await client.publish(f"$O.{name}.C.id", b"chunk")
-        for number in (0, 1):
-            for name in (one for one in stores if stores[one][number]):
+            if name != "uploading":
                 await describe(name)
-            await save(servers, number)
+        await save(servers, 1)
+        await describe("uploading")
+        await save(servers, 2)
+        for name, keep in (("uploading", 0), ("updated", 0), ("shortened", 2)):
+            await client.purge_stream(
+                f"OBJ_{name}", subject=f"$O.{name}.C.id", keep=keep
+            )
+        await describe("updated")
+        await client.delete_msg("OBJ_holed", 4)
+        await describe("renamed", "b")
+        await client.purge_stream("OBJ_renamed", subject="$O.renamed.M.a")
         for name in stores:
-            subject, keep = f"$O.{name}.C.id", int(name == "shortened")
-            await client.purge_stream(f"OBJ_{name}", subject=subject, keep=keep)
             await (await client.object_store(name)).put("new", b"1")
-        for source in SOURCES:
-            cases = cases_of((await servers.run(f"{LOGIN} {source}")).json)
-            assert list(cases.values()) == ["unknown"] * 3, (source, cases)
+        await expect_missed()
+        await save(servers, 3)
+        await expect_missed()
 
 
 async def expired_keys_are_no_loss(path: Path) -> None:

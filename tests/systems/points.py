@@ -49,6 +49,8 @@ async def continuous_backup_outlasts_the_loss_of_the_system(path: Path) -> None:
         assert servers.jwts["shop"].encode() not in stored
         restore = f"lifeboat restore system {repo}"
         (await servers.run(restore)).expect(2, "--identity")
+        plan = await servers.expect(10, f"triage {repo}", "--identity KEY_FILE")
+        assert "1. Get the key" in plan.stdout, plan.stdout
         (await servers.run(f"{restore} --identity key")).expect(0, "has its state of")
         assert await read_all(servers) == before
         await servers.rebuild()

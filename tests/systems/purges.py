@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import os
 from dataclasses import dataclass, field
@@ -24,6 +25,7 @@ SMALL, LARGE = 20, 150
 class Bucket:
     name: str
     size: int
+    history: int
     is_purged: bool
     is_compacted: bool
     has_grown: bool
@@ -34,7 +36,8 @@ class Bucket:
         groups = random.sample(["user", "other", "deleted"], 3)
         for group in ["cold", *groups] if random.random() < 0.7 else groups:
             for number in range(1 if group == "cold" else self.size):
-                await self.client.put(f"{group}.{number}", b"1")
+                for _ in range(min(2, self.history)):
+                    await self.client.put(f"{group}.{number}", b"1")
                 if group == "deleted":
                     await self.client.delete(f"{group}.{number}")
                 elif group == "other":
@@ -42,10 +45,14 @@ class Bucket:
 
     async def work(self, client: JetStreamContext, random: Random) -> None:
         if self.is_compacted:
-            await self.client.purge_deletes(olderthan=-1)
+            # By default, clients keep the recent markers, and remove only the values.
+            await self.client.purge_deletes(olderthan=random.choice([-1, 3600]))
         if self.is_purged:
             subject = f"$KV.{self.name}.user.>"
             await client.purge_stream(f"KV_{self.name}", subject=subject)
+            is_reset = self.has_grown and self.history > 1 and random.random() < 0.5
+            for number in range(self.size if is_reset else 0):
+                await self.client.put(f"user.{number}", b"default")
         for key in random.choices(self.keys, k=random.choice([0, 3, 2 * self.size])):
             if random.random() < 0.5:
                 await self.client.put(key, b"2")
@@ -61,7 +68,7 @@ async def create(client: JetStreamContext, number: int, random: Random) -> Bucke
     name, size = f"b{number}x", LARGE if number & 8 else SMALL
     limits: Json = {"history": random.choice([1, 5]), "ttl": random.choice([0, 86400])}
     own = await client.create_key_value(bucket=name, **limits)
-    return Bucket(name, size, flags[0], flags[1], flags[2], own)
+    return Bucket(name, size, limits["history"], flags[0], flags[1], flags[2], own)
 
 
 async def triage_and_points_agree_with_a_model_of_purges(path: Path) -> None:
@@ -109,3 +116,31 @@ async def triage_and_points_agree_with_a_model_of_purges(path: Path) -> None:
         # A point compares only its own keys, and has no place for doubts.
         buckets = [one for one in buckets if not (one.is_purged and one.has_grown)]
         await judge("--repo e --context shop", buckets, [])
+
+
+async def compaction_during_points_is_no_incident(path: Path) -> None:
+    async with Servers(path, accounts=("shop",)) as servers:
+        await servers.start()
+        client = (await servers.login("shop")).client.jetstream()
+        keys = await client.create_key_value(bucket="keys")
+        for number in range(2000):
+            await keys.put(f"k{number}", b"1")
+            if number % 4:
+                await keys.delete(f"k{number}")
+        backup = f"backup system --repo r {servers.logins()}"
+        await servers.expect(0, backup)
+        compaction = asyncio.create_task(compact(client, 2000))
+        while not compaction.done():
+            await servers.expect(0, backup)
+        await compaction
+        await servers.expect(0, backup)
+        assert (await keys.status()).values == 500
+        (await servers.run(f"{TRIAGE} --time-limit 2m --repo r")).expect(0)
+        listed = await servers.expect(0, "repo list --repo r/accounts/shop --json")
+        assert not listed.json["incidents"], listed.stdout
+
+
+async def compact(client: JetStreamContext, keys: int) -> None:
+    for number in (one for one in range(keys) if one % 4):
+        await client.purge_stream("KV_keys", subject=f"$KV.keys.k{number}")
+        await asyncio.sleep(0.002)

@@ -68,11 +68,19 @@ impl Reading<'_> {
     }
 }
 
-/// Replaces the outlines of recent backups with gaps, and of buckets. Only their archives show what a rollback has changed.
+/// Replaces the outlines of recent backups with gaps, and of buckets. Only their archives show what a rollback has changed, and
+/// whether a bucket is smaller because of a compaction. An audit has no deadline, and looks for no rollbacks.
 pub(super) fn read_earlier_gaps(found: &mut AccountBackups, reading: Reading<'_>) {
-    let contents = found.contents.values_mut();
-    let recent = contents.flat_map(|one| one.earlier.iter_mut().take(MAX_EARLIER_READS));
-    for (backup, outline) in recent.filter(|(_, outline)| outline.hides_rollbacks()) {
+    let due = found.contents.values_mut().flat_map(|one| {
+        let messages = one.baseline.live().len();
+        let earlier = one.earlier.iter_mut().enumerate();
+        earlier.filter(move |(index, (backup, outline))| {
+            let is_recent = *index < MAX_EARLIER_READS;
+            (outline.hides_markers() && (is_recent || backup.messages > messages))
+                || (is_recent && outline.hides_rollbacks() && reading.deadline.is_some())
+        })
+    });
+    for (_, (backup, outline)) in due {
         match reading.read(backup) {
             Ok(Some(read)) => *outline = read,
             Ok(None) | Err(_) => found.unread += 1,

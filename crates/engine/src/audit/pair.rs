@@ -2,6 +2,7 @@
 
 mod consumers;
 mod doubts;
+mod keys;
 mod rollbacks;
 
 use self::doubts::listed_consumers;
@@ -104,6 +105,19 @@ impl<'a> Pair<'a> {
     /// Whether so many messages are at least half of the backup. Their loss is critical.
     fn is_most(self, lost: u64) -> bool {
         lost >= self.backup.messages.div_ceil(2)
+    }
+
+    /// Reports a loss that counts show. Without the archive of a bucket, a compaction looks the same.
+    fn counted_loss(self, what: &str, lost: u64, info: &StreamInfo) -> Absence {
+        let kind = AbsenceKind::MessagesGone;
+        if self.baseline.hides_markers() && self.name.starts_with("KV_") && info.state.messages > 0
+        {
+            let what = format!(
+                "{what}, unless they were of deleted keys; the archive that shows this was not read"
+            );
+            return self.absence(kind, &what, false);
+        }
+        self.absence(kind, what, self.is_most(lost))
     }
 
     pub(super) async fn compare(self, stream: Option<&StreamFacts>) -> Comparison {
@@ -274,8 +288,7 @@ impl<'a> Pair<'a> {
                 "before its newest backup, it lost {} that its limits do not remove",
                 count(lost, "message")
             );
-            let kind = AbsenceKind::MessagesGone;
-            losses.extend((lost > 0).then(|| one.absence(kind, &what, one.is_most(lost))));
+            losses.extend((lost > 0).then(|| one.counted_loss(&what, lost, info)));
         }
         if is_system || !losses.is_empty() {
             return Ok((losses.into_iter()).min_by_key(|one| one.severity != Severity::Critical));
@@ -302,14 +315,14 @@ impl<'a> Pair<'a> {
     }
 
     async fn find_lost_messages(self, stream: &StreamFacts, info: &StreamInfo) -> Option<Absence> {
-        let (baseline, kind) = (self.baseline, AbsenceKind::MessagesGone);
+        let baseline = self.baseline;
         let lost = self.count_lost(stream, info).await;
         if lost > 0 {
             let what = format!(
                 "it has lost {} that its limits do not remove",
                 count(lost, "message")
             );
-            return Some(self.absence(kind, &what, self.is_most(lost)));
+            return Some(self.counted_loss(&what, lost, info));
         }
         let has_none = baseline
             .live()

@@ -1,6 +1,6 @@
 //! The backups of all accounts of a system. Each belongs to the account that its manifest names, wherever it is stored.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -32,6 +32,9 @@ pub struct SavedAccount {
     /// The number of the newest point of each repository.
     #[doc(hidden)]
     pub newest_points: BTreeMap<PathBuf, u64>,
+    /// Those of them that are encrypted.
+    #[doc(hidden)]
+    pub encrypted: BTreeSet<PathBuf>,
     /// The value of `--at` for the points of streams with incidents, by stream and time. Any value selects the others.
     pub(crate) moments: BTreeMap<(String, OffsetDateTime), String>,
 }
@@ -217,8 +220,8 @@ impl SystemBackups {
                 backups.ignored.push(format!("{number} of an unknown account, such as {first}; use `lifeboat audit --context` for them"));
             }
         }
-        // The newest archives come first. An audit has no limit, and reads no messages to compare.
-        for account in backups.accounts.values_mut().filter(|_| deadline.is_some()) {
+        // The newest archives come first.
+        for account in backups.accounts.values_mut() {
             read_earlier_gaps(&mut account.found, reading);
         }
         let complete = Vec::from_iter(backups.systems.iter().rev().map(|one| one.location.clone()));

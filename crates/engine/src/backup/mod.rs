@@ -64,10 +64,12 @@ pub use save::backup_stream::back_up_stream;
 pub(crate) use save::backup_stream::now;
 pub use save::changes::baseline::{Baseline, Continuity};
 pub(crate) use save::changes::last_values::{
-    LastValues, can_remove_oldest, replaces_values, subject_digest,
+    LastValues, can_remove_oldest, chunks_of, ends_history, replaces_values, store_of,
+    subject_digest,
 };
 #[doc(hidden)]
 pub use save::changes::limits::{Excess, RoundLimits};
 pub use save::changes::losses::Loss;
 pub(crate) use save::changes::losses::{Observation, own_time_ns};
+pub(crate) use save::changes::value_collector::Unreplaced;
 pub use summary::{BackupSummary, RestoreSummary};

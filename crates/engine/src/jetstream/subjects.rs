@@ -156,6 +156,15 @@ impl Connection {
         Ok((state.subjects.len() as u64 >= total).then_some(state))
     }
 
+    pub(crate) async fn first_message(
+        &self,
+        stream: &str,
+        subject: &str,
+    ) -> Result<Option<StoredMessage>> {
+        let body = json!({ "seq": 1, "next_by_subj": subject });
+        self.read_message(stream, &body).await
+    }
+
     /// Returns the number of messages of one subject.
     pub(crate) async fn count_subject(&self, stream: &str, subject: &str) -> Result<u64> {
         let body = json!({ "subjects_filter": subject });

@@ -16,6 +16,9 @@ use lifeboat_archive::offline::LoginSource;
 /// Stands for the context of an account whose login is unknown.
 pub(super) const SOME_CONTEXT: &str = "ACCOUNT_CONTEXT";
 
+/// Stands for the file with the key of an encrypted repository.
+pub(super) const SOME_KEY: &str = "KEY_FILE";
+
 pub(super) fn line(start: &[&str], rest: &[String]) -> String {
     let words = start.iter().copied().chain(rest.iter().map(String::as_str));
     Vec::from_iter(words.map(quote)).join(" ")
@@ -68,6 +71,22 @@ impl<'a> Commands<'a> {
         )
     }
 
+    /// Returns the option for the key of a repository, if that is encrypted.
+    pub(super) fn identity_for(self, location: &Path) -> &'static [&'static str] {
+        let accounts = self
+            .options
+            .backups
+            .iter()
+            .flat_map(|all| all.accounts.values());
+        match accounts
+            .flat_map(|one| &one.encrypted)
+            .any(|one| one.starts_with(location))
+        {
+            true => &["--identity", SOME_KEY],
+            false => &[],
+        }
+    }
+
     fn restore_system(self, saved: &SavedSystem, at: &str, rest: Vec<String>) -> String {
         let source = match saved.point {
             Some(newest) => [
@@ -78,7 +97,11 @@ impl<'a> Commands<'a> {
             None => vec![absolute(&saved.location)],
         };
         line(
-            &["lifeboat", "restore", "system"],
+            &[
+                &["lifeboat", "restore", "system"],
+                self.identity_for(&saved.location),
+            ]
+            .concat(),
             &[source, rest, self.options.system_words.clone()].concat(),
         )
     }

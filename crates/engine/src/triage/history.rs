@@ -21,6 +21,18 @@ impl Stream<'_> {
         format!("pass {option} if that is intended")
     }
 
+    fn how_to_read(self, backup: Option<&Backup>) -> &'static str {
+        let saved =
+            (self.options.backups.as_ref()).and_then(|all| all.accounts.get(&self.key.account));
+        match saved
+            .zip(backup)
+            .is_some_and(|(all, one)| all.newest_points.contains_key(&one.path))
+        {
+            true => "with `lifeboat repo export` and `lifeboat cat`",
+            false => "with `lifeboat cat`",
+        }
+    }
+
     pub(super) fn judge_unseen(self) -> Finding {
         let Self {
             situation,
@@ -137,11 +149,12 @@ impl Stream<'_> {
                 Finding::new(
                     Unknown,
                     format!(
-                        "{}, but it has {} now, and {} has {}; read that with `lifeboat cat`, or {dismiss}",
+                        "{}, but it has {} now, and {} has {}; read that {}, or {dismiss}",
                         loss.summary(),
                         count(seen.info.state.messages, "message"),
                         self.place(backup),
-                        backup.messages
+                        backup.messages,
+                        self.how_to_read(Some(backup))
                     ),
                 )
             }
@@ -188,6 +201,8 @@ impl Stream<'_> {
             ));
         } else if let Some(absence) = self.absences().next() {
             // A restore in place would cost the newer messages.
+            let backup = absence.evidence.as_ref().map(|(backup, _)| backup);
+            let read = format!("; read the backup {}", self.how_to_read(backup));
             let remedy = match absence.kind {
                 AbsenceKind::PositionGone => "",
                 // It has removed the jobs that are done, and a work queue accepts no position.
@@ -197,17 +212,12 @@ impl Stream<'_> {
                 AbsenceKind::ConsumerGone => {
                     "; create it again at the position that `lifeboat info` shows for the backup"
                 }
-                AbsenceKind::MessagesGone | AbsenceKind::StreamGone => {
-                    "; read the backup with `lifeboat cat`"
-                }
+                AbsenceKind::MessagesGone | AbsenceKind::StreamGone => &read,
             };
             let dismiss = self.dismissal(Some(absence));
             return Some(format!(
                 "it differs from {}: {}{remedy}, or {dismiss}",
-                absence.evidence.as_ref().map_or_else(
-                    || String::from("its backup"),
-                    |(backup, _)| self.place(backup)
-                ),
+                backup.map_or_else(|| String::from("its backup"), |one| self.place(one)),
                 list(&Vec::from_iter(
                     self.absences()
                         .filter(|one| one.kind == absence.kind)

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::commands::Commands;
+use super::commands::{Commands, SOME_KEY};
 use super::draft::Plan;
 use super::finding::{Findings, list};
 use super::result::{Action, Case, NodeState, Step};
@@ -45,6 +45,13 @@ pub(super) fn plan(commands: Commands<'_>, findings: &Findings) -> Vec<Step> {
         plan.repair_cluster();
         plan.steps.extend(restores_of_salvages);
         plan.restore_backups();
+    }
+    let mut lines = plan.steps.iter().filter_map(|one| one.command.as_ref());
+    if lines.any(|one| one.contains(&format!(" --identity {SOME_KEY} "))) {
+        let text = format!(
+            "Get the key of the encrypted repository before you change anything. Its file replaces {SOME_KEY} in the commands."
+        );
+        plan.steps.insert(0, Step::new(Action::Inspect, text));
     }
     plan.steps
 }

@@ -146,6 +146,7 @@ impl Plan<'_> {
         let words = [
             &["lifeboat", "restore", "stream"],
             &source[..],
+            self.commands.identity_for(path),
             &["--if-exists", "replace"],
         ]
         .concat();

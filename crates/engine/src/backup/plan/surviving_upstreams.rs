@@ -25,7 +25,7 @@ pub(super) const RECREATE_MIRROR: &str = "delete the mirror and create it again"
 /// Returns the remedy for a source that is ahead. Servers keep one position for each filter of a source.
 pub(crate) fn restart_source(upstream_last: u64) -> String {
     format!(
-        "give that source another filter_subject and opt_start_seq {}, or back up the stream, delete it and create it again",
+        "give that source another filter_subject (or other subject_transforms, if it has those) and opt_start_seq {}, or back up the stream, delete it and create it again",
         upstream_last.saturating_add(1)
     )
 }

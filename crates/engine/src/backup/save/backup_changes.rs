@@ -21,6 +21,7 @@ use super::changes::baseline::{Baseline, Continuity};
 use super::changes::increments::{Capture, Increments};
 use super::changes::limits::RoundLimits;
 use super::changes::losses::Loss;
+use super::changes::value_collector::Unreplaced;
 use crate::backup::account_progress::AccountProgress;
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
@@ -272,6 +273,7 @@ async fn find_change(
         let later = Some(change.baseline.holdings());
         let counted = removal.count_unexplained(connection, &info, later).await;
         let first = change.baseline.live().min().unwrap_or(u64::MAX);
+        let unreplaced = unreplaced.confirm(connection, &info).await;
         let values = previous.count_unevicted((connection, &info), unreplaced, first);
         change.loss.messages = counted.max(values.await);
     }
@@ -284,7 +286,7 @@ fn compare(
     mut directory: PathBuf,
     capture: Capture,
     previous: Option<&Baseline>,
-) -> Result<(StreamChange, Sequences)> {
+) -> Result<(StreamChange, Unreplaced)> {
     let (backup, mut baseline) = (BackupFiles::open(&directory)?, capture.baseline);
     let retained = capture.retained.as_ref();
     let mut values = Baseline::begin_values(&backup, previous, retained.is_some());

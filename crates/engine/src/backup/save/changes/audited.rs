@@ -4,8 +4,9 @@ use serde_json::json;
 
 use super::baseline::Baseline;
 use super::holdings::{Holdings, count_gaps, is_set};
-use super::last_values::{READ_VALUES, ValueCollector, replaces_values};
+use super::last_values::replaces_values;
 use super::losses::{Observation, Removal, own_time_ns};
+use super::value_collector::{READ_VALUES, ValueCollector};
 use super::worker::undelivered;
 use crate::jetstream::{Connection, ConsumerInfo, StreamInfo};
 use lifeboat_archive::model::{Retention, RetentionPolicy, parse_time_ns};
@@ -76,6 +77,11 @@ impl Baseline {
     pub(crate) fn hides_rollbacks(&self) -> bool {
         self.gaps
             .is_some_and(|gaps| gaps > 0 || self.holdings.replaces_values)
+    }
+
+    /// Whether only its archive shows which of its keys were deleted.
+    pub(crate) fn hides_markers(&self) -> bool {
+        self.gaps.is_some() && self.holdings.replaces_values
     }
 
     /// Whether only its archive shows if its messages can have expired.
@@ -194,8 +200,9 @@ impl Baseline {
         if markers.is_empty() {
             return 0;
         }
-        self.least_removal(info, &self.holdings, &(markers - &newest.live))
-            .count_observed(info, &[], seen)
+        let mut removal = self.least_removal(info, &self.holdings, &(markers - &newest.live));
+        removal.trimmed = removal.compacted;
+        removal.count_observed(info, &[], seen)
     }
 
     /// Counts the removed jobs of a queue that only consumers can have received which were deleted since.

@@ -10,8 +10,9 @@ use serde_json::{Value, json};
 use time::OffsetDateTime;
 
 use super::holdings::Holdings;
-use super::last_values::{LastValues, ValueCollector};
+use super::last_values::LastValues;
 use super::losses::Removal;
+use super::value_collector::ValueCollector;
 use crate::backup::error::Result;
 use crate::backup::save::preflight::SourceState;
 use crate::jetstream::{
@@ -166,6 +167,7 @@ impl Baseline {
     pub(crate) fn removal(&self, sequences: Sequences) -> Removal<'_> {
         Removal {
             compacted: sequences.intersection_len(&self.holdings.markers),
+            trimmed: self.holdings.markers.len(),
             is_unreplaced: false,
             sequences,
             earlier: &self.holdings,

@@ -41,6 +41,12 @@ pub(crate) struct Holdings {
     /// The size of the stream, which no message exceeds, and the number of its subjects.
     pub(super) bytes: Option<u64>,
     pub(super) subjects: Option<u64>,
+    /// The number of messages of a bucket that were removed while it was read. Each can have been the last of one of these subjects.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub(super) vanished: u64,
+    /// The number of its messages and its last sequence, when its subjects were counted.
+    #[serde(skip)]
+    counted: Option<(u64, u64)>,
     /// Whether a saved message had a time to live. Not set if that is unknown.
     pub(super) has_ttls: Option<bool>,
     /// When the stream was read, by the clock of its server.
@@ -70,6 +76,14 @@ pub(crate) struct Holdings {
     /// Only for a backup in a directory.
     #[serde(skip)]
     pub(super) replaces_values: bool,
+}
+
+#[expect(
+    clippy::trivially_copy_pass_by_ref,
+    reason = "serde passes a reference"
+)]
+fn is_zero(number: &u64) -> bool {
+    *number == 0
 }
 
 fn concealed(name: &str) -> String {
@@ -137,6 +151,8 @@ impl Holdings {
             limits: digest_of_limits(config),
             bytes: state["bytes"].as_u64(),
             subjects: state["num_subjects"].as_u64(),
+            vanished: 0,
+            counted: state["messages"].as_u64().zip(state["last_seq"].as_u64()),
             has_ttls: Some(false),
             late_sequences: None,
             read_at_ns: None,
@@ -154,6 +170,13 @@ impl Holdings {
             .indexed_sequence
             .checked_sub(scan.last_sequence)
             .filter(|late| *late > 0);
+    }
+
+    /// Takes the markers among the `live` messages of a bucket.
+    pub(super) fn add_markers(&mut self, markers: &Sequences, live: &Sequences) {
+        self.markers |= markers & live;
+        let (messages, last) = self.counted.take().unwrap_or_default();
+        self.vanished = messages.saturating_sub(live.rank(last));
     }
 
     /// Adds what the manifest of a backup says of its archive.

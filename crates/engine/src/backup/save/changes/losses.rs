@@ -37,6 +37,8 @@ pub(crate) struct Removal<'a> {
     pub(super) sequences: Sequences,
     /// The most markers that a compaction can have removed, each with its subject.
     pub(super) compacted: u64,
+    /// The most deleted keys whose earlier values it can have removed. It keeps recent markers.
+    pub(super) trimmed: u64,
     /// Whether they are known to have no successors on their subjects.
     pub(super) is_unreplaced: bool,
     pub(super) earlier: &'a Holdings,
@@ -244,12 +246,13 @@ impl Removal<'_> {
             (None, _) => 0,
         };
         // A compaction removes deleted keys with their histories.
-        let compacted = rest.intersection_len(&earlier.markers);
-        let replaced =
-            replaced.saturating_add(compacted.saturating_mul(limits.per_subject.unwrap_or(1)));
+        let histories =
+            (self.trimmed).saturating_mul(limits.per_subject.unwrap_or(1).saturating_sub(1));
+        let replaced = (replaced.saturating_add(histories))
+            .saturating_add(rest.intersection_len(&earlier.markers));
         // A replaced message leaves its subject, and a deleted object one of its two.
         let kept = earlier.subjects.unwrap_or(0) / if is_object_store { 3 } else { 1 };
-        let kept = kept.saturating_sub(self.compacted);
+        let kept = kept.saturating_sub(self.compacted.saturating_add(earlier.vanished));
         let has_evicted = rest.len() < self.sequences.len();
         let lost_subjects = if has_evicted {
             0
@@ -290,6 +293,7 @@ mod tests {
         let removal = Removal {
             sequences: (1..=40).collect(),
             compacted: 0,
+            trimmed: 0,
             is_unreplaced: false,
             earlier: &earlier,
             last_sequence: 100,

@@ -9,6 +9,7 @@ pub(crate) mod last_values;
 pub(crate) mod limits;
 pub(crate) mod losses;
 mod new_messages;
+pub(crate) mod value_collector;
 mod values;
 mod witnesses;
 mod worker;

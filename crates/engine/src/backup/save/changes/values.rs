@@ -4,11 +4,72 @@ use serde_json::{Map, Value};
 
 use super::baseline::Baseline;
 use super::holdings::is_set;
-use super::last_values::{LastValues, STORED_VALUES, ValueCollector};
+use super::last_values::{LastValues, ends_history};
 use super::losses::Removal;
-use crate::jetstream::{Connection, StreamInfo};
+use super::value_collector::{STORED_VALUES, Unreplaced, ValueCollector};
+use crate::jetstream::{Connection, RequestError, StreamInfo};
 use lifeboat_archive::Sequences;
+use lifeboat_archive::model::Retention;
 use lifeboat_archive::offline::BackupFiles;
+
+/// The number of subjects after which the others are taken to lack values too, without requests.
+const CONFIRMED_SUBJECTS: usize = 16;
+
+impl Unreplaced {
+    pub(crate) fn add(&mut self, gone: &Sequences) {
+        self.certain |= gone;
+    }
+
+    pub(crate) fn add_short(&mut self, subject: &str, gone: Sequences) {
+        self.short.push((subject.to_owned(), gone));
+    }
+
+    /// Returns the values that are gone, except for those whose subjects have enough newer ones by now.
+    pub(crate) async fn confirm(mut self, connection: &Connection, info: &StreamInfo) -> Sequences {
+        if self.short.is_empty() {
+            return self.certain;
+        }
+        let (connection, mut confirmed) = (connection.guarded(info).await, 0);
+        // Limits can explain the oldest ones.
+        self.short
+            .sort_by_key(|(_, gone)| std::cmp::Reverse(gone.max()));
+        for (subject, gone) in self.short {
+            let is_short = confirmed >= CONFIRMED_SUBJECTS
+                || match lacks_successors(&connection, info, &subject).await {
+                    Ok(is_short) => is_short,
+                    Err(_) => {
+                        confirmed = CONFIRMED_SUBJECTS;
+                        true
+                    }
+                };
+            if is_short {
+                confirmed += 1;
+                self.certain |= gone;
+            }
+        }
+        self.certain
+    }
+}
+
+/// Whether a subject has too few messages to have replaced an earlier one.
+async fn lacks_successors(
+    connection: &Connection,
+    info: &StreamInfo,
+    subject: &str,
+) -> Result<bool, RequestError> {
+    let (stream, config) = (info.name(), info.config.as_object());
+    let history = config.and_then(|config| Retention::from_config(config).per_subject);
+    let Some(first) = connection.first_message(stream, subject).await? else {
+        return Ok(true);
+    };
+    if ends_history(|name| first.header(name)) {
+        return Ok(false);
+    }
+    // No rollup has come before the count if its first message is still there afterwards.
+    let messages = connection.count_subject(stream, subject).await?;
+    let kept = connection.message_at(stream, first.sequence).await?;
+    Ok(history.is_none_or(|history| messages < history) && kept.is_some())
+}
 
 impl Baseline {
     /// Not set if the archive was not read, or the stream replaces no values.
@@ -52,8 +113,8 @@ impl Baseline {
     }
 
     /// Returns the earlier values that are gone without a newer one.
-    pub(super) fn add_values(&mut self, values: ValueCollector) -> Sequences {
-        self.holdings.markers |= &values.markers & &self.live;
+    pub(super) fn add_values(&mut self, values: ValueCollector) -> Unreplaced {
+        self.holdings.add_markers(&values.markers, &self.live);
         let (values, unreplaced) = values.finish(&self.live);
         self.last_values = Some(values);
         unreplaced
@@ -68,7 +129,10 @@ impl Baseline {
         let mut values = ValueCollector::new(backup.config()?, STORED_VALUES)?;
         if let Some(previous) = previous {
             let unknown = LastValues::unknown_until(previous.cursor());
-            values.follow(previous.last_values().unwrap_or(&unknown), is_incremental);
+            values.follow(
+                previous.last_values().cloned().unwrap_or(unknown),
+                is_incremental,
+            );
         }
         Some(values)
     }
@@ -79,19 +143,18 @@ impl Baseline {
         backup: &BackupFiles,
         previous: Option<&Self>,
         values: Option<ValueCollector>,
-    ) -> Sequences {
+    ) -> Unreplaced {
         let Some((values, config)) = values.zip(backup.config()) else {
-            return Sequences::default();
+            return Unreplaced::default();
         };
-        let mut lost = self.add_values(values);
-        let Some(previous) = previous.filter(|one| {
-            !one.holdings.has_other_limits(config)
-                && !self.has_used_ttls(config)
-                && backup.missing().is_empty()
-        }) else {
-            return Sequences::default();
-        };
-        lost.extend((previous.last_values().iter()).flat_map(|all| all.lost_chunks(&self.live)));
-        lost
+        let lost = self.add_values(values);
+        let is_comparable = previous.is_some_and(|one| !one.holdings.has_other_limits(config))
+            && !self.has_used_ttls(config)
+            && backup.missing().is_empty();
+        if is_comparable {
+            lost
+        } else {
+            Unreplaced::default()
+        }
     }
 }
