@@ -118,6 +118,24 @@ async def chunks_are_missed_whenever_their_object_was_described(path: Path) -> N
         await expect_missed()
 
 
+async def deleted_key_that_has_returned_is_found(path: Path) -> None:
+    async with Servers(path, accounts=("shop",)) as servers:
+        await servers.start()
+        shop = await servers.login("shop")
+        client = shop.client.jetstream()
+        await shop.create("KV_keys", max_msgs_per_subject=5, allow_rollup_hdrs=True)
+        await client.publish("KV_keys.a", b"1")
+        marker = await client.publish("KV_keys.a", headers={"KV-Operation": "DEL"})
+        await shop.publish("KV_keys", 1)
+        await save(servers, 1)
+        await client.delete_msg("KV_keys", marker.seq)
+        await shop.publish("KV_keys", 1)
+        for number in (2, 3):
+            for source in SOURCES:
+                (await servers.run(f"{LOGIN} {source}")).expect(11, "lacks message 2")
+            await save(servers, number)
+
+
 async def expired_keys_are_no_loss(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         await servers.start()

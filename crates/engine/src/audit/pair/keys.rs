@@ -99,7 +99,7 @@ impl<'a> Present<'a> {
             .last_values()
             .filter(|_| !baseline.has_other_limits_than(self.info));
         let history = Retention::from_config(self.config).per_subject;
-        let Some(last) = last.filter(|_| !lacking.is_empty()) else {
+        let Some(last) = last.filter(|_| !baseline.live().is_subset(&self.stored)) else {
             lack.is_unproved = !lacking.is_empty();
             return Ok(lack);
         };
@@ -121,6 +121,7 @@ impl<'a> Present<'a> {
         let mut unreplaced = Unreplaced::default();
         if self.is_listed {
             unreplaced.add(&last.lost_chunks(&self.stored, &described));
+            unreplaced.add(&last.lost_markers(&self.stored));
         }
         for (digest, own) in gone {
             let object = last.object_of(&own);

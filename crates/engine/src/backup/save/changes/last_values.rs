@@ -35,6 +35,13 @@ pub(crate) struct LastValues {
         skip_serializing_if = "Vec::is_empty"
     )]
     pub(super) chunks: Vec<Run>,
+    /// The sequences of the latest markers, each with that of the value which it hides.
+    #[serde(
+        default,
+        with = "numbers_as_text",
+        skip_serializing_if = "Vec::is_empty"
+    )]
+    pub(super) deletions: Vec<[u64; 2]>,
 }
 
 /// Writes `1:ff 2:a0`. Points limit the number of their JSON values.
@@ -109,6 +116,16 @@ impl LastValues {
     pub(crate) fn object_of(&self, values: &Sequences) -> Option<u64> {
         let index = (self.objects).binary_search_by_key(&values.max()?, |[own, _]| *own);
         Some(self.objects[index.ok()?][1])
+    }
+
+    /// Returns the markers that a stream lacks although it has the values before them. Their keys are no longer deleted.
+    pub(crate) fn lost_markers(&self, stored: &Sequences) -> Sequences {
+        let is_lost = |[own, value]: &&[u64; 2]| !stored.contains(*own) && stored.contains(*value);
+        self.deletions
+            .iter()
+            .filter(is_lost)
+            .map(|[own, _]| *own)
+            .collect()
     }
 
     /// Returns the chunks that a stream lacks of the objects that it still describes, or has `described` again. Clients replace

@@ -57,7 +57,8 @@ pub(crate) struct ValueCollector {
     values: Subjects,
     chunks: Subjects,
     objects: BTreeMap<u64, u64>,
-    /// The number of runs since the last [`Self::shrink`].
+    deletions: BTreeSet<[u64; 2]>,
+    /// The number of values since the last [`Self::shrink`].
     added: usize,
     earlier: LastValues,
     followed: BTreeMap<u64, Followed>,
@@ -121,6 +122,7 @@ impl ValueCollector {
         self.described.extend(digests.map(|digest| (digest, None)));
         if is_incremental {
             self.after = earlier.after;
+            self.deletions.extend(&earlier.deletions);
             (self.values, self.chunks) = (by_subject(&earlier.values), by_subject(&earlier.chunks));
             self.objects
                 .extend(objects.map(|[own, digest]| (*own, *digest)));
@@ -137,11 +139,14 @@ impl ValueCollector {
             own.writes += u64::from(own.last < sequence);
             own.has_ended |= own.last < sequence && has_ended;
         }
-        if has_ended {
-            self.values.remove(&digest);
-        }
+        let hidden = has_ended.then(|| self.values.remove(&digest)).flatten();
         if is_marker(header("KV-Operation")) {
             self.markers.insert(sequence);
+            self.deletions
+                .extend(hidden.map(|runs| [sequence, end_of(&runs)]));
+            if self.deletions.len() > self.capacity {
+                self.deletions.pop_first();
+            }
         } else if Expiry::has_own_ttl(message) {
             self.values.remove(&digest);
         } else {
@@ -210,7 +215,7 @@ impl ValueCollector {
         let current = described.clone().filter(|(_, own)| live.contains(*own));
         let current = BTreeSet::from_iter(current.map(|(digest, _)| digest));
         let mut found = Unreplaced {
-            certain: self.earlier.lost_chunks(live, &current),
+            certain: self.earlier.lost_chunks(live, &current) | self.earlier.lost_markers(live),
             short: Vec::new(),
         };
         for (digest, gone) in self.earlier.gone_values(live) {
@@ -251,7 +256,10 @@ impl ValueCollector {
             });
         }
         self.shrink();
+        self.deletions
+            .retain(|both| both.iter().all(|one| live.contains(*one)));
         let values = LastValues {
+            deletions: Vec::from_iter(self.deletions),
             after: self.after,
             values: by_sequence(self.values),
             objects: Vec::from_iter(self.objects.into_iter().map(<[u64; 2]>::from)),
