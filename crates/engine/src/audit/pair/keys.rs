@@ -145,16 +145,27 @@ impl<'a> Present<'a> {
                 unreplaced.add_short(name, own);
             }
         }
+        self.judge(baseline, unreplaced, lack).await
+    }
+
+    /// Counts the values without successors that neither limits nor TTLs explain.
+    async fn judge(
+        &self,
+        baseline: &Baseline,
+        unreplaced: Unreplaced,
+        mut lack: Lack,
+    ) -> Result<Lack, RequestError> {
+        let expired = baseline.count_possibly_expired(self.info, &self.stored);
+        let may_have_expired = baseline.has_used_ttls(self.config) || unreplaced.is_within(expired);
         let gone = unreplaced.confirm(&self.connection, self.info).await;
         lack.sequence = gone.max().unwrap_or(0);
-        if !gone.is_empty() && baseline.has_used_ttls(self.config) {
+        if !gone.is_empty() && may_have_expired {
             lack.is_unproved = true;
         } else if !gone.is_empty() {
             let first = self.connection.next_message(self.info.name(), 1).await?;
             let first = first.map_or(u64::MAX, |one| one.sequence);
-            lack.messages = baseline
-                .count_unevicted((&self.connection, self.info), gone, first)
-                .await;
+            let stream = (&self.connection, self.info);
+            lack.messages = baseline.count_unevicted(stream, gone, first).await;
         }
         Ok(lack)
     }
