@@ -119,10 +119,18 @@ impl Workload<'_> {
                 |error| vec![error.to_string()],
                 |round| [round.missing, round.warnings].concat(),
             ) {
-                violations.add(Rule::FalseAlarm, format!("earlier point: {alarm}"));
+                self.add_alarm("earlier point", &alarm, violations);
             }
         }
         Ok(())
+    }
+
+    /// A point is right to report the messages that the workload has deleted or purged.
+    fn add_alarm(&self, of: &str, alarm: &str, violations: &mut Violations) {
+        let is_true = |name| alarm.starts_with(&format!("stream {name} has lost "));
+        if !self.reduced.iter().any(is_true) || alarm.contains("lost consumer") {
+            violations.add(Rule::FalseAlarm, format!("{of}: {alarm}"));
+        }
     }
 
     async fn connect_system(&self, url: &str) -> Result<Option<System>> {
@@ -219,7 +227,7 @@ impl Workload<'_> {
         let (alarms, saved, increments) = summary.map_err(|_| "the backup did not end")?;
         races.increments += increments;
         for alarm in alarms {
-            violations.add(Rule::FalseAlarm, format!("backup: {alarm}"));
+            self.add_alarm("backup", &alarm, violations);
         }
         if saved != self.model.views.len() && violations.0.is_empty() {
             violations.add(

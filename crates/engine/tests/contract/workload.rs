@@ -23,6 +23,8 @@ pub(crate) struct Workload<'a> {
     pub(crate) model: Model,
     /// Whether no operation ran during the backup.
     pub(crate) was_quiet: bool,
+    /// The names of the streams of which it has deleted or purged messages.
+    pub(crate) reduced: Vec<String>,
     /// The message that each mirror or sourcing stream is about to receive.
     in_transit: BTreeMap<usize, Id>,
 }
@@ -34,6 +36,7 @@ impl<'a> Workload<'a> {
             client: servers.client.clone(),
             model,
             was_quiet: true,
+            reduced: Vec::new(),
             in_transit: BTreeMap::new(),
         }
     }
@@ -129,6 +132,7 @@ impl<'a> Workload<'a> {
         let subject = self.model.subject(stream, &format!("m.{}", key % KEYS));
         let removes = matches!(action, Action::Delete | Action::Purge | Action::PurgeAll);
         if removes && settings.kind != Kind::Bucket {
+            self.reduced.push(self.model.name(stream));
             return self.remove(stream, operation, &subject).await;
         }
         let has_ttls = settings.ttls && self.servers.is_since(11) && action == Action::Write;
