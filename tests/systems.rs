@@ -109,7 +109,6 @@ cases! {
     compaction_of_saved_markers_is_no_loss,
     chunks_are_missed_whenever_their_object_was_described,
     expired_keys_are_no_loss,
-    value_that_an_expired_one_has_replaced_is_no_incident,
     deleted_key_that_has_returned_is_found,
     queues_that_were_rolled_back_keep_their_consumers,
 }

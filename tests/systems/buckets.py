@@ -8,7 +8,6 @@ from pathlib import Path
 
 from advice import TRIAGE, cases_of
 from nats.js.api import RetentionPolicy
-from plain import until
 from rollbacks import roll_back
 from servers import Servers
 
@@ -151,31 +150,6 @@ async def expired_keys_are_no_loss(path: Path) -> None:
                 await keys.put("k0", b"1")
                 (await servers.run(f"{LOGIN} {source}")).expect(0)
         assert (await keys.status()).stream_info.state.first_seq > 1
-
-
-async def value_that_an_expired_one_has_replaced_is_no_incident(path: Path) -> None:
-    async def wait_for_expiry() -> None:
-        assert (await client.stream_info("KEYS")).state.messages == 3
-
-    async def count_incidents() -> int:
-        await servers.expect(0, f"backup system --repo r {servers.logins()}")
-        listed = await servers.expect(0, "repo list --repo r/accounts/shop --json")
-        return len(listed.json["incidents"])
-
-    async with Servers(path, accounts=("shop",), version="2.15.1") as servers:
-        await servers.start()
-        shop = await servers.login("shop")
-        client = shop.client.jetstream()
-        await shop.create("KEYS", max_msgs_per_subject=1, allow_msg_ttl=True)
-        for key in "abcd":
-            await client.publish(f"KEYS.{key}", b"1")
-        assert await count_incidents() == 0
-        await client.publish("KEYS.b", b"2", headers={"Nats-TTL": "1s"})
-        await until(wait_for_expiry)
-        assert await count_incidents() == 0
-        await client.purge_stream("KEYS", subject="KEYS.c")
-        await client.publish("KEYS.e", b"1")
-        assert await count_incidents() == 1
 
 
 async def queues_that_were_rolled_back_keep_their_consumers(path: Path) -> None:

@@ -155,8 +155,7 @@ impl<'a> Present<'a> {
         unreplaced: Unreplaced,
         mut lack: Lack,
     ) -> Result<Lack, RequestError> {
-        let expired = baseline.count_possibly_expired(self.info, &self.stored);
-        let may_have_expired = baseline.has_used_ttls(self.config) || unreplaced.is_within(expired);
+        let may_have_expired = baseline.has_used_ttls(self.config);
         let gone = unreplaced.confirm(&self.connection, self.info).await;
         lack.sequence = gone.max().unwrap_or(0);
         if !gone.is_empty() && may_have_expired {

@@ -269,16 +269,11 @@ async fn find_change(
     {
         // The messages that arrived during the backup explain evictions, even if the leader no longer responds.
         info.state.last_seq = info.state.last_seq.max(change.baseline.cursor());
-        let expired = previous.count_possibly_expired(&info, change.baseline.live());
         let removal = previous.removal(previous.live() - change.baseline.live());
-        let removal = removal.beside_expired(expired);
         let later = Some(change.baseline.holdings());
         let counted = removal.count_unexplained(connection, &info, later).await;
         let first = change.baseline.live().min().unwrap_or(u64::MAX);
-        let unreplaced = match unreplaced.is_within(expired) {
-            true => Sequences::default(),
-            false => unreplaced.confirm(connection, &info).await,
-        };
+        let unreplaced = unreplaced.confirm(connection, &info).await;
         let values = previous.count_unevicted((connection, &info), unreplaced, first);
         change.loss.messages = counted.max(values.await);
     }

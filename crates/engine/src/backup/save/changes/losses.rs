@@ -102,12 +102,6 @@ impl Removal<'_> {
         })
     }
 
-    /// Allows for so many messages that have expired, each as the last of its subject.
-    pub(crate) fn beside_expired(mut self, messages: u64) -> Self {
-        self.compacted = self.compacted.saturating_add(messages);
-        self
-    }
-
     /// Whether a rollup of all subjects can have come since.
     fn may_be_rollup(&self, info: &StreamInfo) -> bool {
         info.config.as_object().is_some_and(can_roll_up_all)

@@ -44,26 +44,8 @@ struct Followed {
 pub(crate) struct Unreplaced {
     /// Those without a later message.
     pub(super) certain: Sequences,
-    /// The number of their subjects.
-    subjects: u64,
     /// Those whose subjects have too few later ones. The snapshot of a busy bucket can lack some.
     pub(super) short: Vec<(String, Sequences)>,
-}
-
-impl Unreplaced {
-    pub(crate) fn add(&mut self, gone: &Sequences) {
-        self.certain |= gone;
-        self.subjects += u64::from(!gone.is_empty());
-    }
-
-    pub(crate) fn add_short(&mut self, subject: &str, gone: Sequences) {
-        self.short.push((subject.to_owned(), gone));
-    }
-
-    /// Whether at least one and at most so many subjects lack values.
-    pub(crate) fn is_within(&self, subjects: u64) -> bool {
-        (1..=subjects).contains(&(self.subjects + self.short.len() as u64))
-    }
 }
 
 /// Takes messages in the order of their sequences.
@@ -232,9 +214,10 @@ impl ValueCollector {
             .filter_map(|(digest, own)| Some((*digest, (*own)?)));
         let current = described.clone().filter(|(_, own)| live.contains(*own));
         let current = BTreeSet::from_iter(current.map(|(digest, _)| digest));
-        let mut found = Unreplaced::default();
-        found.add(&self.earlier.lost_chunks(live, &current));
-        found.add(&self.earlier.lost_markers(live));
+        let mut found = Unreplaced {
+            certain: self.earlier.lost_chunks(live, &current) | self.earlier.lost_markers(live),
+            short: Vec::new(),
+        };
         for (digest, gone) in self.earlier.gone_values(live) {
             let Some(own) = self.followed.get(&digest) else {
                 continue;
@@ -252,8 +235,8 @@ impl ValueCollector {
                 continue;
             }
             match &own.name {
-                Some(name) => found.add_short(name, gone),
-                None => found.add(&gone),
+                Some(name) => found.short.push((name.clone(), gone)),
+                None => found.certain |= gone,
             }
         }
         found

@@ -4,7 +4,7 @@ use serde_json::{Map, Value};
 
 use super::baseline::Baseline;
 use super::holdings::is_set;
-use super::last_values::{LastValues, ends_history, replaces_values};
+use super::last_values::{LastValues, ends_history};
 use super::losses::Removal;
 use super::value_collector::{STORED_VALUES, Unreplaced, ValueCollector};
 use crate::jetstream::{Connection, RequestError, StreamInfo};
@@ -16,6 +16,14 @@ use lifeboat_archive::offline::BackupFiles;
 const CONFIRMED_SUBJECTS: usize = 16;
 
 impl Unreplaced {
+    pub(crate) fn add(&mut self, gone: &Sequences) {
+        self.certain |= gone;
+    }
+
+    pub(crate) fn add_short(&mut self, subject: &str, gone: Sequences) {
+        self.short.push((subject.to_owned(), gone));
+    }
+
     /// Returns the values that are gone, except for those whose subjects have enough newer ones by now.
     pub(crate) async fn confirm(mut self, connection: &Connection, info: &StreamInfo) -> Sequences {
         if self.short.is_empty() {
@@ -77,21 +85,6 @@ impl Baseline {
             .and_then(Value::as_u64)
             > Some(0);
         is_set(config, "allow_msg_ttl") && (has_markers || self.holdings.has_ttls != Some(false))
-    }
-
-    /// Counts the later messages of a stream that can have replaced a value and expired, before a backup saw a TTL.
-    pub(crate) fn count_possibly_expired(&self, info: &StreamInfo, stored: &Sequences) -> u64 {
-        let can_expire = |config| is_set(config, "allow_msg_ttl") && replaces_values(config);
-        // Buckets have a setting for that.
-        if info.name().starts_with("KV_") || !info.config.as_object().is_some_and(can_expire) {
-            return 0;
-        }
-        let (cursor, last) = (
-            self.cursor(),
-            stored.max().unwrap_or(0).max(info.state.last_seq),
-        );
-        last.saturating_sub(cursor)
-            .saturating_sub(stored.len() - stored.rank(cursor))
     }
 
     pub(crate) fn has_markers(&self) -> bool {
