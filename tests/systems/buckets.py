@@ -8,6 +8,7 @@ from pathlib import Path
 
 from advice import TRIAGE, cases_of
 from nats.js.api import RetentionPolicy
+from relay import add_slow_context
 from rollbacks import roll_back
 from servers import Servers
 
@@ -134,6 +135,23 @@ async def deleted_key_that_has_returned_is_found(path: Path) -> None:
             for source in SOURCES:
                 (await servers.run(f"{LOGIN} {source}")).expect(11, "lacks message 2")
             await save(servers, number)
+
+
+async def key_that_is_not_counted_in_time_is_unknown(path: Path) -> None:
+    async with Servers(path, accounts=("shop",)) as servers:
+        await servers.start()
+        client = (await servers.login("shop")).client.jetstream()
+        keys = await client.create_key_value(bucket="keys", history=5)
+        for key in "baaa":
+            await keys.put(key, b"1")
+        await save(servers, 1)
+        await client.purge_stream("KV_keys", subject="$KV.keys.a")
+        for key in "acde":
+            await keys.put(key, b"2")
+        await add_slow_context(servers, b"$JS.API.STREAM.INFO", b'"$KV.keys.a"')
+        (await servers.run(f"{LOGIN} --backups b")).expect(11, "lacks 3 messages")
+        slow = await servers.run(f"{LOGIN} --backups b".replace("shop", "slow"))
+        assert "lacks" not in slow.expect(11, "were not read in time").stdout
 
 
 async def expired_keys_are_no_loss(path: Path) -> None:

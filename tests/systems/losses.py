@@ -6,7 +6,6 @@ The oracle is the list of what was done. The variable SEED selects other streams
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import itertools
 import json
 import os
@@ -20,6 +19,7 @@ from advice import TRIAGE, cases_of
 from fixtures import fill, follow_triage
 from jwts import Json
 from plain import Plain
+from relay import add_slow_context
 from servers import VERSION, Servers
 
 LOGIN = "--context shop --time-limit 2m"
@@ -326,31 +326,10 @@ async def dismissed_loss_hides_no_later_one(path: Path) -> None:
 
 
 async def login_that_reads_no_messages_in_time_is_unknown(path: Path) -> None:
-    """The login reaches its server through a relay that drops requests for messages."""
-
-    async def forward(source: asyncio.StreamReader, sink: asyncio.StreamWriter) -> None:
-        with contextlib.closing(sink), contextlib.suppress(OSError):
-            while data := await source.read(65536):
-                sink.write(
-                    data.replace(b"$JS.API.STREAM.MSG.GET", b"silent".ljust(22, b"_"))
-                )
-
-    async def relay(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        port = servers.ports["n1"][0]
-        server = await asyncio.open_connection("127.0.0.1", port)
-        await asyncio.gather(forward(reader, server[1]), forward(server[0], writer))
-
     async with Servers(path, accounts=("shop",)) as servers:
         await fill(servers, has_copies=False)
         await servers.expect(0, f"backup system b {servers.logins()}")
-        shop = await servers.login("shop")
-        await shop.client.subscribe("silent".ljust(22, "_") + ".>")
-        await shop.client.flush()
-        listener = await asyncio.start_server(relay, "127.0.0.1", 0)
-        servers.callback(listener.close)
-        context = json.loads((path / "nats/context/shop.json").read_text())
-        context["url"] = f"nats://127.0.0.1:{listener.sockets[0].getsockname()[1]}"
-        servers.write("nats/context/slow.json", json.dumps(context))
+        await add_slow_context(servers, b"$JS.API.STREAM.MSG.GET")
         triage = "triage --sys-context sys --backups b"
         await servers.expect(0, f"{triage} {LOGIN}")
         await servers.expect(11, f"{triage} --context slow", "were not read in time")

@@ -71,5 +71,5 @@ pub(crate) use save::changes::last_values::{
 pub use save::changes::limits::{Excess, RoundLimits};
 pub use save::changes::losses::Loss;
 pub(crate) use save::changes::losses::{Observation, own_time_ns};
-pub(crate) use save::changes::value_collector::Unreplaced;
+pub(crate) use save::changes::unreplaced::Unreplaced;
 pub use summary::{BackupSummary, RestoreSummary};

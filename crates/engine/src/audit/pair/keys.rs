@@ -152,11 +152,12 @@ impl<'a> Present<'a> {
     async fn judge(
         &self,
         baseline: &Baseline,
-        unreplaced: Unreplaced,
+        mut unreplaced: Unreplaced,
         mut lack: Lack,
     ) -> Result<Lack, RequestError> {
         let may_have_expired = baseline.has_used_ttls(self.config);
-        let gone = unreplaced.confirm(&self.connection, self.info).await;
+        unreplaced.confirm(&self.connection, self.info).await?;
+        let gone = unreplaced.into_sequences();
         lack.sequence = gone.max().unwrap_or(0);
         if !gone.is_empty() && may_have_expired {
             lack.is_unproved = true;

@@ -21,7 +21,7 @@ use super::changes::baseline::{Baseline, Continuity};
 use super::changes::increments::{Capture, Increments};
 use super::changes::limits::RoundLimits;
 use super::changes::losses::Loss;
-use super::changes::value_collector::Unreplaced;
+use super::changes::unreplaced::Unreplaced;
 use crate::backup::account_progress::AccountProgress;
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
@@ -260,7 +260,7 @@ async fn find_change(
     let (mut info, permit) = (capture.info.clone(), comparing.acquire().await);
     let earlier = previous.cloned();
     let compare = move || compare(saved.directory, capture, earlier.as_ref());
-    let (mut change, unreplaced) = run_blocking(compare).await??;
+    let (mut change, mut unreplaced) = run_blocking(compare).await??;
     drop(permit);
     change.notes = saved.notes;
     if let Some(previous) = previous
@@ -273,7 +273,9 @@ async fn find_change(
         let later = Some(change.baseline.holdings());
         let counted = removal.count_unexplained(connection, &info, later).await;
         let first = change.baseline.live().min().unwrap_or(u64::MAX);
-        let unreplaced = unreplaced.confirm(connection, &info).await;
+        // Without a response, the snapshot decides: only an incident keeps the earlier point from being pruned.
+        _ = unreplaced.confirm(connection, &info).await;
+        let unreplaced = unreplaced.into_sequences();
         let values = previous.count_unevicted((connection, &info), unreplaced, first);
         change.loss.messages = counted.max(values.await);
     }

@@ -8,6 +8,7 @@ use serde_json::{Map, Value};
 use super::last_values::{
     LastValues, Run, chunks_of, ends_history, is_marker, replaces_values, store_of, subject_digest,
 };
+use super::unreplaced::Unreplaced;
 use crate::jetstream::SUBJECTS_PER_PAGE;
 use lifeboat_archive::model::Retention;
 use lifeboat_archive::{Expiry, Message, Sequences};
@@ -37,15 +38,6 @@ struct Followed {
     /// The number of its later messages.
     writes: u64,
     has_ended: bool,
-}
-
-/// The values and chunks of the previous backup that are gone.
-#[derive(Default)]
-pub(crate) struct Unreplaced {
-    /// Those without a later message.
-    pub(super) certain: Sequences,
-    /// Those whose subjects have too few later ones. The snapshot of a busy bucket can lack some.
-    pub(super) short: Vec<(String, Sequences)>,
 }
 
 /// Takes messages in the order of their sequences.
@@ -214,10 +206,9 @@ impl ValueCollector {
             .filter_map(|(digest, own)| Some((*digest, (*own)?)));
         let current = described.clone().filter(|(_, own)| live.contains(*own));
         let current = BTreeSet::from_iter(current.map(|(digest, _)| digest));
-        let mut found = Unreplaced {
-            certain: self.earlier.lost_chunks(live, &current) | self.earlier.lost_markers(live),
-            short: Vec::new(),
-        };
+        let mut found = Unreplaced::default();
+        found.add(&self.earlier.lost_chunks(live, &current));
+        found.add(&self.earlier.lost_markers(live));
         for (digest, gone) in self.earlier.gone_values(live) {
             let Some(own) = self.followed.get(&digest) else {
                 continue;
@@ -235,8 +226,8 @@ impl ValueCollector {
                 continue;
             }
             match &own.name {
-                Some(name) => found.short.push((name.clone(), gone)),
-                None => found.certain |= gone,
+                Some(name) => found.add_short(name, gone),
+                None => found.add(&gone),
             }
         }
         found
@@ -295,8 +286,7 @@ mod tests {
             });
         }
         let (values, gone) = collector.finish(&live.iter().copied().collect());
-        let short = gone.short.into_iter().flat_map(|(_, own)| own);
-        (values, gone.certain.into_iter().chain(short).collect())
+        (values, Vec::from_iter(gone.into_sequences()))
     }
 
     #[test]

@@ -4,72 +4,13 @@ use serde_json::{Map, Value};
 
 use super::baseline::Baseline;
 use super::holdings::is_set;
-use super::last_values::{LastValues, ends_history};
+use super::last_values::LastValues;
 use super::losses::Removal;
-use super::value_collector::{STORED_VALUES, Unreplaced, ValueCollector};
-use crate::jetstream::{Connection, RequestError, StreamInfo};
+use super::unreplaced::Unreplaced;
+use super::value_collector::{STORED_VALUES, ValueCollector};
+use crate::jetstream::{Connection, StreamInfo};
 use lifeboat_archive::Sequences;
-use lifeboat_archive::model::Retention;
 use lifeboat_archive::offline::BackupFiles;
-
-/// The number of subjects after which the others are taken to lack values too, without requests.
-const CONFIRMED_SUBJECTS: usize = 16;
-
-impl Unreplaced {
-    pub(crate) fn add(&mut self, gone: &Sequences) {
-        self.certain |= gone;
-    }
-
-    pub(crate) fn add_short(&mut self, subject: &str, gone: Sequences) {
-        self.short.push((subject.to_owned(), gone));
-    }
-
-    /// Returns the values that are gone, except for those whose subjects have enough newer ones by now.
-    pub(crate) async fn confirm(mut self, connection: &Connection, info: &StreamInfo) -> Sequences {
-        if self.short.is_empty() {
-            return self.certain;
-        }
-        let (connection, mut confirmed) = (connection.guarded(info).await, 0);
-        // Limits can explain the oldest ones.
-        self.short
-            .sort_by_key(|(_, gone)| std::cmp::Reverse(gone.max()));
-        for (subject, gone) in self.short {
-            let is_short = confirmed >= CONFIRMED_SUBJECTS
-                || match lacks_successors(&connection, info, &subject).await {
-                    Ok(is_short) => is_short,
-                    Err(_) => {
-                        confirmed = CONFIRMED_SUBJECTS;
-                        true
-                    }
-                };
-            if is_short {
-                confirmed += 1;
-                self.certain |= gone;
-            }
-        }
-        self.certain
-    }
-}
-
-/// Whether a subject has too few messages to have replaced an earlier one.
-async fn lacks_successors(
-    connection: &Connection,
-    info: &StreamInfo,
-    subject: &str,
-) -> Result<bool, RequestError> {
-    let (stream, config) = (info.name(), info.config.as_object());
-    let history = config.and_then(|config| Retention::from_config(config).per_subject);
-    let Some(first) = connection.first_message(stream, subject).await? else {
-        return Ok(true);
-    };
-    if ends_history(|name| first.header(name)) {
-        return Ok(false);
-    }
-    // No rollup has come before the count if its first message is still there afterwards.
-    let messages = connection.count_subject(stream, subject).await?;
-    let kept = connection.message_at(stream, first.sequence).await?;
-    Ok(history.is_none_or(|history| messages < history) && kept.is_some())
-}
 
 impl Baseline {
     /// Not set if the archive was not read, or the stream replaces no values.

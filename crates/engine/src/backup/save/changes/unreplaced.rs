@@ -1,0 +1,78 @@
+//! The saved values that a stream lacks although nothing has replaced them.
+
+use std::cmp::Reverse;
+
+use super::last_values::ends_history;
+use crate::jetstream::{Connection, RequestError, StreamInfo};
+use lifeboat_archive::Sequences;
+use lifeboat_archive::model::Retention;
+
+/// The number of subjects after which the others are taken to lack values too, without requests.
+const CONFIRMED_SUBJECTS: usize = 16;
+
+/// The values and chunks of a backup that are gone.
+#[derive(Default)]
+pub(crate) struct Unreplaced {
+    /// Those without a later message.
+    certain: Sequences,
+    /// Those whose subjects have too few later ones. The snapshot of a busy bucket can lack some.
+    short: Vec<(String, Sequences)>,
+}
+
+impl Unreplaced {
+    pub(crate) fn add(&mut self, gone: &Sequences) {
+        self.certain |= gone;
+    }
+
+    pub(crate) fn add_short(&mut self, subject: &str, gone: Sequences) {
+        self.short.push((subject.to_owned(), gone));
+    }
+
+    /// Removes the values whose subjects have enough newer ones by now. After an error, it still has those that were not read.
+    pub(crate) async fn confirm(
+        &mut self,
+        connection: &Connection,
+        info: &StreamInfo,
+    ) -> Result<(), RequestError> {
+        if self.short.is_empty() {
+            return Ok(());
+        }
+        let (connection, mut confirmed) = (connection.guarded(info).await, 0);
+        // Limits can explain the oldest ones.
+        self.short.sort_by_key(|(_, gone)| Reverse(gone.max()));
+        for (subject, gone) in &mut self.short {
+            if confirmed == CONFIRMED_SUBJECTS {
+                break;
+            } else if lacks_successors(&connection, info, subject).await? {
+                confirmed += 1;
+            } else {
+                gone.clear();
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) fn into_sequences(self) -> Sequences {
+        (self.short.into_iter()).fold(self.certain, |all, (_, gone)| all | gone)
+    }
+}
+
+/// Whether a subject has too few messages to have replaced an earlier one.
+async fn lacks_successors(
+    connection: &Connection,
+    info: &StreamInfo,
+    subject: &str,
+) -> Result<bool, RequestError> {
+    let (stream, config) = (info.name(), info.config.as_object());
+    let history = config.and_then(|config| Retention::from_config(config).per_subject);
+    let Some(first) = connection.first_message(stream, subject).await? else {
+        return Ok(true);
+    };
+    if ends_history(|name| first.header(name)) {
+        return Ok(false);
+    }
+    // No rollup has come before the count if its first message is still there afterwards.
+    let messages = connection.count_subject(stream, subject).await?;
+    let kept = connection.message_at(stream, first.sequence).await?;
+    Ok(history.is_none_or(|history| messages < history) && kept.is_some())
+}
