@@ -110,6 +110,7 @@ cases! {
     chunks_are_missed_whenever_their_object_was_described,
     expired_keys_are_no_loss,
     deleted_key_that_has_returned_is_found,
+    marker_that_a_point_does_not_follow_is_not_checked,
     key_that_is_not_counted_in_time_is_unknown,
     queues_that_were_rolled_back_keep_their_consumers,
 }

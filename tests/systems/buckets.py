@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import os
 from pathlib import Path
 
 from advice import TRIAGE, cases_of
@@ -135,6 +136,39 @@ async def deleted_key_that_has_returned_is_found(path: Path) -> None:
             for source in SOURCES:
                 (await servers.run(f"{LOGIN} {source}")).expect(11, "lacks message 2")
             await save(servers, number)
+
+
+async def marker_that_a_point_does_not_follow_is_not_checked(path: Path) -> None:
+    async def write(name: str, keys: range, *operations: str) -> None:
+        for key, operation in ((key, one) for key in keys for one in operations):
+            headers = {"KV-Operation": operation}
+            await client.publish(f"{name}.{key}", headers=headers)
+
+    # In one bucket the markers are too many, and in the other the values before them.
+    names = ("KV_markers", "KV_values", "KV_intact")
+    async with Servers(path, accounts=("shop",)) as servers:
+        await servers.start()
+        shop = await servers.login("shop")
+        client = shop.client.jetstream()
+        for name in names:
+            await shop.create(name, max_msgs_per_subject=5, allow_rollup_hdrs=True)
+        await write("KV_markers", range(300), "PUT", "DEL")
+        await write("KV_intact", range(300), "PUT", "DEL")
+        await write("KV_values", range(2000), "PUT")
+        await write("KV_values", range(1), "DEL")
+        await save(servers, 1)
+        encrypted = f"--repo e --recipient {os.environ['AGE_KEYS'].split()[0]}"
+        await servers.expect(0, f"backup system {encrypted} {servers.logins()}")
+        await client.delete_msg("KV_markers", 2)
+        await client.delete_msg("KV_values", 2001)
+        for name in names:
+            await shop.publish(name, 3)
+        for source in (*SOURCES, "--repo e"):
+            result = (await servers.run(f"{LOGIN} {source}")).json
+            cases, unchecked = cases_of(result), json.dumps(result["unchecked"])
+            passed = [one for one in names if cases[f"shop/{one}"] == "healthy"]
+            passed = [one for one in passed if one not in unchecked]
+            assert passed == ["KV_intact"], (source, cases, unchecked)
 
 
 async def key_that_is_not_counted_in_time_is_unknown(path: Path) -> None:

@@ -94,11 +94,11 @@ impl<'a> Present<'a> {
         baseline: &Baseline,
         kept: u64,
     ) -> Result<Lack, RequestError> {
-        let (mut lack, lacking) = (Lack::default(), baseline.lacking_in(&self.stored));
+        let history = Retention::from_config(self.config).per_subject;
+        let (mut lack, lacking) = (Lack::default(), baseline.lacking_in(&self.stored, history));
         let last = baseline
             .last_values()
             .filter(|_| !baseline.has_other_limits_than(self.info));
-        let history = Retention::from_config(self.config).per_subject;
         let Some(last) = last.filter(|_| !baseline.live().is_subset(&self.stored)) else {
             lack.is_unproved = !lacking.is_empty();
             return Ok(lack);

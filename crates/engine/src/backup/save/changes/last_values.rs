@@ -89,11 +89,11 @@ impl LastValues {
         }
     }
 
-    /// Whether it has every value among these messages.
+    /// Whether it has every value among these messages, and every marker that hides one.
     pub(crate) fn covers(&self, sequences: &Sequences) -> bool {
-        self.after == 0
-            || (sequences - sequences_of(self.values.iter().chain(&self.chunks))).rank(self.after)
-                == 0
+        let mut known = sequences_of(self.values.iter().chain(&self.chunks));
+        known.extend(self.deletions.iter().map(|[marker, _]| *marker));
+        self.after == 0 || (sequences - known).rank(self.after) == 0
     }
 
     pub(crate) fn subjects(&self) -> BTreeSet<u64> {

@@ -133,16 +133,28 @@ impl ValueCollector {
         }
         let hidden = has_ended.then(|| self.values.remove(&digest)).flatten();
         if is_marker(header("KV-Operation")) {
+            let hides_values = self.history != Some(1) && header("Nats-Rollup").is_none();
             self.markers.insert(sequence);
-            self.deletions
-                .extend(hidden.map(|runs| [sequence, end_of(&runs)]));
-            if self.deletions.len() > self.capacity {
-                self.deletions.pop_first();
+            if hides_values {
+                self.add_deletion(sequence, hidden.map(|runs| end_of(&runs)));
             }
         } else if Expiry::has_own_ttl(message) {
             self.values.remove(&digest);
         } else {
             self.add_value(digest, message);
+        }
+    }
+
+    /// `value` is the last one of its key, if that is followed.
+    fn add_deletion(&mut self, marker: u64, value: Option<u64>) {
+        self.deletions.extend(value.map(|value| [marker, value]));
+        if value.is_none() && self.after > 0 {
+            self.after = marker;
+        }
+        if self.deletions.len() > self.capacity
+            && let Some([dropped, _]) = self.deletions.pop_first()
+        {
+            self.after = self.after.max(dropped);
         }
     }
 

@@ -32,9 +32,15 @@ impl Baseline {
         !self.holdings.markers.is_empty()
     }
 
-    /// Returns its messages that a stream lacks, except for the markers of deleted keys.
-    pub(crate) fn lacking_in(&self, stored: &Sequences) -> Sequences {
-        &self.live - stored - &self.holdings.markers
+    /// Returns its messages that a stream lacks. With a `history` of one, the markers of deleted keys hide no values, and do not
+    /// count.
+    pub(crate) fn lacking_in(&self, stored: &Sequences, history: Option<u64>) -> Sequences {
+        let lacking = &self.live - stored;
+        if history == Some(1) {
+            lacking - &self.holdings.markers
+        } else {
+            lacking
+        }
     }
 
     /// Counts those of its values and chunks that are gone without a successor, and that limits do not explain. Limits remove
