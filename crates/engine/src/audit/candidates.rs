@@ -80,9 +80,11 @@ pub(super) fn read_earlier_gaps(found: &mut AccountBackups, reading: Reading<'_>
                 || (is_recent && outline.hides_rollbacks() && reading.deadline.is_some())
         })
     });
-    for (_, (backup, outline)) in due {
+    for (index, (backup, outline)) in due {
         match reading.read(backup) {
-            Ok(Some(read)) => *outline = read,
+            Ok(Some(read)) if index < MAX_EARLIER_READS => *outline = read,
+            // Only the keys of recent backups are compared.
+            Ok(Some(read)) => *outline = read.without_keys(),
             Ok(None) | Err(_) => found.unread += 1,
         }
     }

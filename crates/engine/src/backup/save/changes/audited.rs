@@ -196,10 +196,10 @@ impl Baseline {
         newest: &Self,
         seen: Observation,
     ) -> u64 {
-        let markers = &self.holdings.markers;
-        if markers.is_empty() {
+        if !self.has_markers() {
             return 0;
         }
+        let markers = &self.holdings.markers;
         let mut removal = self.least_removal(info, &self.holdings, &(markers - &newest.live));
         removal.trimmed = removal.compacted;
         removal.count_observed(info, &[], seen)

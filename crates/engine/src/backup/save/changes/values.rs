@@ -18,6 +18,11 @@ impl Baseline {
         self.last_values.as_ref()
     }
 
+    pub(crate) fn without_keys(mut self) -> Self {
+        self.last_values = None;
+        self
+    }
+
     /// Whether a value can be gone because its successor has expired.
     pub(crate) fn has_used_ttls(&self, config: &Map<String, Value>) -> bool {
         // Clients allow TTLs for every bucket, but use them only with this setting.
