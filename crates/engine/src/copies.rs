@@ -90,14 +90,17 @@ impl<'a> UpstreamName<'a> {
         }
     }
 
+    /// Returns the connection of a copy with the API of this upstream.
+    pub(crate) fn through(self, connection: &Connection) -> Connection {
+        (self.api).map_or_else(|| connection.clone(), |api| connection.with_api(api))
+    }
+
     /// Requests the last sequence. Returns `None` without a leader: any replica responds then, and it may be behind.
     pub(crate) async fn last_sequence(
         self,
         connection: &Connection,
     ) -> Result<Option<u64>, RequestError> {
-        let external = self.api.map(|api| connection.with_api(api));
-        let connection = external.as_ref().unwrap_or(connection);
-        let info = connection.stream_info(self.name).await?;
+        let info = self.through(connection).stream_info(self.name).await?;
         Ok(info.is_from_leader().then_some(info.state.last_seq))
     }
 

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::logins::Logins;
 use crate::backup::{
-    AccountPlan, BackupError, CHECK_TIMEOUT, Result, SearchBudget, TargetAccount,
+    AccountPlan, BackupError, CHECK_TIMEOUT, Result, SearchBudget, StayingUpstream, TargetAccount,
     check_foreign_copy, check_linked_upstreams, find_position_within,
 };
 use crate::copies::{StreamKey, UpstreamName, skipped_messages};
@@ -103,9 +103,12 @@ pub(super) async fn check_copies(
             restored.insert(StreamKey::new(id, &plan.stream));
         }
     }
+    let staying = find_staying((system, logins), survey, &restored, accounts).await;
+    let budget = &SearchBudget::new(CHECK_TIMEOUT);
     for account in accounts.values_mut() {
         for (backup, plan) in account.plan.restored_mut() {
-            check_linked_upstreams(&account.connection, backup, plan, &ends).await?;
+            check_linked_upstreams(&account.connection, backup, plan, (&ends, &staying), budget)
+                .await?;
         }
     }
     reject_copies_of_refused(accounts);
@@ -118,6 +121,46 @@ pub(super) async fn check_copies(
     }
     check_copies_of_skipped((survey, &imports), &restored, accounts).await?;
     check_survivors((system, logins), (survey, &imports), &restored, accounts).await
+}
+
+/// Returns the upstreams of restored copies in other accounts that exist, and are not restored.
+async fn find_staying(
+    (system, logins): (&SystemConnection, &Logins),
+    survey: &Survey,
+    restored: &BTreeSet<StreamKey>,
+    accounts: &BTreeMap<String, PlannedAccount>,
+) -> BTreeMap<StreamKey, StayingUpstream> {
+    let mut keys = BTreeSet::new();
+    for account in accounts.values() {
+        let names = (account.plan.streams()).flat_map(|one| UpstreamName::all_of(&one.config));
+        keys.extend(names.filter_map(|name| name.api.and(name.key(&account.connection))));
+    }
+    keys.retain(|key| !restored.contains(key) && survey.streams.contains_key(key));
+    let ids = keys.iter().map(|key| key.account.clone()).collect();
+    let readers = connect((system, logins), accounts, ids).await;
+    BTreeMap::from_iter(keys.into_iter().map(|key| {
+        let (info, reader) = (
+            survey.streams[&key].info.clone(),
+            readers.get(&key.account).cloned(),
+        );
+        (key, StayingUpstream { info, reader })
+    }))
+}
+
+/// Returns the logins of these accounts, also of those that the restore leaves out.
+async fn connect(
+    (system, logins): (&SystemConnection, &Logins),
+    accounts: &BTreeMap<String, PlannedAccount>,
+    mut ids: BTreeSet<String>,
+) -> BTreeMap<String, Connection> {
+    let planned = accounts.iter().filter(|(id, _)| ids.remove(*id));
+    let mut all =
+        BTreeMap::from_iter(planned.map(|(id, one)| (id.clone(), one.connection.clone())));
+    if !ids.is_empty() {
+        let others = logins.connect(system, &ids).await.by_account;
+        all.extend(others.into_iter().map(|(id, one)| (id, one.connection)));
+    }
+    all
 }
 
 /// The plan of an account knows only its own upstreams.
@@ -254,17 +297,13 @@ async fn check_survivors(
     let sourcing = survivors
         .iter()
         .filter(|(_, info, ..)| info.mirror.is_none());
-    let mut others = BTreeSet::from_iter(sourcing.map(|(key, ..)| key.account.clone()));
-    others.retain(|id| !accounts.contains_key(id));
-    let others = match others.is_empty() {
-        true => BTreeMap::new(),
-        false => logins.connect(system, &others).await.by_account,
-    };
+    let ids = sourcing.map(|(key, ..)| key.account.clone()).collect();
+    let readers = connect((system, logins), accounts, ids).await;
     let (budget, mut targets) = (&SearchBudget::new(CHECK_TIMEOUT), BTreeMap::new());
     for (key, info, config, upstream) in survivors {
         let label = format!("{}/{}", survey.accounts[&key.account], key.name);
         let reader = accounts.get(&key.account).map(|one| &one.connection);
-        let reader = (reader.or(others.get(&key.account).map(|one| &one.connection))).cloned();
+        let reader = reader.or(readers.get(&key.account)).cloned();
         let Some(account) = accounts.get_mut(&upstream.account) else {
             continue;
         };

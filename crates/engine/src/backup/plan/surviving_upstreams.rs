@@ -1,4 +1,4 @@
-//! Finds restored mirrors, and restored streams with sources, that are ahead of their upstream.
+//! Finds restored mirrors, and restored streams with sources, that are ahead of their upstream, or of another history than it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -7,11 +7,12 @@ use futures_util::StreamExt as _;
 use tokio::time::{Instant, timeout_at};
 
 use super::restore_plan::RestorePlan;
+use super::search_budget::SearchBudget;
 use super::stream_backup::StreamBackup;
 use super::target_account::TargetAccount;
-use crate::backup::blocking::run_blocking;
+use super::upstream_history::{LastCopied, StayingUpstream};
 use crate::backup::error::Result;
-use crate::copies::{SOURCE_HEADER, SourcePosition, StreamKey, UpstreamName, skipped_messages};
+use crate::copies::{StreamKey, UpstreamName, skipped_messages};
 use crate::jetstream::Connection;
 use lifeboat_archive::offline::is_mirror;
 
@@ -21,6 +22,8 @@ pub(crate) const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The remedy for a mirror that is ahead. A mirror cannot be moved back.
 pub(super) const RECREATE_MIRROR: &str = "delete the mirror and create it again";
+
+const RECREATE_COPY: &str = "create this stream again in place of its restore";
 
 /// Returns the remedy for a source that is ahead. Servers keep one position for each filter of a source.
 pub(crate) fn restart_source(upstream_last: u64) -> String {
@@ -35,6 +38,7 @@ struct Upstream {
     label: String,
     key: String,
     last: Result<u64, String>,
+    staying: Option<StayingUpstream>,
 }
 
 /// Adds a note for each upstream that a stream is ahead of. Returns the last sequence of the upstream of each mirror.
@@ -42,10 +46,10 @@ pub(super) async fn check_upstreams(
     target: &TargetAccount,
     streams: &mut [(&StreamBackup, &mut RestorePlan)],
 ) -> Result<BTreeMap<String, u64>> {
-    let mut ends = BTreeMap::new();
+    let (mut ends, budget) = (BTreeMap::new(), &SearchBudget::new(CHECK_TIMEOUT));
     for (index, upstreams) in find_upstreams(target, streams).await {
         let (backup, plan) = &mut streams[index];
-        let end = compare(backup, plan, upstreams).await?;
+        let end = compare(backup, plan, upstreams, budget).await?;
         ends.extend(end.map(|end| (plan.stream.clone(), end)));
     }
     Ok(ends)
@@ -56,18 +60,24 @@ pub(crate) async fn check_linked_upstreams(
     connection: &Connection,
     backup: &StreamBackup,
     plan: &mut RestorePlan,
-    ends: &BTreeMap<StreamKey, u64>,
+    (ends, staying): (
+        &BTreeMap<StreamKey, u64>,
+        &BTreeMap<StreamKey, StayingUpstream>,
+    ),
+    budget: &SearchBudget,
 ) -> Result<()> {
     let upstreams = Vec::from_iter(UpstreamName::all_of(&plan.config).filter_map(|name| {
-        let last = ends.get(&name.api.and(name.key(connection))?).copied();
+        let key = name.api.and(name.key(connection))?;
+        let last = ends.get(&key).copied();
         let last = last.ok_or_else(|| String::from("it is not restored, and no server has it"));
         Some(Upstream {
             label: name.label(),
             key: name.header_key(),
             last,
+            staying: staying.get(&key).cloned(),
         })
     }));
-    compare(backup, plan, upstreams).await.map(drop)
+    compare(backup, plan, upstreams, budget).await.map(drop)
 }
 
 /// Returns the last sequence of the upstream if the stream is a mirror.
@@ -75,14 +85,33 @@ async fn compare(
     backup: &StreamBackup,
     plan: &mut RestorePlan,
     upstreams: Vec<Upstream>,
+    budget: &SearchBudget,
 ) -> Result<Option<u64>> {
     let mut end = None;
     let is_mirror = is_mirror(&plan.config);
-    let positions = match is_mirror {
-        true => vec![plan.last_sequence],
-        false => source_positions(backup, &upstreams).await?,
+    let keys = (upstreams.iter()).map(|one| (!is_mirror).then(|| one.key.clone()));
+    let copied = match upstreams
+        .iter()
+        .any(|one| !is_mirror || one.staying.is_some())
+    {
+        true => LastCopied::read(backup, keys.collect()).await?,
+        false => vec![LastCopied::default(); upstreams.len()],
     };
-    for (Upstream { label, last, .. }, position) in upstreams.into_iter().zip(positions) {
+    for (upstream, mut copied) in upstreams.into_iter().zip(copied) {
+        let Upstream {
+            label,
+            key,
+            last,
+            staying,
+        } = upstream;
+        if staying.is_some() {
+            copied = copied.with_removed(backup, &key)?;
+        }
+        let position = if is_mirror {
+            plan.last_sequence
+        } else {
+            copied.sequence
+        };
         let last = match last {
             Ok(last) => last,
             Err(_) if position == 0 => continue,
@@ -106,8 +135,31 @@ async fn compare(
                  restore a newer backup of {label}, or {remedy}"
             )
         }));
+        if let Some(staying) = staying.filter(|_| position <= last) {
+            let outcome = staying.has_begun_again(&copied, budget).await;
+            note_history(plan, (&label, position), outcome);
+        }
     }
     Ok(end)
+}
+
+fn note_history(
+    plan: &mut RestorePlan,
+    (label, position): (&str, u64),
+    has_begun_again: Result<bool, &str>,
+) {
+    match has_begun_again {
+            Ok(has_begun_again) => plan.add_harm(has_begun_again.then(|| {
+                format!(
+                    "it has copied {label} up to sequence {position}, but that stream has other messages there now, which \
+                     it will not receive; restore {label} too, or {RECREATE_COPY}"
+                )
+            })),
+            Err(reason) => plan.notes.push(format!(
+                "it is unknown whether its upstream {label} was rolled back or created again ({reason}); if so, it skips \
+                 the new messages up to sequence {position}"
+            )),
+        }
 }
 
 /// Returns the upstreams that are restored or may exist, by the index of their copy.
@@ -151,46 +203,26 @@ async fn request(
     restored_end: Option<u64>,
     deadline: Instant,
 ) -> Option<Upstream> {
-    let last = async {
-        match restored_end {
-            Some(end) => Ok(Some(end)),
-            None => name.last_sequence(&target.connection).await,
-        }
-    };
-    let last = match timeout_at(deadline, last).await {
-        Ok(Ok(Some(last))) => Ok(last),
-        Ok(Ok(None)) => Err(String::from("it has no leader")),
-        Ok(Err(error)) if error.is_stream_not_found() => return None,
-        Ok(Err(error)) => Err(error.to_string()),
-        Err(_) => Err(String::from("no response in time")),
+    let (reader, mut staying) = (name.through(&target.connection), None);
+    let last = match restored_end {
+        Some(end) => Ok(end),
+        None => match timeout_at(deadline, reader.stream_info(name.name)).await {
+            // Without a leader any replica responds, and it may be behind.
+            Ok(Ok(info)) if !info.is_from_leader() => Err(String::from("it has no leader")),
+            Ok(Ok(info)) => {
+                let (last, reader) = (info.state.last_seq, Some(reader));
+                staying = Some(StayingUpstream { info, reader });
+                Ok(last)
+            }
+            Ok(Err(error)) if error.is_stream_not_found() => return None,
+            Ok(Err(error)) => Err(error.to_string()),
+            Err(_) => Err(String::from("no response in time")),
+        },
     };
     Some(Upstream {
         label: name.label(),
         key: name.header_key(),
         last,
+        staying,
     })
-}
-
-/// Returns for each upstream the sequence of the last message that the backup has from it, or 0.
-async fn source_positions(backup: &StreamBackup, upstreams: &[Upstream]) -> Result<Vec<u64>> {
-    let keys = upstreams.iter().map(|upstream| upstream.key.clone());
-    let keys: Vec<String> = keys.collect();
-    let mut positions = vec![0; keys.len()];
-    if keys.is_empty() {
-        return Ok(positions);
-    }
-    let (archive, live) = (backup.archive.clone(), backup.scan.live.clone());
-    run_blocking(move || {
-        archive.messages(Some(&live), &mut |message| {
-            let header = message.header(SOURCE_HEADER).unwrap_or_default();
-            for (key, position) in keys.iter().zip(&mut positions) {
-                if let Some(found) = SourcePosition::parse(header, key) {
-                    *position = found.sequence;
-                }
-            }
-            Ok(())
-        })?;
-        Ok(positions)
-    })
-    .await?
 }
