@@ -212,6 +212,7 @@ async def unusable_jwts_are_not_taken_for_lost_data(path: Path) -> None:
         result = await servers.run(f"{TRIAGE} --backups b")
         result.expect(10, "shop has an expired JWT", "billing no longer has JetStream")
         assert not any(step["command"] for step in result.json["steps"])
+        await servers.expect(10, "audit --sys-context sys", "shop: its JWT has expired")
         dismissed = f"{TRIAGE} --backups b --dismiss 'shop/*' --dismiss 'billing/*'"
         (await servers.run(dismissed)).expect(0, "account shop is dismissed")
 

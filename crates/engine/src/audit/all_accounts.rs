@@ -7,20 +7,20 @@ use futures_util::future::BoxFuture;
 use lifeboat_wait::pause_for;
 
 use super::absence::{Absence, AbsenceKind};
+use super::account_names::account_names;
 use super::check_cluster::{Resilience, check_cluster};
+use super::check_jwts::check_jwts;
 use super::collect::{POLL_INTERVAL, SETTLE_TIMEOUT, skip_busy};
 use super::facts::{Facts, StreamFacts};
 use super::reader::Reader;
 use super::surplus::skip_counts;
 use super::system::SystemFinding;
-use super::system_backups::{SavedAccount, SystemBackups};
+use super::system_backups::{NO_BACKUP, SavedAccount, SystemBackups};
 use super::upstreams::{MirrorProgress, Upstream, name_of};
 use crate::backup::Observation;
 use crate::copies::StreamKey;
 use crate::jetstream::{Connection, RequestError, ServerReport};
-use crate::survey::{
-    Health, Imports, Quorum, Resolver, SeenStream, Survey, SystemConnection, unique_names,
-};
+use crate::survey::{Health, Imports, Quorum, SeenStream, Survey, SystemConnection};
 use lifeboat_archive::model::{NameFilter, SystemFilter};
 
 const SURVEY_WITHIN: Duration = Duration::from_secs(300);
@@ -107,6 +107,7 @@ fn audit_system_boxed<'a>(
                 }
             }
             skip_busy(&mut account.facts);
+            account.facts.skip_lagging_sources();
             account.note_silent_upstreams(id, &survey, &imports);
             skip_counts(&survey, id, &mut account.facts);
             if let Some(backups) = backups {
@@ -122,19 +123,19 @@ fn audit_system_boxed<'a>(
             audit.accounts.insert(name.clone(), account);
         }
         audit.findings = check_cluster(&survey, &health, &names, filter);
-        let mut saved = backups.map(SystemBackups::jwt_times).unwrap_or_default();
-        saved.retain(|id, _| {
-            names
-                .get(id)
-                .is_some_and(|name| audit.accounts.contains_key(name))
-        });
-        match Resolver::find_outdated_of(system, &saved).await {
-            Ok(ids) => audit
-                .findings
-                .extend(ids.iter().map(|id| SystemFinding::jwt_outdated(&names[id]))),
-            Err(error) => audit.facts.check_unanswered(format!(
-                "whether the servers have older JWTs than the backups: {error}"
+        let facts = &mut audit.facts;
+        match check_jwts((system, &survey, &health), (&names, filter), backups, facts).await {
+            Ok(findings) => audit.findings.extend(findings),
+            Err(error) => facts.check_unanswered(format!(
+                "whether JWTs are lost, have expired, or are older than those of the backups: {error}"
             )),
+        }
+        if let Some(backups) = backups {
+            let is_selected = |id: &str, name: &str| filter.streams_of(id, name).is_some();
+            backups.note_unsaved_accounts(&survey, is_selected, facts);
+            if survey.streams.is_empty() && backups.is_empty() && backups.systems.is_empty() {
+                facts.check_unanswered(NO_BACKUP);
+            }
         }
         Ok(audit)
     })
@@ -209,39 +210,6 @@ fn system_facts(survey: &Survey, health: &Health, backups: Option<&SystemBackups
         .flat_map(|one| &one.ignored)
         .for_each(|what| facts.check_unanswered(what));
     facts
-}
-
-/// Returns the names of the accounts that servers or backups have, by id.
-pub(crate) fn account_names(
-    survey: &Survey,
-    health: &Health,
-    backups: Option<&SystemBackups>,
-) -> BTreeMap<String, String> {
-    let ids = health
-        .accounts()
-        .chain(backups.iter().flat_map(|one| one.accounts.keys()));
-    let mut names = BTreeMap::from_iter(ids.map(|id| (id.clone(), id.clone())));
-    let systems = backups.iter().flat_map(|one| &one.systems);
-    for (id, entry) in systems.flat_map(|one| &one.record.accounts) {
-        names
-            .entry(id.clone())
-            .and_modify(|name| name.clone_from(&entry.name));
-    }
-    unique_names(names.into_iter().chain(survey.accounts.clone()))
-}
-
-impl SystemBackups {
-    /// Calls [`SavedAccount::dismiss`] for each account.
-    pub fn dismiss(&mut self, system: &SystemConnection, patterns: &[glob::Pattern]) {
-        let known = Survey {
-            accounts: system.roll_call.accounts(),
-            ..Survey::default()
-        };
-        let names = account_names(&known, &Health::default(), Some(self));
-        for (id, saved) in &mut self.accounts {
-            saved.dismiss(names.get(id).map(String::as_str), patterns);
-        }
-    }
 }
 
 /// Returns what the selected streams of an account lack of their backups.

@@ -80,6 +80,7 @@ fn observe_boxed<'a>(
     }
         settle(connection, poller.as_ref(), &mut facts.streams).await;
         skip_busy(&mut facts);
+        facts.skip_lagging_sources();
         Ok(facts)
     })
 }

@@ -14,6 +14,11 @@ pub(crate) fn is_dismissed(account: Option<&str>, path: &str, patterns: &[Patter
         .any(|one| one.matches(path) || full.as_ref().is_some_and(|full| one.matches(full)))
 }
 
+/// Whether a pattern matches all streams of an account.
+pub(crate) fn is_account_dismissed(name: &str, patterns: &[Pattern]) -> bool {
+    (patterns.iter()).any(|one| one.as_str().contains('/') && one.matches(&format!("{name}/")))
+}
+
 /// Returns the option that accepts what a stream has lost of a backup, and no later loss.
 pub(crate) fn dismissal_of(stream: &str, backup: &Backup) -> String {
     let pattern = format!("{}@{}", Pattern::escape(stream), backup.taken_at_text());

@@ -7,6 +7,7 @@ use serde::Serialize;
 
 use super::backups::Backups;
 use super::replica_counts::{Agreement, ReplicaComparison};
+use super::text::names;
 use super::upstreams::Upstream;
 use crate::jetstream::{ConsumerInfo, PeerInfo, ReplicaState, ServerReport, StreamInfo};
 
@@ -72,6 +73,18 @@ impl Facts {
             what: what.into(),
             no_response: true,
         });
+    }
+
+    /// Names the streams for which messages of a source wait. One look does not show whether they are stuck.
+    pub(super) fn skip_lagging_sources(&mut self) {
+        let infos = self.streams.iter().filter_map(|one| one.info.as_ref());
+        let lagging = infos.filter(|info| info.sources.iter().any(|one| one.lag > 0));
+        let lagging = names(lagging.map(StreamInfo::name), "");
+        if !lagging.is_empty() {
+            self.skip_check(format!(
+                "whether these streams catch up with their sources, which `lifeboat triage` watches: {lagging}"
+            ));
+        }
     }
 }
 

@@ -3,12 +3,14 @@
 
 mod absence;
 mod absences;
+mod account_names;
 mod all_accounts;
 mod backups;
 mod candidates;
 mod check;
 mod check_cluster;
 mod check_consumers;
+mod check_jwts;
 mod check_regions;
 mod check_servers;
 mod check_upstreams;
@@ -30,19 +32,21 @@ mod system_backups;
 #[cfg(test)]
 mod tests;
 mod text;
+mod unsaved;
 mod upstreams;
 
 pub use absence::{Absence, AbsenceKind};
 pub use absences::find_absences;
+pub(crate) use account_names::account_names;
 pub use all_accounts::{AccountAudit, SystemAudit, audit_system};
-pub(crate) use all_accounts::{account_names, compare_with_backups, facts_of};
+pub(crate) use all_accounts::{compare_with_backups, facts_of};
 pub use backups::{AccountBackups, Backup, BackupContent, Backups, RejectedBackup};
 pub use check::check;
 pub use check_cluster::Resilience;
 pub(crate) use check_cluster::find_full_storage;
 pub use collect::observe;
 pub use coverage::{BackupCoverage, age, coverage, messages_since};
-pub(crate) use dismissal::{dismissal_of, is_dismissed};
+pub(crate) use dismissal::{dismissal_of, is_account_dismissed, is_dismissed};
 pub use facts::{Facts, StreamFacts, Unchecked};
 pub use finding::{Finding, Kind, Severity};
 pub(crate) use pair::MAX_EARLIER_READS;

@@ -30,7 +30,7 @@ pub enum SystemKind {
     JetstreamOff,
     /// The storage of a server is almost used up.
     StorageFull,
-    /// Servers lack an account that has streams.
+    /// Servers lack an account, or can't use its JWT.
     AccountMissing,
     /// A server has not started its replica of a stream.
     ReplicaStopped,
@@ -63,7 +63,7 @@ impl SystemKind {
         ),
         (
             Self::AccountMissing,
-            "An account that has streams, but whose JWT or configuration the servers lack.",
+            "An account whose JWT is lost or has expired, or that has streams and no configuration.",
         ),
         (
             Self::ReplicaStopped,
@@ -169,19 +169,6 @@ impl SystemFinding {
             account: None,
             stream: None,
             detail,
-        }
-    }
-
-    pub(super) fn jwt_outdated(account: &str) -> Self {
-        let detail = "the servers have an older JWT than a backup, so it can lack limits, imports and revocations; run `lifeboat triage`";
-        Self {
-            account: Some(account.to_owned()),
-            ..Self::new(
-                Severity::Critical,
-                SystemKind::JwtOutdated,
-                "",
-                detail.to_owned(),
-            )
         }
     }
 

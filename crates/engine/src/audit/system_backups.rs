@@ -21,6 +21,8 @@ use lifeboat_archive::ReadCallback;
 use lifeboat_archive::model::{Identity, NameFilter, Origin, count, parse_time_ns};
 use lifeboat_archive::offline::{OfflineError, SystemRecord};
 
+pub(super) const NO_BACKUP: &str = "streams that were lost, because none exists and no backup was found; check the paths of the backups";
+
 /// What the backups and repositories of an account contain.
 #[derive(Debug, Clone, Default)]
 #[non_exhaustive]
@@ -72,8 +74,16 @@ impl SavedAccount {
         self.found.dismiss(account, patterns);
     }
 
+    /// Whether none of its streams has a backup.
+    pub(super) fn is_empty(&self) -> bool {
+        self.found.backups.newest.is_empty() && self.found.dismissed.is_empty()
+    }
+
     /// Adds the backups to the facts, and returns what the account lacks of them.
     pub async fn compare(&self, connection: &Connection, facts: &mut Facts) -> Vec<Absence> {
+        if facts.streams.is_empty() && self.is_empty() {
+            facts.check_unanswered(NO_BACKUP);
+        }
         self.compare_through(Reader::Account(connection), facts, &NameFilter::default())
             .await
     }
@@ -168,6 +178,7 @@ pub struct SystemBackups {
     pub ignored: Vec<String>,
     /// The oldest comes first.
     pub(crate) systems: Vec<SavedSystem>,
+    pub(super) dismissed: Vec<glob::Pattern>,
 }
 
 impl SystemBackups {
@@ -296,8 +307,6 @@ impl SystemBackups {
 
     /// Whether no stream of this system has a backup.
     pub(crate) fn is_empty(&self) -> bool {
-        self.accounts
-            .values()
-            .all(|one| one.found.backups.newest.is_empty() && one.found.dismissed.is_empty())
+        self.accounts.values().all(SavedAccount::is_empty)
     }
 }

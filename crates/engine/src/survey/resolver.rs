@@ -104,19 +104,6 @@ impl<'a> Resolver<'a> {
             .await
     }
 
-    /// Like [`Self::find_outdated`]. It opens the resolvers only if there is something to compare.
-    pub(crate) async fn find_outdated_of(
-        system: &'a SystemConnection,
-        saved: &BTreeMap<String, u64>,
-    ) -> Result<BTreeSet<String>> {
-        if !saved.is_empty()
-            && let Some(own) = Self::open_full(system, system.connection.request_timeout()).await?
-        {
-            return own.find_outdated(saved).await;
-        }
-        Ok(BTreeSet::new())
-    }
-
     /// Returns the accounts whose newest JWT meets a condition.
     fn select<'s>(
         &'s self,

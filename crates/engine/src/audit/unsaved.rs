@@ -1,0 +1,61 @@
+//! Names the accounts about which the backups say nothing, and the JWTs that only they have. Audits and triages share it.
+
+use std::collections::BTreeSet;
+
+use super::dismissal::is_account_dismissed;
+use super::facts::Facts;
+use super::system_backups::SystemBackups;
+use super::text::names;
+use crate::survey::Survey;
+
+impl SystemBackups {
+    /// An account without a backup can have lost anything. A record that lists it shows that it had no streams.
+    pub(crate) fn note_unsaved_accounts(
+        &self,
+        survey: &Survey,
+        is_selected: impl Fn(&str, &str) -> bool,
+        facts: &mut Facts,
+    ) {
+        let is_saved = |id: &String| {
+            let is_listed = (self.systems.iter()).any(|one| one.record.accounts.contains_key(id));
+            self.accounts.get(id).is_some_and(|one| !one.is_empty())
+                || (is_listed && survey.streams_of(id).next().is_none())
+        };
+        let unsaved =
+            (survey.accounts.iter()).filter(|(id, name)| is_selected(id, name) && !is_saved(id));
+        let unsaved = names(unsaved.map(|(_, name)| name.as_str()), "");
+        if !unsaved.is_empty() {
+            facts.skip_check(format!(
+                "what these accounts have lost, because no backup of theirs was found: {unsaved}"
+            ));
+        }
+    }
+
+    /// Returns the names of the accounts whose JWTs the newest backup has, and the servers lack. Those that only older ones have
+    /// can have been deleted, so they are only noted.
+    pub(crate) fn find_lost_jwts(
+        &self,
+        is_known: impl Fn(&str, &str) -> bool,
+        facts: &mut Facts,
+    ) -> Vec<&str> {
+        let (mut seen, mut lost, mut earlier) = (BTreeSet::new(), Vec::new(), Vec::new());
+        for (age, saved) in self.systems.iter().rev().enumerate() {
+            for (id, entry) in &saved.record.accounts {
+                if (entry.jwt.is_some() || entry.jwt_issued_at.is_some())
+                    && seen.insert(id)
+                    && !is_known(id, &entry.name)
+                    && !is_account_dismissed(&entry.name, &self.dismissed)
+                {
+                    if age == 0 { &mut lost } else { &mut earlier }.push(entry.name.as_str());
+                }
+            }
+        }
+        if !earlier.is_empty() {
+            facts.skip_check(format!(
+                "whether these accounts were deleted on purpose, because only older backups have their JWTs: {}",
+                names(earlier.into_iter(), "")
+            ));
+        }
+        lost
+    }
+}
