@@ -116,6 +116,17 @@ cases! {
 }
 
 cases! {
+    stale:
+    copies_do_not_fit_an_upstream_that_has_outgrown_them,
+    emptied_copies_do_not_fit_an_upstream_that_was_created_again,
+    mirror_is_not_restored_beyond_its_upstream,
+    source_that_takes_no_messages_is_not_healthy,
+    accounts_without_backups_are_named,
+    jwts_of_accounts_without_streams_are_missed,
+    lost_majority_is_restored_if_the_survivor_is_older,
+}
+
+cases! {
     links:
     copies_without_the_import_of_their_messages_are_named,
     source_resumes_where_the_restore_says,

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use futures_util::{FutureExt as _, StreamExt as _, stream};
 use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
+use time::OffsetDateTime;
 
 use super::roll_call::{Quorum, RollCall, Server, peer_name};
 use crate::copies::StreamKey;
@@ -25,6 +26,7 @@ const PARALLEL_ACCOUNTS: usize = 8;
 pub(crate) struct Replica {
     pub(crate) state: ReplicaState,
     pub(crate) first_time_ns: Option<i64>,
+    last_time_ns: Option<i64>,
     /// Whether it reports itself as the leader.
     pub(crate) is_leader: bool,
     /// Whether the server has dropped damaged messages since its start.
@@ -45,6 +47,14 @@ pub(crate) struct SeenStream {
 }
 
 impl SeenStream {
+    /// Whether no replica has reached this sequence, or has a message from after this time.
+    pub(crate) fn ends_before(&self, sequence: u64, time: OffsetDateTime) -> bool {
+        self.replicas.values().all(|one| {
+            one.state.last_seq < sequence
+                && one.last_time_ns.map(i128::from) <= Some(time.unix_timestamp_nanos())
+        })
+    }
+
     fn parse(node: &str, detail: &Value) -> Option<Self> {
         let (mut info, state) = (StreamInfo::deserialize(detail).ok()?, &detail["state"]);
         let group = info.cluster.get_or_insert_default();
@@ -69,6 +79,7 @@ impl SeenStream {
         let replica = Replica {
             state: ReplicaState::deserialize(state).ok()?,
             first_time_ns: state["first_ts"].as_str().and_then(parse_time_ns),
+            last_time_ns: state["last_ts"].as_str().and_then(parse_time_ns),
             is_leader,
             has_dropped: state["lost"]["msgs"]
                 .as_array()

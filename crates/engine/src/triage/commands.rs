@@ -106,12 +106,14 @@ impl<'a> Commands<'a> {
         )
     }
 
-    pub(super) fn push_jwts(self, saved: &SavedSystem) -> String {
-        let dismissed = saved
-            .record
-            .accounts
-            .values()
-            .filter(|one| self.options.dismisses_account(&one.name));
+    /// Unless it `adds` accounts, it leaves out those that the servers lack. They can have been deleted.
+    pub(super) fn push_jwts(self, saved: &SavedSystem, adds: bool) -> String {
+        let is_absent = |id| (self.situation.jwts.as_ref()).is_some_and(|all| !all.contains(id));
+        let dismissed = (saved.record.accounts.iter())
+            .filter(|(id, one)| {
+                self.options.dismisses_account(&one.name) || (!adds && is_absent(*id))
+            })
+            .map(|(_, one)| one);
         let excluded = dismissed
             .flat_map(|one| option_words("--exclude-account", &Pattern::escape(&one.name)));
         self.restore_system(

@@ -59,7 +59,7 @@ impl Situation {
                 for one in read.unchecked.iter().filter(|_| !read.is_late) {
                     (self.facts).skip_check(format!("account {name}: {}", one.what));
                 }
-            } else if !facts.streams.is_empty() {
+            } else if !facts.streams.is_empty() && backups.accounts.contains_key(id) {
                 unread.push(name);
             }
             for one in absences {

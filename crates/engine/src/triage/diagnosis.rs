@@ -9,10 +9,10 @@ use super::result::Case::{Blocked, Healthy, Repairing, Unknown};
 use super::result::{Condition, NodeState};
 use super::situation::Situation;
 use super::stream::Stream;
-use crate::audit::Difference;
+use crate::audit::{Difference, is_dismissed};
 use crate::backup::{PLACEMENT_PROBE_PREFIX, has_marker};
 use crate::copies::StreamKey;
-use crate::survey::{Placement, SeenStream};
+use crate::survey::{Placement, Quorum, SeenStream};
 use lifeboat_archive::model::{NameFilter, count};
 
 pub(super) fn diagnose(situation: &Situation, options: &TriageOptions) -> Findings {
@@ -42,10 +42,13 @@ pub(super) fn diagnose(situation: &Situation, options: &TriageOptions) -> Findin
         Findings::from_iter(keys.iter().map(|key| (key.clone(), stream(key).judge())));
     // A mirror that is taken back can have mirrors too.
     loop {
-        let changed = Vec::from_iter(
-            keys.iter()
-                .filter_map(|key| Some((key.clone(), stream(key).judge_mirror(&findings)?))),
-        );
+        let changed = Vec::from_iter(keys.iter().filter_map(|key| {
+            let own = stream(key).judge_mirror(&findings);
+            Some((
+                key.clone(),
+                own.or_else(|| stream(key).judge_restored_copy(&findings))?,
+            ))
+        }));
         if changed.is_empty() {
             return findings;
         }
@@ -73,10 +76,13 @@ impl Stream<'_> {
             );
         } else if situation.needs_rebuild() {
             let detail = "the meta group has lost its quorum for good, so it needs a new cluster; messages that had reached only the lost servers are lost";
-            return Finding {
-                missing: vec![Condition::MetaQuorum],
-                ..Finding::salvage(seen.replicas.keys(), detail)
-            };
+            return self.unless_outdated(
+                seen,
+                Finding {
+                    missing: vec![Condition::MetaQuorum],
+                    ..Finding::salvage(seen.replicas.keys(), detail)
+                },
+            );
         } else if has_marker(&seen.info.config) {
             return Finding::new(
                 Unknown,
@@ -137,8 +143,14 @@ impl Stream<'_> {
     /// Finds replicas whose servers are gone, and says why they are not replaced.
     fn judge_group(self, seen: &SeenStream) -> Option<Finding> {
         let (situation, placement) = (self.situation, Placement::of(seen));
-        let (call, quorum) = (situation.call(), seen.quorum(situation.call()));
-        let absent = Vec::from_iter(seen.peers.iter().filter(|peer| call.server(peer).is_none()));
+        let (call, mut quorum) = (situation.call(), seen.quorum(situation.call()));
+        let mut absent =
+            Vec::from_iter(seen.peers.iter().filter(|peer| call.server(peer).is_none()));
+        // A server that has restarted without a meta leader does not name its peers.
+        if situation.lacks_meta_quorum() && seen.peers.len() == 1 && placement.replicas > 1 {
+            quorum = Quorum::new(placement.replicas, seen.replicas.len());
+            absent = call.absent().map(|one| &one.name).collect();
+        }
         let lacking = placement.replicas.saturating_sub(quorum.responding);
         if lacking == 0 && absent.is_empty() {
             return None;
@@ -182,8 +194,35 @@ impl Stream<'_> {
         } else if quorum.survives.is_none() {
             finding.disks.extend(seen.replicas.keys().cloned());
             finding.detail.push_str("; messages that had reached only the lost servers are lost, and consumers can start again");
+            finding = self.unless_outdated(seen, finding);
         }
         Some(finding)
+    }
+
+    /// A server that was down can be the only one left. The cluster needs the same repair, but then the backup has more.
+    fn unless_outdated(self, seen: &SeenStream, finding: Finding) -> Finding {
+        let account = Some(self.situation.account_name(&self.key.account).as_str());
+        let newer = self
+            .best_backup()
+            .filter(|backup| seen.ends_before(backup.last_sequence, backup.taken_at));
+        let Some(backup) =
+            newer.filter(|_| !is_dismissed(account, &self.key.name, &self.options.dismissed))
+        else {
+            return finding;
+        };
+        let nodes = list(seen.replicas.keys());
+        let restore = self.restore(
+            backup,
+            &format!(
+                "most of its servers are lost, and its replica on {nodes} is older than its backup"
+            ),
+        );
+        Finding {
+            missing: finding.missing,
+            disks: finding.disks,
+            new_nodes: finding.new_nodes,
+            ..restore
+        }
     }
 
     fn judge_progress(self, seen: &SeenStream) -> Option<Finding> {

@@ -38,8 +38,8 @@ impl Plan<'_> {
         let (in_memory, on_disk): (Vec<_>, Vec<_>) = salvaged.into_iter().partition(is_in_memory);
         if !in_memory.is_empty() {
             let text = [
-                "Try `lifeboat backup stream` for",
-                ": memory storage is lost when its servers stop.",
+                "Save the messages of",
+                " before you continue: memory storage is lost when its servers stop. Try `lifeboat backup stream`. If that fails without a meta leader, read them with an existing consumer, or with direct gets if the stream allows those.",
             ];
             self.steps
                 .push(self.step_for(Action::Inspect, text, &in_memory));

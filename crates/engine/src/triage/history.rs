@@ -142,9 +142,7 @@ impl Stream<'_> {
                     dismissal_of(&self.situation.label(self.key), newest)
                 ),
             ),
-            _ if seen.info.state.messages >= self.best_backup()?.messages.max(1)
-                || self.is_new_copy(seen) =>
-            {
+            _ if Self::has_more_than(seen, self.best_backup()?) || self.is_new_copy(seen) => {
                 let backup = self.best_backup()?;
                 Finding::new(
                     Unknown,
@@ -166,6 +164,12 @@ impl Stream<'_> {
                 )
             }
         })
+    }
+
+    /// An old state of a queue has more jobs than a later one, but they are done.
+    fn has_more_than(seen: &SeenStream, backup: &Backup) -> bool {
+        seen.info.state.messages >= backup.messages.max(1)
+            && (backup.messages == 0 || !seen.ends_before(backup.last_sequence, backup.taken_at))
     }
 
     /// Whether it was created after its backup, and has copied upstreams that need no restore. That is the remedy for a copy

@@ -8,9 +8,9 @@ use super::situation::Fork;
 use super::stream::Stream;
 use crate::audit::{describe_surplus, is_dismissed, is_set_back_by_server};
 use crate::backup::restart_source;
-use crate::copies::{SourcePosition, UpstreamName, skipped_messages};
+use crate::copies::{SourcePosition, StreamKey, UpstreamName, skipped_messages};
 use crate::survey::SeenStream;
-use lifeboat_archive::offline::short_hash;
+use lifeboat_archive::offline::{is_mirror, short_hash};
 
 impl Stream<'_> {
     pub(super) fn find_broken_link(self) -> Option<String> {
@@ -70,9 +70,18 @@ impl Stream<'_> {
         })
     }
 
-    /// Servers up to 2.12 leave a mirror stuck for good, after it was ahead of its upstream.
+    /// Servers up to 2.12 leave a mirror stuck for good, after it was ahead of its upstream. Any copy stops at a message that it
+    /// rejects.
     pub(super) fn find_stall(self, seen: &SeenStream) -> Option<String> {
         let Self { situation, key, .. } = self;
+        if !situation.is_stalled(key, seen) {
+            return None;
+        } else if let Some(source) = situation.lagging_source(key, seen) {
+            return Some(format!(
+                "it takes no messages, although its source {} has {} more; if that lasts, it is full or rejects the next one, which the log of its leader shows",
+                source.name, source.lag
+            ));
+        }
         let upstream = situation.mirrored(key)?;
         let (own, end) = (
             seen.info.state,
@@ -84,7 +93,7 @@ impl Stream<'_> {
             }
             false => "raise --time-limit to see whether that lasts",
         };
-        (own.last_seq < end && situation.is_stalled(key, seen)).then(|| {
+        (own.last_seq < end).then(|| {
             format!(
                 "it stays at sequence {} of {end} of {}; {remedy}",
                 own.last_seq,
@@ -101,6 +110,46 @@ impl Stream<'_> {
             .filter(|_| !is_dismissed(account, &key.name, &self.options.dismissed))?;
         let detail = format!("{}, or pass --dismiss", describe_surplus(*surplus));
         Some(Finding::new(Unknown, detail))
+    }
+
+    /// Finds a copy whose backup does not fit its upstream, so that it would skip messages after its restore.
+    pub(super) fn judge_restored_copy(self, findings: &Findings) -> Option<Finding> {
+        let (situation, own) = (self.situation, &findings[self.key]);
+        let (backup, config) = own.backup.as_ref().zip(own.saved_config.as_ref())?;
+        let mut changed = UpstreamName::all_of(config).find_map(|name| {
+            let key = self.resolve_saved(name)?;
+            let (upstream, label) = (findings.get(&key)?, situation.label(&key));
+            let Some(end) = upstream.backup.as_ref().map(|one| one.last_sequence) else {
+                let is_open = upstream.case == Unknown && situation.has_certain_loss(&key);
+                return is_open.then(|| Finding::new(Unknown, format!(
+                    "it has lost messages that {} has, but would skip those of its upstream {label} after a restore; restore that stream first, or keep it and create this one again",
+                    self.place(backup)
+                )));
+            };
+            let reason = format!("its newest backup is ahead of sequence {end} of {label}, to which that is restored");
+            (is_mirror(config) && end < backup.last_sequence).then(|| match self.backup_up_to(end) {
+                Some(earlier) => self.restore(earlier, &format!("it has lost messages, and {reason}")),
+                None => Finding::new(Unknown, format!(
+                    "it has lost messages, and {reason}; read {} with `lifeboat cat`, and create the mirror again",
+                    self.place(backup)
+                )),
+            })
+        })?;
+        changed.disks.clone_from(&own.disks);
+        Some(changed)
+    }
+
+    /// The imports are read only for the copies that exist. The backups of the system have the others.
+    fn resolve_saved(self, name: UpstreamName<'_>) -> Option<StreamKey> {
+        let account = &self.key.account;
+        self.situation.imports.resolve(account, name).or_else(|| {
+            let systems = self.options.backups.as_ref()?.systems.iter().rev();
+            let entries = systems.filter_map(|one| one.record.accounts.get(account));
+            let mut imports = entries.flat_map(|one| &one.imports);
+            let import =
+                imports.find(|one| name.api == Some(&one.api) && one.stream == name.name)?;
+            Some(StreamKey::new(&import.account, name.name))
+        })
     }
 
     /// Finds a mirror that is ahead of its upstream, or will be after the restore of that.

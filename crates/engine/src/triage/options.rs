@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use glob::Pattern;
 
-use crate::audit::{Backup, SystemBackups};
+use crate::audit::{Backup, SystemBackups, is_account_dismissed};
 use crate::copies::StreamKey;
 use crate::system::Logins;
 
@@ -29,9 +29,7 @@ pub struct TriageOptions {
 impl TriageOptions {
     /// Whether a whole account is dismissed, as with `shop/*`.
     pub(super) fn dismisses_account(&self, name: &str) -> bool {
-        self.dismissed
-            .iter()
-            .any(|one| one.as_str().contains('/') && one.matches(&format!("{name}/")))
+        is_account_dismissed(name, &self.dismissed)
     }
 
     /// Returns the value of `--at` that a backup needs.

@@ -127,7 +127,8 @@ impl Plan<'_> {
             ),
         };
         self.steps.push(
-            Step::new(Action::PushJwts, text).by(saved.map(|one| self.commands.push_jwts(one))),
+            Step::new(Action::PushJwts, text)
+                .by(saved.map(|one| self.commands.push_jwts(one, true))),
         );
     }
 

@@ -160,11 +160,12 @@ impl Plan<'_> {
     fn republish(&mut self) {
         let mut replaced = self.streams(|one| one.backup.is_some());
         replaced.retain(|key| {
-            self.situation
-                .last
-                .streams
-                .get(key)
-                .is_some_and(|one| one.info.state.messages > 0)
+            let seen = self.situation.last.streams.get(key);
+            seen.zip(self.findings[*key].backup.as_ref())
+                .is_some_and(|(one, backup)| {
+                    one.info.state.messages > 0
+                        && !one.ends_before(backup.last_sequence, backup.taken_at)
+                })
         });
         if !replaced.is_empty() {
             let text = [
@@ -197,7 +198,7 @@ impl Plan<'_> {
                 "Push the JWTs of {names}, which only the backup has. For an account that you have deleted, pass --dismiss 'NAME/*'."
             );
             self.steps
-                .push(Step::new(Action::PushJwts, text).by(self.commands.push_jwts(saved)));
+                .push(Step::new(Action::PushJwts, text).by(self.commands.push_jwts(saved, true)));
         }
     }
 
@@ -223,7 +224,7 @@ impl Plan<'_> {
                 list(names)
             );
             self.steps
-                .push(Step::new(Action::PushJwts, text).by(self.commands.push_jwts(saved)));
+                .push(Step::new(Action::PushJwts, text).by(self.commands.push_jwts(saved, false)));
         }
     }
 

@@ -9,7 +9,7 @@ use super::options::TriageOptions;
 use super::plan::plan;
 use super::result::{Action, BackupChoice, Case, Step, StreamTriage, Triage, Verdict};
 use super::situation::Situation;
-use crate::audit::{Kind, SystemBackups, Unchecked};
+use crate::audit::{Facts, Kind, SystemBackups, Unchecked};
 use crate::backup::Result;
 use crate::survey::SystemConnection;
 use lifeboat_archive::model::count;
@@ -96,7 +96,7 @@ fn find_unchecked(situation: &Situation, backups: Option<&SystemBackups>) -> Vec
         .health
         .unanswered
         .iter()
-        .for_each(|what| facts.check_unanswered(what));
+        .for_each(|what| facts.check_unanswered(format!("{what}; raise --time-limit")));
     call.describe_other_domains()
         .for_each(|what| facts.skip_check(what));
     if !call.is_led() || (!situation.health.is_complete() && situation.health.unanswered.is_empty())
@@ -114,6 +114,17 @@ fn find_unchecked(situation: &Situation, backups: Option<&SystemBackups>) -> Vec
             "streams of {unlisted} that are only on {unseen} and in no backup; to list them, it needs a meta leader and a login (--context, --creds-dir)"
         ));
     }
+    let lagging = (situation.last.streams.iter()).filter(|(key, one)| {
+        situation.lagging_source(key, one).is_some() && !situation.is_stalled(key, one)
+    });
+    let lagging = list(&Vec::from_iter(
+        lagging.map(|(key, _)| situation.label(key)),
+    ));
+    if !lagging.is_empty() {
+        facts.skip_check(format!(
+            "whether these streams catch up with each of their sources: {lagging}"
+        ));
+    }
     let Some(backups) = backups else {
         let what = String::from(
             "streams that were lost, deleted or purged; pass --backups or --repo to find them",
@@ -124,8 +135,21 @@ fn find_unchecked(situation: &Situation, backups: Option<&SystemBackups>) -> Vec
         });
         return facts.unchecked;
     };
+    note_gaps_of_backups(situation, backups, &mut facts);
+    facts.unchecked
+}
+
+fn note_gaps_of_backups(situation: &Situation, backups: &SystemBackups, facts: &mut Facts) {
     if backups.is_empty() && backups.ignored.is_empty() {
         facts.check_unanswered("streams that were lost, because no backup of this system was found in a repository, or within four levels of directories. If the cluster has a new name, use `lifeboat restore system`");
+    }
+    if !backups.is_empty() {
+        backups.note_unsaved_accounts(&situation.last, |_, _| true, facts);
+    }
+    if let Some(known) = &situation.jwts {
+        // The plan pushes the others.
+        let is_known = |id: &str, _: &str| known.contains(id) || situation.expired.contains(id);
+        backups.find_lost_jwts(is_known, facts);
     }
     if situation.last.streams.is_empty() && situation.absences.is_empty() && !backups.is_empty() {
         facts.check_unanswered("whether the system has lost everything: it has no stream, and --dismiss hides all that it had");
@@ -153,5 +177,4 @@ fn find_unchecked(situation: &Situation, backups: Option<&SystemBackups>) -> Vec
             count(unread, "backup")
         ));
     }
-    facts.unchecked
 }

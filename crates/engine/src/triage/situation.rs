@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::result::NodeState;
 use crate::audit::{Absence, Difference, Facts, Severity, compare_replicas};
 use crate::copies::{SourcePosition, StreamKey, UpstreamName};
-use crate::jetstream::Connection;
+use crate::jetstream::{Connection, UpstreamInfo};
 use crate::survey::{Health, Imports, RollCall, SeenStream, Survey, is_same_node};
 
 /// The settings with which a copy leaves out the first messages.
@@ -116,12 +116,30 @@ impl Situation {
         self.lacks_meta_quorum() && self.undecided().is_empty() && is_old()
     }
 
-    /// Whether messages wait for a mirror, and it has taken none since the first survey.
+    /// Returns a source whose messages have waited for a stream in both surveys.
+    pub(super) fn lagging_source<'a>(
+        &self,
+        key: &StreamKey,
+        now: &'a SeenStream,
+    ) -> Option<&'a UpstreamInfo> {
+        let earlier = &self.first.streams.get(key)?.info.sources;
+        now.info.sources.iter().find(|one| {
+            let has_lagged = |own: &UpstreamInfo| {
+                (&own.name, &own.external) == (&one.name, &one.external) && own.lag > 0
+            };
+            one.lag > 0 && earlier.iter().any(has_lagged)
+        })
+    }
+
+    /// Whether messages wait for a copy, and it has taken none since the first survey.
     pub(super) fn is_stalled(&self, key: &StreamKey, now: &SeenStream) -> bool {
-        let (Some(mirror), Some(earlier)) = (&now.info.mirror, self.first.streams.get(key)) else {
+        let Some(earlier) = self.first.streams.get(key) else {
             return false;
         };
         let (config, last) = (&now.info.config["mirror"], now.info.state.last_seq);
+        let Some(mirror) = &now.info.mirror else {
+            return last <= earlier.info.state.last_seq && self.lagging_source(key, now).is_some();
+        };
         // A mirror that retries reports no lag. Without filters and gaps, it needs the newest message of its upstream.
         let takes_all =
             now.info.is_full_mirror() && STARTS.iter().all(|name| config[name].is_null());
