@@ -25,7 +25,7 @@ pub(crate) fn account_names(
 }
 
 impl SystemBackups {
-    /// Calls [`SavedAccount::dismiss`] for each account.
+    /// Calls [`SavedAccount::dismiss`](super::SavedAccount::dismiss) for each account.
     pub fn dismiss(&mut self, system: &SystemConnection, patterns: &[glob::Pattern]) {
         let known = Survey {
             accounts: system.roll_call.accounts(),
