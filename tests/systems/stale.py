@@ -33,7 +33,8 @@ async def publish_and_save(servers: Servers, directory: str) -> None:
     payloads = await (await servers.login("shop")).publish("ORDERS", 10)
     for account, name in COPIES:
         await (await servers.login(account)).wait_for(name, payloads)
-    await servers.expect(0, f"backup system {directory} {servers.logins()}")
+    for target in (directory, "--repo r"):
+        await servers.expect(0, f"backup system {target} {servers.logins()}")
 
 
 async def delete_copies(servers: Servers) -> None:
@@ -67,6 +68,8 @@ async def copies_do_not_fit_an_upstream_that_has_outgrown_them(path: Path) -> No
         assert list(cases_of(result).values()) == ["unknown"] * 4, result
         assert not any(step["command"] for step in result["steps"]), result
         assert await (await servers.login("billing")).streams() == []
+        advice = "leave out the streams that copy shop/ORDERS"
+        (await servers.run(f"{LOGINS} --repo r")).expect(10, advice)
 
 
 async def emptied_copies_do_not_fit_an_upstream_that_was_created_again(

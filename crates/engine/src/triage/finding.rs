@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::{Map, Value};
 
 use super::result::{Case, Condition};
+use super::situation::Situation;
 use crate::audit::Backup;
 use crate::copies::StreamKey;
 use crate::survey::Placement;
@@ -53,6 +54,20 @@ impl Finding {
             missing: vec![condition],
             ..Self::new(Case::Blocked, detail)
         }
+    }
+
+    /// Not set for a stream that only a repository has.
+    pub(super) fn config<'a>(
+        &'a self,
+        situation: &'a Situation,
+        key: &StreamKey,
+    ) -> Option<&'a Map<String, Value>> {
+        (self.saved_config.as_ref()).or_else(|| situation.last.streams.get(key)?.config())
+    }
+
+    /// Whether its stream has lost messages, and the user has to decide about its restore.
+    pub(super) fn has_open_loss(&self, situation: &Situation, key: &StreamKey) -> bool {
+        self.case == Case::Unknown && situation.has_certain_loss(key)
     }
 
     pub(super) fn with_new_nodes(mut self, placement: Placement, number: usize) -> Self {

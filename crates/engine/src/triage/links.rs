@@ -115,12 +115,12 @@ impl Stream<'_> {
     /// Finds a copy whose backup does not fit its upstream, so that it would skip messages after its restore.
     pub(super) fn judge_restored_copy(self, findings: &Findings) -> Option<Finding> {
         let (situation, own) = (self.situation, &findings[self.key]);
-        let (backup, config) = own.backup.as_ref().zip(own.saved_config.as_ref())?;
+        let (backup, config) = own.backup.as_ref().zip(own.config(situation, self.key))?;
         let mut changed = UpstreamName::all_of(config).find_map(|name| {
             let key = self.resolve_saved(name)?;
             let (upstream, label) = (findings.get(&key)?, situation.label(&key));
             let Some(end) = upstream.backup.as_ref().map(|one| one.last_sequence) else {
-                let is_open = upstream.case == Unknown && situation.has_certain_loss(&key);
+                let is_open = upstream.has_open_loss(situation, &key);
                 return is_open.then(|| Finding::new(Unknown, format!(
                     "it has lost messages that {} has, but would skip those of its upstream {label} after a restore; restore that stream first, or keep it and create this one again",
                     self.place(backup)

@@ -55,6 +55,7 @@ impl Plan<'_> {
                 .values()
                 .any(|(_, keys)| keys.len() == self.findings.len());
         self.warn_about_sources();
+        self.warn_about_copies();
         if !is_everything {
             self.push_saved_jwts();
         }
@@ -92,8 +93,7 @@ impl Plan<'_> {
             }
         }
         let needed_by = |key: &StreamKey| {
-            let seen = || self.situation.last.streams.get(key)?.config();
-            let config = self.findings[key].saved_config.as_ref().or_else(seen);
+            let config = self.findings[key].config(self.situation, key);
             let mut numbers = Vec::new();
             for name in config.into_iter().flat_map(UpstreamName::all_of) {
                 // The imports are read only for the copies that exist.
@@ -225,6 +225,23 @@ impl Plan<'_> {
             );
             self.steps
                 .push(Step::new(Action::PushJwts, text).by(self.commands.push_jwts(saved, false)));
+        }
+    }
+
+    /// A point does not show which streams are copies, but the plan of its restore does.
+    fn warn_about_copies(&mut self) {
+        let (situation, all) = (self.situation, self.findings.iter());
+        let open = all
+            .clone()
+            .filter(|(key, one)| one.has_open_loss(situation, key));
+        let open = Vec::from_iter(open.map(|(key, _)| key));
+        let mut restored = all.filter(|(_, one)| one.backup.is_some());
+        if !open.is_empty() && restored.any(|(key, one)| one.config(situation, key).is_none()) {
+            let text = [
+                "Run the restore with --dry-run first, and leave out the streams that copy",
+                ": they would skip messages.",
+            ];
+            self.steps.push(self.step_for(Action::Inspect, text, &open));
         }
     }
 

@@ -92,11 +92,9 @@ fn triage_boxed<'a>(
 
 fn find_unchecked(situation: &Situation, backups: Option<&SystemBackups>) -> Vec<Unchecked> {
     let (mut facts, call) = (situation.facts.clone(), situation.call());
-    situation
-        .health
-        .unanswered
-        .iter()
-        .for_each(|what| facts.check_unanswered(format!("{what}; raise --time-limit")));
+    situation.health.unanswered.iter().for_each(|what| {
+        facts.check_unanswered(format!("{what}; if it is slow, raise --time-limit"))
+    });
     call.describe_other_domains()
         .for_each(|what| facts.skip_check(what));
     if !call.is_led() || (!situation.health.is_complete() && situation.health.unanswered.is_empty())
