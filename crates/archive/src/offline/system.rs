@@ -52,6 +52,9 @@ pub struct AccountEntry {
     /// The streams that had to be saved. A point has them only if the account had no login.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub streams: BTreeSet<String>,
+    /// Whether it had streams that the patterns of the backup did not select.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_other_streams: bool,
     /// Where its login came from.
     pub login: Option<LoginSource>,
     /// The streams of other accounts that it copies.

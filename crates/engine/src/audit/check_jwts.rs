@@ -8,7 +8,7 @@ use super::system::SystemFinding;
 use super::system::SystemKind::{AccountMissing, JwtOutdated};
 use super::system_backups::SystemBackups;
 use crate::jetstream::Result;
-use crate::survey::{Health, Resolver, Survey, SystemConnection};
+use crate::survey::{Health, Resolver, Survey, SystemConnection, UNLISTED_JWTS};
 use lifeboat_archive::model::SystemFilter;
 
 const OUTDATED: &str = "the servers have an older JWT than a backup, so it can lack limits, imports and revocations; run `lifeboat triage`";
@@ -23,10 +23,13 @@ pub(super) async fn check_jwts(
     backups: Option<&SystemBackups>,
     facts: &mut Facts,
 ) -> Result<Vec<SystemFinding>> {
-    let Some(resolver) = Resolver::open_full(system, system.connection.request_timeout()).await?
-    else {
+    let Some(resolver) = Resolver::open(system, system.connection.request_timeout()).await? else {
         return Ok(Vec::new());
     };
+    if !resolver.can_store() {
+        facts.skip_check(UNLISTED_JWTS);
+        return Ok(Vec::new());
+    }
     let is_selected = |id: &str, name: &str| filter.streams_of(id, name).is_some();
     let is_audited = |id: &String| names.get(id).is_some_and(|name| is_selected(id, name));
     let finding = |name: &str, (severity, kind, detail): (_, _, &str)| SystemFinding {

@@ -9,7 +9,7 @@ use super::text::names;
 use crate::survey::Survey;
 
 impl SystemBackups {
-    /// An account without a backup can have lost anything. A record that lists it shows that it had no streams.
+    /// An account without a backup can have lost anything. The newest record that lists it shows whether it had streams.
     pub(crate) fn note_unsaved_accounts(
         &self,
         survey: &Survey,
@@ -17,9 +17,10 @@ impl SystemBackups {
         facts: &mut Facts,
     ) {
         let is_saved = |id: &String| {
-            let is_listed = (self.systems.iter()).any(|one| one.record.accounts.contains_key(id));
+            let entry = (self.systems.iter().rev()).find_map(|one| one.record.accounts.get(id));
+            let was_empty = entry.is_some_and(|one| !one.has_other_streams);
             self.accounts.get(id).is_some_and(|one| !one.is_empty())
-                || (is_listed && survey.streams_of(id).next().is_none())
+                || (was_empty && survey.streams_of(id).next().is_none())
         };
         let unsaved =
             (survey.accounts.iter()).filter(|(id, name)| is_selected(id, name) && !is_saved(id));

@@ -15,7 +15,7 @@ pub use connection::SystemConnection;
 pub(crate) use health::Health;
 pub(crate) use imports::{Imports, find_imports};
 pub(crate) use placement::Placement;
-pub(crate) use resolver::Resolver;
+pub(crate) use resolver::{Resolver, UNLISTED_JWTS};
 pub use roll_call::Quorum;
 pub(crate) use roll_call::{Member, RollCall, Server, is_same_node};
 pub(crate) use streams::{Replica, SeenStream, Survey, unique_names};

@@ -17,6 +17,9 @@ const LIST: &str = "$SYS.REQ.CLAIMS.LIST";
 const UPDATE: &str = "$SYS.REQ.CLAIMS.UPDATE";
 const PARALLEL_LOOKUPS: usize = 16;
 
+/// What can't be checked unless a resolver [can store](Resolver::can_store) JWTs.
+pub(crate) const UNLISTED_JWTS: &str = "whether JWTs have expired, are lost, or are older than those of a backup, because no resolver has the type `full`";
+
 /// The resolvers of a system with an operator.
 pub(crate) struct Resolver<'a> {
     system: &'a SystemConnection,
@@ -72,14 +75,6 @@ impl<'a> Resolver<'a> {
             stores: lists.len(),
             accounts,
         }))
-    }
-
-    /// Like [`Self::open`], but returns nothing for resolvers that list no accounts.
-    pub(crate) async fn open_full(
-        system: &'a SystemConnection,
-        within: Duration,
-    ) -> Result<Option<Self>> {
-        Ok(Self::open(system, within).await?.filter(Self::can_store))
     }
 
     /// Returns those of the `expected` accounts that are not listed because their JWT has expired.

@@ -170,6 +170,8 @@ impl Roster {
                 .unzip();
             entry.login = sessions.by_account.get(&id).map(|one| one.source.clone());
             entry.imports.extend(imports.streams_of(&id));
+            let all = known_streams((&id, &NameFilter::default()), &survey, &health);
+            entry.has_other_streams = all.iter().any(|name| !streams.matches(name));
             entry.clusters = find_homes(&survey, &id, &streams);
             if let Some(connection) = member(&sessions, (&id, &entry), &survey) {
                 let options = AccountOptions {

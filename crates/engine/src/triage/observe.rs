@@ -18,7 +18,7 @@ use crate::backup::{BackupError, Copied, Result, find_position, for_each_account
 use crate::copies::{SourcePosition, StreamKey};
 use crate::jetstream::{Connection, StreamInfo};
 use crate::survey::{
-    Health, Imports, Resolver, SeenStream, Survey, SystemConnection, is_same_node,
+    Health, Imports, Resolver, SeenStream, Survey, SystemConnection, UNLISTED_JWTS, is_same_node,
 };
 use lifeboat_archive::model::{did_you_mean, parse_time_ns};
 
@@ -147,6 +147,7 @@ impl Situation {
         (self.logins, self.listed) = (found.logins, found.listed);
         (self.health, self.positions) = (health, found.positions);
         self.facts.unchecked.extend(found.facts.unchecked);
+        self.facts.unchecked.extend(resolved.facts.unchecked);
     }
 
     /// What it has found stays if it is cancelled.
@@ -156,10 +157,14 @@ impl Situation {
         (accounts, saved): (&BTreeSet<String>, &BTreeMap<String, u64>),
         within: Duration,
     ) -> crate::jetstream::Result<()> {
-        if let Some(resolver) = Resolver::open_full(system, within).await? {
-            self.expired = resolver.find_expired(accounts).await?;
-            self.jwts = Some(resolver.accounts.clone());
-            self.outdated = resolver.find_outdated(saved).await?;
+        match Resolver::open(system, within).await? {
+            Some(resolver) if resolver.can_store() => {
+                self.expired = resolver.find_expired(accounts).await?;
+                self.jwts = Some(resolver.accounts.clone());
+                self.outdated = resolver.find_outdated(saved).await?;
+            }
+            Some(_) => self.facts.skip_check(UNLISTED_JWTS),
+            None => {}
         }
         Ok(())
     }
