@@ -23,7 +23,7 @@ pub struct Backups {
 /// What the newest backup of a stream contains.
 #[derive(Debug, Clone)]
 pub struct BackupContent {
-    pub(super) baseline: Baseline,
+    pub(crate) baseline: Baseline,
     /// Whether it is of the audited account.
     pub(super) account: Identity,
     /// The newest older backup whose messages the stream had lost before this one, because it began again.

@@ -18,7 +18,7 @@ pub(super) struct Finding {
     pub(super) detail: String,
     pub(super) missing: Vec<Condition>,
     pub(super) backup: Option<Backup>,
-    /// The configuration in that backup, if it can be read.
+    /// The upstreams and the placement in that backup.
     pub(super) saved_config: Option<Map<String, Value>>,
     /// The servers whose disks have to be copied before anything changes.
     pub(super) disks: Vec<String>,
@@ -56,7 +56,7 @@ impl Finding {
         }
     }
 
-    /// Not set for a stream that only a repository has.
+    /// Not set for a stream that only a point of an earlier release has.
     pub(super) fn config<'a>(
         &'a self,
         situation: &'a Situation,

@@ -10,10 +10,10 @@ use super::options::TriageOptions;
 use super::result::Case::{NeedsRestore, Unknown};
 use super::situation::Situation;
 use crate::audit::{Absence, AccountBackups, Backup, Severity, span_text};
+use crate::backup::Baseline;
 use crate::copies::StreamKey;
 use crate::survey::Placement;
 use lifeboat_archive::model::count;
-use lifeboat_archive::offline::BackupFiles;
 
 #[derive(Clone, Copy)]
 pub(super) struct Stream<'a> {
@@ -75,6 +75,12 @@ impl<'a> Stream<'a> {
             .find(|one| one.last_sequence <= end)
     }
 
+    fn baseline_of(self, backup: &Backup) -> Option<&'a Baseline> {
+        let content = self.backups()?.contents.get(&self.key.name)?;
+        let earlier = content.earlier.iter().find(|(one, _)| one == backup);
+        Some(earlier.map_or(&content.baseline, |(_, baseline)| baseline))
+    }
+
     pub(super) fn absences(self) -> impl Iterator<Item = &'a Absence> {
         self.situation.absences.get(self.key).into_iter().flatten()
     }
@@ -106,9 +112,10 @@ impl<'a> Stream<'a> {
                 .iter()
                 .flat_map(|part| ["; the backup is incomplete: ", part]),
         );
-        let saved = BackupFiles::open(&backup.path)
-            .ok()
-            .and_then(|files| files.config().cloned());
+        let saved = self
+            .baseline_of(backup)
+            .and_then(Baseline::topology)
+            .cloned();
         let finding = Finding {
             backup: Some(backup.clone()),
             saved_config: saved.clone(),

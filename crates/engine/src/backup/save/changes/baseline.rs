@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 use time::OffsetDateTime;
 
 use super::holdings::Holdings;
@@ -15,6 +15,7 @@ use super::losses::Removal;
 use super::value_collector::ValueCollector;
 use crate::backup::error::Result;
 use crate::backup::save::preflight::SourceState;
+use crate::copies::UpstreamName;
 use crate::jetstream::{
     ConsumerList, DATES_RESTORES_SINCE, KnownSequences, StreamInfo, StreamState,
 };
@@ -101,7 +102,14 @@ impl Baseline {
 
     /// Returns the stream of the same account that this one mirrors.
     pub fn mirror_of(&self) -> Option<&str> {
-        self.holdings.mirror_of.as_deref()
+        let upstream = UpstreamName::of(self.topology()?.get("mirror")?)?;
+        upstream.api.is_none().then_some(upstream.name)
+    }
+
+    /// Returns the fields of its configuration that say what it copies and which servers it needs. Points of earlier releases
+    /// lack them.
+    pub(crate) fn topology(&self) -> Option<&Map<String, Value>> {
+        self.holdings.topology.as_ref()
     }
 
     /// Makes the next backup a full one.

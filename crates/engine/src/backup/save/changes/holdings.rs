@@ -60,9 +60,9 @@ pub(crate) struct Holdings {
         skip_serializing_if = "Sequences::is_empty"
     )]
     pub(super) markers: Sequences,
-    /// The stream of the same account that it mirrors.
+    /// The fields of its configuration that say what it copies and which servers it needs.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) mirror_of: Option<String>,
+    pub(super) topology: Option<Map<String, Value>>,
     /// Only for a queue.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) worker: Option<Worker>,
@@ -107,6 +107,30 @@ fn digest_of_limits(config: &Map<String, Value>) -> String {
     sha256(limits.to_string().as_bytes())[..12].to_owned()
 }
 
+/// It has no subjects, because a point is not encrypted.
+fn topology_of(config: &Map<String, Value>) -> Map<String, Value> {
+    let defaults = [
+        ("num_replicas", json!(1)),
+        ("placement", Value::Null),
+        ("storage", json!("file")),
+        ("max_bytes", json!(-1)),
+    ];
+    let mut all = Map::from_iter(defaults.into_iter().filter_map(|(key, default)| {
+        let value = config.get(key).filter(|own| **own != default)?;
+        Some((key.to_owned(), value.clone()))
+    }));
+    let links = UpstreamName::all_of(config).map(|UpstreamName { name, api }| match api {
+        Some(api) => json!({ "name": name, "external": { "api": api } }),
+        None => json!({ "name": name }),
+    });
+    match Vec::from_iter(links) {
+        links if links.is_empty() => None,
+        mut links if is_mirror(config) => all.insert("mirror".into(), links.swap_remove(0)),
+        links => all.insert("sources".into(), links.into()),
+    };
+    all
+}
+
 /// The consumer sequence and the stream sequence of an ack floor, and the last stream sequence that was delivered.
 type Position = (u64, u64, u64);
 
@@ -131,7 +155,6 @@ impl Holdings {
     ) -> Self {
         let lasting = consumers.filter(|one| is_lasting(one.config));
         let (lasting, limits) = (Vec::from_iter(lasting), Retention::from_config(config));
-        let upstream = config.get("mirror").and_then(UpstreamName::of);
         let is_queue = limits.policy != RetentionPolicy::Limits;
         let undated = lasting
             .iter()
@@ -146,7 +169,7 @@ impl Holdings {
             possible_workers: undated
                 .map(|one| (one.name.clone(), one.delivered))
                 .collect(),
-            mirror_of: upstream.and_then(|one| one.api.is_none().then(|| one.name.to_owned())),
+            topology: Some(topology_of(config)),
             worker: worker.filter(|_| is_queue),
             limits: digest_of_limits(config),
             bytes: state["bytes"].as_u64(),
