@@ -118,7 +118,9 @@ cases! {
 cases! {
     stale:
     copies_do_not_fit_an_upstream_that_has_outgrown_them,
-    emptied_copies_do_not_fit_an_upstream_that_was_created_again,
+    lost_copies_are_restored_with_the_logins_of_their_upstreams,
+    copies_in_repositories_are_restored_after_their_upstreams,
+    resolver_that_lists_no_jwts_is_named,
     mirror_is_not_restored_beyond_its_upstream,
     source_that_takes_no_messages_is_not_healthy,
     accounts_without_backups_are_named,
@@ -130,6 +132,12 @@ cases! {
     links:
     copies_without_the_import_of_their_messages_are_named,
     source_resumes_where_the_restore_says,
+}
+
+cases! {
+    fits:
+    restores_of_copies_agree_with_a_model_of_upstreams,
+    restores_of_copies_agree_with_that_model_on_2_12,
 }
 
 cases! {

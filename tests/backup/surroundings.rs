@@ -10,7 +10,7 @@ use super::context::{STREAM, TestContext};
 
 const MIB: u64 = 1 << 20;
 
-/// Returns the notes or obstacles of a plan or a summary.
+/// Returns a list of sentences of a plan or a summary.
 fn texts(document: &Value, key: &str) -> Vec<String> {
     serde_json::from_value(document[key].clone()).unwrap()
 }
@@ -74,8 +74,9 @@ async fn names_the_surviving_copies_that_are_harmed(
     let (backup, account) = (account.join(STREAM), account.to_str().unwrap());
     let _ = context.call(&["backup", "account", account]).expect_code(0);
     let replace = ["--if-exists", "replace"];
-    let level = plan(&context, &backup, &replace, 0);
-    expect(&texts(&level, "notes"), if_level);
+    let code = if if_level.is_empty() { 0 } else { 12 };
+    let level = plan(&context, &backup, &replace, code);
+    expect(&texts(&level, "missing"), if_level);
 
     publish_and_copy(&context, 5, 15).await;
     // The copies' own messages hide the last one from the source.
@@ -87,9 +88,9 @@ async fn names_the_surviving_copies_that_are_harmed(
     }
 
     context.delete_stream(STREAM).await;
-    let restored = context.call_restore(&backup, &["--json"]).expect_code(0);
+    let restored = context.call_restore(&backup, &["--json"]).expect_code(12);
     let mirror = "STANDBY is at sequence 15, but the restored stream ends at 10";
-    expect(&texts(&restored.json(), "notes"), &[mirror, if_ahead]);
+    expect(&texts(&restored.json(), "missing"), &[mirror, if_ahead]);
 }
 
 #[tokio::test]
@@ -103,12 +104,36 @@ async fn names_the_surviving_upstream_of_a_restored_copy_that_is_ahead() {
         backups.push(backup);
     }
     context.delete_stream(STREAM).await;
+    for backup in &backups {
+        let absent = "that stream does not exist; restore it before clients create it";
+        expect(&texts(&plan(&context, backup, &[], 0), "notes"), &[absent]);
+    }
     context.create_stream(STREAM, 1, &json!({})).await;
     context.publish_bulk(STREAM, 4, 10).await;
     for backup in backups {
         let ahead = "ORDERS up to sequence 10, but that stream ends at 4, so it will not receive the next 6";
-        expect(&texts(&plan(&context, &backup, &[], 0), "notes"), &[ahead]);
+        expect(
+            &texts(&plan(&context, &backup, &[], 12), "missing"),
+            &[ahead],
+        );
     }
+}
+
+#[tokio::test]
+async fn an_emptied_mirror_without_a_manifest_does_not_fit_a_new_upstream() {
+    let context = start_with_copies("2.15.1").await;
+    (context.api("STREAM.PURGE.STANDBY", &json!({})).await).unwrap();
+    let backup = context.path("backup");
+    let save = ["backup", "stream", "STANDBY", backup.to_str().unwrap()];
+    let _ = context.call(&save).expect_code(0);
+    std::fs::remove_file(backup.join("lifeboat.json")).unwrap();
+    context.delete_stream("STANDBY").await;
+    plan(&context, &backup, &[], 0);
+    context.delete_stream(STREAM).await;
+    context.create_stream(STREAM, 1, &json!({})).await;
+    context.publish_bulk(STREAM, 20, 10).await;
+    let missing = texts(&plan(&context, &backup, &[], 12), "missing");
+    expect(&missing, &["it has copied ORDERS up to sequence 10"]);
 }
 
 #[tokio::test]

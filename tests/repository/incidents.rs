@@ -435,7 +435,7 @@ async fn mirrors_go_back_with_their_upstream_and_sources_are_announced() {
     let ends = ["S", "MIRROR", "SECOND", "ALL"].map(|name| &streams[name]["last_sequence"]);
     assert_eq!(ends, [5, 5, 5, 10]);
     let line = "restore account --at last-good --if-exists replace --dry-run";
-    let plan = context.run(line, 0).stdout;
-    let note = "it has copied S up to sequence 10, but that stream ends at 5";
-    assert_eq!(plan.matches(note).count(), 1, "{plan}");
+    let plan = context.run(line, 12).stdout;
+    let harm = "it has copied S up to sequence 10, but that stream ends at 5";
+    assert_eq!(plan.matches(harm).count(), 1, "{plan}");
 }

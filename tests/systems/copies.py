@@ -156,7 +156,9 @@ async def upstreams_are_restored_before_their_copies(path: Path) -> None:
         names = ["shop/ORDERS", "billing/MIRROR", "billing/SOURCED", "billing/A"]
         assert order == [[name] for name in names], steps
         for step in steps:
-            (await servers.run(step["command"] or "true")).expect(0)
+            is_foreign = step["streams"] in (["billing/MIRROR"], ["billing/SOURCED"])
+            assert ("Exit code 12" in step["text"]) == is_foreign, step
+            (await servers.run(step["command"] or "true")).expect(12 * is_foreign)
         assert await read_all(servers) == before
         await publish(servers, 5, [*COPIES, "A"])
 

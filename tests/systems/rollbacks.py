@@ -282,7 +282,7 @@ async def copies_wait_for_an_upstream_that_is_refused(path: Path) -> None:
         await (await servers.login("shop")).create("ORDERS")
         await publish(servers, 3, ())
         resume = f"restore system b {servers.logins()} --resume"
-        await servers.expect(15, resume, "would be ahead of its upstream")
+        await servers.expect(15, resume, "can be ahead of its upstream")
         await follow_triage(servers, "--backups b")
         await publish(servers, 2)
         shop, billing = await servers.login("shop"), await servers.login("billing")
@@ -304,5 +304,5 @@ async def copies_in_the_same_account_wait_too(path: Path) -> None:
         shop = await servers.login("shop")
         await shop.create("ORDERS")
         restore = "restore account b --context shop"
-        await servers.expect(15, restore, "would be ahead of its upstream")
+        await servers.expect(15, restore, "can be ahead of its upstream")
         assert await shop.streams() == ["ORDERS"]

@@ -77,6 +77,7 @@ class Servers(contextlib.AsyncExitStack):
         self.ports = {n: (self.reserve_port(), self.reserve_port()) for n in self.nodes}
         self.processes: dict[str, subprocess.Popen[bytes]] = {}
         self.jetstream: Json = {}
+        self.has_full_resolver = True
         self.clusters = dict.fromkeys(self.nodes, "c")
         self.gateways = {node: self.reserve_port() for node in self.nodes}
         self.urls = [f"nats://127.0.0.1:{port}" for port, _ in self.ports.values()]
@@ -166,6 +167,9 @@ class Servers(contextlib.AsyncExitStack):
             config["system_account"] = self.keys["sys"].public
             config["resolver"] = {"type": "full", "dir": str(disk / "jwt")}
             config["resolver_preload"] = {self.keys["sys"].public: self.jwts["sys"]}
+            if not self.has_full_resolver:
+                preload = {key.public: self.jwts[n] for n, key in self.keys.items()}
+                config |= {"resolver": "MEMORY", "resolver_preload": preload}
         else:
             config["system_account"] = "sys"
             config["accounts"] = {name: self.account_config(name) for name in self.keys}

@@ -63,34 +63,43 @@ async def copies_do_not_fit_an_upstream_that_has_outgrown_them(path: Path) -> No
         await shop.publish("ORDERS", 30)
         await expect_harms("b/1", 12, len(COPIES))
         resume = f"restore system b/2 {servers.logins()} --resume"
-        await servers.expect(15, resume, "would be ahead of its upstream")
-        result = (await servers.run(f"{LOGINS} --backups b")).expect(11).json
-        assert list(cases_of(result).values()) == ["unknown"] * 4, result
-        assert not any(step["command"] for step in result["steps"]), result
+        await servers.expect(15, resume, "can be ahead of its upstream")
+        for backups in ("--backups b", "--repo r"):
+            result = (await servers.run(f"{LOGINS} {backups}")).expect(11).json
+            assert list(cases_of(result).values()) == ["unknown"] * 4, result
+            assert not any(step["command"] for step in result["steps"]), result
         assert await (await servers.login("billing")).streams() == []
-        advice = "leave out the streams that copy shop/ORDERS"
-        (await servers.run(f"{LOGINS} --repo r")).expect(10, advice)
 
 
-async def emptied_copies_do_not_fit_an_upstream_that_was_created_again(
+async def lost_copies_are_restored_with_the_logins_of_their_upstreams(
     path: Path,
 ) -> None:
     async with Servers(path, accounts=ACCOUNTS) as servers:
         await start_with_copies(servers)
-        for account, name in COPIES:
-            await (await servers.login(account)).api(f"STREAM.PURGE.{name}")
-        await servers.expect(0, f"backup system b/2 {servers.logins()}")
-        await delete_copies(servers)
-        restore = (
-            f"restore system b/2 {servers.logins()} --exclude shop/ORDERS --dry-run"
-        )
-        assert SKIPS not in (await servers.expect(0, restore)).stdout
+        shop, billing = await servers.login("shop"), await servers.login("billing")
+        await billing.api("STREAM.DELETE.MIRROR")
+        await shop.publish("ORDERS", 5)
+        await follow_triage(servers, "--backups b")
+        await billing.wait_for("MIRROR", await shop.read("ORDERS"))
+
+
+async def copies_in_repositories_are_restored_after_their_upstreams(path: Path) -> None:
+    async with Servers(path, accounts=ACCOUNTS) as servers:
+        await start_with_copies(servers)
+        for account in ACCOUNTS:
+            backup = f"backup account --repo {account} --context {account}"
+            await servers.expect(0, backup)
+        await servers.rebuild()
+        options = "--repo billing --repo shop --context shop --context billing"
+        steps = (await servers.run(f"{TRIAGE} {options}")).expect(10).json["steps"]
+        restores = [one["command"] for one in steps if one["action"] == "restore"]
+        assert len(restores) == 4 and " ORDERS " in restores[0], restores
+        await follow_triage(servers, options, (0, 12))
         shop = await servers.login("shop")
-        await shop.api("STREAM.DELETE.ORDERS")
-        await shop.create("ORDERS")
-        await shop.publish("ORDERS", 30)
-        result = await servers.expect(12, restore)
-        assert result.stdout.count(SKIPS) == len(COPIES), result.stdout
+        await shop.publish("ORDERS", 5)
+        for account, name in COPIES:
+            client = await servers.login(account)
+            await client.wait_for(name, await shop.read("ORDERS"))
 
 
 async def mirror_is_not_restored_beyond_its_upstream(path: Path) -> None:
@@ -131,6 +140,11 @@ async def accounts_without_backups_are_named(path: Path) -> None:
         await fill(servers, has_copies=False)
         await servers.expect(0, f"backup system b {servers.logins()}")
         assert unsaved not in (await servers.run(f"{LOGINS} --backups b")).stdout
+        selected = f"backup system part {servers.logins()} --include 'shop/*'"
+        await servers.expect(0, selected)
+        await servers.expect(
+            0, f"backup system rest {servers.logins()} --exclude 'billing/[A-Z]*'"
+        )
         await servers.rebuild()
         (path / "empty").mkdir()
         for login in ("--sys-context sys", "--context shop"):
@@ -138,8 +152,21 @@ async def accounts_without_backups_are_named(path: Path) -> None:
             await servers.expect(11, audit, "no backup was found")
         await follow_triage(servers, "--backups b/shop --context shop")
         for command in ("triage", "audit"):
-            arguments = f"{command} --sys-context sys --backups b/shop"
-            await servers.expect(0, arguments, f"{unsaved}: billing")
+            for backups in ("b/shop", "part", "rest"):
+                arguments = f"{command} --sys-context sys --backups {backups}"
+                await servers.expect(0, arguments, f"{unsaved}: billing")
+
+
+async def resolver_that_lists_no_jwts_is_named(path: Path) -> None:
+    async with Servers(path, has_operator=True, accounts=("shop",)) as servers:
+        for is_full in (True, False):
+            servers.has_full_resolver = is_full
+            await servers.start(pushes=is_full)
+            await (await servers.login("shop")).create("ORDERS")
+            for command in ("triage", "audit"):
+                result = await servers.run(f"lifeboat {command} --sys-context sys")
+                assert ("no resolver has the type" in result.stdout) != is_full, result
+            servers.stop()
 
 
 async def jwts_of_accounts_without_streams_are_missed(path: Path) -> None:

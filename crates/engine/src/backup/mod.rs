@@ -42,9 +42,10 @@ pub(crate) use plan::search_budget::SearchBudget;
 pub(crate) use plan::source_position::{Copied, find_position, find_position_within};
 pub use plan::stream_backup::StreamBackup;
 pub(crate) use plan::surviving_copies::check_foreign_copy;
-pub(crate) use plan::surviving_upstreams::{CHECK_TIMEOUT, check_linked_upstreams, restart_source};
+pub(crate) use plan::surviving_upstreams::{
+    CHECK_TIMEOUT, UpstreamState, check_linked_upstreams, restart_source,
+};
 pub use plan::target_account::TargetAccount;
-pub(crate) use plan::upstream_history::StayingUpstream;
 pub use progress::Progress;
 pub(crate) use restore::replace::path_next_to;
 pub use restore::restore_account::{AccountRestoreSummary, restore_account};

@@ -7,8 +7,8 @@ use serde_json::Value;
 
 use super::logins::Logins;
 use crate::backup::{
-    AccountPlan, BackupError, CHECK_TIMEOUT, Result, SearchBudget, StayingUpstream, TargetAccount,
-    check_foreign_copy, check_linked_upstreams, find_position_within,
+    AccountPlan, Action, BackupError, CHECK_TIMEOUT, RestorePlan, Result, SearchBudget,
+    TargetAccount, UpstreamState, check_foreign_copy, check_linked_upstreams, find_position_within,
 };
 use crate::copies::{StreamKey, UpstreamName, skipped_messages};
 use crate::jetstream::{Connection, StreamInfo};
@@ -87,30 +87,15 @@ pub(super) async fn check_copies(
     survey: &Survey,
     accounts: &mut BTreeMap<String, PlannedAccount>,
 ) -> Result<()> {
-    let mut ends = BTreeMap::from_iter(
-        survey
-            .streams
-            .iter()
-            .map(|(key, one)| (key.clone(), one.info.state.last_seq)),
-    );
-    let mut restored = BTreeSet::new();
+    let mut ends = BTreeMap::new();
     for (id, account) in accounts.iter_mut() {
         for (backup, plan) in account.plan.restored_mut() {
-            ends.insert(
-                StreamKey::new(id, &plan.stream),
-                plan.last_sequence.max(backup.last_sequence()),
-            );
-            restored.insert(StreamKey::new(id, &plan.stream));
+            let end = plan.last_sequence.max(backup.last_sequence());
+            ends.insert(StreamKey::new(id, &plan.stream), end);
         }
     }
-    let staying = find_staying((system, logins), survey, &restored, accounts).await;
-    let budget = &SearchBudget::new(CHECK_TIMEOUT);
-    for account in accounts.values_mut() {
-        for (backup, plan) in account.plan.restored_mut() {
-            check_linked_upstreams(&account.connection, backup, plan, (&ends, &staying), budget)
-                .await?;
-        }
-    }
+    let restored = ends.keys().cloned().collect();
+    check_upstreams((system, logins), survey, &ends, accounts).await?;
     reject_copies_of_refused(accounts);
     let connection = &system.connection;
     let imports = Imports::read(connection, survey, connection.request_timeout()).await;
@@ -123,28 +108,70 @@ pub(super) async fn check_copies(
     check_survivors((system, logins), (survey, &imports), &restored, accounts).await
 }
 
-/// Returns the upstreams of restored copies in other accounts that exist, and are not restored.
-async fn find_staying(
+/// Compares the backups of copies with the upstreams that the plans of their accounts have left out. The restored streams have
+/// these `ends`.
+async fn check_upstreams(
     (system, logins): (&SystemConnection, &Logins),
     survey: &Survey,
-    restored: &BTreeSet<StreamKey>,
-    accounts: &BTreeMap<String, PlannedAccount>,
-) -> BTreeMap<StreamKey, StayingUpstream> {
-    let mut keys = BTreeSet::new();
-    for account in accounts.values() {
-        let names = (account.plan.streams()).flat_map(|one| UpstreamName::all_of(&one.config));
-        keys.extend(names.filter_map(|name| name.api.and(name.key(&account.connection))));
+    ends: &BTreeMap<StreamKey, u64>,
+    accounts: &mut BTreeMap<String, PlannedAccount>,
+) -> Result<()> {
+    let mut links = BTreeSet::new();
+    for (id, account) in accounts.iter() {
+        for plan in account.plan.streams() {
+            let open = open_upstreams(plan, &account.connection, accounts);
+            links.extend(open.map(|key| (StreamKey::new(id, &plan.stream), key)));
+        }
     }
-    keys.retain(|key| !restored.contains(key) && survey.streams.contains_key(key));
-    let ids = keys.iter().map(|key| key.account.clone()).collect();
+    let staying = (links.iter().map(|(_, key)| key))
+        .filter(|key| !ends.contains_key(key) && survey.streams.contains_key(key));
+    let ids = staying.map(|key| key.account.clone()).collect();
     let readers = connect((system, logins), accounts, ids).await;
-    BTreeMap::from_iter(keys.into_iter().map(|key| {
-        let (info, reader) = (
-            survey.streams[&key].info.clone(),
-            readers.get(&key.account).cloned(),
-        );
-        (key, StayingUpstream { info, reader })
-    }))
+    let state_of = |key: &StreamKey| match (ends.get(key), survey.streams.get(key)) {
+        (Some(end), _) => UpstreamState::Restored(*end),
+        (None, Some(one)) => {
+            UpstreamState::of(one.info.clone(), readers.get(&key.account).cloned())
+        }
+        (None, None) => (survey.unseen()).map_or(UpstreamState::Absent, |servers| {
+            UpstreamState::Unknown(format!("it can be on {servers}"))
+        }),
+    };
+    let budget = &SearchBudget::new(CHECK_TIMEOUT);
+    for (id, account) in accounts {
+        for (backup, plan) in account.plan.planned_mut() {
+            let copy = StreamKey::new(id, &plan.stream);
+            let state_of = |name: UpstreamName<'_>| {
+                let link = (copy.clone(), name.key(&account.connection)?);
+                links.contains(&link).then(|| state_of(&link.1))
+            };
+            check_linked_upstreams((backup, plan), state_of, budget).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns the upstreams in other accounts. For a skipped copy, it returns all that the backup does not have, so that a repeated
+/// restore does not hide what the first has reported.
+fn open_upstreams<'a>(
+    plan: &'a RestorePlan,
+    connection: &'a Connection,
+    accounts: &'a BTreeMap<String, PlannedAccount>,
+) -> impl Iterator<Item = StreamKey> {
+    let mut changed = plan.existing.iter().flat_map(|one| &one.changed_fields);
+    let is_relinked = changed.any(|one| one == "sources" || one == "mirror");
+    let is_planned = |key: &StreamKey| {
+        let mut plans = accounts
+            .get(&key.account)
+            .into_iter()
+            .flat_map(|one| one.plan.streams());
+        plans.any(|one| one.stream == key.name)
+    };
+    UpstreamName::all_of(&plan.config).filter_map(move |name| {
+        name.key(connection).filter(|key| match plan.action {
+            Action::Skip => !is_relinked && !is_planned(key),
+            _ => name.api.is_some(),
+        })
+    })
 }
 
 /// Returns the logins of these accounts, also of those that the restore leaves out.
@@ -302,8 +329,6 @@ async fn check_survivors(
     let (budget, mut targets) = (&SearchBudget::new(CHECK_TIMEOUT), BTreeMap::new());
     for (key, info, config, upstream) in survivors {
         let label = format!("{}/{}", survey.accounts[&key.account], key.name);
-        let reader = accounts.get(&key.account).map(|one| &one.connection);
-        let reader = reader.or(readers.get(&key.account)).cloned();
         let Some(account) = accounts.get_mut(&upstream.account) else {
             continue;
         };
@@ -321,7 +346,7 @@ async fn check_survivors(
                 target,
                 planned,
                 (&label, info, config),
-                reader.as_ref(),
+                readers.get(&key.account),
                 budget,
             )
             .await;

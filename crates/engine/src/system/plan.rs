@@ -177,13 +177,6 @@ impl SystemPlan {
             }
         }
         check_copies((&system, logins), &survey, &mut self.planned).await?;
-        for (_, plan) in self
-            .planned
-            .values_mut()
-            .flat_map(|one| one.plan.restored_mut())
-        {
-            plan.count_harms_as_missing();
-        }
         self.check_storage(&survey.roll_call);
         Ok(())
     }

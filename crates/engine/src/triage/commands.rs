@@ -140,7 +140,10 @@ impl<'a> Commands<'a> {
                     key.name
                 )));
             }
-            logins.extend(entry.and_then(|one| one.login.clone()));
+            // The restore of a copy reads its upstream.
+            let imports = entry.into_iter().flat_map(|one| &one.imports);
+            let exporters = imports.filter_map(|one| saved.record.accounts.get(&one.account));
+            logins.extend((entry.into_iter().chain(exporters)).filter_map(|one| one.login.clone()));
         }
         if !is_everything {
             words.extend(option_words("--if-exists", "replace"));

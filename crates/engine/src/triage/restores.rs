@@ -150,11 +150,12 @@ impl Plan<'_> {
             &["--if-exists", "replace"],
         ]
         .concat();
-        self.in_account(
-            self.step_for(Action::Restore, RESTORE, &[key]),
-            &key.account,
-            &words,
-        )
+        let mut step = self.step_for(Action::Restore, RESTORE, &[key]);
+        let config = self.findings[key].config(self.situation, key);
+        if (config.into_iter().flat_map(UpstreamName::all_of)).any(|one| one.api.is_some()) {
+            step.text.push_str(" Exit code 12 can say that its upstream in another account is unknown: continue, because a triage with both logins compares them.");
+        }
+        self.in_account(step, &key.account, &words)
     }
 
     fn republish(&mut self) {
@@ -228,7 +229,7 @@ impl Plan<'_> {
         }
     }
 
-    /// A point does not show which streams are copies, but the plan of its restore does.
+    /// A point of an earlier release does not show which streams are copies, but the plan of its restore does.
     fn warn_about_copies(&mut self) {
         let (situation, all) = (self.situation, self.findings.iter());
         let open = all

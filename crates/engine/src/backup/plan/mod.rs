@@ -20,4 +20,4 @@ pub(super) mod surroundings;
 pub(super) mod surviving_copies;
 pub(super) mod surviving_upstreams;
 pub(super) mod target_account;
-pub(crate) mod upstream_history;
+mod upstream_history;

@@ -69,14 +69,17 @@ impl AccountPlan {
         Err(BackupError::AccountNotRestorable(reasons.join("; ")))
     }
 
+    pub(crate) fn planned_mut(
+        &mut self,
+    ) -> impl Iterator<Item = (&StreamBackup, &mut RestorePlan)> {
+        let all = self.groups.iter_mut().flatten();
+        all.map(|one| (&one.backup, &mut one.plan))
+    }
+
     /// Returns the streams whose archives are sent.
     pub(crate) fn restored_mut(&mut self) -> Vec<(&StreamBackup, &mut RestorePlan)> {
-        let sent = self
-            .groups
-            .iter_mut()
-            .flatten()
-            .filter(|one| one.plan.sends_messages());
-        sent.map(|one| (&one.backup, &mut one.plan)).collect()
+        let sent = self.planned_mut().filter(|(_, plan)| plan.sends_messages());
+        sent.collect()
     }
 
     /// Returns the backup of a stream that exists, and is skipped.
@@ -112,17 +115,17 @@ impl AccountPlan {
         self.not_restorable.insert(stream.to_owned(), error);
     }
 
-    /// Rejects the copies that would be ahead of an upstream that is refused. They would adjust to the stream that is in its
+    /// Rejects the copies that can be ahead of an upstream that is refused. They would adjust to the stream that is in its
     /// way, and lose or repeat messages once that is replaced.
     pub(crate) fn reject_copies_of(&mut self, is_refused: impl Fn(UpstreamName<'_>) -> bool) {
-        let harmed = (self.streams()).filter(|one| one.sends_messages() && !one.harms.is_empty());
+        let harmed = (self.streams()).filter(|one| one.sends_messages() && one.has_harm);
         let waiting = Vec::from_iter(harmed.filter_map(|copy| {
             let upstream = UpstreamName::all_of(&copy.config).find(|one| is_refused(*one))?;
             Some((copy.stream.clone(), upstream.label()))
         }));
         for (copy, upstream) in waiting {
             self.reject(&copy, format!(
-                "it would be ahead of its upstream {upstream}, which can't be restored; restore that first, or select only this stream with --include"
+                "it can be ahead of its upstream {upstream}, which can't be restored; restore that first, or select only this stream with --include"
             ));
         }
     }

@@ -41,14 +41,14 @@ pub struct RestorePlan {
     pub last_sequence: u64,
     /// Size of the messages in the stream, in bytes.
     pub bytes: u64,
-    /// What the original stream had and the backup lacks, in sentences.
+    /// What the original stream had and the backup lacks, and what mirrors and sources can skip or repeat, in sentences.
     pub missing: Vec<String>,
     /// What prevents the restore, in sentences.
     pub obstacles: Vec<String>,
     /// Additional information, in sentences.
     pub notes: Vec<String>,
-    /// Those notes that say that a copy will skip or repeat messages.
-    pub(crate) harms: Vec<String>,
+    /// Whether it or one of its copies can skip or repeat messages.
+    pub(crate) has_harm: bool,
     /// What happens to clients that publish during the restore.
     pub warning: Option<String>,
 }
@@ -108,7 +108,7 @@ impl RestorePlan {
             missing: Vec::new(),
             obstacles: Vec::new(),
             notes: Vec::new(),
-            harms: Vec::new(),
+            has_harm: false,
             warning: None,
         }
     }
@@ -144,15 +144,10 @@ impl RestorePlan {
         replicas_of(self.config.get("num_replicas"))
     }
 
+    /// A restore is complete only if all copies are known to follow their upstreams again.
     pub(super) fn add_harm(&mut self, harm: Option<String>) {
-        self.harms.extend(harm.clone());
-        self.notes.extend(harm);
-    }
-
-    /// A restore of a system is complete only if all copies follow their upstreams again.
-    pub(crate) fn count_harms_as_missing(&mut self) {
-        self.notes.retain(|note| !self.harms.contains(note));
-        self.missing.append(&mut self.harms);
+        self.has_harm |= harm.is_some();
+        self.missing.extend(harm);
     }
 
     /// Returns a text field of the configuration.

@@ -35,7 +35,7 @@ struct Survivor<'a> {
     config: &'a Value,
 }
 
-/// Adds a note for each harmed copy to the plan of its upstream. A restored mirror catches up to its entry in
+/// Adds each harmed copy to the plan of its upstream. A restored mirror catches up to its entry in
 /// `upstream_ends`. Returns a note about streams that could not be checked.
 pub(super) async fn check_copies(
     target: &TargetAccount,

@@ -12,8 +12,8 @@ use super::stream_backup::StreamBackup;
 use super::target_account::TargetAccount;
 use super::upstream_history::{LastCopied, StayingUpstream};
 use crate::backup::error::Result;
-use crate::copies::{StreamKey, UpstreamName, skipped_messages};
-use crate::jetstream::Connection;
+use crate::copies::{UpstreamName, skipped_messages};
+use crate::jetstream::{Connection, StreamInfo};
 use lifeboat_archive::offline::is_mirror;
 
 pub(super) const MAX_CONCURRENT: usize = 16;
@@ -23,8 +23,6 @@ pub(crate) const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 /// The remedy for a mirror that is ahead. A mirror cannot be moved back.
 pub(super) const RECREATE_MIRROR: &str = "delete the mirror and create it again";
 
-const RECREATE_COPY: &str = "create this stream again in place of its restore";
-
 /// Returns the remedy for a source that is ahead. Servers keep one position for each filter of a source.
 pub(crate) fn restart_source(upstream_last: u64) -> String {
     format!(
@@ -33,15 +31,97 @@ pub(crate) fn restart_source(upstream_last: u64) -> String {
     )
 }
 
-/// An upstream of a restored stream, with its last sequence or the reason why that is unknown.
+/// An upstream of a restored stream.
 struct Upstream {
     label: String,
     key: String,
-    last: Result<u64, String>,
-    staying: Option<StayingUpstream>,
+    state: UpstreamState,
 }
 
-/// Adds a note for each upstream that a stream is ahead of. Returns the last sequence of the upstream of each mirror.
+/// What is known of an upstream.
+#[derive(Clone)]
+pub(crate) enum UpstreamState {
+    /// It will have the history of its backup, and end at this sequence.
+    Restored(u64),
+    Staying(Box<StayingUpstream>),
+    Absent,
+    /// The reason.
+    Unknown(String),
+}
+
+impl UpstreamState {
+    /// Describes a stream that exists, and is not restored. `reader` is a login that reaches it.
+    pub(crate) fn of(info: StreamInfo, reader: Option<Connection>) -> Self {
+        match info.is_from_leader() {
+            true => Self::Staying(Box::new(StayingUpstream { info, reader })),
+            // Any replica responds then, and it may be behind.
+            false => Self::Unknown(String::from("it has no leader")),
+        }
+    }
+}
+
+impl Upstream {
+    fn new(name: UpstreamName<'_>, state: UpstreamState) -> Self {
+        Self {
+            label: name.label(),
+            key: name.header_key(),
+            state,
+        }
+    }
+
+    fn end(&self) -> Option<u64> {
+        match &self.state {
+            UpstreamState::Restored(end) => Some(*end),
+            UpstreamState::Staying(one) => Some(one.info.state.last_seq),
+            UpstreamState::Absent | UpstreamState::Unknown(_) => None,
+        }
+    }
+
+    /// Adds what a copy can skip that has this upstream up to `position`.
+    async fn judge(
+        &self,
+        plan: &mut RestorePlan,
+        (position, copied): (u64, &LastCopied),
+        budget: &SearchBudget,
+    ) {
+        let label = &self.label;
+        let copy = format!("it has copied {label} up to sequence {position}");
+        let ahead = (self.end()).and_then(|end| Some((end, skipped_messages(position, end)?)));
+        let fits = match (&self.state, ahead) {
+            (_, Some((end, harm))) => {
+                let remedy = match is_mirror(&plan.config) {
+                    true => String::from(RECREATE_MIRROR),
+                    false => restart_source(end),
+                };
+                return plan.add_harm(Some(format!(
+                    "{copy}, but that stream ends at {end}, so {harm}; restore a newer backup of {label}, or {remedy}"
+                )));
+            }
+            (UpstreamState::Absent, None) => {
+                return plan.notes.push(format!(
+                    "{copy}, but that stream does not exist; restore it before clients create it, or this stream skips as many \
+                     of its new messages"
+                ));
+            }
+            (UpstreamState::Restored(_), None) => Ok(true),
+            (UpstreamState::Staying(one), None) => one.has_history(copied, budget).await,
+            (UpstreamState::Unknown(reason), None) => Err(reason.as_str()),
+        };
+        plan.add_harm(match fits {
+            Ok(true) => None,
+            Ok(false) => Some(format!(
+                "{copy}, but that stream has other messages there now, which it will not receive; restore {label} too, or \
+                 create this stream again in place of its restore"
+            )),
+            Err(reason) => Some(format!(
+                "{copy}, and it is unknown whether that stream was rolled back or created again since ({reason}); if so, it \
+                 skips new messages. `lifeboat triage` compares them, with the logins of both accounts"
+            )),
+        });
+    }
+}
+
+/// Adds what each stream can skip of its upstreams. Returns the last sequence of the upstream of each mirror.
 pub(super) async fn check_upstreams(
     target: &TargetAccount,
     streams: &mut [(&StreamBackup, &mut RestorePlan)],
@@ -49,120 +129,61 @@ pub(super) async fn check_upstreams(
     let (mut ends, budget) = (BTreeMap::new(), &SearchBudget::new(CHECK_TIMEOUT));
     for (index, upstreams) in find_upstreams(target, streams).await {
         let (backup, plan) = &mut streams[index];
-        let end = compare(backup, plan, upstreams, budget).await?;
-        ends.extend(end.map(|end| (plan.stream.clone(), end)));
+        let end = upstreams.first().filter(|_| is_mirror(&plan.config));
+        ends.extend((end.and_then(Upstream::end)).map(|end| (plan.stream.clone(), end)));
+        compare(backup, plan, &upstreams, budget).await?;
     }
     Ok(ends)
 }
 
-/// Like [`check_upstreams`], for the upstreams in other accounts of a system. They will have these last sequences.
+/// Like [`check_upstreams`], for the upstreams that only the plan of a system knows.
 pub(crate) async fn check_linked_upstreams(
-    connection: &Connection,
-    backup: &StreamBackup,
-    plan: &mut RestorePlan,
-    (ends, staying): (
-        &BTreeMap<StreamKey, u64>,
-        &BTreeMap<StreamKey, StayingUpstream>,
-    ),
+    (backup, plan): (&StreamBackup, &mut RestorePlan),
+    state_of: impl Fn(UpstreamName<'_>) -> Option<UpstreamState>,
     budget: &SearchBudget,
 ) -> Result<()> {
-    let upstreams = Vec::from_iter(UpstreamName::all_of(&plan.config).filter_map(|name| {
-        let key = name.api.and(name.key(connection))?;
-        let last = ends.get(&key).copied();
-        let last = last.ok_or_else(|| String::from("it is not restored, and no server has it"));
-        Some(Upstream {
-            label: name.label(),
-            key: name.header_key(),
-            last,
-            staying: staying.get(&key).cloned(),
-        })
-    }));
-    compare(backup, plan, upstreams, budget).await.map(drop)
+    let upstreams = Vec::from_iter(
+        distinct_upstreams(plan).filter_map(|name| Some(Upstream::new(name, state_of(name)?))),
+    );
+    compare(backup, plan, &upstreams, budget).await
 }
 
-/// Returns the last sequence of the upstream if the stream is a mirror.
+/// Several sources can have one upstream.
+fn distinct_upstreams(plan: &RestorePlan) -> impl Iterator<Item = UpstreamName<'_>> {
+    let mut keys = BTreeSet::new();
+    UpstreamName::all_of(&plan.config).filter(move |name| keys.insert(name.header_key()))
+}
+
 async fn compare(
     backup: &StreamBackup,
     plan: &mut RestorePlan,
-    upstreams: Vec<Upstream>,
+    upstreams: &[Upstream],
     budget: &SearchBudget,
-) -> Result<Option<u64>> {
-    let mut end = None;
+) -> Result<()> {
     let is_mirror = is_mirror(&plan.config);
+    let stays = |one: &Upstream| matches!(one.state, UpstreamState::Staying(_));
     let keys = (upstreams.iter()).map(|one| (!is_mirror).then(|| one.key.clone()));
-    let copied = match upstreams
-        .iter()
-        .any(|one| !is_mirror || one.staying.is_some())
-    {
+    let copied = match upstreams.iter().any(|one| !is_mirror || stays(one)) {
         true => LastCopied::read(backup, keys.collect()).await?,
         false => vec![LastCopied::default(); upstreams.len()],
     };
-    for (upstream, mut copied) in upstreams.into_iter().zip(copied) {
-        let Upstream {
-            label,
-            key,
-            last,
-            staying,
-        } = upstream;
-        if staying.is_some() {
-            copied = copied.with_removed(backup, &key)?;
+    for (upstream, mut copied) in upstreams.iter().zip(copied) {
+        if !matches!(upstream.state, UpstreamState::Restored(_)) {
+            copied = copied.with_removed(backup, &upstream.key)?;
         }
         let position = if is_mirror {
             plan.last_sequence
         } else {
             copied.sequence
         };
-        let last = match last {
-            Ok(last) => last,
-            Err(_) if position == 0 => continue,
-            Err(reason) => {
-                plan.notes.push(format!(
-                    "it is unknown whether it is ahead of its upstream {label} ({reason}); it skips messages if \
-                     that stream ends before sequence {position}"
-                ));
-                continue;
-            }
-        };
-        let remedy = if is_mirror {
-            end = Some(last);
-            String::from(RECREATE_MIRROR)
-        } else {
-            restart_source(last)
-        };
-        plan.add_harm(skipped_messages(position, last).map(|harm| {
-            format!(
-                "it has copied {label} up to sequence {position}, but that stream ends at {last}, so {harm}; \
-                 restore a newer backup of {label}, or {remedy}"
-            )
-        }));
-        if let Some(staying) = staying.filter(|_| position <= last) {
-            let outcome = staying.has_begun_again(&copied, budget).await;
-            note_history(plan, (&label, position), outcome);
+        if position > 0 {
+            upstream.judge(plan, (position, &copied), budget).await;
         }
     }
-    Ok(end)
+    Ok(())
 }
 
-fn note_history(
-    plan: &mut RestorePlan,
-    (label, position): (&str, u64),
-    has_begun_again: Result<bool, &str>,
-) {
-    match has_begun_again {
-            Ok(has_begun_again) => plan.add_harm(has_begun_again.then(|| {
-                format!(
-                    "it has copied {label} up to sequence {position}, but that stream has other messages there now, which \
-                     it will not receive; restore {label} too, or {RECREATE_COPY}"
-                )
-            })),
-            Err(reason) => plan.notes.push(format!(
-                "it is unknown whether its upstream {label} was rolled back or created again ({reason}); if so, it skips \
-                 the new messages up to sequence {position}"
-            )),
-        }
-}
-
-/// Returns the upstreams that are restored or may exist, by the index of their copy.
+/// Returns the upstreams, by the index of their copy.
 async fn find_upstreams(
     target: &TargetAccount,
     streams: &[(&StreamBackup, &mut RestorePlan)],
@@ -177,13 +198,12 @@ async fn find_upstreams(
     let deadline = Instant::now() + CHECK_TIMEOUT;
     let mut requests = Vec::new();
     for (index, (_, plan)) in streams.iter().enumerate() {
-        let mut keys = BTreeSet::new();
-        for name in UpstreamName::all_of(&plan.config) {
+        for name in distinct_upstreams(plan) {
             let end = restored
                 .get(name.name)
                 .filter(|_| name.api.is_none())
                 .copied();
-            if name.exporter(&target.connection).is_none() && keys.insert(name.header_key()) {
+            if name.exporter(&target.connection).is_none() {
                 requests.push(async move { (index, request(target, name, end, deadline).await) });
             }
         }
@@ -191,7 +211,7 @@ async fn find_upstreams(
     let mut responses = futures_util::stream::iter(requests).buffered(MAX_CONCURRENT);
     let mut upstreams = BTreeMap::<usize, Vec<Upstream>>::new();
     while let Some((index, upstream)) = responses.next().await {
-        upstreams.entry(index).or_default().extend(upstream);
+        upstreams.entry(index).or_default().push(upstream);
     }
     upstreams
 }
@@ -202,27 +222,16 @@ async fn request(
     name: UpstreamName<'_>,
     restored_end: Option<u64>,
     deadline: Instant,
-) -> Option<Upstream> {
-    let (reader, mut staying) = (name.through(&target.connection), None);
-    let last = match restored_end {
-        Some(end) => Ok(end),
-        None => match timeout_at(deadline, reader.stream_info(name.name)).await {
-            // Without a leader any replica responds, and it may be behind.
-            Ok(Ok(info)) if !info.is_from_leader() => Err(String::from("it has no leader")),
-            Ok(Ok(info)) => {
-                let (last, reader) = (info.state.last_seq, Some(reader));
-                staying = Some(StayingUpstream { info, reader });
-                Ok(last)
-            }
-            Ok(Err(error)) if error.is_stream_not_found() => return None,
-            Ok(Err(error)) => Err(error.to_string()),
-            Err(_) => Err(String::from("no response in time")),
-        },
+) -> Upstream {
+    if let Some(end) = restored_end {
+        return Upstream::new(name, UpstreamState::Restored(end));
+    }
+    let reader = name.through(&target.connection);
+    let state = match timeout_at(deadline, reader.stream_info(name.name)).await {
+        Ok(Ok(info)) => UpstreamState::of(info, Some(reader)),
+        Ok(Err(error)) if error.is_stream_not_found() => UpstreamState::Absent,
+        Ok(Err(error)) => UpstreamState::Unknown(error.to_string()),
+        Err(_) => UpstreamState::Unknown(String::from("no response in time")),
     };
-    Some(Upstream {
-        label: name.label(),
-        key: name.header_key(),
-        last,
-        staying,
-    })
+    Upstream::new(name, state)
 }
