@@ -110,6 +110,8 @@ async fn names_the_surviving_upstream_of_a_restored_copy_that_is_ahead() {
     }
     context.create_stream(STREAM, 1, &json!({})).await;
     context.publish_bulk(STREAM, 4, 10).await;
+    let moved = r#"sources=[{"name":"ORDERS","filter_subject":"ORDERS.>"}]"#;
+    plan(&context, &backups[1], &["--set", moved], 0);
     for backup in backups {
         let ahead = "ORDERS up to sequence 10, but that stream ends at 4, so it will not receive the next 6";
         expect(

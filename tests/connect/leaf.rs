@@ -128,7 +128,8 @@ async fn audits_configurations_and_plans_spare_the_link() {
     ] {
         let line = format!("{line} --js-domain=hub -s {}", leaf.url);
         let called = leaf.lifeboat.call(&shlex::split(&line).unwrap());
-        let _done = called.expect_code(0);
+        // COPY would get the restored message again.
+        let _done = called.expect_code(if line.starts_with("restore") { 12 } else { 0 });
         assert_link_stayed_up(&leaf);
     }
 }

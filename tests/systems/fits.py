@@ -1,4 +1,4 @@
-"""Generated copies, which are restored after their upstreams have met different fates.
+"""Generated copies and upstreams, of which one stays and the other is restored.
 
 A restore may succeed only if the copy then gets each message of its upstream once.
 """
@@ -23,7 +23,7 @@ UPSTREAMS = 15
 #: These keep the history of the upstream.
 KEEPING = ("kept", "purged", "restored")
 FATES = (*KEEPING, "rolled back", "created again")
-#: The last route has no login for the account of the upstream.
+#: The last route has only the login of the restored stream.
 ROUTES = ("stream", "account", "system", "system", "own system")
 
 
@@ -45,17 +45,17 @@ class Copy:
         config: Json = {"mirror": link} if self.is_mirror else {"sources": [link]}
         await client.api(f"STREAM.CREATE.{self.name}", {"name": self.name, **config})
 
-    def command(self, servers: Servers) -> str:
-        part, login = f"b/{self.account}", f"--context {self.account}"
+    def command(self, servers: Servers, account: str, stream: str) -> str:
+        """Restores it or its upstream."""
+        part, login = f"b/{account}", f"--context {account}"
         if self.route == "stream":
-            return f"lifeboat restore stream {part}/{self.name} {login}"
+            return f"lifeboat restore stream {part}/{stream} {login}"
         if self.route == "account":
-            return f"lifeboat restore account {part} --include {self.name} {login}"
-        logins = servers.logins(
-            *(ACCOUNTS if self.route == "system" else [self.account])
+            return f"lifeboat restore account {part} --include {stream} {login}"
+        logins = servers.logins(*(ACCOUNTS if self.route == "system" else [account]))
+        return (
+            f"lifeboat restore system b --resume --include {account}/{stream} {logins}"
         )
-        selection = f"--include {self.account}/{self.name}"
-        return f"lifeboat restore system b --resume {selection} {logins}"
 
     def can_be_checked(self) -> bool:
         return self.account == "shop" or self.route == "system"
@@ -137,22 +137,86 @@ async def check(path: Path, version: str) -> None:
 
         passed = []
         for copy in copies:
-            result = await servers.run(copy.command(servers))
+            command = copy.command(servers, copy.account, copy.name)
+            result = await servers.run(command)
             case = f"seed {SEED}: {copy}, {fates[copy.upstream]}: {result}"
             is_due = fates[copy.upstream] in KEEPING and copy.can_be_checked()
             assert result.code in ((0,) if is_due else (0, 12)), case
             if result.code == 0:
                 passed.append((copy, case))
             if copy.route == "system" and "other messages there now" in result.stderr:
-                (await servers.run(copy.command(servers))).expect(12)
+                (await servers.run(command)).expect(12)
         assert len(copies) / 4 < len(passed) < len(copies) * 3 / 4, (SEED, passed)
 
-        await publish_all(servers, counts(10), [copy for copy, _ in passed])
+        await check_passed(servers, passed)
+
+
+async def check_passed(servers: Servers, passed: list[tuple[Copy, str]]) -> None:
+    copies = [copy for copy, _ in passed]
+    await publish_all(servers, {copy.upstream: 10 for copy in copies}, copies)
+    clients = {name: await servers.login(name) for name in ACCOUNTS}
+    for copy, case in passed:
+        own = Counter(copy.taken + await clients[copy.account].read(copy.name))
+        due = await clients["shop"].read(copy.upstream)
+        assert all(own[payload] == 1 for payload in due), (case, own, due)
+
+
+async def outlive_backup(
+    servers: Servers, copy: Copy, fate: str, random: Random
+) -> None:
+    shop, client = await servers.login("shop"), await servers.login(copy.account)
+    if fate in ("copied later", "created again"):
+        await client.api(f"STREAM.DELETE.{copy.name}")
+        if fate == "created again":
+            await shop.api(f"STREAM.DELETE.{copy.upstream}")
+            await shop.create(copy.upstream)
+            await shop.publish(copy.upstream, random.choice([2, 6, 8]))
+        await copy.create(client)
+    elif fate != "idle":
+        await shop.publish(copy.upstream, 2)
+    await client.wait_for(copy.name, await shop.read(copy.upstream))
+    if fate == "grown and trimmed":
+        for sequence in (7, 8):
+            await client.api(f"STREAM.MSG.DELETE.{copy.name}", {"seq": sequence})
+
+
+async def check_survivors(path: Path, version: str) -> None:
+    random = Random(f"{SEED} {version}")
+    harmless = ("idle", "copied later")
+    fates = (*harmless, "grown", "grown and trimmed", "created again", "created again")
+    copies = []
+    for number, fate in enumerate(fates * 4):
+        route = random.choice(ROUTES)
+        account = random.choice(ACCOUNTS) if "system" in route else "shop"
+        is_mirror = number // len(fates) % 2 == 0
+        copy = Copy(f"C{number}", f"U{number}", account, is_mirror, False, route)
+        copies.append((copy, fate))
+    async with Servers(path, accounts=ACCOUNTS, version=version) as servers:
+        await servers.start()
         clients = {name: await servers.login(name) for name in ACCOUNTS}
-        for copy, case in passed:
-            own = Counter(copy.taken + await clients[copy.account].read(copy.name))
-            due = await clients["shop"].read(copy.upstream)
-            assert all(own[payload] == 1 for payload in due), (case, own, due)
+        for copy, _ in copies:
+            await clients["shop"].create(copy.upstream)
+            await copy.create(clients[copy.account])
+        counts = {copy.upstream: 6 for copy, _ in copies}
+        await publish_all(servers, counts, [copy for copy, _ in copies])
+        await servers.expect(0, f"backup system b {servers.logins()}")
+        passed = []
+        for copy, fate in copies:
+            await outlive_backup(servers, copy, fate, random)
+            await clients["shop"].api(f"STREAM.DELETE.{copy.upstream}")
+            result = await servers.run(copy.command(servers, "shop", copy.upstream))
+            case = f"seed {SEED}: {copy}, {fate}: {result}"
+            # From 2.15 on, a source copies a restored stream again.
+            is_kept = copy.can_be_checked() and version.startswith("2.12")
+            is_due = fate in harmless and (copy.is_mirror or is_kept)
+            assert result.code == (0 if is_due else 12), case
+            passed += [(copy, case)] if is_due else []
+        await check_passed(servers, passed)
+
+
+async def restores_of_upstreams_agree_with_a_model_of_survivors(path: Path) -> None:
+    await check_survivors(path / "new", "2.15.1")
+    await check_survivors(path / "old", "2.12.8")
 
 
 async def restores_of_copies_agree_with_a_model_of_upstreams(path: Path) -> None:

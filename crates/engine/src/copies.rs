@@ -1,10 +1,11 @@
 //! How far a copy, which is a mirror or a stream with sources, has read its upstream. The audit and the plan of a
 //! restore use it to find copies that are ahead.
 
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
 use crate::jetstream::{Connection, Exporter, RequestError};
 use lifeboat_archive::model::{copy_configs, count};
+use lifeboat_archive::offline::is_mirror;
 pub(crate) use lifeboat_archive::offline::short_hash;
 
 /// The header in which a stream with sources records where a message came from.
@@ -141,8 +142,44 @@ pub(crate) fn filters_of(link: &Value) -> Vec<&str> {
     filters.map(|one| one.unwrap_or(">")).collect()
 }
 
+/// Returns what has to follow the advice to create a copy with this retention policy again.
+pub(crate) fn recreation_warning(retention: Option<&str>) -> &'static str {
+    match retention {
+        None | Some("limits") => "",
+        Some(_) => {
+            ". A queue that is created again gets its finished jobs again, unless its source has an opt_start_seq, and lacks the \
+             unfinished ones that its upstream has lost"
+        }
+    }
+}
+
 /// Describes the harm to a copy that is ahead of its upstream. Returns `None` if it is not ahead.
 pub(crate) fn skipped_messages(position: u64, upstream_last: u64) -> Option<String> {
     let ahead = position.saturating_sub(upstream_last);
     (ahead > 0).then(|| format!("it will not receive the next {}", count(ahead, "message")))
+}
+
+/// Returns the fields of a configuration that say what a stream copies and which servers it needs. It has no subjects, because
+/// points are not encrypted.
+pub(crate) fn topology_of(config: &Map<String, Value>) -> Map<String, Value> {
+    let defaults = [
+        ("num_replicas", json!(1)),
+        ("placement", Value::Null),
+        ("storage", json!("file")),
+        ("max_bytes", json!(-1)),
+    ];
+    let mut all = Map::from_iter(defaults.into_iter().filter_map(|(key, default)| {
+        let value = config.get(key).filter(|own| **own != default)?;
+        Some((key.to_owned(), value.clone()))
+    }));
+    let links = UpstreamName::all_of(config).map(|UpstreamName { name, api }| match api {
+        Some(api) => json!({ "name": name, "external": { "api": api } }),
+        None => json!({ "name": name }),
+    });
+    match Vec::from_iter(links) {
+        links if links.is_empty() => None,
+        mut links if is_mirror(config) => all.insert("mirror".into(), links.swap_remove(0)),
+        links => all.insert("sources".into(), links.into()),
+    };
+    all
 }

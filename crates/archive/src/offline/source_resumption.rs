@@ -22,6 +22,7 @@ pub struct SourceResumption {
     /// When the stream stored its last message, RFC 3339.
     last_time: Option<String>,
     notes: Vec<String>,
+    doubts: Vec<String>,
 }
 
 /// The newest message of a source in an archive.
@@ -107,6 +108,11 @@ impl SourceResumption {
     /// Returns the consequences, in sentences.
     pub fn notes(&self) -> &[String] {
         &self.notes
+    }
+
+    /// Returns those [notes](Self::notes) that say that a source can skip messages.
+    pub fn doubts(&self) -> &[String] {
+        &self.doubts
     }
 
     /// Whether the archive has to be written with [`Self::add_index`].
@@ -204,19 +210,28 @@ impl SourceResumption {
     /// Continues where servers up to 2.14 do after a restart: at the time of the stream's last message.
     fn resume_by_time(&mut self, source: &mut Value, is_only_input: bool) {
         let time = self.last_time.clone().filter(|_| is_only_input);
-        let has_start = source["opt_start_seq"].as_u64().unwrap_or(0) > 0;
+        if let Some(start @ 1..) = source["opt_start_seq"].as_u64() {
+            return self.notes.push(format!(
+                "source {} continues at its opt_start_seq {start}, because the backup does not have its position; messages that \
+                 the stream had removed can be copied again",
+                name(source)
+            ));
+        }
         let consequence = match time {
-            Some(time) if !has_start => {
+            Some(time) => {
                 source["opt_start_time"] = Value::from(time.as_str());
-                format!("it gets opt_start_time {time}, when the stream stored its last message")
+                format!(
+                    "it gets opt_start_time {time}, when the stream stored its last message, and skips earlier ones that it had not received"
+                )
             }
-            Some(_) | None => String::from("the server may repeat or skip some of its messages"),
+            None => String::from("the server may repeat or skip some of its messages"),
         };
-        self.notes.push(format!(
+        self.doubts.push(format!(
             "the backup does not have the position of source {}: {consequence}; to choose the position, set its \
              opt_start_seq with --set sources=…",
             name(source)
         ));
+        self.notes.extend(self.doubts.last().cloned());
     }
 
     fn announce(&mut self, source: &Value, repeated: u64) {

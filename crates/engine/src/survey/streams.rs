@@ -55,6 +55,14 @@ impl SeenStream {
         })
     }
 
+    /// Returns the time of the newest message that a replica has or had.
+    pub(crate) fn last_time_ns(&self) -> Option<i64> {
+        self.replicas
+            .values()
+            .filter_map(|one| one.last_time_ns)
+            .max()
+    }
+
     fn parse(node: &str, detail: &Value) -> Option<Self> {
         let (mut info, state) = (StreamInfo::deserialize(detail).ok()?, &detail["state"]);
         let group = info.cluster.get_or_insert_default();

@@ -167,10 +167,11 @@ fn open_upstreams<'a>(
         plans.any(|one| one.stream == key.name)
     };
     UpstreamName::all_of(&plan.config).filter_map(move |name| {
-        name.key(connection).filter(|key| match plan.action {
-            Action::Skip => !is_relinked && !is_planned(key),
-            _ => name.api.is_some(),
-        })
+        name.key(connection)
+            .filter(|key| match plan.action == Action::Skip {
+                true => !is_relinked && !is_planned(key),
+                false => name.api.is_some(),
+            })
     })
 }
 
@@ -279,7 +280,7 @@ impl StayingCopy<'_> {
             .state
             .last_seq;
         let position = match copied {
-            Some(copied) => copied.decisive_position(info, end),
+            Some(copied) => copied.decisive_position(end),
             None => Some(info.state.reached_sequence()),
         };
         if let Some(position) = position {
@@ -346,6 +347,7 @@ async fn check_survivors(
                 target,
                 planned,
                 (&label, info, config),
+                survey.streams[key].last_time_ns(),
                 readers.get(&key.account),
                 budget,
             )

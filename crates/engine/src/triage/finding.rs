@@ -65,6 +65,13 @@ impl Finding {
         (self.saved_config.as_ref()).or_else(|| situation.last.streams.get(key)?.config())
     }
 
+    /// Returns the last sequence that its stream has after the plan, if that is known.
+    pub(super) fn end(&self, situation: &Situation, key: &StreamKey) -> Option<u64> {
+        let seen = (situation.last.streams.get(key)).filter(|_| self.case == Case::Healthy);
+        (self.backup.as_ref().map(|one| one.last_sequence))
+            .or(seen.map(|one| one.info.state.last_seq))
+    }
+
     /// Whether its stream has lost messages, and the user has to decide about its restore.
     pub(super) fn has_open_loss(&self, situation: &Situation, key: &StreamKey) -> bool {
         self.case == Case::Unknown && situation.has_certain_loss(key)

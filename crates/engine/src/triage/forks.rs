@@ -85,6 +85,17 @@ impl Situation {
                 Err(Unread::Late) => late.extend([self.label(&copy)]),
             }
         }
+        let foreign = self.last.streams.iter().filter(|(key, one)| {
+            let mut names = one.config().into_iter().flat_map(UpstreamName::all_of);
+            names.any(|name| self.imports.resolve(&key.account, name).is_none())
+        });
+        let foreign = Vec::from_iter(foreign.map(|(key, _)| self.label(key)));
+        if !foreign.is_empty() {
+            self.facts.skip_check(format!(
+                "whether these copies fit their upstreams, which are outside of this system; `lifeboat audit --context` finds mirrors that are ahead: {}",
+                list(&foreign)
+            ));
+        }
         if !unread.is_empty() {
             self.facts.skip_check(format!(
                 "whether a restored upstream has overtaken these copies, which needs the logins of both, with `STREAM.MSG.GET`: {}",
@@ -93,7 +104,7 @@ impl Situation {
         }
         if !sampled.is_empty() {
             self.facts.skip_check(format!(
-                "some messages of these copies, because they are too many, or their upstreams have removed them: {}",
+                "some messages of these copies, because they are too many, or they or their upstreams have removed them: {}",
                 list(&sampled)
             ));
         }

@@ -3,18 +3,39 @@
 use serde_json::Value;
 
 use super::finding::{Finding, Findings};
+use super::options::TriageOptions;
 use super::result::Case::{Blocked, Healthy, Repairing, Unknown};
-use super::situation::Fork;
+use super::situation::{Fork, Situation};
 use super::stream::Stream;
 use crate::audit::{describe_surplus, is_dismissed, is_set_back_by_server};
 use crate::backup::restart_source;
-use crate::copies::{SourcePosition, StreamKey, UpstreamName, skipped_messages};
+use crate::copies::{
+    SourcePosition, StreamKey, UpstreamName, recreation_warning, skipped_messages,
+};
 use crate::survey::SeenStream;
 use lifeboat_archive::offline::{is_mirror, short_hash};
+
+/// Returns an upstream of a stream in an account. The imports are read only for the copies that exist, and the backups of the
+/// system have the others.
+pub(super) fn resolve_saved(
+    (situation, options): (&Situation, &TriageOptions),
+    account: &str,
+    name: UpstreamName<'_>,
+) -> Option<StreamKey> {
+    situation.imports.resolve(account, name).or_else(|| {
+        let systems = options.backups.as_ref()?.systems.iter().rev();
+        let entries = systems.filter_map(|one| one.record.accounts.get(account));
+        let mut imports = entries.flat_map(|one| &one.imports);
+        let import = imports.find(|one| name.api == Some(&one.api) && one.stream == name.name)?;
+        Some(StreamKey::new(&import.account, name.name))
+    })
+}
 
 impl Stream<'_> {
     pub(super) fn find_broken_link(self) -> Option<String> {
         let Self { situation, key, .. } = self;
+        let config = &situation.last.streams.get(key)?.info.config;
+        let warning = recreation_warning(config["retention"].as_str());
         if let Some((upstream, fork)) = situation.forks.get(key) {
             let upstream = situation.label(upstream);
             let sign = match fork {
@@ -29,12 +50,12 @@ impl Stream<'_> {
                 }
             };
             return Some(format!(
-                "{sign}; back it up, delete it, and create it again, or pass --dismiss"
+                "{sign}; back it up, delete it, and create it again, or pass --dismiss{warning}"
             ));
         }
         let mut positions = situation.positions.get(key).into_iter().flatten();
         if let Some(harm) = positions.find_map(|(source, own)| self.find_lead(source, own)) {
-            return Some(harm);
+            return Some(harm + warning);
         } else if let Some(lack) = situation.imports.find_lacking(&situation.last, key) {
             return Some(format!("it {lack}"));
         }
@@ -117,16 +138,16 @@ impl Stream<'_> {
         let (situation, own) = (self.situation, &findings[self.key]);
         let (backup, config) = own.backup.as_ref().zip(own.config(situation, self.key))?;
         let mut changed = UpstreamName::all_of(config).find_map(|name| {
-            let key = self.resolve_saved(name)?;
+            let key = resolve_saved((situation, self.options), &self.key.account, name)?;
             let (upstream, label) = (findings.get(&key)?, situation.label(&key));
-            let Some(end) = upstream.backup.as_ref().map(|one| one.last_sequence) else {
+            let Some(end) = upstream.end(situation, &key) else {
                 let is_open = upstream.has_open_loss(situation, &key);
                 return is_open.then(|| Finding::new(Unknown, format!(
                     "it has lost messages that {} has, but would skip those of its upstream {label} after a restore; restore that stream first, or keep it and create this one again",
                     self.place(backup)
                 )));
             };
-            let reason = format!("its newest backup is ahead of sequence {end} of {label}, to which that is restored");
+            let reason = format!("its newest backup is ahead of sequence {end} of {label}, at which that ends");
             (is_mirror(config) && end < backup.last_sequence).then(|| match self.backup_up_to(end) {
                 Some(earlier) => self.restore(earlier, &format!("it has lost messages, and {reason}")),
                 None => Finding::new(Unknown, format!(
@@ -139,35 +160,13 @@ impl Stream<'_> {
         Some(changed)
     }
 
-    /// The imports are read only for the copies that exist. The backups of the system have the others.
-    fn resolve_saved(self, name: UpstreamName<'_>) -> Option<StreamKey> {
-        let account = &self.key.account;
-        self.situation.imports.resolve(account, name).or_else(|| {
-            let systems = self.options.backups.as_ref()?.systems.iter().rev();
-            let entries = systems.filter_map(|one| one.record.accounts.get(account));
-            let mut imports = entries.flat_map(|one| &one.imports);
-            let import =
-                imports.find(|one| name.api == Some(&one.api) && one.stream == name.name)?;
-            Some(StreamKey::new(&import.account, name.name))
-        })
-    }
-
     /// Finds a mirror that is ahead of its upstream, or will be after the restore of that.
     pub(super) fn judge_mirror(self, findings: &Findings) -> Option<Finding> {
         let Self { situation, key, .. } = self;
         let mirror = (situation.first.streams.get(key))
             .filter(|_| matches!(findings[key].case, Healthy | Repairing | Blocked))?;
         let upstream = self.situation.mirrored(self.key)?;
-        let end = match findings.get(&upstream)? {
-            Finding {
-                backup: Some(backup),
-                ..
-            } => backup.last_sequence,
-            Finding { case: Healthy, .. } => {
-                situation.last.streams.get(&upstream)?.info.state.last_seq
-            }
-            _ => return None,
-        };
+        let end = findings.get(&upstream)?.end(situation, &upstream)?;
         let harm = skipped_messages(mirror.info.state.reached_sequence(), end)?;
         let reason = format!(
             "it is ahead of sequence {end} of {}, so {harm}, and it has the only copy of the later ones",

@@ -307,7 +307,7 @@ async fn read_positions(
     let mut positions = Vec::new();
     for source in copy.config["sources"].as_array()? {
         match find_position(login, copy, source, &[]).await.ok()? {
-            Copied::UpTo(position) => positions.push((source.clone(), position)),
+            Copied::UpTo(own, _) | Copied::AtLeast(own) => positions.push((source.clone(), own)),
             Copied::Nothing => {}
             Copied::Unknown => return None,
         }

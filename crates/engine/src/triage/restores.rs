@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::commands::pin;
 use super::draft::Plan;
 use super::finding::list;
+use super::links::resolve_saved;
 use super::result::{Action, NodeState, Step};
 use super::situation::Situation;
 use crate::audit::{Backup, SavedSystem};
@@ -12,6 +13,7 @@ use crate::copies::{StreamKey, UpstreamName};
 use crate::jetstream::absolute;
 use lifeboat_archive::files::is_repository;
 use lifeboat_archive::model::group_by_upstreams;
+use lifeboat_archive::offline::is_mirror;
 
 const RESTORE: [&str; 2] = [
     "Restore",
@@ -96,8 +98,9 @@ impl Plan<'_> {
             let config = self.findings[key].config(self.situation, key);
             let mut numbers = Vec::new();
             for name in config.into_iter().flat_map(UpstreamName::all_of) {
-                // The imports are read only for the copies that exist.
-                let known = self.situation.imports.resolve(&key.account, name);
+                // Backups of single accounts do not have their imports.
+                let known =
+                    resolve_saved((self.situation, self.commands.options), &key.account, name);
                 let fits = |account: &String| match &known {
                     Some(upstream) => upstream.account == *account,
                     None => key.account != *account,
@@ -246,6 +249,29 @@ impl Plan<'_> {
         }
     }
 
+    /// Whether a restored stream has a source that is taken back to an earlier point than its own.
+    fn sources_earlier_point(&self, key: &StreamKey) -> bool {
+        let (own, options) = (&self.findings[key], self.commands.options);
+        let config = own.config(self.situation, key);
+        let Some((copy, config)) = own
+            .backup
+            .as_ref()
+            .zip(config.filter(|one| !is_mirror(one)))
+        else {
+            return false;
+        };
+        UpstreamName::all_of(config).any(|name| {
+            let upstream = resolve_saved((self.situation, options), &key.account, name);
+            let saved = upstream
+                .as_ref()
+                .and_then(|one| Some((one, self.findings.get(one)?.backup.as_ref()?)));
+            saved.is_some_and(|(upstream, backup)| {
+                let moment = options.moment_of(upstream, backup);
+                backup.taken_at < copy.taken_at && moment.is_some_and(|at| at != "latest")
+            })
+        })
+    }
+
     /// Servers do not report how far a stream has copied its sources.
     fn warn_about_sources(&mut self) {
         let is_restored = |key: &StreamKey| {
@@ -260,7 +286,11 @@ impl Plan<'_> {
                 && one.info.mirror.is_none()
                 && !is_restored(key)
         });
-        let survivors = Vec::from_iter(survivors.map(|(key, _)| key));
+        let later = self
+            .findings
+            .keys()
+            .filter(|key| self.sources_earlier_point(key));
+        let survivors = Vec::from_iter(survivors.map(|(key, _)| key).chain(later));
         if !survivors.is_empty() {
             let text = [
                 "Run the restore with --dry-run first, and follow what it says about",

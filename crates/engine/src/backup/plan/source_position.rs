@@ -4,6 +4,7 @@
 use serde_json::Value;
 
 use super::search_budget::SearchBudget;
+use super::upstream_history::LastCopied;
 use crate::copies::{SOURCE_HEADER, SourcePosition, UpstreamName, filters_of};
 use crate::jetstream::{Connection, RequestError, StreamInfo};
 use lifeboat_archive::model::StoredMessage;
@@ -17,19 +18,20 @@ const MAX_SEARCHED: usize = 256;
 #[derive(Debug)]
 pub(crate) enum Copied {
     Nothing,
-    UpTo(SourcePosition),
+    UpTo(SourcePosition, LastCopied),
+    /// Later messages were removed, and can have been from the source.
+    AtLeast(SourcePosition),
     /// The messages from the source were removed, are too far from the end, or cannot be read.
     Unknown,
 }
 
 impl Copied {
-    /// Returns the position, if it shows whether `copy` is beyond the sequence `end` of the source. Consumers may have
-    /// removed later messages from a queue.
-    pub(crate) fn decisive_position(&self, copy: &StreamInfo, end: u64) -> Option<u64> {
-        let is_queue = copy.config["retention"] != "limits";
+    /// Returns the position, if it shows whether the copy is beyond the sequence `end` of the source.
+    pub(crate) fn decisive_position(&self, end: u64) -> Option<u64> {
         match self {
             Self::Nothing => Some(0),
-            Self::UpTo(found) => Some(found.sequence).filter(|own| !is_queue || *own > end),
+            Self::UpTo(found, _) => Some(found.sequence),
+            Self::AtLeast(found) => Some(found.sequence).filter(|own| *own > end),
             Self::Unknown => None,
         }
     }
@@ -64,11 +66,18 @@ pub(crate) async fn find_position(
     let key = &UpstreamName::of(source)
         .map(UpstreamName::header_key)
         .unwrap_or_default();
+    let state = copy.state;
     let position = |message: &StoredMessage| {
         let found = SourcePosition::parse(message.header(SOURCE_HEADER)?, key)?;
-        Some(unless_filters_changed(found, copy, source))
+        let last = LastCopied::of_source(found.sequence, message, copy);
+        let found = unless_filters_changed(found, copy, source);
+        Some(
+            match message.sequence < state.last_seq && state.has_gaps() {
+                true => Copied::AtLeast(found),
+                false => Copied::UpTo(found, last),
+            },
+        )
     };
-    let state = copy.state;
     let absent = match state.messages == state.last_seq {
         true => Copied::Nothing,
         false => Copied::Unknown,
@@ -83,13 +92,13 @@ pub(crate) async fn find_position(
         return Ok(absent);
     };
     if let Some(found) = position(&newest) {
-        return Ok(Copied::UpTo(found));
+        return Ok(found);
     }
     let earlier = state.first_seq.max(1)..newest.sequence;
     for sequence in earlier.clone().rev().take(MAX_SEARCHED) {
         let message = connection.message_at(copy.name(), sequence).await?;
         if let Some(found) = message.as_ref().and_then(position) {
-            return Ok(Copied::UpTo(found));
+            return Ok(found);
         }
     }
     let is_searched = earlier.end.saturating_sub(earlier.start) <= MAX_SEARCHED as u64;

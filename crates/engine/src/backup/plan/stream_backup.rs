@@ -8,6 +8,7 @@ use time::format_description::well_known::Rfc3339;
 
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
+use lifeboat_archive::model::parse_time_ns;
 use lifeboat_archive::offline::{BackupFiles, assess};
 use lifeboat_archive::{Archive, ArchiveError, Consumer, DefectKind, Level, Scan};
 
@@ -112,6 +113,13 @@ impl StreamBackup {
         let now = OffsetDateTime::now_utc().unix_timestamp_nanos();
         let age = first.map(|first| now - i128::from(first));
         age.and_then(|age| u64::try_from(age).ok()).unwrap_or(0)
+    }
+
+    /// Returns a time after which it has no message. Backups of other tools can lack that.
+    pub(super) fn end_time_ns(&self) -> Option<i64> {
+        let stored_ns = (self.files.state()).and_then(|state| parse_time_ns(&state.last_ts));
+        let taken_ns = (self.files.manifest.as_ref()).and_then(|one| parse_time_ns(&one.taken_at));
+        stored_ns.max(taken_ns)
     }
 
     /// Returns the size of the messages in the stream. It is an estimate if the archive would have to be read

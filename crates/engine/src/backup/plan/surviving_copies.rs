@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::StreamExt as _;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::restore_plan::RestorePlan;
 use super::search_budget::SearchBudget;
@@ -12,9 +12,10 @@ use super::source_position::{Copied, find_position_within};
 use super::stream_backup::StreamBackup;
 use super::surviving_upstreams::{CHECK_TIMEOUT, MAX_CONCURRENT, RECREATE_MIRROR, restart_source};
 use super::target_account::TargetAccount;
-use crate::copies::{short_hash, skipped_messages};
+use super::upstream_history::LastCopied;
+use crate::copies::{recreation_warning, short_hash, skipped_messages};
 use crate::jetstream::{Connection, StreamInfo};
-use lifeboat_archive::model::{count, upstream_configs};
+use lifeboat_archive::model::{count, parse_time_ns, upstream_configs};
 use lifeboat_archive::offline::is_mirror;
 
 /// The API level of 2.15, from which on a stream with sources notices that an upstream was created again.
@@ -28,6 +29,8 @@ struct Survivor<'a> {
     /// The last sequence that the restored stream reaches without new messages.
     end: u64,
     copy: &'a StreamInfo,
+    /// The time of its last message, if a survey has reported it.
+    last_time_ns: Option<i64>,
     label: &'a str,
     /// A connection to the account of the copy.
     reader: Option<&'a Connection>,
@@ -64,6 +67,7 @@ pub(super) async fn check_copies(
                 plan,
                 end,
                 copy,
+                last_time_ns: None,
                 label: copy.name(),
                 reader: Some(&target.connection),
                 config,
@@ -91,6 +95,7 @@ pub(crate) async fn check_foreign_copy(
     target: &TargetAccount,
     (backup, plan): (&StreamBackup, &mut RestorePlan),
     (label, copy, config): (&str, &StreamInfo, &Value),
+    last_time_ns: Option<i64>,
     reader: Option<&Connection>,
     budget: &SearchBudget,
 ) {
@@ -101,6 +106,7 @@ pub(crate) async fn check_foreign_copy(
         plan,
         end,
         copy,
+        last_time_ns,
         label,
         reader,
         config,
@@ -112,10 +118,18 @@ pub(crate) async fn check_foreign_copy(
 impl Survivor<'_> {
     /// Describes the harm and its remedy. Returns `None` if there is no harm.
     async fn harm(&self, budget: &SearchBudget) -> Option<String> {
+        let warning = recreation_warning(self.copy.config["retention"].as_str());
+        Some(self.find_harm(budget).await? + warning)
+    }
+
+    async fn find_harm(&self, budget: &SearchBudget) -> Option<String> {
         let (copy, end) = (self.label, self.end);
         let last = self.copy.state.reached_sequence();
         if self.copy.config["mirror"].is_object() {
-            let harm = skipped_messages(last, end)?;
+            let Some(harm) = skipped_messages(last, end) else {
+                let time_ns = self.fetch_last_time(budget).await;
+                return self.fork(&LastCopied::of_mirror(last, time_ns)).await;
+            };
             return Some(format!(
                 "its mirror {copy} is at sequence {last}, but the restored stream ends at {end}, so {harm}; back up \
                  the mirror, which may have the only copy of the later messages, then {RECREATE_MIRROR}"
@@ -128,17 +142,48 @@ impl Survivor<'_> {
         }
         let copy = (self.copy, self.config);
         let copied = find_position_within(self.reader, copy, &subjects, budget).await;
-        let position = copied.decisive_position(self.copy, end);
-        let identity = match copied {
+        let position = copied.decisive_position(end);
+        let (identity, last) = match copied {
             Copied::Nothing => return None,
-            Copied::UpTo(found) => found.identity,
-            Copied::Unknown => None,
+            Copied::UpTo(found, last) => {
+                // A source that has got other filters has begun again.
+                let is_kept = found.sequence == last.sequence;
+                (found.identity, is_kept.then_some(last))
+            }
+            Copied::AtLeast(found) => (found.identity, None),
+            Copied::Unknown => (None, None),
         };
         if self.notices_new_stream(identity) {
-            self.duplicates(position)
-        } else {
-            self.gap(position)
+            return self.duplicates(position);
         }
+        match self.gap(position) {
+            None => self.fork(&last?).await,
+            gap => gap,
+        }
+    }
+
+    async fn fetch_last_time(&self, budget: &SearchBudget) -> Option<i64> {
+        if self.last_time_ns.is_some() {
+            return self.last_time_ns;
+        }
+        let body = &json!({});
+        let request = self.reader?.ask_leader::<Value>(self.copy.name(), body, 0);
+        let info = budget.run(Box::pin(request)).await?;
+        parse_time_ns(info["state"]["last_ts"].as_str()?)
+    }
+
+    /// Describes a copy that is not ahead, but has followed its upstream into another history.
+    async fn fork(&self, last: &LastCopied) -> Option<String> {
+        // A restored mirror gets the later messages from its own upstream.
+        let is_covered = last.sequence <= self.backup.last_sequence();
+        (is_covered && !last.is_in(self.backup).await).then(|| {
+            format!(
+                "stream {} has copied it up to sequence {}, and nothing shows that these are the messages of the backup; if \
+                 this stream was rolled back or created again since, the copy keeps the others in their place. Back up the \
+                 copy, delete it and create it again",
+                self.label, last.sequence
+            )
+        })
     }
 
     /// Whether the source will start again, because the restored stream has another creation time than the one that it

@@ -12,9 +12,10 @@ use super::stream_backup::StreamBackup;
 use super::target_account::TargetAccount;
 use super::upstream_history::{LastCopied, StayingUpstream};
 use crate::backup::error::Result;
-use crate::copies::{UpstreamName, skipped_messages};
+use crate::copies::{UpstreamName, recreation_warning, skipped_messages};
 use crate::jetstream::{Connection, StreamInfo};
-use lifeboat_archive::offline::is_mirror;
+use lifeboat_archive::model::copy_configs;
+use lifeboat_archive::offline::{SourcePositions, is_mirror};
 
 pub(super) const MAX_CONCURRENT: usize = 16;
 /// How long the requests of one check may take together. A lost region must not delay a restore for long.
@@ -86,6 +87,7 @@ impl Upstream {
     ) {
         let label = &self.label;
         let copy = format!("it has copied {label} up to sequence {position}");
+        let warning = recreation_warning(plan.text("retention"));
         let ahead = (self.end()).and_then(|end| Some((end, skipped_messages(position, end)?)));
         let fits = match (&self.state, ahead) {
             (_, Some((end, harm))) => {
@@ -94,7 +96,7 @@ impl Upstream {
                     false => restart_source(end),
                 };
                 return plan.add_harm(Some(format!(
-                    "{copy}, but that stream ends at {end}, so {harm}; restore a newer backup of {label}, or {remedy}"
+                    "{copy}, but that stream ends at {end}, so {harm}; restore a newer backup of {label}, or {remedy}{warning}"
                 )));
             }
             (UpstreamState::Absent, None) => {
@@ -111,11 +113,11 @@ impl Upstream {
             Ok(true) => None,
             Ok(false) => Some(format!(
                 "{copy}, but that stream has other messages there now, which it will not receive; restore {label} too, or \
-                 create this stream again in place of its restore"
+                 create this stream again in place of its restore{warning}"
             )),
             Err(reason) => Some(format!(
                 "{copy}, and it is unknown whether that stream was rolled back or created again since ({reason}); if so, it \
-                 skips new messages. `lifeboat triage` compares them, with the logins of both accounts"
+                 skips new messages. With the logins of both accounts, `lifeboat triage` compares the messages that it has"
             )),
         });
     }
@@ -154,6 +156,16 @@ fn distinct_upstreams(plan: &RestorePlan) -> impl Iterator<Item = UpstreamName<'
     UpstreamName::all_of(&plan.config).filter(move |name| keys.insert(name.header_key()))
 }
 
+/// A source that is restored with other filters has no position.
+fn keeps_source(backup: &StreamBackup, plan: &RestorePlan, key: &str) -> bool {
+    let saved = backup.files.config().into_iter().flat_map(copy_configs);
+    let saved = BTreeSet::from_iter(saved.map(SourcePositions::key));
+    copy_configs(&plan.config).any(|one| {
+        UpstreamName::of(one).is_some_and(|name| name.header_key() == key)
+            && saved.contains(&SourcePositions::key(one))
+    })
+}
+
 async fn compare(
     backup: &StreamBackup,
     plan: &mut RestorePlan,
@@ -167,16 +179,14 @@ async fn compare(
         true => LastCopied::read(backup, keys.collect()).await?,
         false => vec![LastCopied::default(); upstreams.len()],
     };
-    for (upstream, mut copied) in upstreams.iter().zip(copied) {
-        if !matches!(upstream.state, UpstreamState::Restored(_)) {
-            copied = copied.with_removed(backup, &upstream.key)?;
-        }
+    for (upstream, copied) in upstreams.iter().zip(copied) {
+        let copied = copied.with_removed(backup, (!is_mirror).then_some(&upstream.key))?;
         let position = if is_mirror {
             plan.last_sequence
         } else {
             copied.sequence
         };
-        if position > 0 {
+        if position > 0 && (is_mirror || keeps_source(backup, plan, &upstream.key)) {
             upstream.judge(plan, (position, &copied), budget).await;
         }
     }

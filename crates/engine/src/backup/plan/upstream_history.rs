@@ -1,5 +1,5 @@
-//! Finds out whether an upstream that stays is the stream from which a backup has copied. One that began again can have
-//! outgrown the backup, so its end shows nothing.
+//! Finds out whether a copy and its upstream have the same history, if one of them is restored and the other stays. One that
+//! began again can have outgrown the other, so their ends show nothing.
 
 use serde_json::Value;
 use time::OffsetDateTime;
@@ -10,15 +10,17 @@ use crate::backup::blocking::run_blocking;
 use crate::backup::error::Result;
 use crate::copies::{SOURCE_HEADER, SourcePosition, UpstreamName};
 use crate::jetstream::{Connection, StreamInfo};
-use lifeboat_archive::model::{StoredMessage, copy_configs, parse_time_ns};
-use lifeboat_archive::offline::is_mirror;
+use lifeboat_archive::Sequences;
+use lifeboat_archive::model::{StoredMessage, copy_configs};
 
+/// The field of a stream that adds up the payloads of its sources.
+const COUNTER: &str = "allow_msg_counter";
 /// By how much the clock of an upstream can be ahead of that of its copy.
 const CLOCK_SKEW_NS: i64 = 60_000_000_000;
 
-/// The last message that a backup has from an upstream.
-#[derive(Clone, Default)]
-pub(super) struct LastCopied {
+/// The last message that a copy has from an upstream.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct LastCopied {
     /// Its sequence in the upstream, or 0 if there is none.
     pub(super) sequence: u64,
     /// When the copy has stored it, or a later time. Backups of other tools can lack that.
@@ -26,8 +28,8 @@ pub(super) struct LastCopied {
     content: Content,
 }
 
-/// What the backup shows of that message.
-#[derive(Clone, Default)]
+/// What the copy shows of that message.
+#[derive(Debug, Clone, Default)]
 enum Content {
     /// It was removed, or a counter has changed it.
     #[default]
@@ -47,13 +49,65 @@ pub(crate) struct StayingUpstream {
 }
 
 impl LastCopied {
+    /// Describes a mirror that exists.
+    pub(super) fn of_mirror(sequence: u64, time_ns: Option<i64>) -> Self {
+        Self {
+            sequence,
+            time_ns,
+            content: Content::Time,
+        }
+    }
+
+    /// Describes a message of a stream with sources that exists.
+    pub(super) fn of_source(sequence: u64, message: &StoredMessage, copy: &StreamInfo) -> Self {
+        Self {
+            sequence,
+            time_ns: Some(message.time_ns),
+            content: match copy.config[COUNTER] == true {
+                true => Content::Unknown,
+                false => Content::Payload(message.payload.to_vec()),
+            },
+        }
+    }
+
+    /// Whether a copy that stays, and is not ahead of a backup of its upstream, is known to have the history of that.
+    pub(super) async fn is_in(&self, backup: &StreamBackup) -> bool {
+        let (live, sequence) = (&backup.scan.live, self.sequence);
+        // A backup marks the sequences as used that copies have received while it ran.
+        let margin_ns = if live.max() < Some(sequence) {
+            CLOCK_SKEW_NS
+        } else {
+            0
+        };
+        let times = self.time_ns.zip(backup.end_time_ns());
+        if live.rank(sequence) == 0
+            || times.is_some_and(|(own, end)| own <= end.saturating_add(margin_ns))
+        {
+            return true;
+        }
+        // A source can have copied an old message later.
+        let Content::Payload(payload) = self.content.clone() else {
+            return false;
+        };
+        let (archive, wanted) = (backup.archive.clone(), live & Sequences::from([sequence]));
+        let comparing = run_blocking(move || {
+            let mut is_same = false;
+            let read = archive.messages(Some(&wanted), &mut |message| {
+                is_same = message.payload == payload;
+                Ok(())
+            });
+            read.is_ok() && is_same
+        });
+        comparing.await.unwrap_or(false)
+    }
+
     /// Returns one for each key in the [`SOURCE_HEADER`]. A mirror has no key.
     pub(super) async fn read(
         backup: &StreamBackup,
         keys: Vec<Option<String>>,
     ) -> Result<Vec<Self>> {
         let (archive, live) = (backup.archive.clone(), backup.scan.live.clone());
-        let is_counter = (backup.config()?.get("allow_msg_counter")).is_some_and(|set| set == true);
+        let is_counter = (backup.config()?.get(COUNTER)).is_some_and(|set| set == true);
         run_blocking(move || {
             let mut all = vec![Self::default(); keys.len()];
             archive.messages(Some(&live), &mut |message| {
@@ -65,11 +119,12 @@ impl LastCopied {
                     };
                     let Some(sequence) = sequence else { continue };
                     (last.sequence, last.time_ns) = (sequence, Some(message.time_ns));
-                    match &mut last.content {
-                        content if key.is_none() => *content = Content::Time,
-                        _ if is_counter => {}
-                        Content::Payload(payload) => message.payload.clone_into(payload),
-                        content => *content = Content::Payload(message.payload.to_vec()),
+                    if key.is_none() {
+                        last.content = Content::Time;
+                    } else if let Content::Payload(payload) = &mut last.content {
+                        message.payload.clone_into(payload);
+                    } else if !is_counter {
+                        last.content = Content::Payload(message.payload.to_vec());
                     }
                 }
                 Ok(())
@@ -80,26 +135,22 @@ impl LastCopied {
     }
 
     /// Returns how far the backup has copied an upstream, also if limits or workers have removed the last message.
-    pub(super) fn with_removed(self, backup: &StreamBackup, key: &str) -> Result<Self> {
-        let config = backup.config()?;
-        let position = if is_mirror(config) {
-            matches!(self.content, Content::Unknown).then(|| backup.last_sequence())
-        } else {
+    pub(super) fn with_removed(self, backup: &StreamBackup, key: Option<&str>) -> Result<Self> {
+        let position = if let Some(key) = key {
             let is_it =
                 |one: &&Value| UpstreamName::of(one).is_some_and(|name| name.header_key() == key);
             let recorded = backup.files.source_positions()?;
-            copy_configs(config)
+            copy_configs(backup.config()?)
                 .filter(is_it)
                 .filter_map(|one| recorded.get(one))
                 .max()
+        } else {
+            matches!(self.content, Content::Unknown).then(|| backup.last_sequence())
         };
-        let stored_ns = (backup.files.state()).and_then(|state| parse_time_ns(&state.last_ts));
-        let taken_ns =
-            (backup.files.manifest.as_ref()).and_then(|one| parse_time_ns(&one.taken_at));
         let later = position.filter(|own| self.sequence < *own);
         Ok(later.map_or(self, |sequence| Self {
             sequence,
-            time_ns: taken_ns.max(stored_ns),
+            time_ns: backup.end_time_ns(),
             content: Content::Unknown,
         }))
     }

@@ -64,14 +64,9 @@ pub(super) async fn fetch_source_positions(
 }
 
 /// Returns the last sequence of the upstream as soon as the stream has copied it, or zero if it stays behind.
-/// Returns `None` if the upstream can't be asked or sends nothing.
+/// Returns `None` if it is not behind, and the upstream can't be asked or sends nothing.
 async fn wait_until_copied(connection: &Connection, stream: &str, source: &Value) -> Option<u64> {
-    let upstream = UpstreamName::of(source)?;
-    let owner = match upstream.api {
-        Some(_) => upstream.exporter(connection)?.connection.as_ref()?,
-        None => connection,
-    };
-    let upstream = Report::fetch(owner, upstream.name).await.ok()?;
+    let upstream = fetch_upstream(connection, source).await;
     let first_contact = OnceLock::new();
     let copied = until(CATCH_UP_TIMEOUT, || async {
         let report = match Report::fetch(connection, stream).await {
@@ -84,6 +79,12 @@ async fn wait_until_copied(connection: &Connection, stream: &str, source: &Value
         let silence = silence.filter(|silence| *silence < CATCH_UP_TIMEOUT);
         let Some(silence) = silence.filter(|_| state["error"].is_null()) else {
             return Probe::Ready(is_behind.then_some(0));
+        };
+        let Some(upstream) = &upstream else {
+            return match is_behind {
+                true => Probe::Pending(state.to_string()),
+                false => Probe::Ready(None),
+            };
         };
         // The lag is that of the last message that arrived. It counts only if the upstream has sent something since
         // its last message, and since the stream last could have rejected one.
@@ -104,6 +105,15 @@ async fn wait_until_copied(connection: &Connection, stream: &str, source: &Value
         Probe::Ready(upstream.0["state"]["last_seq"].as_u64())
     });
     copied.await.unwrap_or(Some(0))
+}
+
+async fn fetch_upstream(connection: &Connection, source: &Value) -> Option<Report> {
+    let upstream = UpstreamName::of(source)?;
+    let owner = match upstream.api {
+        Some(_) => upstream.exporter(connection)?.connection.as_ref()?,
+        None => connection,
+    };
+    Report::fetch(owner, upstream.name).await.ok()
 }
 
 /// The response to a request for the state of a stream.

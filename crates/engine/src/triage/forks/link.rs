@@ -97,12 +97,15 @@ impl<'a> Link<'a> {
             copy.info.mirror.is_some(),
         );
         let first = if duty.covers_oldest { 1 } else { own.first_seq };
+        let is_drained = own.messages < own.last_seq
+            && (own.messages == 0 || copy.info.config["retention"] != "limits");
         Self {
             search: match is_mirror {
                 true => search_in([other, own], [first, own.last_seq]),
                 false => search_in([own, other], [1, u64::MAX]),
             },
-            has_unread: is_mirror && own.messages > 0 && own.first_seq < other.first_seq,
+            has_unread: (is_mirror && own.messages > 0 && own.first_seq < other.first_seq)
+                || (is_drained && other.messages > 0),
             copy,
             upstream,
             header_key: name.header_key(),

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use time::OffsetDateTime;
 
 use super::holdings::Holdings;
@@ -15,7 +15,6 @@ use super::losses::Removal;
 use super::value_collector::ValueCollector;
 use crate::backup::error::Result;
 use crate::backup::save::preflight::SourceState;
-use crate::copies::UpstreamName;
 use crate::jetstream::{
     ConsumerList, DATES_RESTORES_SINCE, KnownSequences, StreamInfo, StreamState,
 };
@@ -100,16 +99,10 @@ impl Baseline {
         self.last_sequence.max(self.live.max().unwrap_or(0))
     }
 
-    /// Returns the stream of the same account that this one mirrors.
-    pub fn mirror_of(&self) -> Option<&str> {
-        let upstream = UpstreamName::of(self.topology()?.get("mirror")?)?;
-        upstream.api.is_none().then_some(upstream.name)
-    }
-
-    /// Returns the fields of its configuration that say what it copies and which servers it needs. Points of earlier releases
-    /// lack them.
-    pub(crate) fn topology(&self) -> Option<&Map<String, Value>> {
-        self.holdings.topology.as_ref()
+    /// Whether it has or had a message from after this time.
+    #[doc(hidden)]
+    pub fn has_grown_after(&self, time: OffsetDateTime) -> bool {
+        time.unix_timestamp_nanos() < self.latest_time_ns.into()
     }
 
     /// Makes the next backup a full one.

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use super::worker::{ConsumerSummary, Worker};
-use crate::copies::UpstreamName;
+use crate::copies::topology_of;
 use crate::jetstream::{ConsumerInfo, StreamState, is_lasting};
 use lifeboat_archive::model::{
     Retention, RetentionPolicy, SequencePair, filter_subjects, parse_time_ns, starts_at_end,
@@ -105,30 +105,6 @@ pub(super) fn count_gaps(state: &StreamState) -> u64 {
 fn digest_of_limits(config: &Map<String, Value>) -> String {
     let limits = json!(Retention::from_config(config));
     sha256(limits.to_string().as_bytes())[..12].to_owned()
-}
-
-/// It has no subjects, because a point is not encrypted.
-fn topology_of(config: &Map<String, Value>) -> Map<String, Value> {
-    let defaults = [
-        ("num_replicas", json!(1)),
-        ("placement", Value::Null),
-        ("storage", json!("file")),
-        ("max_bytes", json!(-1)),
-    ];
-    let mut all = Map::from_iter(defaults.into_iter().filter_map(|(key, default)| {
-        let value = config.get(key).filter(|own| **own != default)?;
-        Some((key.to_owned(), value.clone()))
-    }));
-    let links = UpstreamName::all_of(config).map(|UpstreamName { name, api }| match api {
-        Some(api) => json!({ "name": name, "external": { "api": api } }),
-        None => json!({ "name": name }),
-    });
-    match Vec::from_iter(links) {
-        links if links.is_empty() => None,
-        mut links if is_mirror(config) => all.insert("mirror".into(), links.swap_remove(0)),
-        links => all.insert("sources".into(), links.into()),
-    };
-    all
 }
 
 /// The consumer sequence and the stream sequence of an ack floor, and the last stream sequence that was delivered.

@@ -9,6 +9,7 @@ pub(crate) mod last_values;
 pub(crate) mod limits;
 pub(crate) mod losses;
 mod new_messages;
+mod topology;
 pub(crate) mod unreplaced;
 mod value_collector;
 mod values;
