@@ -219,7 +219,10 @@ pub(super) async fn export_system(
     } else {
         "warning"
     };
+    let accounts = repository.accounts(&export.point);
     for (account, incident) in &export.incidents {
+        let own = accounts.iter().find(|(_, name, _)| name == account);
+        let incident = incident.describe(own.map(|(.., location)| &**location));
         ui::status(&format!("{label}: account {account}: {incident}"));
     }
     Ok(export)

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use crate::catalog::{Catalog, Moment};
 use crate::chain::{describe_stream, describe_streams};
-use crate::error::{RepositoryError, Result};
-use crate::incident::Incident;
+use crate::error::{RepositoryError, Result, unless_damaged};
+use crate::incident::{Incident, IncidentKind};
 use crate::point::Point;
 use lifeboat_archive::model::NameFilter;
 
@@ -29,7 +29,7 @@ impl Catalog {
         });
         match incidents.is_empty() {
             true => Ok(point),
-            false => Err(RepositoryError::Refused(describe_choice(&incidents))),
+            false => Err(refuse_newest(&incidents, None)),
         }
     }
 
@@ -48,8 +48,20 @@ impl Catalog {
 
     async fn last_good(&self, names: &NameFilter) -> Result<Point> {
         let mut point = self.point(self.numbers().max().unwrap_or(0)).await?;
-        let mut undone = Vec::new();
+        let (mut undone, open) = (Vec::new(), self.incidents().await?);
         for incident in self.incidents_to_undo(names).await? {
+            let has_begun_again = open.iter().any(|one| {
+                one.stream == incident.stream
+                    && matches!(one.kind, IncidentKind::Deleted | IncidentKind::Replaced)
+            });
+            // A stream that can't be described can have had messages.
+            let newest = describe_stream(&self.store, &point, &incident.stream).await;
+            if has_begun_again
+                && unless_damaged(newest)?
+                    .map_or(true, |one| one.is_some_and(|one| one.last_sequence > 0))
+            {
+                point.forked.insert(incident.stream.clone());
+            }
             point.take_stream_of(&self.point(incident.point_before).await?, &incident.stream)?;
             undone.push((incident.stream, incident.point_before));
         }
@@ -91,7 +103,8 @@ impl Catalog {
     }
 }
 
-fn describe_choice(incidents: &[Incident]) -> String {
+/// `account` is the location of the repository, if that is a part of the repository of a system.
+pub(crate) fn refuse_newest(incidents: &[Incident], account: Option<&str>) -> RepositoryError {
     const SHOWN: usize = 10;
     let mut lines = vec![String::from(
         "the newest point may lack the data that you need:",
@@ -104,11 +117,12 @@ fn describe_choice(incidents: &[Incident]) -> String {
     lines.extend(
         incidents[hidden..]
             .iter()
-            .map(|incident| format!("  {incident}")),
+            .map(|incident| format!("  {}", incident.describe(account))),
     );
-    lines.push(String::from(
-        "use --at last-good for the state before each incident, or choose --at NUMBER or --at latest. If the changes were \
+    let moment = if account.is_some() { "TIME" } else { "NUMBER" };
+    lines.push(format!(
+        "use --at last-good for the state before each incident, or choose --at {moment} or --at latest. If the changes were \
          intended, `lifeboat repo prune --forget STREAM` closes the incidents",
     ));
-    lines.join("\n")
+    RepositoryError::Refused(lines.join("\n"))
 }

@@ -62,6 +62,28 @@ impl Incident {
         self.kind != IncidentKind::Reduced
     }
 
+    /// Describes it. In the repository of a system, `account` is the location of its account, whose points have other numbers
+    /// than those of the system.
+    pub fn describe(&self, account: Option<&str>) -> String {
+        let what = match self.kind {
+            IncidentKind::Deleted => String::from("was deleted or lost"),
+            IncidentKind::Replaced => String::from("was wiped, created again or restored"),
+            IncidentKind::Emptied | IncidentKind::Reduced => self.describe_loss() + ",",
+        };
+        let (number, messages) = (self.point_before, count(self.messages_before, "message"));
+        let remedy = match account {
+            Some(location) => format!(
+                "`restore stream` gets it with {messages} from --repo {location} --at {number}"
+            ),
+            None => format!("point {number} has it with {messages}"),
+        };
+        let noticed_at = self.noticed_at.format(&Rfc3339).unwrap_or_default();
+        format!(
+            "stream {} {what} before {noticed_at}; {remedy}",
+            self.stream
+        )
+    }
+
     fn describe_loss(&self) -> String {
         let messages = count(self.lost_messages, "message");
         let messages = format!("{messages} that its limits do not remove");
@@ -83,18 +105,6 @@ impl Incident {
 
 impl fmt::Display for Incident {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let what = match self.kind {
-            IncidentKind::Deleted => String::from("was deleted or lost"),
-            IncidentKind::Replaced => String::from("was wiped, created again or restored"),
-            IncidentKind::Emptied | IncidentKind::Reduced => self.describe_loss() + ",",
-        };
-        write!(
-            f,
-            "stream {} {what} before {}; point {} has it with {}",
-            self.stream,
-            self.noticed_at.format(&Rfc3339).unwrap_or_default(),
-            self.point_before,
-            count(self.messages_before, "message")
-        )
+        f.write_str(&self.describe(None))
     }
 }

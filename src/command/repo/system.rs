@@ -44,7 +44,8 @@ pub(super) async fn list(options: &RepoList) -> Outcome {
             "account {name}: point {} of {location}",
             last.points[id]
         ));
-        lines.extend(incidents.iter().map(|one| format!("  incident: {one}")));
+        let texts = incidents.iter().map(|one| one.describe(Some(&location)));
+        lines.extend(texts.map(|text| format!("  incident: {text}")));
         accounts.insert(
             name.to_owned(),
             json!({ "repository": location, "point": last.points[id], "incidents": incidents }),

@@ -8,13 +8,14 @@ use futures_util::future::BoxFuture;
 use super::point::SystemPoint;
 use super::repository::SystemRepository;
 use crate::catalog::Moment;
+use crate::choice::refuse_newest;
 use crate::error::{RepositoryError, Result, unless_damaged};
 use crate::export::{Export, ExportOptions};
 use crate::incident::Incident;
 use crate::point::{Point, time_text};
 use crate::repository::Repository;
 use lifeboat_archive::model::{NameFilter, SystemFilter};
-use lifeboat_archive::offline::Staging;
+use lifeboat_archive::offline::{Staging, SystemRecord};
 
 /// The result of exporting a system.
 #[derive(Debug)]
@@ -90,6 +91,7 @@ impl SystemRepository {
             }
             let is_damaged =
                 !damage.is_empty() || accounts.values().any(|one| !one.damaged.is_empty());
+            damage.extend(find_forked_copies(&record, &accounts));
             record.missing.extend(damage);
             record.notes.extend(point.describe_gone());
             record.write(staging.path())?;
@@ -112,6 +114,22 @@ impl SystemRepository {
             })
         })
     }
+}
+
+/// The export of an account knows only its own upstreams.
+fn find_forked_copies(record: &SystemRecord, accounts: &BTreeMap<String, Export>) -> Vec<String> {
+    let mut all = Vec::new();
+    for entry in record.accounts.values() {
+        let export_of = |stream: &str, api: Option<&str>| {
+            let mut imports = entry.imports.iter();
+            let import = imports.find(|one| one.stream == stream && Some(&*one.api) == api)?;
+            accounts.get(&record.accounts.get(&import.account)?.name)
+        };
+        let own = accounts.get(&entry.name).into_iter();
+        let texts = own.flat_map(|own| own.describe_forked_copies(export_of));
+        all.extend(texts.map(|text| format!("account {}: {text}", entry.name)));
+    }
+    all
 }
 
 fn had_selected(point: &Point, names: &NameFilter) -> bool {
@@ -150,8 +168,10 @@ async fn choose(
     let mut incidents = catalog.incidents().await?;
     incidents.retain(|one| one.point <= number && names.matches(&one.stream));
     let own = match moment {
-        // Without a moment, the catalog refuses.
-        None if incidents.iter().any(Incident::is_severe) => None,
+        None if incidents.iter().any(Incident::is_severe) => {
+            incidents.retain(Incident::is_severe);
+            return Err(refuse_newest(&incidents, Some(location)));
+        }
         Some(Moment::LastGood) if !incidents.is_empty() => moment,
         Some(_) | None => Some(Moment::Point(number)),
     };

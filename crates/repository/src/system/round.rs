@@ -42,7 +42,15 @@ impl SystemRound {
 
     /// Returns the incidents of this round, and the chains that had to start again, in sentences.
     pub fn warnings(&self) -> Vec<String> {
-        self.of_accounts(|round| &round.warnings)
+        let mut all = Vec::new();
+        for (name, (repository, round)) in &self.accounts {
+            for text in &round.warnings {
+                let incident = round.incidents.iter().find(|one| one.to_string() == *text);
+                let own = incident.map(|one| one.describe(Some(repository.location())));
+                all.push(format!("account {name}: {}", own.as_ref().unwrap_or(text)));
+            }
+        }
+        all
     }
 
     /// Describes everything that the system has and the point lacks.
