@@ -13,7 +13,7 @@ use super::account::Link;
 use super::check::{Check, CheckName, CheckResult};
 use crate::probe::{ProbeMessage, is_enabled};
 use lifeboat_archive::model::{StoredMessage, count};
-use lifeboat_archive::offline::is_mirror;
+use lifeboat_archive::offline::{SourcePositions, is_mirror};
 use lifeboat_engine::jetstream::{Connection, RequestError, read_messages};
 
 /// How long a message may take from an upstream. Mirrors retry a missing upstream after 10 s.
@@ -35,6 +35,7 @@ pub(super) struct RestoredStream {
     pub(super) config: Map<String, Value>,
     /// The last sequence in the backup.
     pub(super) last_sequence: u64,
+    pub(super) positions: SourcePositions,
 }
 
 /// Checks that a stream receives what is published to each of its upstreams. Returns nothing for a stream without
@@ -51,7 +52,13 @@ pub(super) async fn check_mirror_flow(
             untested.push(format!("its upstream {upstream} was not restored"));
             continue;
         };
-        if let Some(reason) = untestable(stream, present) {
+        let position = match is_mirror(&stream.config) {
+            true => Some(stream.last_sequence),
+            false => stream.positions.get(&link.config),
+        };
+        if let Err(check) = check_position(position.unwrap_or(0), present) {
+            return Some(check);
+        } else if let Some(reason) = untestable(stream, present) {
             untested.push(reason);
             continue;
         }
@@ -75,6 +82,19 @@ pub(super) async fn check_mirror_flow(
         detail.push_str(&reason);
     }
     Some(Check::pass(name, detail))
+}
+
+/// Fails if a copy at this position is ahead of its upstream.
+fn check_position(position: u64, upstream: &RestoredStream) -> Result<(), Check> {
+    let missed @ 1.. = position.saturating_sub(upstream.last_sequence) else {
+        return Ok(());
+    };
+    let detail = format!(
+        "it is ahead of its upstream {}, which was backed up earlier: it will miss the next {} that are published there",
+        upstream.label,
+        count(missed, "message")
+    );
+    Err(Check::fail(CheckName::Usable, detail))
 }
 
 /// Returns why a message that is published to the upstream cannot be expected or recognized in the stream.
@@ -111,21 +131,8 @@ async fn check_upstream(
     } else {
         Some(KnownSources::read(connection, stream, restored).await?)
     };
-    let last_known = match &known {
-        None => stream.last_sequence,
-        Some(known) => known.last_to_skip(connection, &link.key),
-    };
-    let missed = last_known.saturating_sub(upstream.last_sequence);
-    if missed > 0 {
-        return Err(Check::fail(
-            CheckName::Usable,
-            format!(
-                "it is ahead of its upstream {}, which was backed up earlier: it will miss the next {} that are \
-                 published there",
-                upstream.label,
-                count(missed, "message")
-            ),
-        ));
+    if let Some(known) = &known {
+        check_position(known.last_to_skip(connection, &link.key), upstream)?;
     }
     let message = ProbeMessage::new(&upstream.config)?;
     let sequence = message

@@ -207,6 +207,7 @@ async fn check_all_usable(
                 links: links(input.account.as_deref(), attempt.config.as_ref()?),
                 config: attempt.config.clone()?,
                 last_sequence: attempt.restore_test.last_sequence,
+                positions: attempt.positions.clone(),
             })
         })
         .collect();
