@@ -138,6 +138,17 @@ cases! {
     fits:
     restores_of_copies_agree_with_a_model_of_upstreams,
     restores_of_copies_agree_with_that_model_on_2_12,
+    restores_of_upstreams_agree_with_a_model_of_survivors,
+}
+
+cases! {
+    moments:
+    last_good_names_the_copies_of_another_history,
+    last_good_names_a_drained_queue_that_is_ahead,
+    copies_that_have_outlived_their_upstream_stay_in_doubt,
+    incident_names_the_repository_of_its_point,
+    drained_queue_keeps_its_backlog_without_its_upstream,
+    copies_that_triage_can_not_compare_are_named,
 }
 
 cases! {
@@ -168,6 +179,7 @@ cases! {
 #[rstest::rstest]
 #[case("system-1")]
 #[case("system-1-optional-keys")]
+#[case("system-1-topology")]
 fn the_first_formats_open(#[case] sample: &str) {
     let (lifeboat, samples) = (
         Lifeboat::new(),

@@ -1,0 +1,166 @@
+"""Cases in which copies and their upstreams are saved or restored at different moments."""
+
+from __future__ import annotations
+
+import json
+import re
+from pathlib import Path
+
+from advice import cases_of
+from copies import ACCOUNTS
+from fixtures import follow_triage
+from plain import Plain, until
+from rollbacks import LOGINS
+from servers import Servers, upstream
+from stale import COPIES, delete_copies, start_with_copies
+
+FORKED = "after that was wiped or created again"
+
+
+async def save(servers: Servers) -> str:
+    return (
+        await servers.expect(0, f"backup system --repo r {servers.logins()}")
+    ).stderr
+
+
+async def start_with_queue(servers: Servers, **limits: object) -> Plain:
+    await servers.start()
+    shop = await servers.login("shop")
+    await shop.create("ORDERS")
+    await shop.publish("ORDERS", 10)
+    queue = {"name": "JOBS", "retention": "workqueue", "sources": [{"name": "ORDERS"}]}
+    await shop.api("STREAM.CREATE.JOBS", {**queue, **limits})
+    return shop
+
+
+async def drain(shop: Plain, last: str) -> None:
+    await shop.wait_for("JOBS", [last])
+    await shop.api("STREAM.PURGE.JOBS")
+
+
+async def last_good_names_the_copies_of_another_history(path: Path) -> None:
+    async with Servers(path, accounts=ACCOUNTS) as servers:
+        await start_with_copies(servers)
+        shop, billing = await servers.login("shop"), await servers.login("billing")
+        await delete_copies(servers)
+        await shop.api("STREAM.DELETE.ORDERS")
+        await shop.create("ORDERS")
+        await save(servers)
+        await servers.expect(0, "repo export empty --repo r --at last-good")
+        for account, name in COPIES:
+            await servers.expect(0, f"repo prune --repo r --forget {account}/{name}")
+        link = upstream("billing", "shop", "ORDERS")
+        await shop.create("LOCAL", sources=[{"name": "ORDERS"}])
+        await billing.create("MIRROR", mirror=link)
+        await billing.create("SOURCE", sources=[link])
+        payloads = await shop.publish("ORDERS", 4)
+        for account, name in COPIES:
+            await (await servers.login(account)).wait_for(name, payloads)
+        await save(servers)
+        await servers.rebuild()
+        restore = f"restore system --repo r {servers.logins()} --at"
+        await servers.expect(0, f"{restore} latest --dry-run")
+        result = await servers.expect(12, f"{restore} last-good")
+        assert result.stderr.count(FORKED) == len(COPIES), result
+
+
+async def last_good_names_a_drained_queue_that_is_ahead(path: Path) -> None:
+    async with Servers(path, accounts=("shop",)) as servers:
+        shop = await start_with_queue(servers)
+        await drain(shop, (await shop.read("ORDERS"))[-1])
+        options = f"{servers.logins()} --allow-deletions shop/JOBS"
+        await servers.expect(0, f"backup system --repo r {options}")
+        await shop.api("STREAM.PURGE.ORDERS")
+        await drain(shop, (await shop.publish("ORDERS", 5))[-1])
+        await servers.expect(0, f"backup system --repo r {options}")
+        await servers.rebuild()
+        restore = f"restore system --repo r {servers.logins()} --dry-run --at"
+        await servers.expect(0, f"{restore} latest")
+        harm = ("not receive the next 5", "gets its finished jobs again")
+        await servers.expect(12, f"{restore} last-good", *harm)
+        await servers.expect(0, "restore test --repo r --at latest")
+        await servers.expect(10, "restore test --repo r --at last-good", "the next 5")
+
+
+async def copies_that_have_outlived_their_upstream_stay_in_doubt(path: Path) -> None:
+    async with Servers(path, accounts=ACCOUNTS) as servers:
+        await start_with_copies(servers)
+        shop = await servers.login("shop")
+        payloads = await shop.publish("ORDERS", 5)
+        for account, name in COPIES:
+            await (await servers.login(account)).wait_for(name, payloads)
+        await shop.api("STREAM.DELETE.ORDERS")
+        await save(servers)
+        await servers.rebuild()
+        steps = (await servers.run(f"{LOGINS} --repo r")).expect(10).json["steps"]
+        inspected = [one["streams"] for one in steps if one["action"] == "inspect"]
+        assert ["billing/SOURCE", "shop/LOCAL"] in inspected, steps
+        await follow_triage(servers, "--repo r", (0, 12))
+        result = (await servers.run(f"{LOGINS} --repo r")).expect(11).json
+        assert cases_of(result)["billing/MIRROR"] == "unknown", result
+
+
+async def incident_names_the_repository_of_its_point(path: Path) -> None:
+    async with Servers(path, accounts=ACCOUNTS) as servers:
+        await servers.start()
+        shop, billing = await servers.login("shop"), await servers.login("billing")
+        await shop.create("ORDERS")
+        await billing.create("BILLS")
+        for client, stream in ((shop, "ORDERS"), (shop, "ORDERS"), (billing, "BILLS")):
+            await client.publish(stream, 10)
+            await save(servers)
+        saved = await billing.read("BILLS")
+        await billing.api("STREAM.PURGE.BILLS")
+        texts = [
+            await save(servers),
+            (await servers.expect(0, "repo list --repo r")).stdout,
+            (await servers.expect(15, "repo export out --repo r")).stderr,
+            (await servers.expect(0, "repo export out --repo r --at latest")).stderr,
+        ]
+        for text in texts:
+            source = re.search(r"10 messages from (--repo \S+ --at \d+)", text)
+            assert source and "has it with" not in text, text
+            options = f"{source[1]} --if-exists replace --context billing"
+            await servers.expect(0, f"restore stream BILLS {options}")
+            assert await billing.read("BILLS") == saved
+
+
+async def drained_queue_keeps_its_backlog_without_its_upstream(path: Path) -> None:
+    async def probe() -> None:
+        assert (await shop.api("STREAM.INFO.JOBS"))["sources"][0]["lag"] > 0
+
+    async with Servers(path, accounts=("shop",), version="2.12.8") as servers:
+        shop = await start_with_queue(servers, max_msgs=5, discard="new")
+        payloads = await shop.read("ORDERS")
+        await shop.wait_for("JOBS", payloads[:5])
+        await until(probe)
+        await servers.expect(0, "backup stream ORDERS b/ORDERS --context shop")
+        await shop.api("STREAM.DELETE.ORDERS")
+        await shop.api("STREAM.PURGE.JOBS")
+        await servers.expect(0, "backup stream JOBS b/JOBS --context shop")
+        await servers.rebuild()
+        await servers.expect(0, "restore account b --context shop --set max_msgs=100")
+        await (await servers.login("shop")).wait_for("JOBS", payloads[5:])
+
+        # Other tools save no position.
+        for name in ("lifeboat.json", "lifeboat-sources.json"):
+            (path / "b/JOBS" / name).unlink()
+        shop = await servers.login("shop")
+        await shop.api("STREAM.DELETE.JOBS")
+        restore = "restore stream b/JOBS --context shop"
+        await servers.expect(12, f"{restore} --dry-run", "does not have the position")
+        sources = json.dumps([{"name": "ORDERS", "opt_start_seq": 6}])
+        await servers.expect(0, f"{restore} --set 'sources={sources}'")
+        await shop.wait_for("JOBS", payloads[5:])
+
+
+async def copies_that_triage_can_not_compare_are_named(path: Path) -> None:
+    async with Servers(path, accounts=("shop",)) as servers:
+        shop = await start_with_queue(servers)
+        await drain(shop, (await shop.read("ORDERS"))[-1])
+        triage = f"triage {servers.logins()}"
+        await servers.expect(0, triage, "have removed them: shop/JOBS")
+        link = {"name": "ORDERS", "external": {"api": "$JS.hub.API"}}
+        await shop.create("EDGE", mirror=link)
+        result = await servers.run(f"lifeboat {triage}")
+        assert "finds mirrors that are ahead: shop/EDGE" in result.stdout, result
