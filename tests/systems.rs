@@ -146,6 +146,8 @@ cases! {
     last_good_names_the_copies_of_another_history,
     last_good_names_a_drained_queue_that_is_ahead,
     copies_that_have_outlived_their_upstream_stay_in_doubt,
+    backups_of_two_histories_do_not_fit_together,
+    source_that_starts_beyond_a_restored_stream_is_named,
     incident_names_the_repository_of_its_point,
     drained_queue_keeps_its_backlog_without_its_upstream,
     copies_that_triage_can_not_compare_are_named,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import shutil
 from pathlib import Path
 
 from advice import cases_of
@@ -98,6 +99,50 @@ async def copies_that_have_outlived_their_upstream_stay_in_doubt(path: Path) -> 
         await follow_triage(servers, "--repo r", (0, 12))
         result = (await servers.run(f"{LOGINS} --repo r")).expect(11).json
         assert cases_of(result)["billing/MIRROR"] == "unknown", result
+
+
+async def backups_of_two_histories_do_not_fit_together(path: Path) -> None:
+    async def expect_harms(copies: str, orders: str, harms: int) -> None:
+        for name, night in (("ORDERS", orders), ("LOCAL", copies), ("OWN", copies)):
+            shutil.copytree(path / night / name, path / (copies + orders) / name)
+        restore = f"restore account {copies}{orders} --context shop --dry-run"
+        result = await servers.expect(12 if harms else 0, restore)
+        assert result.stdout.count("has other messages there") == harms, result
+
+    async with Servers(path, accounts=("shop",)) as servers:
+        await servers.start()
+        for night, later in (("a", "b"), ("c", "d")):
+            shop = await servers.login("shop")
+            await shop.create("ORDERS")
+            await shop.create("LOCAL", sources=[{"name": "ORDERS"}])
+            await shop.create("OWN", mirror={"name": "ORDERS"})
+            for directory in (night, later):
+                payloads = await shop.publish("ORDERS", 5)
+                for name in ("LOCAL", "OWN"):
+                    await shop.wait_for(name, payloads)
+                for name in ("ORDERS", "LOCAL", "OWN"):
+                    backup = f"backup stream {name} {directory}/{name} --context shop"
+                    await servers.expect(0, backup)
+            await servers.rebuild()
+        await expect_harms("a", "b", 0)
+        await expect_harms("a", "d", 2)
+        await expect_harms("c", "b", 2)
+
+
+async def source_that_starts_beyond_a_restored_stream_is_named(path: Path) -> None:
+    async with Servers(path, accounts=("shop",), version="2.15.1") as servers:
+        await servers.start()
+        shop = await servers.login("shop")
+        await shop.create("ORDERS")
+        await shop.publish("ORDERS", 5)
+        await servers.expect(0, "backup stream ORDERS b --context shop")
+        payloads = await shop.publish("ORDERS", 5)
+        restore = "restore stream b --context shop --if-exists replace --dry-run"
+        for start, code in ((6, 0), (9, 12)):
+            source = {"name": "ORDERS", "opt_start_seq": start}
+            await shop.create(f"FROM_{start}", sources=[source])
+            await shop.wait_for(f"FROM_{start}", payloads[-1:])
+            await servers.expect(code, restore)
 
 
 async def incident_names_the_repository_of_its_point(path: Path) -> None:

@@ -128,7 +128,7 @@ async fn check_upstreams(
     let ids = staying.map(|key| key.account.clone()).collect();
     let readers = connect((system, logins), accounts, ids).await;
     let state_of = |key: &StreamKey| match (ends.get(key), survey.streams.get(key)) {
-        (Some(end), _) => UpstreamState::Restored(*end),
+        (Some(end), _) => UpstreamState::Restored(*end, None),
         (None, Some(one)) => {
             UpstreamState::of(one.info.clone(), readers.get(&key.account).cloned())
         }

@@ -27,6 +27,7 @@ const PARALLEL_READS: usize = 8;
 #[derive(Debug, Default)]
 pub struct AccountPlan {
     pub(crate) directory: PathBuf,
+    has_record: bool,
     /// The streams, with origins before their mirrors. The streams of a group are restored in parallel.
     pub(crate) groups: Vec<Vec<PlannedStream>>,
     /// Streams that cannot be restored, by name.
@@ -189,7 +190,8 @@ fn plan_account_boxed<'a>(
         let mut streams = account.exclude_impossible(streams);
         let planned = streams.iter_mut();
         let planned = planned.map(|stream| (&stream.backup, &mut stream.plan));
-        let surroundings = check_surroundings(&target, planned.collect()).await?;
+        let surroundings =
+            check_surroundings(&target, planned.collect(), account.has_record).await?;
         account.exceeded_limits = surroundings.exceeded_limits;
         account.notes.extend(surroundings.notes);
         let mut streams = account.exclude_impossible(streams);
@@ -249,6 +251,7 @@ fn begin_plan(
     }
     let mut account = AccountPlan {
         directory: directory.to_owned(),
+        has_record: files.record.is_some(),
         ..AccountPlan::default()
     };
     match &files.record {

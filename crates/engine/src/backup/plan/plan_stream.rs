@@ -51,7 +51,7 @@ fn plan_restore_boxed<'a>(
         let backup = backup?;
         let target = TargetAccount::fetch(connection).await?;
         let mut plan = plan_restore_into(&target, &backup, options).await?;
-        let surroundings = check_surroundings(&target, vec![(&backup, &mut plan)]).await?;
+        let surroundings = check_surroundings(&target, vec![(&backup, &mut plan)], true).await?;
         plan.obstacles.extend(surroundings.exceeded_limits);
         plan.notes.extend(describe_accounts(&backup, &target));
         plan.notes.extend(surroundings.notes);

@@ -21,10 +21,12 @@ pub(crate) struct Surroundings {
     pub(crate) notes: Vec<String>,
 }
 
-/// Adds obstacles and notes to the plans. Returns those that belong to no single stream.
+/// Adds obstacles and notes to the plans. Returns those that belong to no single stream. A directory without a record is not
+/// one backup: its streams can be from different nights.
 pub(crate) async fn check_surroundings(
     target: &TargetAccount,
     mut streams: Vec<(&StreamBackup, &mut RestorePlan)>,
+    is_one_backup: bool,
 ) -> Result<Surroundings> {
     streams.retain(|(_, plan)| !matches!(plan.action, Action::Skip | Action::NameInUse));
     for (backup, plan) in &mut streams {
@@ -51,7 +53,7 @@ pub(crate) async fn check_surroundings(
     }
     // In an account, the others are restored without such a stream, so its existing one survives.
     streams.retain(|(_, plan)| is_alone || plan.obstacles.is_empty());
-    let upstream_ends = check_upstreams(target, &mut streams).await?;
+    let upstream_ends = check_upstreams(target, &mut streams, is_one_backup).await?;
     let unknown = check_copies(target, &mut streams, &upstream_ends).await;
     surroundings.notes.extend(unknown);
     check_mqtt_state(target, streams.into_iter().map(|(_, plan)| plan)).await;

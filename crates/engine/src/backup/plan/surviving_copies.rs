@@ -153,13 +153,16 @@ impl Survivor<'_> {
             Copied::AtLeast(found) => (found.identity, None),
             Copied::Unknown => (None, None),
         };
-        if self.notices_new_stream(identity) {
-            return self.duplicates(position);
+        if let Some(last) = &last
+            && let Some(fork) = self.fork(last).await
+        {
+            return Some(fork);
+        } else if !self.notices_new_stream(identity) {
+            return self.gap(position);
         }
-        match self.gap(position) {
-            None => self.fork(&last?).await,
-            gap => gap,
-        }
+        // It begins at its start again, which can be beyond the end.
+        let start = self.config["opt_start_seq"].as_u64().unwrap_or(0);
+        (self.duplicates(position)).or_else(|| self.gap(Some(start.saturating_sub(1))))
     }
 
     async fn fetch_last_time(&self, budget: &SearchBudget) -> Option<i64> {

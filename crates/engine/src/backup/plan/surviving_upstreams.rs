@@ -33,24 +33,23 @@ pub(crate) fn restart_source(upstream_last: u64) -> String {
 }
 
 /// An upstream of a restored stream.
-struct Upstream {
+struct Upstream<'a> {
     label: String,
     key: String,
-    state: UpstreamState,
+    state: UpstreamState<'a>,
 }
 
 /// What is known of an upstream.
-#[derive(Clone)]
-pub(crate) enum UpstreamState {
-    /// It will have the history of its backup, and end at this sequence.
-    Restored(u64),
+pub(crate) enum UpstreamState<'a> {
+    /// It will end at this sequence. Its backup is set unless that was taken together with that of the copy.
+    Restored(u64, Option<&'a StreamBackup>),
     Staying(Box<StayingUpstream>),
     Absent,
     /// The reason.
     Unknown(String),
 }
 
-impl UpstreamState {
+impl UpstreamState<'_> {
     /// Describes a stream that exists, and is not restored. `reader` is a login that reaches it.
     pub(crate) fn of(info: StreamInfo, reader: Option<Connection>) -> Self {
         match info.is_from_leader() {
@@ -61,8 +60,8 @@ impl UpstreamState {
     }
 }
 
-impl Upstream {
-    fn new(name: UpstreamName<'_>, state: UpstreamState) -> Self {
+impl<'a> Upstream<'a> {
+    fn new(name: UpstreamName<'_>, state: UpstreamState<'a>) -> Self {
         Self {
             label: name.label(),
             key: name.header_key(),
@@ -72,7 +71,7 @@ impl Upstream {
 
     fn end(&self) -> Option<u64> {
         match &self.state {
-            UpstreamState::Restored(end) => Some(*end),
+            UpstreamState::Restored(end, _) => Some(*end),
             UpstreamState::Staying(one) => Some(one.info.state.last_seq),
             UpstreamState::Absent | UpstreamState::Unknown(_) => None,
         }
@@ -105,7 +104,14 @@ impl Upstream {
                      of its new messages"
                 ));
             }
-            (UpstreamState::Restored(_), None) => Ok(true),
+            (UpstreamState::Restored(_, None), None) => Ok(true),
+            (UpstreamState::Restored(_, Some(backup)), None) => {
+                let differs = copied.compare_with(backup).await == Some(false);
+                return plan.add_harm(differs.then(|| format!(
+                    "{copy}, but the backup of that stream has other messages there; restore backups of one time, or \
+                     create this stream again in place of its restore{warning}"
+                )));
+            }
             (UpstreamState::Staying(one), None) => one.has_history(copied, budget).await,
             (UpstreamState::Unknown(reason), None) => Err(reason.as_str()),
         };
@@ -127,9 +133,10 @@ impl Upstream {
 pub(super) async fn check_upstreams(
     target: &TargetAccount,
     streams: &mut [(&StreamBackup, &mut RestorePlan)],
+    is_one_backup: bool,
 ) -> Result<BTreeMap<String, u64>> {
     let (mut ends, budget) = (BTreeMap::new(), &SearchBudget::new(CHECK_TIMEOUT));
-    for (index, upstreams) in find_upstreams(target, streams).await {
+    for (index, upstreams) in find_upstreams(target, streams, is_one_backup).await {
         let (backup, plan) = &mut streams[index];
         let end = upstreams.first().filter(|_| is_mirror(&plan.config));
         ends.extend((end.and_then(Upstream::end)).map(|end| (plan.stream.clone(), end)));
@@ -141,7 +148,7 @@ pub(super) async fn check_upstreams(
 /// Like [`check_upstreams`], for the upstreams that only the plan of a system knows.
 pub(crate) async fn check_linked_upstreams(
     (backup, plan): (&StreamBackup, &mut RestorePlan),
-    state_of: impl Fn(UpstreamName<'_>) -> Option<UpstreamState>,
+    state_of: impl Fn(UpstreamName<'_>) -> Option<UpstreamState<'static>>,
     budget: &SearchBudget,
 ) -> Result<()> {
     let upstreams = Vec::from_iter(
@@ -169,13 +176,18 @@ fn keeps_source(backup: &StreamBackup, plan: &RestorePlan, key: &str) -> bool {
 async fn compare(
     backup: &StreamBackup,
     plan: &mut RestorePlan,
-    upstreams: &[Upstream],
+    upstreams: &[Upstream<'_>],
     budget: &SearchBudget,
 ) -> Result<()> {
     let is_mirror = is_mirror(&plan.config);
-    let stays = |one: &Upstream| matches!(one.state, UpstreamState::Staying(_));
+    let is_compared = |one: &Upstream<'_>| {
+        matches!(
+            one.state,
+            UpstreamState::Staying(_) | UpstreamState::Restored(_, Some(_))
+        )
+    };
     let keys = (upstreams.iter()).map(|one| (!is_mirror).then(|| one.key.clone()));
-    let copied = match upstreams.iter().any(|one| !is_mirror || stays(one)) {
+    let copied = match upstreams.iter().any(|one| !is_mirror || is_compared(one)) {
         true => LastCopied::read(backup, keys.collect()).await?,
         false => vec![LastCopied::default(); upstreams.len()],
     };
@@ -194,47 +206,45 @@ async fn compare(
 }
 
 /// Returns the upstreams, by the index of their copy.
-async fn find_upstreams(
+async fn find_upstreams<'a>(
     target: &TargetAccount,
-    streams: &[(&StreamBackup, &mut RestorePlan)],
-) -> BTreeMap<usize, Vec<Upstream>> {
-    let restored = streams.iter().map(|(backup, plan)| {
-        (
-            plan.stream.as_str(),
-            plan.last_sequence.max(backup.last_sequence()),
-        )
-    });
-    let restored: BTreeMap<&str, u64> = restored.collect();
+    streams: &[(&'a StreamBackup, &mut RestorePlan)],
+    is_one_backup: bool,
+) -> BTreeMap<usize, Vec<Upstream<'a>>> {
+    let restored = BTreeMap::from_iter(streams.iter().map(|(backup, plan)| {
+        let end = plan.last_sequence.max(backup.last_sequence());
+        (&*plan.stream, (end, (!is_one_backup).then_some(*backup)))
+    }));
     let deadline = Instant::now() + CHECK_TIMEOUT;
     let mut requests = Vec::new();
     for (index, (_, plan)) in streams.iter().enumerate() {
         for name in distinct_upstreams(plan) {
-            let end = restored
+            let saved = restored
                 .get(name.name)
                 .filter(|_| name.api.is_none())
                 .copied();
             if name.exporter(&target.connection).is_none() {
-                requests.push(async move { (index, request(target, name, end, deadline).await) });
+                requests.push(async move { (index, request(target, name, saved, deadline).await) });
             }
         }
     }
     let mut responses = futures_util::stream::iter(requests).buffered(MAX_CONCURRENT);
-    let mut upstreams = BTreeMap::<usize, Vec<Upstream>>::new();
+    let mut upstreams = BTreeMap::<usize, Vec<_>>::new();
     while let Some((index, upstream)) = responses.next().await {
         upstreams.entry(index).or_default().push(upstream);
     }
     upstreams
 }
 
-/// An upstream that is restored too needs no request: it ends at `restored_end`.
-async fn request(
+/// An upstream that is restored too needs no request.
+async fn request<'a>(
     target: &TargetAccount,
     name: UpstreamName<'_>,
-    restored_end: Option<u64>,
+    restored: Option<(u64, Option<&'a StreamBackup>)>,
     deadline: Instant,
-) -> Upstream {
-    if let Some(end) = restored_end {
-        return Upstream::new(name, UpstreamState::Restored(end));
+) -> Upstream<'a> {
+    if let Some((end, backup)) = restored {
+        return Upstream::new(name, UpstreamState::Restored(end, backup));
     }
     let reader = name.through(&target.connection);
     let state = match timeout_at(deadline, reader.stream_info(name.name)).await {

@@ -80,25 +80,34 @@ impl LastCopied {
             0
         };
         let times = self.time_ns.zip(backup.end_time_ns());
-        if live.rank(sequence) == 0
+        live.rank(sequence) == 0
             || times.is_some_and(|(own, end)| own <= end.saturating_add(margin_ns))
-        {
-            return true;
-        }
-        // A source can have copied an old message later.
-        let Content::Payload(payload) = self.content.clone() else {
-            return false;
-        };
-        let (archive, wanted) = (backup.archive.clone(), live & Sequences::from([sequence]));
+            // A source can have copied an old message later.
+            || self.compare_with(backup).await == Some(true)
+    }
+
+    /// Whether it equals the message of a backup at its sequence. Not set unless both are known.
+    pub(super) async fn compare_with(&self, backup: &StreamBackup) -> Option<bool> {
+        let wanted = &backup.scan.live & Sequences::from([self.sequence]);
+        wanted.min()?;
+        let (own, archive) = (self.clone(), backup.archive.clone());
         let comparing = run_blocking(move || {
-            let mut is_same = false;
+            let mut is_same = None;
             let read = archive.messages(Some(&wanted), &mut |message| {
-                is_same = message.payload == payload;
+                is_same = own.equals(message.time_ns, message.payload);
                 Ok(())
             });
-            read.is_ok() && is_same
+            read.ok().and(is_same)
         });
-        comparing.await.unwrap_or(false)
+        comparing.await.ok()?
+    }
+
+    fn equals(&self, time_ns: i64, payload: &[u8]) -> Option<bool> {
+        match &self.content {
+            Content::Unknown => None,
+            Content::Time => Some(self.time_ns? == time_ns),
+            Content::Payload(own) => Some(own == payload),
+        }
     }
 
     /// Returns one for each key in the [`SOURCE_HEADER`]. A mirror has no key.
@@ -166,12 +175,10 @@ impl LastCopied {
     /// Like [`Self::fits_time`], for the last message that the upstream has up to the sequence.
     fn fits(&self, found: &StoredMessage) -> Option<bool> {
         let by_time = self.fits_time(found.time_ns.into());
-        match &self.content {
-            _ if found.sequence != self.sequence => by_time,
-            Content::Unknown => by_time,
-            Content::Time => Some(Some(found.time_ns) == self.time_ns),
-            Content::Payload(payload) => Some(found.payload == *payload && by_time != Some(false)),
-        }
+        let is_same = self.equals(found.time_ns, &found.payload);
+        (is_same.filter(|_| found.sequence == self.sequence))
+            .map(|is_same| is_same && by_time != Some(false))
+            .or(by_time)
     }
 }
 
