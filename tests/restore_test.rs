@@ -342,7 +342,7 @@ async fn mirror_that_is_ahead_of_its_upstream_is_not_usable() {
     let restore_test = run(&Lifeboat::new(), &backup, &[], 10);
     let mirror = stream(&restore_test, "MIRROR");
     expect(mirror, "equal", "pass", "");
-    expect(mirror, "usable", "fail", "ahead of its upstream");
+    expect(mirror, "usable", "fail", "not receive the next 10 messages");
     assert_eq!(stream(&restore_test, "UPSTREAM")["result"], "pass");
 }
 

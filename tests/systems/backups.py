@@ -60,7 +60,7 @@ async def restore_test_checks_copies_across_accounts(path: Path) -> None:
         resume = "lifeboat backup account b/billing --resume --context billing"
         (await servers.run(resume)).expect(0)
         failed = await servers.run("lifeboat restore test b")
-        failed.expect(10, "ahead of its upstream shop/ORDERS")
+        failed.expect(10, "will not receive the next")
         await servers.rebuild()
         restore = f"lifeboat restore system b {servers.logins()} --dry-run"
         (await servers.run(restore)).expect(12, "will not receive the next")

@@ -15,7 +15,7 @@ from rollbacks import LOGINS
 from servers import Servers, upstream
 from stale import COPIES, delete_copies, start_with_copies
 
-FORKED = "after that was wiped or created again"
+FORKED = "the backup of that stream has other messages there"
 
 
 async def save(servers: Servers) -> str:

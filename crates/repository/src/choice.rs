@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use crate::catalog::{Catalog, Moment};
 use crate::chain::{describe_stream, describe_streams};
-use crate::error::{RepositoryError, Result, unless_damaged};
-use crate::incident::{Incident, IncidentKind};
+use crate::error::{RepositoryError, Result};
+use crate::incident::Incident;
 use crate::point::Point;
 use lifeboat_archive::model::NameFilter;
 
@@ -48,20 +48,8 @@ impl Catalog {
 
     async fn last_good(&self, names: &NameFilter) -> Result<Point> {
         let mut point = self.point(self.numbers().max().unwrap_or(0)).await?;
-        let (mut undone, open) = (Vec::new(), self.incidents().await?);
+        let mut undone = Vec::new();
         for incident in self.incidents_to_undo(names).await? {
-            let has_begun_again = open.iter().any(|one| {
-                one.stream == incident.stream
-                    && matches!(one.kind, IncidentKind::Deleted | IncidentKind::Replaced)
-            });
-            // A stream that can't be described can have had messages.
-            let newest = describe_stream(&self.store, &point, &incident.stream).await;
-            if has_begun_again
-                && unless_damaged(newest)?
-                    .map_or(true, |one| one.is_some_and(|one| one.last_sequence > 0))
-            {
-                point.forked.insert(incident.stream.clone());
-            }
             point.take_stream_of(&self.point(incident.point_before).await?, &incident.stream)?;
             undone.push((incident.stream, incident.point_before));
         }

@@ -1,6 +1,6 @@
 //! Turns a point into an ordinary backup.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
@@ -55,29 +55,6 @@ pub struct Export {
     pub damaged: BTreeMap<String, RepositoryError>,
     /// What the account had and the backup lacks, in sentences.
     pub missing: Vec<String>,
-    forked: BTreeSet<String>,
-}
-
-impl Export {
-    /// Describes the copies that can have messages of another history than their exported upstream has. Their positions do
-    /// not show that. `export_of` takes the name and the API prefix of an upstream.
-    pub(crate) fn describe_forked_copies<'a>(
-        &self,
-        export_of: impl Fn(&str, Option<&str>) -> Option<&'a Self>,
-    ) -> Vec<String> {
-        let harms = self.streams.iter().filter_map(|(name, copy)| {
-            let (upstream, _) = copy.content.upstreams().find(|&(upstream, api)| {
-                let export = export_of(upstream, api).filter(|one| one.forked.contains(upstream));
-                let earlier = export.and_then(|one| one.streams.get(upstream));
-                earlier.is_some_and(|one| copy.content.has_grown_after(one.at))
-            })?;
-            Some(format!(
-                "stream {name} can have copied {upstream} after that was wiped or created again, so it would have other messages \
-                 than its restored upstream; exclude it, and create it again"
-            ))
-        });
-        harms.collect()
-    }
 }
 
 impl Repository {
@@ -210,18 +187,13 @@ impl Repository {
             {
                 return Err(error);
             }
-            let mut export = Export {
-                streams,
-                damaged,
-                missing: Vec::new(),
-                forked: point.forked.clone(),
-            };
-            let own = export.describe_forked_copies(|_, api| api.is_none().then_some(&export));
-            record.unexplained.extend(own);
             record.write(staging.path())?;
             staging.commit(None)?;
-            export.missing = record.missing();
-            Ok(export)
+            Ok(Export {
+                streams,
+                damaged,
+                missing: record.missing(),
+            })
         })
     }
 }

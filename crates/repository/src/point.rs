@@ -3,7 +3,7 @@
 //! A point covers the whole account. With a point for each stream, a kill could leave a consumer ahead of the results of its
 //! jobs. A point names the parts that it needs, by the numbers of their points or by reserved ones.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use serde::{Deserialize, Serialize};
@@ -64,9 +64,6 @@ pub struct Point {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) reserved: BTreeMap<String, u64>,
     pub(crate) lifeboat: String,
-    /// The streams that were taken back to an earlier point, and have had messages of another history since.
-    #[serde(skip)]
-    pub(crate) forked: BTreeSet<String>,
     /// The versions of its other streams, as far as their points were read.
     #[serde(skip)]
     pub(crate) inherited: Arc<Mutex<BTreeMap<(u64, String), Version>>>,

@@ -38,6 +38,13 @@ impl BackupFiles {
             .unwrap_or_default()
     }
 
+    /// Whether a salvage has written it.
+    #[doc(hidden)]
+    pub fn is_salvage(&self) -> bool {
+        self.manifest_file()
+            .is_some_and(|file| file.salvage.is_some())
+    }
+
     fn manifest_file(&self) -> Option<ManifestFile> {
         let directory = match self.path.is_dir() {
             true => &self.path,

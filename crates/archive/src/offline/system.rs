@@ -24,6 +24,9 @@ pub struct SystemRecord {
     pub origin: Origin,
     /// Time at which the backup began, RFC 3339.
     pub began_at: String,
+    /// Time at which the last stream was saved, RFC 3339. Points of a repository have their own.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub ended_at: String,
     /// Version of Lifeboat.
     pub lifeboat: String,
     /// The selected accounts, by id: the public key with an operator, and the name without one.

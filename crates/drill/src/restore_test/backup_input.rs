@@ -19,7 +19,7 @@ use lifeboat_archive::offline::{
     AccountFiles, AccountStreams, BackupFiles, OfflineError, SystemFiles,
 };
 use lifeboat_archive::{ArchiveFormat, Defects, files};
-use lifeboat_engine::backup::StreamBackup;
+use lifeboat_engine::backup::{BackupSpan, StreamBackup};
 
 #[derive(Debug)]
 pub struct BackupInput {
@@ -29,6 +29,7 @@ pub struct BackupInput {
     pub(super) defects: Defects,
     /// Whether an account record lists all saved streams.
     pub(super) has_record: bool,
+    pub(super) span: BackupSpan,
 }
 
 #[derive(Debug, Clone)]
@@ -65,16 +66,16 @@ impl BackupInput {
             return Self::open_system(path, &names.clone().into())?.require_streams();
         }
         let is_account = path.is_dir() && AccountFiles::is_account(path);
-        let (backups, defects, has_record) = if is_account {
+        let (backups, defects, record) = if is_account {
             let account = AccountFiles::open(path)?;
             let (backups, defects) = AccountStreams::open(&account, names)?.into_readable()?;
-            (backups, defects, account.record.is_some())
+            (backups, defects, account.record)
         } else {
             let backup = BackupFiles::open(path)?;
             let name = backup
                 .stream()
                 .map_or_else(|| file_name(path), str::to_owned);
-            (BTreeMap::from([(name, backup)]), Defects::default(), false)
+            (BTreeMap::from([(name, backup)]), Defects::default(), None)
         };
         let streams: Vec<_> = backups
             .into_iter()
@@ -86,7 +87,8 @@ impl BackupInput {
             is_account,
             streams,
             defects,
-            has_record,
+            has_record: record.is_some(),
+            span: (record.as_ref()).map_or_else(BackupSpan::default, BackupSpan::of_account),
         }
         .require_streams()
     }
@@ -114,6 +116,7 @@ impl BackupInput {
             streams,
             defects,
             has_record: true,
+            span: BackupSpan::of_system(&system.record),
         })
     }
 

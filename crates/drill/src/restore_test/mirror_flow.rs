@@ -2,18 +2,19 @@
 //! old ones again.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use lifeboat_wait::{Probe, until};
-use semver::Version;
 use serde_json::{Map, Value};
 
 use super::account::Link;
 use super::check::{Check, CheckName, CheckResult};
 use crate::probe::{ProbeMessage, is_enabled};
-use lifeboat_archive::model::{StoredMessage, count};
-use lifeboat_archive::offline::{SourcePositions, is_mirror};
+use lifeboat_archive::model::StoredMessage;
+use lifeboat_archive::offline::is_mirror;
+use lifeboat_engine::backup::{BackupSpan, StreamBackup, find_misfits};
 use lifeboat_engine::jetstream::{Connection, RequestError, read_messages};
 
 /// How long a message may take from an upstream. Mirrors retry a missing upstream after 10 s.
@@ -22,9 +23,6 @@ const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(30);
 const READ_LIMIT: u64 = 1000;
 /// The header of a sourced message with its upstream and its sequence there (ADR-42).
 const SOURCE_HEADER: &str = "nats-stream-source";
-/// Since this version, streams ignore messages of a source up to the last sequence that they have of it
-/// (`processInboundSourceMsg` in the server's `stream.go`).
-const SKIPS_KNOWN_SEQUENCES_SINCE: Version = Version::new(2, 12, 8);
 
 pub(super) struct RestoredStream {
     /// Its name in the results.
@@ -35,7 +33,7 @@ pub(super) struct RestoredStream {
     pub(super) config: Map<String, Value>,
     /// The last sequence in the backup.
     pub(super) last_sequence: u64,
-    pub(super) positions: SourcePositions,
+    pub(super) backup: Arc<StreamBackup>,
 }
 
 /// Checks that a stream receives what is published to each of its upstreams. Returns nothing for a stream without
@@ -43,8 +41,12 @@ pub(super) struct RestoredStream {
 pub(super) async fn check_mirror_flow(
     stream: &RestoredStream,
     restored: &[RestoredStream],
+    span: &BackupSpan,
 ) -> Option<Check> {
     let name = CheckName::Usable;
+    if let Some(check) = check_fit(stream, restored, span).await {
+        return Some(check);
+    }
     let (mut received, mut untested) = (Vec::new(), Vec::new());
     for link in &stream.links {
         let upstream = link.upstream.as_str();
@@ -52,17 +54,11 @@ pub(super) async fn check_mirror_flow(
             untested.push(format!("its upstream {upstream} was not restored"));
             continue;
         };
-        let position = match is_mirror(&stream.config) {
-            true => Some(stream.last_sequence),
-            false => stream.positions.get(&link.config),
-        };
-        if let Err(check) = check_position(position.unwrap_or(0), present) {
-            return Some(check);
-        } else if let Some(reason) = untestable(stream, present) {
+        if let Some(reason) = untestable(stream, present) {
             untested.push(reason);
             continue;
         }
-        match check_upstream(stream, (link, present), restored).await {
+        match check_upstream(stream, present, restored).await {
             Ok(()) => received.push(upstream),
             Err(check) if check.result == CheckResult::NotApplicable => {
                 untested.push(format!("its upstream {upstream}: {}", check.detail));
@@ -84,17 +80,25 @@ pub(super) async fn check_mirror_flow(
     Some(Check::pass(name, detail))
 }
 
-/// Fails if a copy at this position is ahead of its upstream.
-fn check_position(position: u64, upstream: &RestoredStream) -> Result<(), Check> {
-    let missed @ 1.. = position.saturating_sub(upstream.last_sequence) else {
-        return Ok(());
+/// Returns what a restore would report about the stream and its upstreams. A message can arrive although others are skipped.
+async fn check_fit(
+    stream: &RestoredStream,
+    restored: &[RestoredStream],
+    span: &BackupSpan,
+) -> Option<Check> {
+    let upstreams = Vec::from_iter(stream.links.iter().filter_map(|link| {
+        let upstream = restored.iter().find(|one| one.label == link.upstream)?;
+        Some((&link.config, &*upstream.backup))
+    }));
+    let misfits = match find_misfits((&stream.backup, &stream.config), &upstreams, span).await {
+        Ok(misfits) => misfits,
+        Err(error) => return Some(Check::inconclusive(CheckName::Usable, error.to_string())),
     };
-    let detail = format!(
-        "it is ahead of its upstream {}, which was backed up earlier: it will miss the next {} that are published there",
-        upstream.label,
-        count(missed, "message")
-    );
-    Err(Check::fail(CheckName::Usable, detail))
+    let worst = misfits.into_iter().max_by_key(|one| one.is_certain)?;
+    Some(match worst.is_certain {
+        true => Check::fail(CheckName::Usable, worst.text),
+        false => Check::inconclusive(CheckName::Usable, worst.text),
+    })
 }
 
 /// Returns why a message that is published to the upstream cannot be expected or recognized in the stream.
@@ -122,7 +126,7 @@ fn untestable(stream: &RestoredStream, upstream: &RestoredStream) -> Option<Stri
 /// Publishes a message to the upstream and waits until the stream has it.
 async fn check_upstream(
     stream: &RestoredStream,
-    (link, upstream): (&Link, &RestoredStream),
+    upstream: &RestoredStream,
     restored: &[RestoredStream],
 ) -> Result<(), Check> {
     let connection = &stream.connection;
@@ -131,9 +135,6 @@ async fn check_upstream(
     } else {
         Some(KnownSources::read(connection, stream, restored).await?)
     };
-    if let Some(known) = &known {
-        check_position(known.last_to_skip(connection, &link.key), upstream)?;
-    }
     let message = ProbeMessage::new(&upstream.config)?;
     let sequence = message
         .publish(&upstream.connection, &upstream.name)
@@ -267,17 +268,6 @@ impl KnownSources {
             *known = sequence.max(*known);
         }
         Self { newest, saved }
-    }
-
-    /// Returns the last sequence of an upstream that the server ignores, or zero.
-    fn last_to_skip(&self, connection: &Connection, upstream: &str) -> u64 {
-        let version = connection.server_version();
-        if version.is_none_or(|version| version < SKIPS_KNOWN_SEQUENCES_SINCE) {
-            return 0;
-        }
-        let mut newest = self.newest.iter();
-        let newest = newest.find(|(source, _)| upstream_of(source) == upstream);
-        newest.map_or(0, |(_, sequence)| *sequence)
     }
 
     /// Describes a new message that the stream already had.

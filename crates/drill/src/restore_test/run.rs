@@ -23,6 +23,7 @@ use super::usability::check_usability;
 use crate::artifacts::RunDirectory;
 use crate::model::TestResult;
 use lifeboat_archive::model::group_by_upstreams;
+use lifeboat_engine::backup::BackupSpan;
 use lifeboat_engine::backup::Progress;
 
 pub trait RestoreTestListener: Send + Sync {
@@ -89,7 +90,7 @@ async fn execute(
     let restore_time = restore_start.elapsed();
 
     listener.stage("publishing and consuming");
-    check_all_usable(&cluster, &streams, &mut attempts).await;
+    check_all_usable(&cluster, (&streams, &backup.span), &mut attempts).await;
     let stream_tests: Vec<StreamTest> = attempts
         .into_iter()
         .map(|attempt| {
@@ -190,7 +191,7 @@ async fn restore_all(
 /// Checks that all restored streams work. Messages are published to a stream itself and to its upstreams.
 async fn check_all_usable(
     cluster: &TestCluster,
-    streams: &[StreamInput],
+    (streams, span): (&[StreamInput], &BackupSpan),
     attempts: &mut [Attempt],
 ) {
     let restored: Vec<RestoredStream> = attempts
@@ -207,7 +208,7 @@ async fn check_all_usable(
                 links: links(input.account.as_deref(), attempt.config.as_ref()?),
                 config: attempt.config.clone()?,
                 last_sequence: attempt.restore_test.last_sequence,
-                positions: attempt.positions.clone(),
+                backup: attempt.backup.clone()?,
             })
         })
         .collect();
@@ -216,7 +217,7 @@ async fn check_all_usable(
         let Some(stream) = restored.iter().find(|stream| stream.label == *name) else {
             continue;
         };
-        let flow = check_mirror_flow(stream, &restored).await;
+        let flow = check_mirror_flow(stream, &restored, span).await;
         let usability = check_usability(&stream.connection, &stream.name, &stream.config).await;
         // Clients cannot publish to a mirror, so only its upstream counts. Otherwise the worse result counts.
         let check = match flow {

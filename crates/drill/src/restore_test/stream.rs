@@ -16,7 +16,6 @@ use super::timing::PhaseTimer;
 use crate::model::TestResult;
 use lifeboat_archive::Level;
 use lifeboat_archive::model::count;
-use lifeboat_archive::offline::SourcePositions;
 use lifeboat_archive::offline::{BackupFiles, OfflineError, Resumption, verify};
 use lifeboat_engine::backup::{
     BackupError, IfExists, Overrides, Progress, RestoreOptions, RestoreSummary, StreamBackup,
@@ -27,7 +26,8 @@ pub(super) struct Attempt {
     pub(super) restore_test: StreamTest,
     /// Absent if the restore could not be planned.
     pub(super) config: Option<Map<String, Value>>,
-    pub(super) positions: SourcePositions,
+    /// Absent if it could not be read.
+    pub(super) backup: Option<Arc<StreamBackup>>,
 }
 
 /// Restores a stream and compares it with its backup. Whether it works is checked after all streams were restored.
@@ -55,12 +55,13 @@ pub(super) async fn restore(
             notes: Vec::new(),
         },
         config: None,
-        positions: SourcePositions::default(),
+        backup: None,
     };
     timer.phase("reading", None);
     match StreamBackup::open(&stream.path).await {
         Ok(backup) => {
             restore_backup(cluster, stream, &backup, settings, &timer, &mut attempt).await;
+            attempt.backup = Some(Arc::new(backup));
         }
         Err(error) => {
             let check = check_unreadable(stream, &error).await;
@@ -109,8 +110,6 @@ async fn restore_backup(
     };
     restore_test.checks.push(complete(&plan.missing, backup));
     attempt.config = Some(plan.config.clone());
-    // A damaged file has failed the check of the backup.
-    attempt.positions = backup.files.source_positions().unwrap_or_default();
     restore_test.replicas = plan.replicas();
     restore_test.consumers = plan.consumers.len();
     if let Err(error) = plan.check() {

@@ -32,6 +32,8 @@ pub use delete_stream::delete_stream;
 pub use error::{BackupError, Result};
 pub use options::{AccountOptions, AccountRestoreOptions, BackupOptions, IfExists, RestoreOptions};
 pub use overrides::{Overrides, parse_setting};
+#[doc(hidden)]
+pub use plan::backup_span::BackupSpan;
 pub use plan::placement::PLACEMENT_PROBE_PREFIX;
 pub(crate) use plan::plan_account::plan_account_offline;
 pub use plan::plan_account::{AccountPlan, plan_account};
@@ -45,6 +47,8 @@ pub(crate) use plan::surviving_copies::check_foreign_copy;
 pub(crate) use plan::surviving_upstreams::{
     CHECK_TIMEOUT, UpstreamState, check_linked_upstreams, restart_source,
 };
+#[doc(hidden)]
+pub use plan::surviving_upstreams::{Misfit, find_misfits};
 pub use plan::target_account::TargetAccount;
 pub use progress::Progress;
 pub(crate) use restore::replace::path_next_to;

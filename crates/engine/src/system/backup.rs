@@ -11,7 +11,7 @@ use super::options::SystemOptions;
 use super::progress::SystemProgress;
 use super::roster::Roster;
 use crate::backup::{
-    AccountJob, AccountProgress, AccountSummary, BackupError, Result, back_up_accounts,
+    AccountJob, AccountProgress, AccountSummary, BackupError, Result, back_up_accounts, now,
 };
 use crate::survey::SystemConnection;
 use lifeboat_archive::offline::StreamRecord::{Failed, Saved};
@@ -128,9 +128,8 @@ fn back_up_system_boxed<'a>(
                 .iter()
                 .filter_map(|one| Some((one, &summaries.get(&one.name)?.record))),
         );
-        record
-            .missing
-            .extend(Roster::find_unsaved(system, saved).await);
+        record.ended_at = now();
+        (record.missing).extend(Roster::find_unsaved(system, saved).await);
         record.write(staging.path())?;
         staging.commit(None)?;
         Ok(SystemSummary {

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::logins::Logins;
 use crate::backup::{
-    AccountPlan, Action, BackupError, CHECK_TIMEOUT, RestorePlan, Result, SearchBudget,
+    AccountPlan, Action, BackupError, BackupSpan, CHECK_TIMEOUT, RestorePlan, Result, SearchBudget,
     TargetAccount, UpstreamState, check_foreign_copy, check_linked_upstreams, find_position_within,
 };
 use crate::copies::{StreamKey, UpstreamName, skipped_messages};
@@ -84,18 +84,14 @@ pub(super) async fn check_imports(
 /// Finds the restored and the surviving copies that would skip or repeat messages of another account.
 pub(super) async fn check_copies(
     (system, logins): (&SystemConnection, &Logins),
-    survey: &Survey,
+    (survey, span): (&Survey, &BackupSpan),
     accounts: &mut BTreeMap<String, PlannedAccount>,
 ) -> Result<()> {
-    let mut ends = BTreeMap::new();
-    for (id, account) in accounts.iter_mut() {
-        for (backup, plan) in account.plan.restored_mut() {
-            let end = plan.last_sequence.max(backup.last_sequence());
-            ends.insert(StreamKey::new(id, &plan.stream), end);
-        }
-    }
-    let restored = ends.keys().cloned().collect();
-    check_upstreams((system, logins), survey, &ends, accounts).await?;
+    let restored = BTreeSet::from_iter(accounts.iter().flat_map(|(id, account)| {
+        let sent = account.plan.streams().filter(|one| one.sends_messages());
+        sent.map(move |one| StreamKey::new(id, &one.stream))
+    }));
+    check_upstreams((system, logins), (survey, span), accounts).await?;
     reject_copies_of_refused(accounts);
     let connection = &system.connection;
     let imports = Imports::read(connection, survey, connection.request_timeout()).await;
@@ -108,70 +104,65 @@ pub(super) async fn check_copies(
     check_survivors((system, logins), (survey, &imports), &restored, accounts).await
 }
 
-/// Compares the backups of copies with the upstreams that the plans of their accounts have left out. The restored streams have
-/// these `ends`.
+/// Compares the backups of copies with the upstreams that the plans of their accounts have left out.
 async fn check_upstreams(
     (system, logins): (&SystemConnection, &Logins),
-    survey: &Survey,
-    ends: &BTreeMap<StreamKey, u64>,
+    (survey, span): (&Survey, &BackupSpan),
     accounts: &mut BTreeMap<String, PlannedAccount>,
 ) -> Result<()> {
-    let mut links = BTreeSet::new();
-    for (id, account) in accounts.iter() {
-        for plan in account.plan.streams() {
-            let open = open_upstreams(plan, &account.connection, accounts);
-            links.extend(open.map(|key| (StreamKey::new(id, &plan.stream), key)));
+    let mut staying = BTreeSet::new();
+    for account in accounts.values() {
+        let open = account.plan.streams().flat_map(open_upstreams);
+        staying.extend(open.filter_map(|name| name.key(&account.connection)));
+    }
+    let staying = (staying.into_iter()).filter(|key| survey.streams.contains_key(key));
+    let ids = staying.map(|key| key.account).collect();
+    let readers = connect((system, logins), accounts, ids).await;
+    let (mut saved, mut copies) = (BTreeMap::new(), Vec::new());
+    for (id, account) in accounts {
+        let own_span = account.plan.span.clone();
+        for (backup, plan) in account.plan.planned_mut() {
+            let kept = plan.existing.as_ref().filter(|_| !plan.sends_messages());
+            let end = kept.map_or(plan.last_sequence, |one| one.last_sequence);
+            saved.insert(
+                StreamKey::new(id, &plan.stream),
+                (backup, end, plan.sends_messages()),
+            );
+            copies.push((&account.connection, own_span.clone(), backup, plan));
         }
     }
-    let staying = (links.iter().map(|(_, key)| key))
-        .filter(|key| !ends.contains_key(key) && survey.streams.contains_key(key));
-    let ids = staying.map(|key| key.account.clone()).collect();
-    let readers = connect((system, logins), accounts, ids).await;
-    let state_of = |key: &StreamKey| match (ends.get(key), survey.streams.get(key)) {
-        (Some(end), _) => UpstreamState::Restored(*end, None),
-        (None, Some(one)) => {
-            UpstreamState::of(one.info.clone(), readers.get(&key.account).cloned())
-        }
-        (None, None) => (survey.unseen()).map_or(UpstreamState::Absent, |servers| {
-            UpstreamState::Unknown(format!("it can be on {servers}"))
-        }),
-    };
     let budget = &SearchBudget::new(CHECK_TIMEOUT);
-    for (id, account) in accounts {
-        for (backup, plan) in account.plan.planned_mut() {
-            let copy = StreamKey::new(id, &plan.stream);
-            let state_of = |name: UpstreamName<'_>| {
-                let link = (copy.clone(), name.key(&account.connection)?);
-                links.contains(&link).then(|| state_of(&link.1))
-            };
-            check_linked_upstreams((backup, plan), state_of, budget).await?;
-        }
+    for (connection, own_span, backup, plan) in copies {
+        let open = BTreeSet::from_iter(open_upstreams(plan).map(UpstreamName::header_key));
+        let is_skipped = plan.action == Action::Skip;
+        let state_of = |name: UpstreamName<'_>| {
+            let key = (name.key(connection)).filter(|_| open.contains(&name.header_key()))?;
+            let span = name.api.map_or(&own_span, |_| span);
+            Some(match (saved.get(&key), survey.streams.get(&key)) {
+                // It has survived, so its own messages are compared with that backup.
+                (Some((_, _, true)), _) if is_skipped => return None,
+                (Some(&(other, end, is_sent)), _) if is_sent || is_skipped => {
+                    UpstreamState::restored((other, end), backup, span)
+                }
+                (_, Some(one)) => {
+                    UpstreamState::of(one.info.clone(), readers.get(&key.account).cloned())
+                }
+                (_, None) => (survey.unseen()).map_or(UpstreamState::Absent, |servers| {
+                    UpstreamState::Unknown(format!("it can be on {servers}"))
+                }),
+            })
+        };
+        check_linked_upstreams((backup, plan), state_of, budget).await?;
     }
     Ok(())
 }
 
-/// Returns the upstreams in other accounts. For a skipped copy, it returns all that the backup does not have, so that a repeated
-/// restore does not hide what the first has reported.
-fn open_upstreams<'a>(
-    plan: &'a RestorePlan,
-    connection: &'a Connection,
-    accounts: &'a BTreeMap<String, PlannedAccount>,
-) -> impl Iterator<Item = StreamKey> {
-    let mut changed = plan.existing.iter().flat_map(|one| &one.changed_fields);
-    let is_relinked = changed.any(|one| one == "sources" || one == "mirror");
-    let is_planned = |key: &StreamKey| {
-        let mut plans = accounts
-            .get(&key.account)
-            .into_iter()
-            .flat_map(|one| one.plan.streams());
-        plans.any(|one| one.stream == key.name)
-    };
-    UpstreamName::all_of(&plan.config).filter_map(move |name| {
-        name.key(connection)
-            .filter(|key| match plan.action == Action::Skip {
-                true => !is_relinked && !is_planned(key),
-                false => name.api.is_some(),
-            })
+/// Returns the upstreams in other accounts. For a skipped copy, it returns all, so that a repeated restore does not hide what
+/// the first has reported.
+fn open_upstreams(plan: &RestorePlan) -> impl Iterator<Item = UpstreamName<'_>> {
+    UpstreamName::all_of(&plan.config).filter(|name| match plan.action == Action::Skip {
+        true => !plan.is_relinked(),
+        false => name.api.is_some(),
     })
 }
 

@@ -16,7 +16,8 @@ use super::readiness::wait_ready;
 use super::roster::{member, take_survey};
 use super::survivors::{check_groups, check_replaced, check_skipped};
 use crate::backup::{
-    AccountPlan, Action, BackupError, Result, for_each_account, plan_account, plan_account_offline,
+    AccountPlan, Action, BackupError, BackupSpan, Result, for_each_account, plan_account,
+    plan_account_offline,
 };
 use crate::survey::{Health, RollCall, Survey, SystemConnection};
 use lifeboat_archive::model::{NameFilter, SystemFilter};
@@ -176,7 +177,8 @@ impl SystemPlan {
                 (Err(error), _) => drop(self.not_restorable.insert(name, error)),
             }
         }
-        check_copies((&system, logins), &survey, &mut self.planned).await?;
+        let span = BackupSpan::of_system(&backup.record);
+        check_copies((&system, logins), (&survey, &span), &mut self.planned).await?;
         self.check_storage(&survey.roll_call);
         Ok(())
     }

@@ -15,7 +15,7 @@ use crate::incident::Incident;
 use crate::point::{Point, time_text};
 use crate::repository::Repository;
 use lifeboat_archive::model::{NameFilter, SystemFilter};
-use lifeboat_archive::offline::{Staging, SystemRecord};
+use lifeboat_archive::offline::Staging;
 
 /// The result of exporting a system.
 #[derive(Debug)]
@@ -68,8 +68,9 @@ impl SystemRepository {
                 let names = filter.streams_of(id, name).unwrap_or_default();
                 let exporting = async {
                     let location = self.account_location(&directory);
-                    let (repository, own, open) =
+                    let (repository, mut own, open) =
                         choose(&location, (moment, *number), &names).await?;
+                    own.ended_at = point.moment_of(id, &own);
                     incidents.extend(open.into_iter().map(|one| (name.clone(), one)));
                     if had_selected(&own, &names) {
                         let export = repository
@@ -91,7 +92,7 @@ impl SystemRepository {
             }
             let is_damaged =
                 !damage.is_empty() || accounts.values().any(|one| !one.damaged.is_empty());
-            damage.extend(find_forked_copies(&record, &accounts));
+            record.ended_at = time_text(point.ended_at);
             record.missing.extend(damage);
             record.notes.extend(point.describe_gone());
             record.write(staging.path())?;
@@ -114,22 +115,6 @@ impl SystemRepository {
             })
         })
     }
-}
-
-/// The export of an account knows only its own upstreams.
-fn find_forked_copies(record: &SystemRecord, accounts: &BTreeMap<String, Export>) -> Vec<String> {
-    let mut all = Vec::new();
-    for entry in record.accounts.values() {
-        let export_of = |stream: &str, api: Option<&str>| {
-            let mut imports = entry.imports.iter();
-            let import = imports.find(|one| one.stream == stream && Some(&*one.api) == api)?;
-            accounts.get(&record.accounts.get(&import.account)?.name)
-        };
-        let own = accounts.get(&entry.name).into_iter();
-        let texts = own.flat_map(|own| own.describe_forked_copies(export_of));
-        all.extend(texts.map(|text| format!("account {}: {text}", entry.name)));
-    }
-    all
 }
 
 fn had_selected(point: &Point, names: &NameFilter) -> bool {

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 use time::serde::rfc3339;
 
-use crate::point::time_text;
+use crate::point::{Point, time_text};
 use lifeboat_archive::model::SystemFilter;
 use lifeboat_archive::offline::SystemRecord;
 
@@ -151,6 +151,16 @@ impl SystemPoint {
                     "account {name} has no working login, so its earlier state is kept"
                 ));
             }
+        }
+    }
+
+    /// Returns until when an account is known to have had the state of its point. One that has not changed gets no new point.
+    pub(super) fn moment_of(&self, id: &str, own: &Point) -> OffsetDateTime {
+        let is_named = |name: &str| self.record.missing.iter().any(|text| mentions(text, name));
+        let entry = self.record.accounts.get(id);
+        match !self.gone.contains_key(id) && entry.is_some_and(|one| !is_named(&one.name)) {
+            true => own.ended_at.max(self.ended_at),
+            false => own.ended_at,
         }
     }
 

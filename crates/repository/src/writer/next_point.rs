@@ -1,6 +1,6 @@
 //! Builds the next point from the changes of an account.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use time::{Duration, OffsetDateTime};
@@ -38,7 +38,6 @@ pub(super) fn next_point(
             .map(|change| change.added.len())
             .sum(),
         added_bytes: 0,
-        forked: BTreeSet::new(),
         unconfirmed: BTreeMap::new(),
         missing: changes.record.missing_streams(),
         origin: ownership.origin.clone(),

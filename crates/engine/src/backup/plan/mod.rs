@@ -1,6 +1,7 @@
 //! Plans restores without changing anything.
 
 mod account_limits;
+pub(super) mod backup_span;
 mod message_size;
 mod mqtt_state;
 pub(super) mod permissions;
@@ -20,4 +21,4 @@ pub(super) mod surroundings;
 pub(super) mod surviving_copies;
 pub(super) mod surviving_upstreams;
 pub(super) mod target_account;
-mod upstream_history;
+pub(super) mod upstream_history;

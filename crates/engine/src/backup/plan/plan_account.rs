@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, StreamExt as _};
 
+use super::backup_span::BackupSpan;
 use super::permissions::check_permissions;
 use super::plan_stream::{describe_accounts, detect_publisher, plan_offline, plan_restore_into};
 use super::restore_plan::{Action, RestorePlan};
@@ -27,7 +28,7 @@ const PARALLEL_READS: usize = 8;
 #[derive(Debug, Default)]
 pub struct AccountPlan {
     pub(crate) directory: PathBuf,
-    has_record: bool,
+    pub(crate) span: BackupSpan,
     /// The streams, with origins before their mirrors. The streams of a group are restored in parallel.
     pub(crate) groups: Vec<Vec<PlannedStream>>,
     /// Streams that cannot be restored, by name.
@@ -190,8 +191,7 @@ fn plan_account_boxed<'a>(
         let mut streams = account.exclude_impossible(streams);
         let planned = streams.iter_mut();
         let planned = planned.map(|stream| (&stream.backup, &mut stream.plan));
-        let surroundings =
-            check_surroundings(&target, planned.collect(), account.has_record).await?;
+        let surroundings = check_surroundings(&target, planned.collect(), &account.span).await?;
         account.exceeded_limits = surroundings.exceeded_limits;
         account.notes.extend(surroundings.notes);
         let mut streams = account.exclude_impossible(streams);
@@ -251,7 +251,7 @@ fn begin_plan(
     }
     let mut account = AccountPlan {
         directory: directory.to_owned(),
-        has_record: files.record.is_some(),
+        span: (files.record.as_ref()).map_or_else(BackupSpan::default, BackupSpan::of_account),
         ..AccountPlan::default()
     };
     match &files.record {

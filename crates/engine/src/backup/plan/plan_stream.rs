@@ -7,6 +7,7 @@ use futures_util::future::BoxFuture;
 use semver::Version;
 use tracing::debug;
 
+use super::backup_span::BackupSpan;
 use super::permissions::check_permissions;
 use super::restore_plan::{Action, RestorePlan, subjects_of};
 use super::stream_backup::StreamBackup;
@@ -51,7 +52,8 @@ fn plan_restore_boxed<'a>(
         let backup = backup?;
         let target = TargetAccount::fetch(connection).await?;
         let mut plan = plan_restore_into(&target, &backup, options).await?;
-        let surroundings = check_surroundings(&target, vec![(&backup, &mut plan)], true).await?;
+        let alone = vec![(&backup, &mut plan)];
+        let surroundings = check_surroundings(&target, alone, &BackupSpan::default()).await?;
         plan.obstacles.extend(surroundings.exceeded_limits);
         plan.notes.extend(describe_accounts(&backup, &target));
         plan.notes.extend(surroundings.notes);

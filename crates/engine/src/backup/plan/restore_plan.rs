@@ -150,6 +150,12 @@ impl RestorePlan {
         self.missing.extend(harm);
     }
 
+    /// Whether the existing stream copies other upstreams than the backup, or with other settings.
+    pub(crate) fn is_relinked(&self) -> bool {
+        let mut changed = self.existing.iter().flat_map(|one| &one.changed_fields);
+        changed.any(|one| one == "sources" || one == "mirror")
+    }
+
     /// Returns a text field of the configuration.
     pub(crate) fn text(&self, field: &str) -> Option<&str> {
         self.config.get(field)?.as_str()

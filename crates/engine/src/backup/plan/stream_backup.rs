@@ -117,9 +117,16 @@ impl StreamBackup {
 
     /// Returns a time after which it has no message. Backups of other tools can lack that.
     pub(super) fn end_time_ns(&self) -> Option<i64> {
-        let stored_ns = (self.files.state()).and_then(|state| parse_time_ns(&state.last_ts));
-        let taken_ns = (self.files.manifest.as_ref()).and_then(|one| parse_time_ns(&one.taken_at));
-        stored_ns.max(taken_ns)
+        self.last_time_ns().max(self.taken_at_ns())
+    }
+
+    /// Returns when its stream had stored the last message.
+    pub(super) fn last_time_ns(&self) -> Option<i64> {
+        parse_time_ns(&self.files.state()?.last_ts)
+    }
+
+    pub(super) fn taken_at_ns(&self) -> Option<i64> {
+        parse_time_ns(&self.files.manifest.as_ref()?.taken_at)
     }
 
     /// Returns the size of the messages in the stream. It is an estimate if the archive would have to be read

@@ -2,6 +2,7 @@
 //! survived, and MQTT state. The checks take all plans at once, because a stream that is restored too is no survivor.
 
 use super::account_limits::exceeded_limits;
+use super::backup_span::BackupSpan;
 use super::message_size::check_message_size;
 use super::mqtt_state::check_mqtt_state;
 use super::restore_plan::{Action, RestorePlan};
@@ -21,12 +22,11 @@ pub(crate) struct Surroundings {
     pub(crate) notes: Vec<String>,
 }
 
-/// Adds obstacles and notes to the plans. Returns those that belong to no single stream. A directory without a record is not
-/// one backup: its streams can be from different nights.
+/// Adds obstacles and notes to the plans. Returns those that belong to no single stream.
 pub(crate) async fn check_surroundings(
     target: &TargetAccount,
     mut streams: Vec<(&StreamBackup, &mut RestorePlan)>,
-    is_one_backup: bool,
+    span: &BackupSpan,
 ) -> Result<Surroundings> {
     streams.retain(|(_, plan)| !matches!(plan.action, Action::Skip | Action::NameInUse));
     for (backup, plan) in &mut streams {
@@ -53,7 +53,7 @@ pub(crate) async fn check_surroundings(
     }
     // In an account, the others are restored without such a stream, so its existing one survives.
     streams.retain(|(_, plan)| is_alone || plan.obstacles.is_empty());
-    let upstream_ends = check_upstreams(target, &mut streams, is_one_backup).await?;
+    let upstream_ends = check_upstreams(target, &mut streams, span).await?;
     let unknown = check_copies(target, &mut streams, &upstream_ends).await;
     surroundings.notes.extend(unknown);
     check_mqtt_state(target, streams.into_iter().map(|(_, plan)| plan)).await;

@@ -3,9 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use futures_util::StreamExt as _;
+use futures_util::{FutureExt as _, StreamExt as _};
+use serde_json::{Map, Value};
 use tokio::time::{Instant, timeout_at};
 
+use super::backup_span::BackupSpan;
 use super::restore_plan::RestorePlan;
 use super::search_budget::SearchBudget;
 use super::stream_backup::StreamBackup;
@@ -32,6 +34,16 @@ pub(crate) fn restart_source(upstream_last: u64) -> String {
     )
 }
 
+/// Why a restored copy can skip messages of an upstream.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Misfit {
+    /// The harm and its remedy.
+    pub text: String,
+    /// Whether the harm is known. Otherwise nothing rules it out.
+    pub is_certain: bool,
+}
+
 /// An upstream of a restored stream.
 struct Upstream<'a> {
     label: String,
@@ -49,7 +61,17 @@ pub(crate) enum UpstreamState<'a> {
     Unknown(String),
 }
 
-impl UpstreamState<'_> {
+impl<'a> UpstreamState<'a> {
+    /// Describes a stream that has the history of its `backup`, and ends at a sequence or at the end of that.
+    pub(crate) fn restored(
+        (backup, end): (&'a StreamBackup, u64),
+        copy: &StreamBackup,
+        span: &BackupSpan,
+    ) -> Self {
+        let other = (!span.has_both([copy, backup])).then_some(backup);
+        Self::Restored(end.max(backup.last_sequence()), other)
+    }
+
     /// Describes a stream that exists, and is not restored. `reader` is a login that reaches it.
     pub(crate) fn of(info: StreamInfo, reader: Option<Connection>) -> Self {
         match info.is_from_leader() {
@@ -77,55 +99,67 @@ impl<'a> Upstream<'a> {
         }
     }
 
-    /// Adds what a copy can skip that has this upstream up to `position`.
+    /// Says what a copy can skip that has this upstream up to `position`.
     async fn judge(
         &self,
-        plan: &mut RestorePlan,
+        (backup, plan): (&StreamBackup, &mut RestorePlan),
         (position, copied): (u64, &LastCopied),
         budget: &SearchBudget,
-    ) {
+    ) -> Option<Misfit> {
         let label = &self.label;
         let copy = format!("it has copied {label} up to sequence {position}");
         let warning = recreation_warning(plan.text("retention"));
         let ahead = (self.end()).and_then(|end| Some((end, skipped_messages(position, end)?)));
-        let fits = match (&self.state, ahead) {
+        let recreate = format!("create this stream again in place of its restore{warning}");
+        let unknown = |reason: &str| {
+            format!(
+                "{copy}, and it is unknown whether that stream was rolled back or created again ({reason}); if so, it skips messages"
+            )
+        };
+        let unread = |reason: &str| {
+            unknown(reason)
+                + ". With the logins of both accounts, `lifeboat triage` compares the messages that it has"
+        };
+        let judged = match (&self.state, ahead) {
             (_, Some((end, harm))) => {
                 let remedy = match is_mirror(&plan.config) {
                     true => String::from(RECREATE_MIRROR),
                     false => restart_source(end),
                 };
-                return plan.add_harm(Some(format!(
+                Ok(format!(
                     "{copy}, but that stream ends at {end}, so {harm}; restore a newer backup of {label}, or {remedy}{warning}"
-                )));
+                ))
             }
             (UpstreamState::Absent, None) => {
-                return plan.notes.push(format!(
+                plan.notes.push(format!(
                     "{copy}, but that stream does not exist; restore it before clients create it, or this stream skips as many \
                      of its new messages"
                 ));
+                return None;
             }
-            (UpstreamState::Restored(_, None), None) => Ok(true),
-            (UpstreamState::Restored(_, Some(backup)), None) => {
-                let differs = copied.compare_with(backup).await == Some(false);
-                return plan.add_harm(differs.then(|| format!(
-                    "{copy}, but the backup of that stream has other messages there; restore backups of one time, or \
-                     create this stream again in place of its restore{warning}"
-                )));
+            (UpstreamState::Restored(_, other), None) => {
+                let remedy = format!("restore backups of one time, or {recreate}");
+                match copied.fits_backup(backup, (*other)?).await {
+                    Ok(true) => return None,
+                    Ok(false) => Ok(format!(
+                        "{copy}, but the backup of that stream has other messages there; {remedy}"
+                    )),
+                    Err(reason) => Err(format!("{}; {remedy}", unknown(reason))),
+                }
             }
-            (UpstreamState::Staying(one), None) => one.has_history(copied, budget).await,
-            (UpstreamState::Unknown(reason), None) => Err(reason.as_str()),
+            (UpstreamState::Staying(one), None) => match one.has_history(copied, budget).await {
+                Ok(true) => return None,
+                Ok(false) => Ok(format!(
+                    "{copy}, but that stream has other messages there now, which it will not receive; restore {label} too, or {recreate}"
+                )),
+                Err(reason) => Err(unread(reason)),
+            },
+            (UpstreamState::Unknown(reason), None) => Err(unread(reason)),
         };
-        plan.add_harm(match fits {
-            Ok(true) => None,
-            Ok(false) => Some(format!(
-                "{copy}, but that stream has other messages there now, which it will not receive; restore {label} too, or \
-                 create this stream again in place of its restore{warning}"
-            )),
-            Err(reason) => Some(format!(
-                "{copy}, and it is unknown whether that stream was rolled back or created again since ({reason}); if so, it \
-                 skips new messages. With the logins of both accounts, `lifeboat triage` compares the messages that it has"
-            )),
-        });
+        Some(Misfit {
+            is_certain: judged.is_ok(),
+            text: judged.unwrap_or_else(|text| text),
+        })
     }
 }
 
@@ -133,28 +167,59 @@ impl<'a> Upstream<'a> {
 pub(super) async fn check_upstreams(
     target: &TargetAccount,
     streams: &mut [(&StreamBackup, &mut RestorePlan)],
-    is_one_backup: bool,
+    span: &BackupSpan,
 ) -> Result<BTreeMap<String, u64>> {
     let (mut ends, budget) = (BTreeMap::new(), &SearchBudget::new(CHECK_TIMEOUT));
-    for (index, upstreams) in find_upstreams(target, streams, is_one_backup).await {
+    for (index, upstreams) in find_upstreams(target, streams, span).await {
         let (backup, plan) = &mut streams[index];
         let end = upstreams.first().filter(|_| is_mirror(&plan.config));
         ends.extend((end.and_then(Upstream::end)).map(|end| (plan.stream.clone(), end)));
-        compare(backup, plan, &upstreams, budget).await?;
+        let misfits = compare(backup, plan, &upstreams, budget).await?;
+        add_harms(plan, misfits);
     }
     Ok(ends)
 }
 
 /// Like [`check_upstreams`], for the upstreams that only the plan of a system knows.
-pub(crate) async fn check_linked_upstreams(
+pub(crate) async fn check_linked_upstreams<'a>(
     (backup, plan): (&StreamBackup, &mut RestorePlan),
-    state_of: impl Fn(UpstreamName<'_>) -> Option<UpstreamState<'static>>,
+    state_of: impl Fn(UpstreamName<'_>) -> Option<UpstreamState<'a>>,
     budget: &SearchBudget,
 ) -> Result<()> {
     let upstreams = Vec::from_iter(
         distinct_upstreams(plan).filter_map(|name| Some(Upstream::new(name, state_of(name)?))),
     );
-    compare(backup, plan, &upstreams, budget).await
+    let misfits = compare(backup, plan, &upstreams, budget).await?;
+    add_harms(plan, misfits);
+    Ok(())
+}
+
+/// Compares the backup of a copy, which is restored with `config`, with those of its upstreams. Each of these follows the
+/// configuration of its mirror or source.
+///
+/// # Errors
+/// If the backup of the copy can't be read.
+pub async fn find_misfits(
+    (backup, config): (&StreamBackup, &Map<String, Value>),
+    upstreams: &[(&Value, &StreamBackup)],
+    span: &BackupSpan,
+) -> Result<Vec<Misfit>> {
+    let mut plan = RestorePlan::new(backup.stream().to_owned(), config.clone());
+    plan.last_sequence = backup.scan.last_sequence;
+    let upstreams = Vec::from_iter(distinct_upstreams(&plan).filter_map(|name| {
+        let mut all = upstreams.iter();
+        let (_, other) = all.find(|(link, _)| UpstreamName::of(link) == Some(name))?;
+        let state = UpstreamState::restored((other, 0), backup, span);
+        Some(Upstream::new(name, state))
+    }));
+    let budget = &SearchBudget::new(CHECK_TIMEOUT);
+    compare(backup, &mut plan, &upstreams, budget).boxed().await
+}
+
+fn add_harms(plan: &mut RestorePlan, misfits: Vec<Misfit>) {
+    for misfit in misfits {
+        plan.add_harm(Some(misfit.text));
+    }
 }
 
 /// Several sources can have one upstream.
@@ -163,14 +228,14 @@ fn distinct_upstreams(plan: &RestorePlan) -> impl Iterator<Item = UpstreamName<'
     UpstreamName::all_of(&plan.config).filter(move |name| keys.insert(name.header_key()))
 }
 
-/// A source that is restored with other filters has no position.
-fn keeps_source(backup: &StreamBackup, plan: &RestorePlan, key: &str) -> bool {
+/// Returns the keys of the upstreams whose sources keep their positions. One that is restored with other filters has none.
+fn kept_sources(backup: &StreamBackup, plan: &RestorePlan) -> BTreeSet<String> {
     let saved = backup.files.config().into_iter().flat_map(copy_configs);
     let saved = BTreeSet::from_iter(saved.map(SourcePositions::key));
-    copy_configs(&plan.config).any(|one| {
-        UpstreamName::of(one).is_some_and(|name| name.header_key() == key)
-            && saved.contains(&SourcePositions::key(one))
-    })
+    let kept = copy_configs(&plan.config).filter(|one| saved.contains(&SourcePositions::key(one)));
+    (kept.filter_map(UpstreamName::of))
+        .map(UpstreamName::header_key)
+        .collect()
 }
 
 async fn compare(
@@ -178,8 +243,8 @@ async fn compare(
     plan: &mut RestorePlan,
     upstreams: &[Upstream<'_>],
     budget: &SearchBudget,
-) -> Result<()> {
-    let is_mirror = is_mirror(&plan.config);
+) -> Result<Vec<Misfit>> {
+    let (is_mirror, kept) = (is_mirror(&plan.config), kept_sources(backup, plan));
     let is_compared = |one: &Upstream<'_>| {
         matches!(
             one.state,
@@ -191,6 +256,7 @@ async fn compare(
         true => LastCopied::read(backup, keys.collect()).await?,
         false => vec![LastCopied::default(); upstreams.len()],
     };
+    let mut misfits = Vec::new();
     for (upstream, copied) in upstreams.iter().zip(copied) {
         let copied = copied.with_removed(backup, (!is_mirror).then_some(&upstream.key))?;
         let position = if is_mirror {
@@ -198,31 +264,29 @@ async fn compare(
         } else {
             copied.sequence
         };
-        if position > 0 && (is_mirror || keeps_source(backup, plan, &upstream.key)) {
-            upstream.judge(plan, (position, &copied), budget).await;
+        if position > 0 && (is_mirror || kept.contains(&upstream.key)) {
+            let judged = upstream.judge((backup, plan), (position, &copied), budget);
+            misfits.extend(judged.await);
         }
     }
-    Ok(())
+    Ok(misfits)
 }
 
 /// Returns the upstreams, by the index of their copy.
 async fn find_upstreams<'a>(
     target: &TargetAccount,
     streams: &[(&'a StreamBackup, &mut RestorePlan)],
-    is_one_backup: bool,
+    span: &BackupSpan,
 ) -> BTreeMap<usize, Vec<Upstream<'a>>> {
-    let restored = BTreeMap::from_iter(streams.iter().map(|(backup, plan)| {
-        let end = plan.last_sequence.max(backup.last_sequence());
-        (&*plan.stream, (end, (!is_one_backup).then_some(*backup)))
-    }));
+    let restored =
+        (streams.iter()).map(|(backup, plan)| (&*plan.stream, (*backup, plan.last_sequence)));
+    let restored = BTreeMap::from_iter(restored);
     let deadline = Instant::now() + CHECK_TIMEOUT;
     let mut requests = Vec::new();
-    for (index, (_, plan)) in streams.iter().enumerate() {
+    for (index, (backup, plan)) in streams.iter().enumerate() {
         for name in distinct_upstreams(plan) {
-            let saved = restored
-                .get(name.name)
-                .filter(|_| name.api.is_none())
-                .copied();
+            let saved = restored.get(name.name).filter(|_| name.api.is_none());
+            let saved = saved.map(|other| UpstreamState::restored(*other, backup, span));
             if name.exporter(&target.connection).is_none() {
                 requests.push(async move { (index, request(target, name, saved, deadline).await) });
             }
@@ -240,11 +304,11 @@ async fn find_upstreams<'a>(
 async fn request<'a>(
     target: &TargetAccount,
     name: UpstreamName<'_>,
-    restored: Option<(u64, Option<&'a StreamBackup>)>,
+    restored: Option<UpstreamState<'a>>,
     deadline: Instant,
 ) -> Upstream<'a> {
-    if let Some((end, backup)) = restored {
-        return Upstream::new(name, UpstreamState::Restored(end, backup));
+    if let Some(state) = restored {
+        return Upstream::new(name, state);
     }
     let reader = name.through(&target.connection);
     let state = match timeout_at(deadline, reader.stream_info(name.name)).await {

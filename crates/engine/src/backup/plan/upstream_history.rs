@@ -1,6 +1,7 @@
-//! Finds out whether a copy and its upstream have the same history, if one of them is restored and the other stays. One that
-//! began again can have outgrown the other, so their ends show nothing.
+//! Finds out whether a copy and its upstream have the same history, unless one backup has both. One that began again can
+//! have outgrown the other, so their ends show nothing.
 
+use bytes::Bytes;
 use serde_json::Value;
 use time::OffsetDateTime;
 
@@ -17,6 +18,7 @@ use lifeboat_archive::model::{StoredMessage, copy_configs};
 const COUNTER: &str = "allow_msg_counter";
 /// By how much the clock of an upstream can be ahead of that of its copy.
 const CLOCK_SKEW_NS: i64 = 60_000_000_000;
+const UNDECIDED: &str = "the last copied message was removed, and the times do not decide";
 
 /// The last message that a copy has from an upstream.
 #[derive(Debug, Clone, Default)]
@@ -72,41 +74,49 @@ impl LastCopied {
 
     /// Whether a copy that stays, and is not ahead of a backup of its upstream, is known to have the history of that.
     pub(super) async fn is_in(&self, backup: &StreamBackup) -> bool {
-        let (live, sequence) = (&backup.scan.live, self.sequence);
-        // A backup marks the sequences as used that copies have received while it ran.
-        let margin_ns = if live.max() < Some(sequence) {
-            CLOCK_SKEW_NS
-        } else {
-            0
-        };
-        let times = self.time_ns.zip(backup.end_time_ns());
-        live.rank(sequence) == 0
-            || times.is_some_and(|(own, end)| own <= end.saturating_add(margin_ns))
+        backup.scan.live.rank(self.sequence) == 0
+            || self.precedes(backup, self.time_ns)
             // A source can have copied an old message later.
-            || self.compare_with(backup).await == Some(true)
+            || (read_up_to(backup, self.sequence).await).is_some_and(|found| self.equals(&found) == Some(true))
     }
 
-    /// Whether it equals the message of a backup at its sequence. Not set unless both are known.
-    pub(super) async fn compare_with(&self, backup: &StreamBackup) -> Option<bool> {
-        let wanted = &backup.scan.live & Sequences::from([self.sequence]);
-        wanted.min()?;
-        let (own, archive) = (self.clone(), backup.archive.clone());
-        let comparing = run_blocking(move || {
-            let mut is_same = None;
-            let read = archive.messages(Some(&wanted), &mut |message| {
-                is_same = own.equals(message.time_ns, message.payload);
-                Ok(())
-            });
-            read.ok().and(is_same)
-        });
-        comparing.await.ok()?
+    /// Whether the backup of a copy has the history of that of its upstream, which is from another time. The error says why
+    /// that is unknown.
+    pub(super) async fn fits_backup(
+        &self,
+        copy: &StreamBackup,
+        upstream: &StreamBackup,
+    ) -> Result<bool, &'static str> {
+        if upstream.scan.live.rank(self.sequence) == 0 {
+            return Ok(true);
+        }
+        let found = read_up_to(upstream, self.sequence).await;
+        let found = found.ok_or("the backup of that stream could not be read")?;
+        let fits = self.fits(&found).ok_or(UNDECIDED)?;
+        let stored_ns = self.time_ns.into_iter().chain(copy.last_time_ns()).min();
+        match !fits || self.equals(&found).is_some() || self.precedes(upstream, stored_ns) {
+            true => Ok(fits),
+            false => Err(
+                "it has stored messages after the backup of that stream, and one of them lacks the last copied message",
+            ),
+        }
     }
 
-    fn equals(&self, time_ns: i64, payload: &[u8]) -> Option<bool> {
+    /// Whether a message that was stored at this time was copied before a backup of the upstream ended.
+    fn precedes(&self, backup: &StreamBackup, time_ns: Option<i64>) -> bool {
+        // A backup marks the sequences as used that copies have received while it ran.
+        let margin_ns = CLOCK_SKEW_NS * i64::from(backup.scan.live.max() < Some(self.sequence));
+        let times = time_ns.zip(backup.end_time_ns());
+        times.is_some_and(|(own, end)| own <= end.saturating_add(margin_ns))
+    }
+
+    /// Whether it equals a message of the upstream. Not set unless it is known, and that has its sequence.
+    fn equals(&self, found: &StoredMessage) -> Option<bool> {
         match &self.content {
+            _ if found.sequence != self.sequence => None,
             Content::Unknown => None,
-            Content::Time => Some(self.time_ns? == time_ns),
-            Content::Payload(own) => Some(own == payload),
+            Content::Time => Some(self.time_ns? == found.time_ns),
+            Content::Payload(own) => Some(*own == found.payload),
         }
     }
 
@@ -175,11 +185,32 @@ impl LastCopied {
     /// Like [`Self::fits_time`], for the last message that the upstream has up to the sequence.
     fn fits(&self, found: &StoredMessage) -> Option<bool> {
         let by_time = self.fits_time(found.time_ns.into());
-        let is_same = self.equals(found.time_ns, &found.payload);
-        (is_same.filter(|_| found.sequence == self.sequence))
+        (self.equals(found))
             .map(|is_same| is_same && by_time != Some(false))
             .or(by_time)
     }
+}
+
+/// Returns the last message of a backup up to a sequence, without its subject and headers.
+async fn read_up_to(backup: &StreamBackup, last: u64) -> Option<StoredMessage> {
+    let live = &backup.scan.live;
+    let wanted = Sequences::from([live.select(live.rank(last).checked_sub(1)?)?]);
+    let archive = backup.archive.clone();
+    let reading = run_blocking(move || {
+        let mut found = None;
+        let read = archive.messages(Some(&wanted), &mut |message| {
+            found = Some(StoredMessage {
+                sequence: message.sequence,
+                time_ns: message.time_ns,
+                payload: message.payload.to_vec().into(),
+                subject: String::new(),
+                headers: Bytes::new(),
+            });
+            Ok(())
+        });
+        read.ok().and(found)
+    });
+    reading.await.ok()?
 }
 
 impl StayingUpstream {
@@ -205,6 +236,6 @@ impl StayingUpstream {
         let found = budget.run(Box::pin(search)).await;
         let found = found.ok_or("its messages could not be read")?;
         let fits = found.map_or(Some(true), |one| last.fits(&one));
-        fits.ok_or("the backup lacks the last message that was copied, and the times do not decide")
+        fits.ok_or(UNDECIDED)
     }
 }

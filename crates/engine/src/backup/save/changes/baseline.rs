@@ -99,12 +99,6 @@ impl Baseline {
         self.last_sequence.max(self.live.max().unwrap_or(0))
     }
 
-    /// Whether it has or had a message from after this time.
-    #[doc(hidden)]
-    pub fn has_grown_after(&self, time: OffsetDateTime) -> bool {
-        time.unix_timestamp_nanos() < self.latest_time_ns.into()
-    }
-
     /// Makes the next backup a full one.
     pub fn request_full_backup(&mut self) {
         self.needs_full_backup = true;

@@ -12,13 +12,6 @@ impl Baseline {
         upstream.api.is_none().then_some(upstream.name)
     }
 
-    /// Returns the names of its upstreams, each with the prefix of its API if it is in another account or domain.
-    #[doc(hidden)]
-    pub fn upstreams(&self) -> impl Iterator<Item = (&str, Option<&str>)> {
-        let all = self.topology().into_iter().flat_map(UpstreamName::all_of);
-        all.map(|one| (one.name, one.api))
-    }
-
     /// Returns the fields of its configuration that say what it copies and which servers it needs. Points of earlier releases
     /// lack them.
     pub(crate) fn topology(&self) -> Option<&Map<String, Value>> {
