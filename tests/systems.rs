@@ -142,6 +142,12 @@ cases! {
 }
 
 cases! {
+    nights:
+    restores_from_two_nights_agree_with_a_model,
+    restores_from_two_nights_agree_with_that_model_on_2_12,
+}
+
+cases! {
     moments:
     last_good_names_the_copies_of_another_history,
     last_good_names_a_drained_queue_that_is_ahead,

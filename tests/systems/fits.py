@@ -211,6 +211,11 @@ async def check_survivors(path: Path, version: str) -> None:
             is_due = fate in harmless and (copy.is_mirror or is_kept)
             assert result.code == (0 if is_due else 12), case
             passed += [(copy, case)] if is_due else []
+            only = f"--include shop/{copy.upstream} {servers.logins()}"
+            result = await servers.run(f"lifeboat restore system b --resume {only}")
+            case = f"seed {SEED}, repeated: {copy}, {fate}: {result}"
+            assert result.code in ((0,) if is_due else (0, 12)), case
+            passed += [(copy, case)] if result.code == 0 else []
         await check_passed(servers, passed)
 
 

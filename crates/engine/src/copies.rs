@@ -10,6 +10,8 @@ pub(crate) use lifeboat_archive::offline::short_hash;
 
 /// The header in which a stream with sources records where a message came from.
 pub(crate) const SOURCE_HEADER: &str = "Nats-Stream-Source";
+/// The settings with which a copy leaves out the first messages.
+pub(crate) const STARTS: [&str; 2] = ["opt_start_seq", "opt_start_time"];
 
 /// The stream that a copy reads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

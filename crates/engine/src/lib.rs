@@ -12,6 +12,7 @@ pub mod backup;
 pub mod config_files;
 mod copies;
 mod deprecated;
+mod forks;
 pub mod jetstream;
 mod survey;
 pub mod system;

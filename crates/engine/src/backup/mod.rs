@@ -43,7 +43,7 @@ pub use plan::restore_plan::{Action, ExistingStream, RestorePlan};
 pub(crate) use plan::search_budget::SearchBudget;
 pub(crate) use plan::source_position::{Copied, find_position, find_position_within};
 pub use plan::stream_backup::StreamBackup;
-pub(crate) use plan::surviving_copies::check_foreign_copy;
+pub(crate) use plan::surviving_copies::{check_foreign_copy, describe_repeats};
 pub(crate) use plan::surviving_upstreams::{
     CHECK_TIMEOUT, UpstreamState, check_linked_upstreams, restart_source,
 };

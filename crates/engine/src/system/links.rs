@@ -3,26 +3,17 @@
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::Value;
-
+use super::kept_upstreams::check_copies_of_kept;
 use super::logins::Logins;
+use super::planned::{PlannedAccount, connect};
 use crate::backup::{
     AccountPlan, Action, BackupError, BackupSpan, CHECK_TIMEOUT, RestorePlan, Result, SearchBudget,
-    TargetAccount, UpstreamState, check_foreign_copy, check_linked_upstreams, find_position_within,
+    TargetAccount, UpstreamState, check_foreign_copy, check_linked_upstreams,
 };
-use crate::copies::{StreamKey, UpstreamName, skipped_messages};
-use crate::jetstream::{Connection, StreamInfo};
+use crate::copies::{StreamKey, UpstreamName};
 use crate::survey::{Imports, Survey, SystemConnection, find_imports};
 use lifeboat_archive::model::copy_configs;
 use lifeboat_archive::offline::AccountEntry;
-
-/// An account whose restore is planned.
-#[derive(Debug)]
-pub(super) struct PlannedAccount {
-    pub(super) name: String,
-    pub(super) connection: Connection,
-    pub(super) plan: AccountPlan,
-}
 
 /// Checks that each prefix leads to the same account as at the backup.
 pub(super) async fn check_imports(
@@ -100,7 +91,7 @@ pub(super) async fn check_copies(
             error.clone(),
         ));
     }
-    check_copies_of_skipped((survey, &imports), &restored, accounts).await?;
+    check_copies_of_kept((system, logins), (survey, &imports), &restored, accounts).await?;
     check_survivors((system, logins), (survey, &imports), &restored, accounts).await
 }
 
@@ -135,6 +126,9 @@ async fn check_upstreams(
     for (connection, own_span, backup, plan) in copies {
         let open = BTreeSet::from_iter(open_upstreams(plan).map(UpstreamName::header_key));
         let is_skipped = plan.action == Action::Skip;
+        if is_skipped && !open.is_empty() {
+            plan.report_doubts();
+        }
         let state_of = |name: UpstreamName<'_>| {
             let key = (name.key(connection)).filter(|_| open.contains(&name.header_key()))?;
             let span = name.api.map_or(&own_span, |_| span);
@@ -166,22 +160,6 @@ fn open_upstreams(plan: &RestorePlan) -> impl Iterator<Item = UpstreamName<'_>> 
     })
 }
 
-/// Returns the logins of these accounts, also of those that the restore leaves out.
-async fn connect(
-    (system, logins): (&SystemConnection, &Logins),
-    accounts: &BTreeMap<String, PlannedAccount>,
-    mut ids: BTreeSet<String>,
-) -> BTreeMap<String, Connection> {
-    let planned = accounts.iter().filter(|(id, _)| ids.remove(*id));
-    let mut all =
-        BTreeMap::from_iter(planned.map(|(id, one)| (id.clone(), one.connection.clone())));
-    if !ids.is_empty() {
-        let others = logins.connect(system, &ids).await.by_account;
-        all.extend(others.into_iter().map(|(id, one)| (id, one.connection)));
-    }
-    all
-}
-
 /// The plan of an account knows only its own upstreams.
 fn reject_copies_of_refused(accounts: &mut BTreeMap<String, PlannedAccount>) {
     let refused = BTreeSet::from_iter(accounts.iter().flat_map(|(id, account)| {
@@ -195,99 +173,6 @@ fn reject_copies_of_refused(accounts: &mut BTreeMap<String, PlannedAccount>) {
             one.key(connection)
                 .is_some_and(|key| refused.contains(&key))
         });
-    }
-}
-
-/// Checks the copies that stay, and whose upstreams are skipped. A repeated restore must not hide what the first has reported.
-async fn check_copies_of_skipped(
-    (survey, imports): (&Survey, &Imports),
-    restored: &BTreeSet<StreamKey>,
-    accounts: &mut BTreeMap<String, PlannedAccount>,
-) -> Result<()> {
-    let (mut harms, budget) = (Vec::new(), &SearchBudget::new(CHECK_TIMEOUT));
-    for (key, copy) in survey
-        .streams
-        .iter()
-        .filter(|(key, _)| !restored.contains(key))
-    {
-        for config in copy.config().into_iter().flat_map(copy_configs) {
-            let upstream =
-                UpstreamName::of(config).and_then(|one| imports.resolve(&key.account, one));
-            let Some((account, upstream)) =
-                upstream.and_then(|one| Some((accounts.get(&one.account)?, one)))
-            else {
-                continue;
-            };
-            if account.plan.skipped(&upstream.name).is_none() {
-                continue;
-            }
-            let label = format!("{}/{}", survey.accounts[&key.account], key.name);
-            let copy = StayingCopy {
-                account: accounts.get(&key.account),
-                info: &copy.info,
-                config,
-            };
-            let harm = copy.harm((account, &upstream.name), budget).await;
-            let harm = harm.map_err(BackupError::request(format!(
-                "comparing {label} with its upstream"
-            )))?;
-            harms.extend(harm.map(|harm| (upstream.account, format!("stream {label} {harm}"))));
-        }
-    }
-    for (id, text) in harms {
-        accounts
-            .entry(id)
-            .and_modify(|one| one.plan.missing.push(text));
-    }
-    Ok(())
-}
-
-/// A mirror, or a stream with a source, that is not restored.
-struct StayingCopy<'a> {
-    /// Its account, unless that is left out of the restore.
-    account: Option<&'a PlannedAccount>,
-    info: &'a StreamInfo,
-    /// The configuration of the mirror or the source.
-    config: &'a Value,
-}
-
-impl StayingCopy<'_> {
-    /// Says how it is, or can be, ahead of an upstream that exists.
-    async fn harm(
-        &self,
-        (account, upstream): (&PlannedAccount, &str),
-        budget: &SearchBudget,
-    ) -> crate::jetstream::Result<Option<String>> {
-        let (info, reader) = (self.info, self.account.map(|own| &own.connection));
-        let copied = match info.mirror {
-            Some(_) => None,
-            None => Some(find_position_within(reader, (info, self.config), &[], budget).await),
-        };
-        // The upstream can grow, so it is read last.
-        let end = account
-            .connection
-            .leader_info(upstream)
-            .await?
-            .state
-            .last_seq;
-        let position = match copied {
-            Some(copied) => copied.decisive_position(end),
-            None => Some(info.state.reached_sequence()),
-        };
-        if let Some(position) = position {
-            return Ok(skipped_messages(position, end).map(|harm| {
-                format!("is ahead of its upstream {upstream}, so {harm}; run `lifeboat triage`")
-            }));
-        }
-        // No copy in a backup is ahead of its upstream in that backup.
-        let saved = self.account.and_then(|own| own.plan.skipped(info.name()));
-        let has_more = saved.is_none_or(|saved| saved.last_sequence() < info.state.last_seq);
-        Ok(has_more.then(|| {
-            format!(
-                "sources {upstream}, and its position is unknown: if it has copied sequences after {end}, it will skip as \
-                 many new messages; check that the next message of {upstream} arrives"
-            )
-        }))
     }
 }
 

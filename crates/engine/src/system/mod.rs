@@ -20,10 +20,12 @@
 mod backup;
 mod homes;
 mod jwts;
+mod kept_upstreams;
 mod links;
 mod logins;
 mod options;
 mod plan;
+mod planned;
 mod progress;
 mod readiness;
 mod restore;

@@ -9,9 +9,10 @@ use futures_util::future::BoxFuture;
 
 use super::homes::plan_homes;
 use super::jwts::{JwtAction, refusal, restore_jwts};
-use super::links::{PlannedAccount, check_copies, check_imports};
+use super::links::{check_copies, check_imports};
 use super::logins::{Logins, Sessions};
 use super::options::SystemRestoreOptions;
+use super::planned::PlannedAccount;
 use super::readiness::wait_ready;
 use super::roster::{member, take_survey};
 use super::survivors::{check_groups, check_replaced, check_skipped};

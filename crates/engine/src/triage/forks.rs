@@ -1,22 +1,16 @@
 //! Finds the copies that a restored upstream has overtaken. Their positions are equal again, but not their messages.
 
-mod duty;
-mod link;
-mod search;
-
 use std::collections::BTreeSet;
 
 use tokio::time::{Instant, timeout_at};
 
-use self::link::{Link, Readable};
-use self::search::Depth;
 use super::finding::list;
-use super::situation::{Fork, Situation};
+use super::situation::Situation;
 use crate::audit::{MAX_EARLIER_READS, SystemBackups};
 use crate::backup::for_each_account;
 use crate::copies::{StreamKey, UpstreamName};
+use crate::forks::{Depth, Fork, Link, Readable};
 use crate::jetstream::RequestError;
-use lifeboat_archive::model::parse_time_ns;
 
 /// The part of the remaining time in which further messages are compared, after the anchors of all copies.
 const SHARE_OF_TIME: u32 = 4;
@@ -129,14 +123,9 @@ impl Situation {
         let other = self.readable(upstream, deadline).await?;
         let nodes = self.last.streams[upstream].replicas.keys();
         let starts_ns = nodes.filter_map(|node| self.starts_ns.get(node).copied());
-        let created_ns = other.info.created.as_deref().and_then(parse_time_ns);
-        let times_ns = starts_ns.chain(created_ns).collect();
         let sequences = backups.and_then(|all| first_after_backups(upstream, all));
-        let mut link = Link::new(own, other, name);
-        link.add_anchors(sequences.unwrap_or_default(), times_ns)
-            .await?;
-        link.compare(Depth::Anchors).await?;
-        Ok(link)
+        let anchors = (sequences.unwrap_or_default(), starts_ns.collect());
+        Ok(Link::open([own, other], name, anchors).await?)
     }
 
     async fn readable(&self, key: &StreamKey, deadline: Instant) -> Result<Readable<'_>, Unread> {

@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::finding::{Finding, Findings};
 use super::options::TriageOptions;
 use super::result::Case::{Blocked, Healthy, Repairing, Unknown};
-use super::situation::{Fork, Situation};
+use super::situation::Situation;
 use super::stream::Stream;
 use crate::audit::{describe_surplus, is_dismissed, is_set_back_by_server};
 use crate::backup::restart_source;
@@ -37,18 +37,7 @@ impl Stream<'_> {
         let config = &situation.last.streams.get(key)?.info.config;
         let warning = recreation_warning(config["retention"].as_str());
         if let Some((upstream, fork)) = situation.forks.get(key) {
-            let upstream = situation.label(upstream);
-            let sign = match fork {
-                Fork::Differs(sequence) => format!(
-                    "its copy of message {sequence} is not that of {upstream}, which was restored or created again, so it has skipped messages"
-                ),
-                Fork::Lacks(sequence) => format!(
-                    "it lacks message {sequence} of {upstream}, which its limits do not remove"
-                ),
-                Fork::Repeats(sequence) => {
-                    format!("it has copied message {sequence} of {upstream} a second time")
-                }
-            };
+            let sign = fork.describe(&situation.label(upstream));
             return Some(format!(
                 "{sign}; back it up, delete it, and create it again, or pass --dismiss{warning}"
             ));

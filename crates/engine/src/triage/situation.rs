@@ -7,22 +7,13 @@ use serde_json::Value;
 
 use super::result::NodeState;
 use crate::audit::{Absence, Difference, Facts, Severity, compare_replicas};
-use crate::copies::{SourcePosition, StreamKey, UpstreamName};
+use crate::copies::{STARTS, SourcePosition, StreamKey, UpstreamName};
+use crate::forks::Fork;
 use crate::jetstream::{Connection, UpstreamInfo};
 use crate::survey::{Health, Imports, RollCall, SeenStream, Survey, is_same_node};
 
-/// The settings with which a copy leaves out the first messages.
-pub(super) const STARTS: [&str; 2] = ["opt_start_seq", "opt_start_time"];
 pub(super) const UNKNOWN_ACCOUNT: &str = "is unknown to the servers";
 const RESCUES_SINCE: Version = Version::new(2, 15, 0);
-
-/// How a copy differs from its upstream, at a sequence of that.
-#[derive(Clone, Copy)]
-pub(super) enum Fork {
-    Differs(u64),
-    Lacks(u64),
-    Repeats(u64),
-}
 
 #[derive(Default)]
 pub(super) struct Situation {

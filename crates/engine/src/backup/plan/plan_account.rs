@@ -9,7 +9,7 @@ use futures_util::{FutureExt as _, StreamExt as _};
 use super::backup_span::BackupSpan;
 use super::permissions::check_permissions;
 use super::plan_stream::{describe_accounts, detect_publisher, plan_offline, plan_restore_into};
-use super::restore_plan::{Action, RestorePlan};
+use super::restore_plan::RestorePlan;
 use super::stream_backup::StreamBackup;
 use super::surroundings::check_surroundings;
 use super::target_account::TargetAccount;
@@ -84,11 +84,11 @@ impl AccountPlan {
         sent.collect()
     }
 
-    /// Returns the backup of a stream that exists, and is skipped.
-    pub(crate) fn skipped(&self, stream: &str) -> Option<&StreamBackup> {
+    /// Returns the backup of a stream that exists, and is kept.
+    pub(crate) fn kept(&self, stream: &str) -> Option<&StreamBackup> {
         let mut planned = self.groups.iter().flatten();
         let own = planned.find(|one| one.plan.stream == stream);
-        own.filter(|one| one.plan.action == Action::Skip)
+        own.filter(|one| !one.plan.sends_messages())
             .map(|one| &one.backup)
     }
 

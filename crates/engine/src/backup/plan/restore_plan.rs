@@ -150,6 +150,13 @@ impl RestorePlan {
         self.missing.extend(harm);
     }
 
+    /// Turns the notes about sources that can skip messages into harms. A restore test has no messages that they could skip.
+    pub(crate) fn report_doubts(&mut self) {
+        let doubts = self.sources.doubts();
+        self.has_harm |= !doubts.is_empty();
+        (self.missing).extend(self.notes.extract_if(.., |note| doubts.contains(note)));
+    }
+
     /// Whether the existing stream copies other upstreams than the backup, or with other settings.
     pub(crate) fn is_relinked(&self) -> bool {
         let mut changed = self.existing.iter().flat_map(|one| &one.changed_fields);

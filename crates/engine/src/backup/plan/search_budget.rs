@@ -14,7 +14,7 @@ impl SearchBudget {
     }
 
     /// Returns nothing after an error, or if the time is over.
-    pub(super) async fn run<T, E>(&self, search: impl Future<Output = Result<T, E>>) -> Option<T> {
+    pub(crate) async fn run<T, E>(&self, search: impl Future<Output = Result<T, E>>) -> Option<T> {
         let lock = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let (left, began) = (*lock(), Instant::now());
         let found = timeout(left, search).await.ok().and_then(Result::ok);

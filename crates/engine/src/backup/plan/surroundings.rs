@@ -31,11 +31,7 @@ pub(crate) async fn check_surroundings(
     streams.retain(|(_, plan)| !matches!(plan.action, Action::Skip | Action::NameInUse));
     for (backup, plan) in &mut streams {
         check_message_size(&target.connection, backup, plan).await?;
-        // They are only notes in a restore test, which has no messages that a source could skip.
-        for doubt in plan.sources.doubts().to_vec() {
-            plan.notes.retain(|note| *note != doubt);
-            plan.add_harm(Some(doubt));
-        }
+        plan.report_doubts();
     }
     let is_alone = streams.len() == 1;
     let plans = streams.iter_mut().map(|(_, plan)| &mut **plan);

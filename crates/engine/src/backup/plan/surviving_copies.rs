@@ -162,7 +162,8 @@ impl Survivor<'_> {
         }
         // It begins at its start again, which can be beyond the end.
         let start = self.config["opt_start_seq"].as_u64().unwrap_or(0);
-        (self.duplicates(position)).or_else(|| self.gap(Some(start.saturating_sub(1))))
+        describe_repeats((self.label, self.config), position, (self.backup, end))
+            .or_else(|| self.gap(Some(start.saturating_sub(1))))
     }
 
     async fn fetch_last_time(&self, budget: &SearchBudget) -> Option<i64> {
@@ -210,30 +211,6 @@ impl Survivor<'_> {
         }
     }
 
-    /// Describes the messages that a source copies again.
-    fn duplicates(&self, position: Option<u64>) -> Option<String> {
-        let copied = position.unwrap_or(u64::MAX).min(self.end);
-        let start = self.config["opt_start_seq"].as_u64().unwrap_or(0);
-        let live = &self.backup.scan.live;
-        let again = (live.rank(copied)).saturating_sub(live.rank(start.saturating_sub(1)));
-        let start = match position {
-            Some(_) => copied.saturating_add(1).to_string(),
-            None => format!(
-                "the first sequence that it lacks, at most {},",
-                copied.saturating_add(1)
-            ),
-        };
-        (again > 0).then(|| {
-            format!(
-                "stream {} sources it, and will copy up to {} a second time, because servers from 2.15 on treat a \
-                 restored stream as a new one; set opt_start_seq of that source to {start} before the restore. \
-                 If it is too late for that, back up that stream, delete it and create it again",
-                self.label,
-                count(again, "message")
-            )
-        })
-    }
-
     /// Describes the messages that a source skips.
     fn gap(&self, position: Option<u64>) -> Option<String> {
         let (copy, end) = (self.label, self.end);
@@ -255,4 +232,31 @@ impl Survivor<'_> {
             )
         })
     }
+}
+
+/// Describes the messages of a backup that a source at this position copies again.
+pub(crate) fn describe_repeats(
+    (label, source): (&str, &Value),
+    position: Option<u64>,
+    (backup, end): (&StreamBackup, u64),
+) -> Option<String> {
+    let copied = position.unwrap_or(u64::MAX).min(end);
+    let start = source["opt_start_seq"].as_u64().unwrap_or(0);
+    let live = &backup.scan.live;
+    let again = (live.rank(copied)).saturating_sub(live.rank(start.saturating_sub(1)));
+    let start = match position {
+        Some(_) => copied.saturating_add(1).to_string(),
+        None => format!(
+            "the first sequence that it lacks, at most {},",
+            copied.saturating_add(1)
+        ),
+    };
+    (again > 0).then(|| {
+        format!(
+            "stream {label} sources it, and will copy up to {} a second time, because servers from 2.15 on treat a \
+             restored stream as a new one; set opt_start_seq of that source to {start} before the restore. \
+             If it is too late for that, back up that stream, delete it and create it again",
+            count(again, "message")
+        )
+    })
 }

@@ -7,8 +7,7 @@ use super::search::{Depth, Sample, Search};
 use crate::backup::{own_time_ns, replaces_values};
 use crate::copies::{SOURCE_HEADER, SourcePosition, UpstreamName};
 use crate::jetstream::{Connection, RequestError, StreamInfo, StreamState};
-use crate::triage::situation::Fork;
-use lifeboat_archive::model::{Identity, Life, StoredMessage};
+use lifeboat_archive::model::{Identity, Life, StoredMessage, parse_time_ns};
 
 /// The most messages that are compared besides the anchors. In a large stream, each makes the server load a block.
 const SMALL_BYTES: u64 = 16 << 20;
@@ -21,9 +20,34 @@ const MAX_SEARCHED: u64 = 16;
 
 type Found = Result<Option<Fork>, RequestError>;
 
-pub(super) struct Readable<'a> {
-    pub(super) login: Connection,
-    pub(super) info: &'a StreamInfo,
+/// How a copy differs from its upstream, at a sequence of that.
+#[derive(Clone, Copy)]
+pub(crate) enum Fork {
+    Differs(u64),
+    Lacks(u64),
+    Repeats(u64),
+}
+
+impl Fork {
+    /// Describes the copy.
+    pub(crate) fn describe(self, upstream: &str) -> String {
+        match self {
+            Self::Differs(sequence) => format!(
+                "its copy of message {sequence} is not that of {upstream}, which was restored or created again, so it has skipped messages"
+            ),
+            Self::Lacks(sequence) => {
+                format!("it lacks message {sequence} of {upstream}, which its limits do not remove")
+            }
+            Self::Repeats(sequence) => {
+                format!("it has copied message {sequence} of {upstream} a second time")
+            }
+        }
+    }
+}
+
+pub(crate) struct Readable<'a> {
+    pub(crate) login: Connection,
+    pub(crate) info: &'a StreamInfo,
 }
 
 impl Readable<'_> {
@@ -54,7 +78,7 @@ struct Sourced {
     identity: Identity,
 }
 
-pub(super) struct Link<'a> {
+pub(crate) struct Link<'a> {
     copy: Readable<'a>,
     upstream: Readable<'a>,
     /// How the headers of a source name the upstream.
@@ -90,7 +114,21 @@ fn search_in([searched, other]: [&StreamState; 2], [first, last]: [u64; 2]) -> S
 }
 
 impl<'a> Link<'a> {
-    pub(super) fn new(copy: Readable<'a>, upstream: Readable<'a>, name: UpstreamName<'_>) -> Self {
+    /// Compares the anchors. It takes the sequences at which the upstream can have begun another history, and the times at
+    /// which it can have gone back. Its creation is such a time.
+    pub(crate) async fn open(
+        [copy, upstream]: [Readable<'a>; 2],
+        name: UpstreamName<'_>,
+        (sequences, mut times_ns): (BTreeSet<u64>, BTreeSet<i64>),
+    ) -> Result<Self, RequestError> {
+        times_ns.extend(upstream.info.created.as_deref().and_then(parse_time_ns));
+        let mut link = Self::new(copy, upstream, name);
+        link.add_anchors(sequences, times_ns).await?;
+        link.compare(Depth::Anchors).await?;
+        Ok(link)
+    }
+
+    fn new(copy: Readable<'a>, upstream: Readable<'a>, name: UpstreamName<'_>) -> Self {
         let (own, other) = (&copy.info.state, &upstream.info.state);
         let (duty, is_mirror) = (
             Duty::new(copy.info, name, upstream.info),
@@ -117,8 +155,7 @@ impl<'a> Link<'a> {
         }
     }
 
-    /// Takes the sequences at which the upstream can have begun another history, and the times at which it can have gone back.
-    pub(super) async fn add_anchors(
+    async fn add_anchors(
         &mut self,
         sequences: BTreeSet<u64>,
         mut times_ns: BTreeSet<i64>,
@@ -147,7 +184,7 @@ impl<'a> Link<'a> {
     }
 
     /// It keeps what it has found if it is dropped.
-    pub(super) async fn compare(&mut self, depth: Depth) -> Result<(), RequestError> {
+    pub(crate) async fn compare(&mut self, depth: Depth) -> Result<(), RequestError> {
         self.read_samples(depth).await?;
         // A bucket soon replaces the messages that would differ, so only its own show what a source has skipped.
         let (own, other) = (self.copy.info, self.upstream.info);
@@ -191,7 +228,7 @@ impl<'a> Link<'a> {
     }
 
     /// Whether every message of the copy was compared.
-    pub(super) fn is_complete(&self) -> bool {
+    pub(crate) fn is_complete(&self) -> bool {
         self.search.is_complete() && !self.has_unread
     }
 
@@ -288,7 +325,7 @@ impl<'a> Link<'a> {
     }
 
     /// A source may have messages that its upstream has lost, if it went back with that and has copied the new ones too.
-    pub(super) fn fork(&self) -> Option<Fork> {
+    pub(crate) fn fork(&self) -> Option<Fork> {
         let (mut lowest, mut lowest_same) = (u64::MAX, BTreeMap::new());
         let mut same = BTreeSet::new();
         for one in self.sourced.values().rev() {

@@ -3,9 +3,8 @@
 use serde_json::{Map, Value};
 
 use crate::backup::{can_remove_oldest, replaces_values};
-use crate::copies::{UpstreamName, filters_of};
+use crate::copies::{STARTS, UpstreamName, filters_of};
 use crate::jetstream::StreamInfo;
-use crate::triage::situation::STARTS;
 use lifeboat_archive::model::{
     Retention, RetentionPolicy, StoredMessage, SubjectPattern, copy_configs,
 };

@@ -33,7 +33,7 @@ impl Gap {
 
 /// How far a search goes.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Depth {
+pub(crate) enum Depth {
     /// The anchors, and the edges of what differs there.
     Anchors,
     All,
