@@ -149,6 +149,8 @@ cases! {
 
 cases! {
     moments:
+    mirror_is_not_restored_into_another_history,
+    accounts_of_one_point_fit_together,
     last_good_names_the_copies_of_another_history,
     last_good_names_a_drained_queue_that_is_ahead,
     copies_that_have_outlived_their_upstream_stay_in_doubt,

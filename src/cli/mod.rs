@@ -57,7 +57,8 @@ Exit codes:
    10  a drill had an unexpected result, a restored stream differs from
        the backup, or an audit or a triage found problems
    11  inconclusive: a check could not run, or no drill ran
-   12  a backup is incomplete, or only some streams were restored
+   12  a backup is incomplete, only some streams were restored, or a
+       mirror or source can skip or repeat messages after a restore
    13  a backup is damaged, or was interrupted while it was written
    14  server unreachable, or nats-server binary not found
    15  a precondition is not met, such as a stream that exists

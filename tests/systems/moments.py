@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 import shutil
+import time
 from pathlib import Path
 
 from advice import cases_of
@@ -61,6 +62,9 @@ async def last_good_names_the_copies_of_another_history(path: Path) -> None:
         await servers.rebuild()
         restore = f"restore system --repo r {servers.logins()} --at"
         await servers.expect(0, f"{restore} latest --dry-run")
+        test = "restore test --repo r --at last-good --json"
+        for one in (await servers.expect(10, test)).json["streams"]:
+            assert (FORKED in str(one)) == (one["stream"] != "shop/ORDERS"), one
         result = await servers.expect(12, f"{restore} last-good")
         assert result.stderr.count(FORKED) == len(COPIES), result
 
@@ -209,3 +213,54 @@ async def copies_that_triage_can_not_compare_are_named(path: Path) -> None:
         await shop.create("EDGE", mirror=link)
         result = await servers.run(f"lifeboat {triage}")
         assert "finds mirrors that are ahead: shop/EDGE" in result.stdout, result
+
+
+async def mirror_is_not_restored_into_another_history(path: Path) -> None:
+    async with Servers(path, accounts=ACCOUNTS) as servers:
+        await servers.start()
+        shop, billing = await servers.login("shop"), await servers.login("billing")
+        await shop.create("ORDERS")
+        await billing.create("MIRROR", mirror=upstream("billing", "shop", "ORDERS"))
+        only_copy = "--exclude-account shop"
+        for options in ("b/1", f"b/2 {only_copy}"):
+            await billing.wait_for("MIRROR", await shop.publish("ORDERS", 10))
+            await servers.expect(0, f"backup system {options} {servers.logins()}")
+        await servers.expect(
+            0, f"backup system --repo r {only_copy} {servers.logins()}"
+        )
+        await servers.rebuild()
+        await servers.expect(0, "restore account b/1/shop --context shop")
+        shop, billing = await servers.login("shop"), await servers.login("billing")
+        await shop.publish("ORDERS", 15)
+        result = await servers.run(f"{LOGINS} --repo r")
+        steps = result.expect(11, "has other messages than shop/ORDERS").json["steps"]
+        assert not any(one["action"] == "restore" for one in steps), steps
+        await follow_triage(servers, "--backups b --context shop --context billing")
+        await billing.wait_for("MIRROR", await shop.read("ORDERS"))
+        assert await billing.read("MIRROR") == await shop.read("ORDERS")
+
+
+async def accounts_of_one_point_fit_together(path: Path) -> None:
+    """An idle account keeps its earlier point, while the queue of another works on."""
+    async with Servers(path, accounts=ACCOUNTS) as servers:
+        await servers.start()
+        shop, billing = await servers.login("shop"), await servers.login("billing")
+        await shop.create("ORDERS")
+        await billing.create("JOBS", sources=[upstream("billing", "shop", "ORDERS")])
+        await drain(billing, (await shop.publish("ORDERS", 5))[-1])
+        options = f"--repo r {servers.logins()} --allow-deletions billing/JOBS"
+        writer = await servers.spawn(f"lifeboat backup system {options} --every 1s")
+
+        async def expect_saved(sequence: int) -> None:
+            directory = f"out/{time.time_ns()}"
+            await servers.expect(0, f"repo export {directory} --repo r")
+            manifest = (path / directory / "billing/JOBS/lifeboat.json").read_text()
+            assert json.loads(manifest)["last_sequence"] == sequence, manifest
+
+        await until(lambda: expect_saved(5))
+        await drain(billing, (await billing.publish("JOBS", 3))[-1])
+        await until(lambda: expect_saved(8))
+        writer.terminate()
+        await writer.communicate()
+        await servers.rebuild()
+        await servers.expect(0, f"restore system --repo r {servers.logins()}")

@@ -49,10 +49,8 @@ pub(crate) struct SeenStream {
 impl SeenStream {
     /// Whether no replica has reached this sequence, or has a message from after this time.
     pub(crate) fn ends_before(&self, sequence: u64, time: OffsetDateTime) -> bool {
-        self.replicas.values().all(|one| {
-            one.state.last_seq < sequence
-                && one.last_time_ns.map(i128::from) <= Some(time.unix_timestamp_nanos())
-        })
+        (self.replicas.values()).all(|one| one.state.last_seq < sequence)
+            && self.last_time_ns().map(i128::from) <= Some(time.unix_timestamp_nanos())
     }
 
     /// Returns the time of the newest message that a replica has or had.

@@ -36,10 +36,12 @@ impl Situation {
             return self.add_forks(forks);
         };
         let (mut unread, mut late) = (Vec::new(), Vec::new());
-        let (mut by_logins, forks) = tokio::join!(
+        let (mut by_logins, forks, misfits) = tokio::join!(
             self.compare_through_logins(backups, deadline),
-            self.compare_copies(Some(backups), deadline)
+            self.compare_copies(Some(backups), deadline),
+            self.compare_saved_mirrors(options, deadline)
         );
+        self.misfits = misfits;
         self.add_forks(forks);
         for (id, name) in &self.names {
             let (mut facts, all) = (self.facts_of_account(id), NameFilter::default());

@@ -136,8 +136,14 @@ impl Stream<'_> {
                     self.place(backup)
                 )));
             };
-            let reason = format!("its newest backup is ahead of sequence {end} of {label}, at which that ends");
-            (is_mirror(config) && end < backup.last_sequence).then(|| match self.backup_up_to(end) {
+            let reason = if is_mirror(config) && end < backup.last_sequence {
+                format!("its newest backup is ahead of sequence {end} of {label}, at which that ends")
+            } else if !self.can_fit(backup, upstream) {
+                format!("its newest backup has other messages than {label}, which was restored or created again")
+            } else {
+                return None;
+            };
+            Some(match self.backup_up_to(end, upstream) {
                 Some(earlier) => self.restore(earlier, &format!("it has lost messages, and {reason}")),
                 None => Finding::new(Unknown, format!(
                     "it has lost messages, and {reason}; read {} with `lifeboat cat`, and create the mirror again",
@@ -164,7 +170,7 @@ impl Stream<'_> {
         // A reader moves it ahead again after it was set back, but its snapshot stays damaged.
         let may_be_damaged =
             findings[&upstream].backup.is_none() && is_set_back_by_server(&situation.last, mirror);
-        let mut finding = match self.backup_up_to(end) {
+        let mut finding = match self.backup_up_to(end, &findings[&upstream]) {
             _ if may_be_damaged => Finding::new(
                 Unknown,
                 format!(

@@ -20,6 +20,7 @@ mod plan;
 mod restores;
 mod result;
 mod run;
+mod saved_mirrors;
 mod situation;
 mod steps;
 mod stream;

@@ -156,7 +156,7 @@ impl Plan<'_> {
         let mut step = self.step_for(Action::Restore, RESTORE, &[key]);
         let config = self.findings[key].config(self.situation, key);
         if (config.into_iter().flat_map(UpstreamName::all_of)).any(|one| one.api.is_some()) {
-            step.text.push_str(" Exit code 12 can say that its upstream in another account is unknown: continue, because a triage with both logins compares them.");
+            step.text.push_str(" Exit code 12 can say that its upstream in another account is unknown. Then continue: a triage with both logins compares the messages that the stream still has, and lists the others as not checked.");
         }
         self.in_account(step, &key.account, &words)
     }

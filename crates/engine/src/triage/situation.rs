@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use semver::Version;
 use serde_json::Value;
+use time::OffsetDateTime;
 
 use super::result::NodeState;
 use crate::audit::{Absence, Difference, Facts, Severity, compare_replicas};
@@ -41,6 +42,8 @@ pub(super) struct Situation {
     pub(super) absences: BTreeMap<StreamKey, Vec<Absence>>,
     /// The copies that differ from an upstream, each with that.
     pub(super) forks: BTreeMap<StreamKey, (StreamKey, Fork)>,
+    /// The backups of mirrors, by their times, that have other messages than their upstreams have now.
+    pub(super) misfits: BTreeSet<(StreamKey, OffsetDateTime)>,
     /// The mirrors that count more messages than they have, with that number.
     pub(super) surpluses: BTreeMap<StreamKey, u64>,
     /// Only its checks that were not made are used.

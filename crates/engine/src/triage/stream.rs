@@ -60,8 +60,14 @@ impl<'a> Stream<'a> {
         Some(orphan.filter(|_| newest.messages == 0).unwrap_or(newest))
     }
 
-    /// Returns its newest backup that ends no later than at this sequence.
-    pub(super) fn backup_up_to(self, end: u64) -> Option<&'a Backup> {
+    /// Whether a backup of this mirror is not known to have another history than its upstream has after the plan.
+    pub(super) fn can_fit(self, backup: &Backup, upstream: &Finding) -> bool {
+        let own = (self.key.clone(), backup.taken_at);
+        upstream.backup.is_some() || !self.situation.misfits.contains(&own)
+    }
+
+    /// Returns the newest backup of this mirror that can fit an upstream which ends at this sequence.
+    pub(super) fn backup_up_to(self, end: u64, upstream: &Finding) -> Option<&'a Backup> {
         let earlier = self
             .backups()?
             .contents
@@ -72,7 +78,7 @@ impl<'a> Stream<'a> {
         self.best_backup()
             .into_iter()
             .chain(earlier)
-            .find(|one| one.last_sequence <= end)
+            .find(|one| one.last_sequence <= end && self.can_fit(one, upstream))
     }
 
     fn baseline_of(self, backup: &Backup) -> Option<&'a Baseline> {

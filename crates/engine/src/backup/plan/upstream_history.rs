@@ -45,9 +45,9 @@ enum Content {
 /// An upstream that exists, and is not restored.
 #[derive(Clone)]
 pub(crate) struct StayingUpstream {
-    pub(super) info: StreamInfo,
+    pub(crate) info: StreamInfo,
     /// A login that reaches it.
-    pub(super) reader: Option<Connection>,
+    pub(crate) reader: Option<Connection>,
 }
 
 impl LastCopied {
@@ -57,6 +57,20 @@ impl LastCopied {
             sequence,
             time_ns,
             content: Content::Time,
+        }
+    }
+
+    /// Describes a mirror by the end of its backup, and whether that has the message there.
+    pub(crate) fn of_saved_mirror(
+        (sequence, time_ns, is_stored): (u64, Option<i64>, bool),
+    ) -> Self {
+        Self {
+            sequence,
+            time_ns,
+            content: match is_stored {
+                true => Content::Time,
+                false => Content::Unknown,
+            },
         }
     }
 
@@ -215,7 +229,7 @@ async fn read_up_to(backup: &StreamBackup, last: u64) -> Option<StoredMessage> {
 
 impl StayingUpstream {
     /// Whether its messages up to the copied sequence are the copied ones. The error says why that is unknown.
-    pub(super) async fn has_history(
+    pub(crate) async fn has_history(
         &self,
         last: &LastCopied,
         budget: &SearchBudget,

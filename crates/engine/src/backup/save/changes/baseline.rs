@@ -99,6 +99,14 @@ impl Baseline {
         self.last_sequence.max(self.live.max().unwrap_or(0))
     }
 
+    /// Returns the sequence and time of its last message, and whether it has that. If not, the time can be a later one.
+    pub(crate) fn last_message(&self) -> (u64, Option<i64>, bool) {
+        let end = (self.last_sequence, self.latest_time_ns);
+        let (sequence, time_ns) = self.newest.unwrap_or(end);
+        let is_stored = self.live.contains(sequence) && self.gaps.unwrap_or(0) == 0;
+        (sequence, (time_ns > 0).then_some(time_ns), is_stored)
+    }
+
     /// Makes the next backup a full one.
     pub fn request_full_backup(&mut self) {
         self.needs_full_backup = true;
