@@ -214,3 +214,10 @@ fn the_first_formats_open(#[case] sample: &str) {
         }
     }
 }
+
+cases! {
+    queues:
+    queue_that_follows_its_restored_upstream_is_no_harm,
+    lost_middle_of_a_chain_costs_no_later_mirror,
+    copies_far_ahead_of_their_consumers_follow_again,
+}

@@ -28,6 +28,8 @@ const RESTARTS_SINCE: Version = Version::new(2, 15, 0);
 struct Pair<'a> {
     label: String,
     info: &'a StreamInfo,
+    /// When it has stored its last message.
+    last_time_ns: Option<i64>,
     /// The configuration of the mirror or the source.
     config: &'a Value,
     /// A login of its account.
@@ -81,6 +83,7 @@ pub(super) async fn check_copies_of_kept(
         let pair = Pair {
             label: format!("{}/{}", survey.accounts[&key.account], key.name),
             info: &copy.info,
+            last_time_ns: copy.last_time_ns(),
             config,
             reader: readers.get(&key.account),
             saved: (accounts.get(&key.account)).and_then(|own| own.plan.kept(&key.name)),
@@ -138,16 +141,29 @@ impl Pair<'_> {
             (Some(true), Some(text)) => Some(Outcome::Harm(format!("stream {name}: {text}"))),
             // It has only what its backup has, and that is compared with the backup of its upstream.
             _ if info.state.last_seq <= saved_end => Some(Outcome::Fits),
-            _ if position.is_none() => Some(Outcome::Harm(format!(
-                "stream {label} sources {name}, and its position is unknown: if it has copied sequences after {end}, it will skip \
+            _ if position.is_none() && !self.has_followed(budget).await => {
+                Some(Outcome::Harm(format!(
+                    "stream {label} sources {name}, and its position is unknown: if it has copied sequences after {end}, it will skip \
                  as many new messages; check that the next message of {name} arrives"
-            ))),
+                )))
+            }
             _ => self.compare(&upstream, budget, deadline).boxed().await,
         };
         Ok(outcome.unwrap_or_else(|| Outcome::Harm(format!(
             "it is unknown whether stream {label} has the messages of its upstream {name}; that needs the logins of both \
              accounts, with STREAM.MSG.GET, and a leader for each stream"
         ))))
+    }
+
+    /// Whether a queue without other inputs has stored a job since its upstream has got a message that the backup lacks.
+    async fn has_followed(&self, budget: &SearchBudget) -> bool {
+        if self.info.sources.len() > 1 || self.info.config["subjects"].is_array() {
+            return false;
+        }
+        let first_new = self.upstream_backup.last_sequence().saturating_add(1);
+        let reading = self.upstream_login.next_message(self.name.name, first_new);
+        let first = budget.run(reading.boxed()).await.flatten();
+        first.is_some_and(|one| Some(one.time_ns) <= self.last_time_ns)
     }
 
     /// Whether a source has last heard from an earlier stream with the name of its upstream.

@@ -8,7 +8,7 @@ use super::logins::Logins;
 use super::planned::{PlannedAccount, connect};
 use crate::backup::{
     AccountPlan, Action, BackupError, BackupSpan, CHECK_TIMEOUT, RestorePlan, Result, SearchBudget,
-    TargetAccount, UpstreamState, check_foreign_copy, check_linked_upstreams,
+    TargetAccount, UpstreamState, check_foreign_copy, check_linked_upstreams, readers_of,
 };
 use crate::copies::{StreamKey, UpstreamName};
 use crate::survey::{Imports, Survey, SystemConnection, find_imports};
@@ -84,6 +84,7 @@ pub(super) async fn check_copies(
     }));
     check_upstreams((system, logins), (survey, span), accounts).await?;
     reject_copies_of_refused(accounts);
+    advance_consumers(accounts);
     let connection = &system.connection;
     let imports = Imports::read(connection, survey, connection.request_timeout()).await;
     if let Some(Err(error)) = imports.0.values().find(|one| one.is_err()) {
@@ -160,6 +161,25 @@ fn open_upstreams(plan: &RestorePlan) -> impl Iterator<Item = UpstreamName<'_>> 
     })
 }
 
+/// Moves the consumers through which restored copies read the queues of other accounts.
+fn advance_consumers(accounts: &mut BTreeMap<String, PlannedAccount>) {
+    let mut readers = BTreeMap::<_, Vec<_>>::new();
+    for (id, account) in accounts.iter() {
+        let all = account.plan.streams();
+        let all = all.flat_map(|plan| readers_of(plan, Some(id.clone())));
+        for (name, reader) in all.filter(|(name, _)| name.api.is_some()) {
+            let key = name.key(&account.connection);
+            readers.entry(key).or_default().push(reader);
+        }
+    }
+    for (id, account) in accounts {
+        for (_, plan) in account.plan.planned_mut() {
+            let own = readers.remove(&Some(StreamKey::new(id, &plan.stream)));
+            (own.iter().flatten()).for_each(|reader| plan.advance_consumer_of(reader));
+        }
+    }
+}
+
 /// The plan of an account knows only its own upstreams.
 fn reject_copies_of_refused(accounts: &mut BTreeMap<String, PlannedAccount>) {
     let refused = BTreeSet::from_iter(accounts.iter().flat_map(|(id, account)| {
@@ -223,7 +243,7 @@ async fn check_survivors(
                 target,
                 planned,
                 (&label, info, config),
-                survey.streams[key].last_time_ns(),
+                (&key.account, survey.streams[key].last_time_ns()),
                 readers.get(&key.account),
                 budget,
             )

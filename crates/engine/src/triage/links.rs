@@ -1,5 +1,7 @@
 //! Judges whether a mirror or a stream with sources still follows its upstreams.
 
+use std::time::Duration;
+
 use serde_json::Value;
 
 use super::finding::{Finding, Findings};
@@ -8,12 +10,17 @@ use super::result::Case::{Blocked, Healthy, Repairing, Unknown};
 use super::situation::Situation;
 use super::stream::Stream;
 use crate::audit::{describe_surplus, is_dismissed, is_set_back_by_server};
-use crate::backup::restart_source;
+use crate::backup::{describe_reset, reader_of, restart_source};
 use crate::copies::{
     SourcePosition, StreamKey, UpstreamName, recreation_warning, skipped_messages,
 };
+use crate::jetstream::UpstreamInfo;
 use crate::survey::SeenStream;
+use lifeboat_archive::model::count;
 use lifeboat_archive::offline::{is_mirror, short_hash};
+
+/// A source that is connected hears from its upstream each second.
+const HEARTBEATS: Duration = Duration::from_secs(2);
 
 /// Returns an upstream of a stream in an account. The imports are read only for the copies that exist, and the backups of the
 /// system have the others.
@@ -38,8 +45,17 @@ impl Stream<'_> {
         let warning = recreation_warning(config["retention"].as_str());
         if let Some((upstream, fork)) = situation.forks.get(key) {
             let sign = fork.describe(&situation.label(upstream));
+            let sources = &situation.last.streams[key].info.sources;
+            let is_silent =
+                |one: &UpstreamInfo| one.last_seen().is_none_or(|time| time > HEARTBEATS);
+            let wait = match sources.iter().any(is_silent) {
+                true => {
+                    "a source that has not connected again can still start anew, so wait two minutes; if it lasts, "
+                }
+                false => "",
+            };
             return Some(format!(
-                "{sign}; back it up, delete it, and create it again, or pass --dismiss{warning}"
+                "{sign}; {wait}back it up, delete it, and create it again, or pass --dismiss{warning}"
             ));
         }
         let mut positions = situation.positions.get(key).into_iter().flatten();
@@ -84,7 +100,15 @@ impl Stream<'_> {
     /// rejects.
     pub(super) fn find_stall(self, seen: &SeenStream) -> Option<String> {
         let Self { situation, key, .. } = self;
-        if !situation.is_stalled(key, seen) {
+        if let Some(consumer) = situation.waiting_consumer(key, seen) {
+            let copy = reader_of(&consumer.config).map_or("its copy", |(stream, _)| stream);
+            return Some(format!(
+                "{} wait for {copy}, which takes none; if that lasts, and {copy} is not full and has copied this stream beyond sequence {}, {}, with N as the first sequence that it lacks",
+                count(consumer.num_pending, "message"),
+                consumer.delivered.stream,
+                describe_reset((&key.name, &consumer.name), "N")
+            ));
+        } else if !situation.is_stalled(key, seen) {
             return None;
         } else if let Some(source) = situation.lagging_source(key, seen) {
             return Some(format!(
@@ -155,13 +179,26 @@ impl Stream<'_> {
         Some(changed)
     }
 
+    /// Returns the last sequence that a stream reaches without new messages. A restored mirror gets the rest from its upstream.
+    fn end_after_catching_up(self, key: &StreamKey, findings: &Findings) -> Option<u64> {
+        let situation = self.situation;
+        let upstream_of = |key: &StreamKey| {
+            let restored = findings.get(key).filter(|one| one.backup.is_some())?;
+            let name = UpstreamName::of(restored.config(situation, key)?.get("mirror")?)?;
+            resolve_saved((situation, self.options), &key.account, name)
+        };
+        let chain = std::iter::successors(Some(key.clone()), upstream_of).take(findings.len());
+        let ends = chain.map_while(|one| findings.get(&one)?.end(situation, &one));
+        ends.max()
+    }
+
     /// Finds a mirror that is ahead of its upstream, or will be after the restore of that.
     pub(super) fn judge_mirror(self, findings: &Findings) -> Option<Finding> {
         let Self { situation, key, .. } = self;
         let mirror = (situation.first.streams.get(key))
             .filter(|_| matches!(findings[key].case, Healthy | Repairing | Blocked))?;
         let upstream = self.situation.mirrored(self.key)?;
-        let end = findings.get(&upstream)?.end(situation, &upstream)?;
+        let end = self.end_after_catching_up(&upstream, findings)?;
         let harm = skipped_messages(mirror.info.state.reached_sequence(), end)?;
         let reason = format!(
             "it is ahead of sequence {end} of {}, so {harm}, and it has the only copy of the later ones",

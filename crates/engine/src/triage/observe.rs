@@ -246,6 +246,7 @@ impl Situation {
             (is_led || now.quorum(self.call()).survives.is_none())
                 && self.differences(key, now).is_empty()
                 && !self.is_stalled(key, now)
+                && self.waiting_consumer(key, now).is_none()
         };
         (self.call().is_led() || self.lacks_meta_quorum())
             && self.health.streams.is_empty()

@@ -272,6 +272,19 @@ impl Plan<'_> {
         })
     }
 
+    /// Whether a restored stream has a source that stays. That can have another history than at the backup.
+    fn sources_staying_stream(&self, key: &StreamKey) -> bool {
+        let own = &self.findings[key];
+        let config = own.config(self.situation, key);
+        let config = config.filter(|one| own.backup.is_some() && !is_mirror(one));
+        (config.into_iter().flat_map(UpstreamName::all_of)).any(|name| {
+            let options = self.commands.options;
+            let upstream = resolve_saved((self.situation, options), &key.account, name);
+            let upstream = upstream.and_then(|one| self.findings.get(&one));
+            upstream.is_some_and(|one| one.backup.is_none())
+        })
+    }
+
     /// Servers do not report how far a stream has copied its sources.
     fn warn_about_sources(&mut self) {
         let is_restored = |key: &StreamKey| {
@@ -289,7 +302,7 @@ impl Plan<'_> {
         let later = self
             .findings
             .keys()
-            .filter(|key| self.sources_earlier_point(key));
+            .filter(|key| self.sources_earlier_point(key) || self.sources_staying_stream(key));
         let survivors = Vec::from_iter(survivors.map(|(key, _)| key).chain(later));
         if !survivors.is_empty() {
             let text = [

@@ -8,9 +8,10 @@ use time::OffsetDateTime;
 
 use super::result::NodeState;
 use crate::audit::{Absence, Difference, Facts, Severity, compare_replicas};
+use crate::backup::is_waiting;
 use crate::copies::{STARTS, SourcePosition, StreamKey, UpstreamName};
 use crate::forks::Fork;
-use crate::jetstream::{Connection, UpstreamInfo};
+use crate::jetstream::{Connection, ConsumerInfo, UpstreamInfo};
 use crate::survey::{Health, Imports, RollCall, SeenStream, Survey, is_same_node};
 
 pub(super) const UNKNOWN_ACCOUNT: &str = "is unknown to the servers";
@@ -122,6 +123,19 @@ impl Situation {
                 (&own.name, &own.external) == (&one.name, &one.external) && own.lag > 0
             };
             one.lag > 0 && earlier.iter().any(has_lagged)
+        })
+    }
+
+    /// Returns a consumer of a stream that has waited in both surveys for the copy that it serves.
+    pub(super) fn waiting_consumer<'a>(
+        &self,
+        key: &StreamKey,
+        now: &'a SeenStream,
+    ) -> Option<&'a ConsumerInfo> {
+        let earlier = &self.first.streams.get(key)?.consumers;
+        now.consumers.values().flatten().find(|one| {
+            let before = earlier.get(&one.name).and_then(Option::as_ref);
+            is_waiting(one) && before.is_some_and(|own| own.delivered == one.delivered)
         })
     }
 

@@ -14,6 +14,7 @@ mod replace_check;
 pub(super) mod restore_plan;
 pub(super) mod search_budget;
 pub(super) mod source_position;
+pub(super) mod sourcing_consumers;
 mod store_limits;
 pub(super) mod store_probe;
 pub(super) mod stream_backup;

@@ -22,6 +22,8 @@ const RESETS_CONSUMERS_SINCE: Version = Version::new(2, 14, 0);
 /// The first minor version that keeps a message below an ack floor if it reached `max_deliver`.
 const KEEPS_DEAD_LETTERS_SINCE: Version = Version::new(2, 15, 0);
 
+const CONSUMERS_CHANGE: &str = "its consumers change";
+
 impl RestorePlan {
     /// Whether the choices below differ between server versions. If the version is unknown, they suit every version.
     pub(super) fn depends_on_version(&self, backup: &StreamBackup) -> bool {
@@ -191,6 +193,16 @@ impl RestorePlan {
         }
     }
 
+    /// Lets the archive be rewritten, because a consumer has changed after the choice of the format.
+    pub(super) fn rewrite_for_consumers(&mut self) {
+        if self.rewrite_reason.is_none() && self.replicas() == 1 {
+            let known = self.sources.notes().len();
+            self.sources.keep_start_time(&mut self.config);
+            (self.notes).extend_from_slice(&self.sources.notes()[known..]);
+        }
+        self.rewrite_reason.get_or_insert(CONSUMERS_CHANGE);
+    }
+
     /// Whether only the replica that receives the archive knows where the sources continue.
     pub(crate) fn has_sources_on_one_replica(&self) -> bool {
         self.sources.has_index() && self.replicas() > 1
@@ -228,7 +240,7 @@ impl RestorePlan {
                 overrides.rename.is_some(),
                 "its checksums depend on the stream name",
             ),
-            (self.consumers != scan.consumers, "its consumers change"),
+            (self.consumers != scan.consumers, CONSUMERS_CHANGE),
             (
                 scan.format == ArchiveFormat::Block && self.consumers.iter().any(lacks_state),
                 "a consumer would skip its messages",

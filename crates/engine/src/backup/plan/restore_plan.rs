@@ -1,5 +1,7 @@
 //! The plan of a restore: what happens to the name of the stream, what is sent, and what prevents the restore.
 
+use std::collections::BTreeMap;
+
 use serde::Serialize;
 use serde_json::{Map, Value};
 
@@ -49,6 +51,10 @@ pub struct RestorePlan {
     pub notes: Vec<String>,
     /// Whether it or one of its copies can skip or repeat messages.
     pub(crate) has_harm: bool,
+    /// How far it has copied each upstream that it fits, by the key of that in its headers.
+    pub(crate) positions: BTreeMap<String, u64>,
+    /// For a mirror, the end of its upstream, which it reaches without new messages.
+    pub(crate) upstream_end: u64,
     /// What happens to clients that publish during the restore.
     pub warning: Option<String>,
 }
@@ -109,6 +115,8 @@ impl RestorePlan {
             obstacles: Vec::new(),
             notes: Vec::new(),
             has_harm: false,
+            positions: BTreeMap::new(),
+            upstream_end: 0,
             warning: None,
         }
     }

@@ -49,8 +49,8 @@ pub(crate) async fn check_surroundings(
     }
     // In an account, the others are restored without such a stream, so its existing one survives.
     streams.retain(|(_, plan)| is_alone || plan.obstacles.is_empty());
-    let upstream_ends = check_upstreams(target, &mut streams, span).await?;
-    let unknown = check_copies(target, &mut streams, &upstream_ends).await;
+    check_upstreams(target, &mut streams, span).await?;
+    let unknown = check_copies(target, &mut streams).await;
     surroundings.notes.extend(unknown);
     check_mqtt_state(target, streams.into_iter().map(|(_, plan)| plan)).await;
     Ok(surroundings)

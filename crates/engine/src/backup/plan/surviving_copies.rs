@@ -1,7 +1,7 @@
 //! Finds the mirrors, and the streams with sources, that stay on the target and are harmed by the restore of their
 //! upstream: they skip new messages if they are ahead, or copy old ones again if they notice the new stream.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use futures_util::StreamExt as _;
 use serde_json::{Value, json};
@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use super::restore_plan::RestorePlan;
 use super::search_budget::SearchBudget;
 use super::source_position::{Copied, find_position_within};
+use super::sourcing_consumers::Reader;
 use super::stream_backup::StreamBackup;
 use super::surviving_upstreams::{CHECK_TIMEOUT, MAX_CONCURRENT, RECREATE_MIRROR, restart_source};
 use super::target_account::TargetAccount;
@@ -20,6 +21,9 @@ use lifeboat_archive::offline::is_mirror;
 
 /// The API level of 2.15, from which on a stream with sources notices that an upstream was created again.
 const IDENTITIES_SINCE_LEVEL: u64 = 5;
+
+/// The name and the position of a copy, or its harm with the remedy.
+type Outcome = Result<(String, u64), String>;
 
 /// A restored stream and a copy of it that survives.
 struct Survivor<'a> {
@@ -38,12 +42,10 @@ struct Survivor<'a> {
     config: &'a Value,
 }
 
-/// Adds each harmed copy to the plan of its upstream. A restored mirror catches up to its entry in
-/// `upstream_ends`. Returns a note about streams that could not be checked.
+/// Adds each harmed copy to the plan of its upstream. Returns a note about streams that could not be checked.
 pub(super) async fn check_copies(
     target: &TargetAccount,
     streams: &mut [(&StreamBackup, &mut RestorePlan)],
-    upstream_ends: &BTreeMap<String, u64>,
 ) -> Option<String> {
     let names = streams.iter().map(|(_, plan)| plan.stream.as_str());
     let restored: BTreeMap<&str, usize> = names.zip(0..).collect();
@@ -57,28 +59,26 @@ pub(super) async fn check_copies(
                 continue;
             };
             let (backup, plan) = &streams[index];
-            let end = match is_mirror(&plan.config) {
-                true => (plan.last_sequence).max(upstream_ends.get(upstream).map_or(0, |end| *end)),
-                false => backup.last_sequence(),
-            };
             let survivor = Survivor {
                 target,
                 backup,
                 plan,
-                end,
+                end: end_of(backup, plan),
                 copy,
                 last_time_ns: None,
                 label: copy.name(),
                 reader: Some(&target.connection),
                 config,
             };
-            checks.push(async move { (index, survivor.harm(budget).await) });
+            checks.push(async move { (index, survivor.judge(budget).await) });
         }
     }
     let checks = futures_util::stream::iter(checks).buffer_unordered(MAX_CONCURRENT);
-    let notes: BTreeSet<(usize, Option<String>)> = checks.collect().await;
-    for (index, note) in notes {
-        streams[index].1.add_harm(note);
+    let mut outcomes: Vec<_> = checks.collect().await;
+    outcomes.sort_by(|(_, one), (_, other)| one.as_ref().err().cmp(&other.as_ref().err()));
+    for (index, outcome) in outcomes {
+        let (backup, plan) = &mut streams[index];
+        add_outcome(plan, outcome, backup.files.origin().account);
     }
     let unresponsive = target.streams.unresponsive.iter();
     let unresponsive: Vec<&str> = unresponsive.map(|stream| stream.name.as_str()).collect();
@@ -95,37 +95,60 @@ pub(crate) async fn check_foreign_copy(
     target: &TargetAccount,
     (backup, plan): (&StreamBackup, &mut RestorePlan),
     (label, copy, config): (&str, &StreamInfo, &Value),
-    last_time_ns: Option<i64>,
+    (account, last_time_ns): (&str, Option<i64>),
     reader: Option<&Connection>,
     budget: &SearchBudget,
 ) {
-    let end = plan.last_sequence.max(backup.last_sequence());
     let survivor = Survivor {
         target,
         backup,
         plan,
-        end,
+        end: end_of(backup, plan),
         copy,
         last_time_ns,
         label,
         reader,
         config,
     };
-    let harm = survivor.harm(budget).await;
-    plan.add_harm(harm);
+    let outcome = survivor.judge(budget).await;
+    add_outcome(plan, outcome, Some(account.to_owned()));
+}
+
+/// A restored mirror catches up with its upstream.
+fn end_of(backup: &StreamBackup, plan: &RestorePlan) -> u64 {
+    match is_mirror(&plan.config) {
+        true => plan.last_sequence.max(plan.upstream_end),
+        false => backup.last_sequence(),
+    }
+}
+
+fn add_outcome(plan: &mut RestorePlan, outcome: Outcome, account: Option<String>) {
+    match outcome {
+        Ok((stream, position)) => plan.advance_consumer_of(&Reader {
+            account,
+            stream,
+            position,
+        }),
+        Err(harm) if plan.missing.contains(&harm) => {}
+        Err(harm) => plan.add_harm(Some(harm)),
+    }
 }
 
 impl Survivor<'_> {
-    /// Describes the harm and its remedy. Returns `None` if there is no harm.
-    async fn harm(&self, budget: &SearchBudget) -> Option<String> {
-        let warning = recreation_warning(self.copy.config["retention"].as_str());
-        Some(self.find_harm(budget).await? + warning)
+    async fn judge(&self, budget: &SearchBudget) -> Outcome {
+        let mut position = 0;
+        match self.find_harm(&mut position, budget).await {
+            Some(harm) => Err(harm + recreation_warning(self.copy.config["retention"].as_str())),
+            None => Ok((self.copy.name().to_owned(), position)),
+        }
     }
 
-    async fn find_harm(&self, budget: &SearchBudget) -> Option<String> {
+    /// Sets `known` to the position of the copy, if it finds that.
+    async fn find_harm(&self, known: &mut u64, budget: &SearchBudget) -> Option<String> {
         let (copy, end) = (self.label, self.end);
         let last = self.copy.state.reached_sequence();
         if self.copy.config["mirror"].is_object() {
+            *known = last;
             let Some(harm) = skipped_messages(last, end) else {
                 let time_ns = self.fetch_last_time(budget).await;
                 return self.fork(&LastCopied::of_mirror(last, time_ns)).await;
@@ -143,6 +166,7 @@ impl Survivor<'_> {
         let copy = (self.copy, self.config);
         let copied = find_position_within(self.reader, copy, &subjects, budget).await;
         let position = copied.decisive_position(end);
+        *known = position.unwrap_or(0);
         let (identity, last) = match copied {
             Copied::Nothing => return None,
             Copied::UpTo(found, last) => {

@@ -10,6 +10,7 @@ use tokio::time::{Instant, timeout_at};
 use super::backup_span::BackupSpan;
 use super::restore_plan::RestorePlan;
 use super::search_budget::SearchBudget;
+use super::sourcing_consumers::Reader;
 use super::stream_backup::StreamBackup;
 use super::target_account::TargetAccount;
 use super::upstream_history::{LastCopied, StayingUpstream};
@@ -148,7 +149,14 @@ impl<'a> Upstream<'a> {
                 }
             }
             (UpstreamState::Staying(one), None) => match one.has_history(copied, budget).await {
-                Ok(true) => return None,
+                Ok(true) => {
+                    let reader = Reader {
+                        account: backup.files.origin().account,
+                        stream: plan.stream.clone(),
+                        position,
+                    };
+                    Err(one.find_stall(&reader, budget).await?)
+                }
                 Ok(false) => Ok(format!(
                     "{copy}, but that stream has other messages there now, which it will not receive; restore {label} too, or {recreate}"
                 )),
@@ -163,21 +171,47 @@ impl<'a> Upstream<'a> {
     }
 }
 
-/// Adds what each stream can skip of its upstreams. Returns the last sequence of the upstream of each mirror.
+/// Adds what each stream can skip of its upstreams.
 pub(super) async fn check_upstreams(
     target: &TargetAccount,
     streams: &mut [(&StreamBackup, &mut RestorePlan)],
     span: &BackupSpan,
-) -> Result<BTreeMap<String, u64>> {
-    let (mut ends, budget) = (BTreeMap::new(), &SearchBudget::new(CHECK_TIMEOUT));
+) -> Result<()> {
+    let (mut readers, budget) = (Vec::new(), &SearchBudget::new(CHECK_TIMEOUT));
     for (index, upstreams) in find_upstreams(target, streams, span).await {
         let (backup, plan) = &mut streams[index];
-        let end = upstreams.first().filter(|_| is_mirror(&plan.config));
-        ends.extend((end.and_then(Upstream::end)).map(|end| (plan.stream.clone(), end)));
         let misfits = compare(backup, plan, &upstreams, budget).await?;
         add_harms(plan, misfits);
+        let own = readers_of(plan, backup.files.origin().account);
+        let own = own.filter(|(name, _)| name.api.is_none());
+        readers.extend(own.map(|(name, reader)| (name.name.to_owned(), reader)));
     }
-    Ok(ends)
+    let mut plans = BTreeMap::from_iter(
+        streams
+            .iter_mut()
+            .map(|(_, plan)| (plan.stream.clone(), plan)),
+    );
+    for (upstream, reader) in readers {
+        if let Some(plan) = plans.get_mut(&upstream) {
+            plan.advance_consumer_of(&reader);
+        }
+    }
+    Ok(())
+}
+
+/// Returns the positions of a restored copy in an account, each after the upstream that it fits.
+pub(crate) fn readers_of(
+    plan: &RestorePlan,
+    account: Option<String>,
+) -> impl Iterator<Item = (UpstreamName<'_>, Reader)> {
+    distinct_upstreams(plan).filter_map(move |name| {
+        let reader = Reader {
+            account: account.clone(),
+            stream: plan.stream.clone(),
+            position: *plan.positions.get(&name.header_key())?,
+        };
+        Some((name, reader))
+    })
 }
 
 /// Like [`check_upstreams`], for the upstreams that only the plan of a system knows.
@@ -258,6 +292,7 @@ async fn compare(
     };
     let mut misfits = Vec::new();
     for (upstream, copied) in upstreams.iter().zip(copied) {
+        plan.upstream_end = upstream.end().filter(|_| is_mirror).unwrap_or(0);
         let copied = copied.with_removed(backup, (!is_mirror).then_some(&upstream.key))?;
         let position = if is_mirror {
             plan.last_sequence
@@ -266,7 +301,11 @@ async fn compare(
         };
         if position > 0 && (is_mirror || kept.contains(&upstream.key)) {
             let judged = upstream.judge((backup, plan), (position, &copied), budget);
-            misfits.extend(judged.await);
+            let misfit = judged.await;
+            if misfit.is_none() {
+                plan.positions.insert(upstream.key.clone(), position);
+            }
+            misfits.extend(misfit);
         }
     }
     Ok(misfits)

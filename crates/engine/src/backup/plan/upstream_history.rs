@@ -6,6 +6,7 @@ use serde_json::Value;
 use time::OffsetDateTime;
 
 use super::search_budget::SearchBudget;
+use super::sourcing_consumers::Reader;
 use super::stream_backup::StreamBackup;
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::Result;
@@ -228,6 +229,14 @@ async fn read_up_to(backup: &StreamBackup, last: u64) -> Option<StoredMessage> {
 }
 
 impl StayingUpstream {
+    /// Describes how its consumer can stall a restored copy.
+    pub(super) async fn find_stall(&self, copy: &Reader, budget: &SearchBudget) -> Option<String> {
+        let is_queue = self.info.config["retention"] != "limits";
+        let login = self.reader.as_ref().filter(|_| is_queue)?;
+        let consumers = budget.run(Box::pin(login.list_consumers(self.info.name())));
+        copy.find_stall(self.info.name(), &consumers.await?.infos)
+    }
+
     /// Whether its messages up to the copied sequence are the copied ones. The error says why that is unknown.
     pub(crate) async fn has_history(
         &self,
