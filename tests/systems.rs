@@ -149,6 +149,8 @@ cases! {
 
 cases! {
     moments:
+    resumed_backup_joins_no_two_histories,
+    copy_of_a_bucket_that_was_created_again_is_named,
     mirror_is_not_restored_into_another_history,
     accounts_of_one_point_fit_together,
     last_good_names_the_copies_of_another_history,
@@ -217,6 +219,7 @@ fn the_first_formats_open(#[case] sample: &str) {
 
 cases! {
     queues:
+    salvage_takes_no_position_from_an_older_backup,
     queue_that_follows_its_restored_upstream_is_no_harm,
     lost_middle_of_a_chain_costs_no_later_mirror,
     copies_far_ahead_of_their_consumers_follow_again,

@@ -264,3 +264,59 @@ async def accounts_of_one_point_fit_together(path: Path) -> None:
         await writer.communicate()
         await servers.rebuild()
         await servers.expect(0, f"restore system --repo r {servers.logins()}")
+
+
+async def copy_of_a_bucket_that_was_created_again_is_named(path: Path) -> None:
+    async def save_both(night: str, count: int) -> None:
+        await shop.wait_for("COPY", (await shop.publish("KV", count))[-1:])
+        for name in ("KV", "COPY"):
+            await servers.expect(
+                0, f"backup stream {name} {night}/{name} --context shop"
+            )
+
+    async def expect(code: int, upstream_night: str, copy_night: str) -> None:
+        directory = upstream_night + copy_night
+        for name, night in (("KV", upstream_night), ("COPY", copy_night)):
+            shutil.copytree(path / night / name, path / directory / name)
+        restore = f"restore account {directory} --context shop --if-exists replace"
+        await servers.expect(code, f"{restore} --dry-run")
+
+    async with Servers(path, accounts=("shop",)) as servers:
+        await servers.start()
+        shop = await servers.login("shop")
+        for first, second, count in (("a", "b", 5), ("c", "d", 7)):
+            for name in ("COPY", "KV"):
+                await shop.api(f"STREAM.DELETE.{name}")
+            await shop.create("KV", max_msgs_per_subject=1)
+            await shop.create("COPY", mirror={"name": "KV"})
+            await save_both(first, count)
+            await save_both(second, 10)
+        await expect(0, "b", "a")
+        await expect(12, "d", "a")
+        await expect(12, "b", "c")
+        await shop.api("STREAM.DELETE.COPY")
+        for night, code in (("c", 0), ("a", 12)):
+            restore = f"restore stream {night}/COPY --context shop --dry-run"
+            await servers.expect(code, restore)
+            triage = f"lifeboat triage {servers.logins()} --json --backups {night}/COPY"
+            case = cases_of((await servers.run(triage)).json)["shop/COPY"]
+            assert case == ("unknown" if code else "needs-restore"), case
+
+
+async def resumed_backup_joins_no_two_histories(path: Path) -> None:
+    async with Servers(path, accounts=("shop",)) as servers:
+        await servers.start()
+        shop = await servers.login("shop")
+        await shop.create("ORDERS")
+        await shop.create("COPY", mirror={"name": "ORDERS"})
+        await shop.wait_for("COPY", await shop.publish("ORDERS", 10))
+        for directory in ("same", "other"):
+            await servers.expect(0, f"backup account {directory} --context shop")
+            shutil.rmtree(path / directory / "ORDERS")
+        await servers.expect(0, "backup account same --context shop --resume")
+        await shop.api("STREAM.DELETE.ORDERS")
+        await shop.create("ORDERS")
+        await shop.publish("ORDERS", 14)
+        await servers.expect(12, "backup account other --context shop --resume", FORKED)
+        await servers.rebuild()
+        await servers.expect(12, "restore account other --context shop", FORKED)

@@ -115,3 +115,16 @@ async def queue_that_follows_its_restored_upstream_is_no_harm(path: Path) -> Non
         for _ in range(2):
             await servers.expect(12, restore, "its position is unknown")
             await shop.publish("ORDERS", 1)
+
+
+async def salvage_takes_no_position_from_an_older_backup(path: Path) -> None:
+    async with Servers(path, accounts=("shop",)) as servers:
+        shop = await start_with_queue(servers)
+        await drain(shop, (await shop.read("ORDERS"))[-1])
+        await servers.expect(0, "backup account b --context shop")
+        await drain(shop, (await shop.publish("ORDERS", 5))[-1])
+        servers.stop()
+        await servers.expect(0, "salvage n1 b --out saved")
+        await servers.rebuild()
+        restore = "restore account saved/shop --context shop"
+        await servers.expect(12, restore, "does not have the position of source")

@@ -9,11 +9,13 @@ use super::links::resolve_saved;
 use super::options::TriageOptions;
 use super::situation::Situation;
 use crate::audit::{AccountBackups, Backup, MAX_EARLIER_READS};
-use crate::backup::{Baseline, LastCopied, SearchBudget, StayingUpstream, for_each_account};
+use crate::backup::{
+    Baseline, LastCopied, SearchBudget, StayingUpstream, UNRELATED, for_each_account,
+};
 use crate::copies::{StreamKey, UpstreamName};
 
 impl Situation {
-    /// Returns each such backup by its mirror and its time. What stays unknown is left to the restore, which then exits with 12.
+    /// Returns each such backup by its mirror and its time. What it can't read is left to the restore, which then exits with 12.
     pub(super) async fn compare_saved_mirrors(
         &self,
         options: &TriageOptions,
@@ -29,10 +31,10 @@ impl Situation {
             let name = UpstreamName::of(baseline.topology()?.get("mirror")?)?;
             let upstream = resolve_saved((self, options), &key.account, name)?;
             let upstream = self.find_staying(&upstream, &key, options)?;
-            let copied = LastCopied::of_saved_mirror(baseline.last_message());
+            let copied = LastCopied::of_mirror(baseline.last_message());
             Some(async move {
                 let fits = timeout_at(deadline, upstream.has_history(&copied, budget)).await;
-                (fits == Ok(Ok(false))).then_some((key, backup.taken_at))
+                matches!(fits, Ok(Ok(false) | Err(UNRELATED))).then_some((key, backup.taken_at))
             })
         });
         for_each_account(checks)

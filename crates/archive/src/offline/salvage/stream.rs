@@ -247,7 +247,9 @@ fn write(
     let (scan, archive_sha256, archive_bytes) = source.write_file(format, &path, on_read)?;
     let mut backups = newest.iter().map(|survey| &survey.source.backup);
     let sealed = backups.find_map(|backup| Some((backup, backup.manifest.as_ref()?)));
-    if let Some(positions) = sealed.and_then(|(backup, _)| backup.source_positions().ok()) {
+    // The stream has copied more since an older backup.
+    let current = sealed.filter(|(_, manifest)| manifest.last_sequence >= scan.last_sequence);
+    if let Some(positions) = current.and_then(|(backup, _)| backup.source_positions().ok()) {
         positions.write(&staging)?;
     }
     // The backup is as old as its content.

@@ -151,7 +151,10 @@ impl Survivor<'_> {
             *known = last;
             let Some(harm) = skipped_messages(last, end) else {
                 let time_ns = self.fetch_last_time(budget).await;
-                return self.fork(&LastCopied::of_mirror(last, time_ns)).await;
+                let is_stored = self.copy.state.messages > 0;
+                return self
+                    .fork(&LastCopied::of_mirror((last, time_ns, is_stored)))
+                    .await;
             };
             return Some(format!(
                 "its mirror {copy} is at sequence {last}, but the restored stream ends at {end}, so {harm}; back up \

@@ -13,7 +13,7 @@ use super::search_budget::SearchBudget;
 use super::sourcing_consumers::Reader;
 use super::stream_backup::StreamBackup;
 use super::target_account::TargetAccount;
-use super::upstream_history::{LastCopied, StayingUpstream};
+use super::upstream_history::{LastCopied, StayingUpstream, UNRELATED};
 use crate::backup::error::Result;
 use crate::copies::{UpstreamName, recreation_warning, skipped_messages};
 use crate::jetstream::{Connection, StreamInfo};
@@ -114,7 +114,7 @@ impl<'a> Upstream<'a> {
         let recreate = format!("create this stream again in place of its restore{warning}");
         let unknown = |reason: &str| {
             format!(
-                "{copy}, and it is unknown whether that stream was rolled back or created again ({reason}); if so, it skips messages"
+                "{copy}, and it is unknown whether that stream was rolled back or created again ({reason}); if so, it keeps other messages in place of those of that stream"
             )
         };
         let unread = |reason: &str| {
@@ -159,6 +159,10 @@ impl<'a> Upstream<'a> {
                 }
                 Ok(false) => Ok(format!(
                     "{copy}, but that stream has other messages there now, which it will not receive; restore {label} too, or {recreate}"
+                )),
+                Err(UNRELATED) => Err(format!(
+                    "{}; restore {label} too, or {recreate}",
+                    unknown(UNRELATED)
                 )),
                 Err(reason) => Err(unread(reason)),
             },

@@ -13,12 +13,14 @@ use crate::backup::error::Result;
 use crate::copies::{SOURCE_HEADER, SourcePosition, UpstreamName};
 use crate::jetstream::{Connection, StreamInfo};
 use lifeboat_archive::Sequences;
-use lifeboat_archive::model::{StoredMessage, copy_configs};
+use lifeboat_archive::model::{StoredMessage, copy_configs, parse_time_ns};
 
 /// The field of a stream that adds up the payloads of its sources.
 const COUNTER: &str = "allow_msg_counter";
 /// By how much the clock of an upstream can be ahead of that of its copy.
 const CLOCK_SKEW_NS: i64 = 60_000_000_000;
+/// Why the history is unknown, although all messages could be read.
+pub(crate) const UNRELATED: &str = "it has none of the copied messages, and the times do not fit";
 const UNDECIDED: &str = "the last copied message was removed, and the times do not decide";
 
 /// The last message that a copy has from an upstream.
@@ -52,19 +54,8 @@ pub(crate) struct StayingUpstream {
 }
 
 impl LastCopied {
-    /// Describes a mirror that exists.
-    pub(super) fn of_mirror(sequence: u64, time_ns: Option<i64>) -> Self {
-        Self {
-            sequence,
-            time_ns,
-            content: Content::Time,
-        }
-    }
-
-    /// Describes a mirror by the end of its backup, and whether that has the message there.
-    pub(crate) fn of_saved_mirror(
-        (sequence, time_ns, is_stored): (u64, Option<i64>, bool),
-    ) -> Self {
+    /// Describes a mirror by its last sequence, the time of that, and whether it has the message.
+    pub(crate) fn of_mirror((sequence, time_ns, is_stored): (u64, Option<i64>, bool)) -> Self {
         Self {
             sequence,
             time_ns,
@@ -89,7 +80,7 @@ impl LastCopied {
 
     /// Whether a copy that stays, and is not ahead of a backup of its upstream, is known to have the history of that.
     pub(super) async fn is_in(&self, backup: &StreamBackup) -> bool {
-        backup.scan.live.rank(self.sequence) == 0
+        (backup.scan.live.rank(self.sequence) == 0 && !self.is_stored())
             || self.precedes(backup, self.time_ns)
             // A source can have copied an old message later.
             || (read_up_to(backup, self.sequence).await).is_some_and(|found| self.equals(&found) == Some(true))
@@ -103,7 +94,12 @@ impl LastCopied {
         upstream: &StreamBackup,
     ) -> Result<bool, &'static str> {
         if upstream.scan.live.rank(self.sequence) == 0 {
-            return Ok(true);
+            let manifest = upstream.files.manifest.as_ref();
+            let created = manifest.and_then(|one| one.stream_created.as_deref());
+            let first_ns = (upstream.files.state()).and_then(|one| parse_time_ns(&one.first_ts));
+            let is_later = self.is_stored() && !self.precedes(upstream, self.time_ns);
+            let is_unrelated = is_later || self.is_older_than(created, first_ns.map(i128::from));
+            return (!is_unrelated).then_some(true).ok_or(UNRELATED);
         }
         let found = read_up_to(upstream, self.sequence).await;
         let found = found.ok_or("the backup of that stream could not be read")?;
@@ -115,6 +111,18 @@ impl LastCopied {
                 "it has stored messages after the backup of that stream, and one of them lacks the last copied message",
             ),
         }
+    }
+
+    fn is_stored(&self) -> bool {
+        !matches!(self.content, Content::Unknown)
+    }
+
+    /// Whether the copy has it from before an upstream was created, whose first message is no older. A restore creates a
+    /// stream again too, but with its old messages.
+    fn is_older_than(&self, created: Option<&str>, first_ns: Option<i128>) -> bool {
+        let times = self.time_ns.zip(created.and_then(parse_time_ns));
+        self.is_stored()
+            && times.is_some_and(|(own, created)| own < created && Some(created.into()) <= first_ns)
     }
 
     /// Whether a message that was stored at this time was copied before a backup of the upstream ended.
@@ -244,10 +252,11 @@ impl StayingUpstream {
         budget: &SearchBudget,
     ) -> Result<bool, &'static str> {
         let state = self.info.state;
-        if state.messages == 0 || last.sequence < state.first_seq {
-            return Ok(true);
-        }
         let first_ns = state.first_ts.map(OffsetDateTime::unix_timestamp_nanos);
+        if state.messages == 0 || last.sequence < state.first_seq {
+            let is_unrelated = last.is_older_than(self.info.created.as_deref(), first_ns);
+            return (!is_unrelated).then_some(true).ok_or(UNRELATED);
+        }
         if first_ns.and_then(|time| last.fits_time(time)) == Some(false) {
             return Ok(false);
         }

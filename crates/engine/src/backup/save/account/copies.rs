@@ -7,15 +7,20 @@ use std::collections::BTreeSet;
 use std::fs;
 
 use futures_util::StreamExt as _;
+use serde_json::Value;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use super::joint::{JointRun, Selected};
 use super::run::Amendment;
 use crate::backup::error::{BackupError, Result};
+use crate::backup::plan::backup_span::BackupSpan;
+use crate::backup::plan::stream_backup::StreamBackup;
+use crate::backup::plan::surviving_upstreams::find_misfits;
 use crate::backup::save::preflight::fetch_info;
 use crate::copies::{SOURCE_HEADER, SourcePosition, UpstreamName};
 use crate::jetstream::read_messages;
+use lifeboat_archive::model::copy_configs;
 use lifeboat_archive::offline::{Manifest, is_mirror};
 
 /// The number of messages of a copy that are searched for the next one from an upstream.
@@ -52,6 +57,39 @@ impl JointRun<'_, '_> {
                 Err(error) => self.report_failure(link, &error),
             }
         }
+        for link in &links {
+            if let Err(error) = self.compare_runs(link).await {
+                self.report_failure(link, &error);
+            }
+        }
+    }
+
+    /// Compares a copy with its upstream as a restore would, if an earlier run has saved only one of them. The upstream can
+    /// have begun again in between.
+    async fn compare_runs(&mut self, link: &Link) -> Result<()> {
+        let both = [&link.copy, &link.upstream];
+        let is_kept = both.map(|(index, name)| self.runs[*index].summary.kept.contains(name));
+        if is_kept[0] == is_kept[1] || self.manifests(link).is_none() {
+            return Ok(());
+        }
+        let [copy, upstream] = both.map(|(index, name)| self.runs[*index].directory.join(name));
+        let copy = StreamBackup::open(&copy).await?;
+        let (upstream, config) = (StreamBackup::open(&upstream).await?, copy.config()?);
+        let is_it = |one: &&Value| {
+            UpstreamName::of(one).is_some_and(|name| name.header_key() == link.header_key)
+        };
+        let own = Vec::from_iter(
+            copy_configs(config)
+                .filter(is_it)
+                .map(|one| (one, &upstream)),
+        );
+        for misfit in find_misfits((&copy, config), &own, &BackupSpan::default()).await? {
+            self.runs[link.copy.0].report(format!(
+                "stream {} and its upstream were saved by different runs: {}. Back up both to a new directory",
+                link.copy.1, misfit.text
+            ));
+        }
+        Ok(())
     }
 
     /// Returns the links between the selected streams. Those of a copy come before those of its upstream.
