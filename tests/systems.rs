@@ -219,6 +219,7 @@ fn the_first_formats_open(#[case] sample: &str) {
 
 cases! {
     queues:
+    restored_mirror_of_a_bucket_may_replace_all_values,
     salvage_takes_no_position_from_an_older_backup,
     queue_that_follows_its_restored_upstream_is_no_harm,
     lost_middle_of_a_chain_costs_no_later_mirror,

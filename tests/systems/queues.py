@@ -128,3 +128,19 @@ async def salvage_takes_no_position_from_an_older_backup(path: Path) -> None:
         await servers.rebuild()
         restore = "restore account saved/shop --context shop"
         await servers.expect(12, restore, "does not have the position of source")
+
+
+async def restored_mirror_of_a_bucket_may_replace_all_values(path: Path) -> None:
+    async with Servers(path, accounts=("shop",)) as servers:
+        await servers.start()
+        shop = await servers.login("shop")
+        await shop.create("KV", max_msgs_per_subject=1)
+        await shop.create("COPY", mirror={"name": "KV"}, max_msgs_per_subject=1)
+        await shop.wait_for("COPY", await shop.publish("KV", 1))
+        await servers.expect(0, f"backup system b {servers.logins()}")
+        await shop.api("STREAM.DELETE.COPY")
+        payloads = await shop.publish("KV", 1)
+        for _ in range(2):
+            await servers.expect(0, f"restore system b --resume {servers.logins()}")
+            await shop.wait_for("COPY", payloads)
+        await servers.expect(0, f"triage --backups b {servers.logins()}")

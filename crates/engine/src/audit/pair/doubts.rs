@@ -55,14 +55,16 @@ impl Pair<'_> {
         self.baseline.precedes(info.created.as_deref()) && !self.baseline.has_expired_in(info)
     }
 
-    /// Reports a stream that shares no message with the backup, unless it has a consumer from that time.
+    /// Reports a stream that shares no message with the backup, unless it has a consumer from that time. A mirror that has
+    /// reached the end of its backup has the history of its upstream, whenever it was created.
     pub(super) fn unless_continued(
         self,
         info: &StreamInfo,
         consumers: &ConsumerList,
     ) -> Option<Absence> {
         let created_ns = Baseline::consumer_times(info, consumers);
-        (!self.baseline.had_consumer(&created_ns))
+        let has_caught_up = info.mirror.is_some() && info.state.last_seq >= self.baseline.cursor();
+        (!has_caught_up && !self.baseline.had_consumer(&created_ns))
             .then(|| self.absence(AbsenceKind::MessagesGone, UNRELATED, false))
     }
 
