@@ -182,6 +182,7 @@ cases! {
 
 cases! {
     points:
+    accounts_keep_their_states_and_names_in_later_points,
     continuous_backup_outlasts_the_loss_of_the_system,
     prune_keeps_what_a_purged_account_needs,
     advised_point_stays_if_the_backup_saves_the_loss,

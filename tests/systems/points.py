@@ -119,3 +119,20 @@ async def advised_point_stays_if_the_backup_saves_the_loss(path: Path) -> None:
             for step in steps:
                 (await servers.run(step["command"] or "true")).expect(0)
             assert await read_all(servers) == before
+
+
+async def accounts_keep_their_states_and_names_in_later_points(path: Path) -> None:
+    async with Servers(path, has_operator=True) as servers:
+        before = await fill(servers, has_copies=False)
+        repo = "--repo r --sys-context sys --creds-dir creds"
+        await servers.expect(0, f"backup system {repo}")
+        await servers.expect(0, f"backup system {repo} --include 'shop/*'")
+        await servers.rebuild()
+        await servers.expect(10, f"triage {repo}", "billing/ORDERS")
+        await servers.expect(0, f"restore system {repo}", "have not selected it")
+        assert await read_all(servers) == before
+        await servers.expect(0, f"backup system {repo}")
+        await servers.rebuild("jwt")
+        await servers.expect(12, f"backup system {repo}", "account shop has streams")
+        push = f"restore system {repo} --at latest --only-jwts --include 'shop/*'"
+        await servers.expect(0, push, "JWTs that were added: shop")

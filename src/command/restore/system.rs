@@ -13,7 +13,7 @@ use crate::command::{Failure, Outcome, interruption, worst_exit};
 use crate::exit::Exit;
 use crate::report::{system_plan_json, system_plan_text, system_restore_json, system_restore_text};
 use crate::ui::{self, AccountBars};
-use lifeboat_archive::offline::SystemFiles;
+use lifeboat_archive::offline::{SystemFiles, SystemRecord};
 use lifeboat_engine::backup::{BackupError, IfExists};
 use lifeboat_engine::system::{
     SystemConnection, SystemPlan, SystemRestoreOptions, plan_system, restore_system,
@@ -34,10 +34,13 @@ pub(crate) async fn run(arguments: RestoreSystem) -> Outcome {
             .map_err(reword)?;
         Ok::<_, Failure>((system, logins, options, source, backup.record, plan))
     };
-    let (system, logins, options, source, record, plan) = tokio::select! {
+    let (system, logins, options, source, mut record, plan) = tokio::select! {
         planned = planning => planned?,
         () = stop.clone() => return Err(BackupError::Interrupted.into()),
     };
+    if options.only_jwts {
+        leave_out_streams(&mut record);
+    }
     report_notes(&record.notes);
     let (checked, expected) = (plan.check(options.all_or_nothing), expected_exit(&plan));
     if arguments.restore.dry_run {
@@ -80,6 +83,14 @@ pub(crate) async fn run(arguments: RestoreSystem) -> Outcome {
         ui::status(&format!("not restored: account {name}: {error}"));
     }
     Ok(source.exit(worst_exit(exits)))
+}
+
+/// Removes what a backup lacks of the streams of those accounts whose JWTs it has.
+fn leave_out_streams(record: &mut SystemRecord) {
+    for account in record.accounts.values().filter(|one| one.jwt.is_some()) {
+        let subject = format!("account {} ", account.name);
+        record.missing.retain(|text| !text.starts_with(&subject));
+    }
 }
 
 async fn open_source(

@@ -49,9 +49,7 @@ impl SystemRepository {
             let (point, staging) = (self.choose(moment).await?, Staging::create(target)?);
             let (mut record, mut accounts, mut incidents) =
                 (point.record.clone(), BTreeMap::new(), Vec::new());
-            record
-                .accounts
-                .retain(|id, one| filter.streams_of(id, &one.name).is_some());
+            point.select(&mut record, filter);
             let mut damage = Vec::new();
             for (id, entry) in &mut record.accounts {
                 let name = &entry.name;
@@ -94,7 +92,7 @@ impl SystemRepository {
                 !damage.is_empty() || accounts.values().any(|one| !one.damaged.is_empty());
             record.ended_at = time_text(point.ended_at);
             record.missing.extend(damage);
-            record.notes.extend(point.describe_gone());
+            (record.notes).extend(point.describe_gone().chain(point.describe_unselected()));
             record.write(staging.path())?;
             staging.commit(None)?;
             let mut missing = record.missing;

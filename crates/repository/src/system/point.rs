@@ -7,7 +7,7 @@ use time::OffsetDateTime;
 use time::serde::rfc3339;
 
 use crate::point::{Point, time_text};
-use lifeboat_archive::model::SystemFilter;
+use lifeboat_archive::model::{NameFilter, SystemFilter};
 use lifeboat_archive::offline::SystemRecord;
 
 /// A restore point of all accounts.
@@ -25,7 +25,10 @@ pub struct SystemPoint {
     pub points: BTreeMap<String, u64>,
     /// The accounts that the servers no longer have, by id, with the last time at which they had them.
     pub(super) gone: BTreeMap<String, String>,
-    /// The directories of the accounts that are no longer selected, by id. No other account may get them.
+    /// The accounts that `--include` leaves out, by id, with the last time at which they were saved.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) unselected: BTreeMap<String, String>,
+    /// The directories of the accounts that are excluded, by id. No other account may get them.
     pub(super) retired: BTreeMap<String, String>,
 }
 
@@ -44,46 +47,86 @@ impl SystemPoint {
         })
     }
 
+    /// Describes the accounts that only earlier points have selected.
+    pub(super) fn describe_unselected(&self) -> impl Iterator<Item = String> {
+        self.unselected.iter().map(|(id, time)| {
+            let name = self.record.accounts.get(id).map_or(id, |one| &one.name);
+            format!(
+                "account {name} has its state of {time}, because later backups have not selected it"
+            )
+        })
+    }
+
+    /// Removes the accounts that a filter leaves out from a copy of its record, with what it lacks of them.
+    pub(super) fn select(&self, record: &mut SystemRecord, filter: &SystemFilter) {
+        for (id, entry) in &self.record.accounts {
+            if filter.streams_of(id, &entry.name).is_none() {
+                record.accounts.remove(id);
+                let subject = format!("account {} ", entry.name);
+                record.missing.retain(|text| !text.starts_with(&subject));
+            }
+        }
+    }
+
+    fn keeps_earlier_state(&self, id: &str) -> bool {
+        self.gone.contains_key(id) || self.unselected.contains_key(id)
+    }
+
+    /// Keeps an account that the servers no longer have, or that is not selected.
+    fn keep_account(&mut self, previous: &Self, id: &str, is_selected: bool) {
+        let earlier = &previous.record.accounts[id];
+        let mut kept = earlier.clone();
+        if self.has_name(&kept.name) {
+            id.clone_into(&mut kept.name);
+        }
+        // Its logins fail too. What it lacked before stays missing.
+        (self.record.missing).retain(|text| !mentions(text, id) && !mentions(text, &kept.name));
+        let lacked = previous.record.missing.iter();
+        let lacked = lacked.filter(|text| mentions(text, &earlier.name));
+        self.record.missing.extend(lacked.cloned());
+        let seen_at = (previous.gone.get(id).or(previous.unselected.get(id)))
+            .cloned()
+            .unwrap_or_else(|| time_text(previous.ended_at));
+        match is_selected {
+            true => self.gone.insert(id.to_owned(), seen_at),
+            false => self.unselected.insert(id.to_owned(), seen_at),
+        };
+        self.record.accounts.insert(id.to_owned(), kept);
+    }
+
+    fn has_name(&self, name: &str) -> bool {
+        self.record.accounts.values().any(|one| one.name == name)
+    }
+
     /// Keeps what the servers no longer have. A backup that runs on after a loss must not hide the accounts that are lost.
     pub(super) fn continue_from(&mut self, previous: &Self, filter: &SystemFilter) {
         self.retired.clone_from(&previous.retired);
+        let mut exclusions = filter.clone();
+        exclusions.streams = NameFilter::default();
         for (id, earlier) in &previous.record.accounts {
             if !self.record.accounts.contains_key(id) {
-                if filter.streams_of(id, &earlier.name).is_none() {
+                if exclusions.streams_of(id, &earlier.name).is_none() {
                     self.retired
                         .extend(earlier.directory.clone().map(|name| (id.clone(), name)));
                     continue;
                 } else if earlier.jwt.is_none() && earlier.directory.is_none() {
                     continue;
                 }
-                let mut kept = earlier.clone();
-                if self
-                    .record
-                    .accounts
-                    .values()
-                    .any(|one| one.name == kept.name)
-                {
-                    kept.name.clone_from(id);
-                }
-                // Its logins fail too. What it lacked before stays missing.
-                self.record
-                    .missing
-                    .retain(|text| !mentions(text, id) && !mentions(text, &kept.name));
-                let lacked = previous
-                    .record
-                    .missing
-                    .iter()
-                    .filter(|text| mentions(text, &earlier.name));
-                self.record.missing.extend(lacked.cloned());
-                let seen_at = previous
-                    .gone
-                    .get(id)
-                    .cloned()
-                    .unwrap_or_else(|| time_text(previous.ended_at));
-                self.gone.insert(id.clone(), seen_at);
-                self.record.accounts.insert(id.clone(), kept);
+                self.keep_account(previous, id, filter.streams_of(id, &earlier.name).is_some());
             }
+            let has_lost_name =
+                self.record.accounts[id].name == *id && !self.has_name(&earlier.name);
             let entry = self.record.accounts.entry(id.clone()).or_default();
+            // Without its JWT, the servers know only the key of an account.
+            if has_lost_name {
+                entry.name.clone_from(&earlier.name);
+                for text in &mut self.record.missing {
+                    *text = text.replace(
+                        &format!("account {id} "),
+                        &format!("account {} ", entry.name),
+                    );
+                }
+            }
             entry.directory.clone_from(&earlier.directory);
             entry.login = entry.login.take().or_else(|| earlier.login.clone());
             if entry.jwt.is_some() && entry.jwt_issued_at < earlier.jwt_issued_at {
@@ -137,15 +180,10 @@ impl SystemPoint {
 
     /// Names the accounts that keep the streams of an earlier point, unless it says why already.
     pub(super) fn report_unread(&mut self, is_read: impl Fn(&str) -> bool) {
-        let saved = self
-            .record
-            .accounts
-            .iter()
-            .filter(|(id, _)| self.points.contains_key(*id) && !self.gone.contains_key(*id));
-        for name in saved
-            .map(|(_, one)| &one.name)
-            .filter(|name| !is_read(name))
-        {
+        let unread = self.record.accounts.iter().filter(|(id, one)| {
+            self.points.contains_key(*id) && !self.keeps_earlier_state(id) && !is_read(&one.name)
+        });
+        for name in &Vec::from_iter(unread.map(|(_, one)| one.name.clone())) {
             if !self.record.missing.iter().any(|text| mentions(text, name)) {
                 self.record.missing.push(format!(
                     "account {name} has no working login, so its earlier state is kept"
@@ -158,7 +196,7 @@ impl SystemPoint {
     pub(super) fn moment_of(&self, id: &str, own: &Point) -> OffsetDateTime {
         let is_named = |name: &str| self.record.missing.iter().any(|text| mentions(text, name));
         let entry = self.record.accounts.get(id);
-        match !self.gone.contains_key(id) && entry.is_some_and(|one| !is_named(&one.name)) {
+        match !self.keeps_earlier_state(id) && entry.is_some_and(|one| !is_named(&one.name)) {
             true => own.ended_at.max(self.ended_at),
             false => own.ended_at,
         }
@@ -167,6 +205,7 @@ impl SystemPoint {
     pub(super) fn has_content_of(&self, other: &Self) -> bool {
         self.points == other.points
             && self.gone == other.gone
+            && self.unselected == other.unselected
             && self.record.accounts == other.record.accounts
             && self.record.missing == other.record.missing
     }

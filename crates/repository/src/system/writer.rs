@@ -125,6 +125,7 @@ impl SystemWriter {
             record,
             points: BTreeMap::new(),
             gone: BTreeMap::new(),
+            unselected: BTreeMap::new(),
             retired: BTreeMap::new(),
         };
         if let Some(previous) = &previous {
