@@ -182,6 +182,7 @@ cases! {
 
 cases! {
     points:
+    logins_avoid_a_stopped_server,
     accounts_keep_their_states_and_names_in_later_points,
     continuous_backup_outlasts_the_loss_of_the_system,
     prune_keeps_what_a_purged_account_needs,

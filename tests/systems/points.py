@@ -6,11 +6,13 @@ import asyncio
 import json
 import os
 import shutil
+import signal
 from collections.abc import Callable
 from pathlib import Path
 
 from fixtures import busy, check_copies_follow, fill, follow_triage, read_all
 from jwts import Json
+from plain import until
 from servers import Servers
 
 
@@ -136,3 +138,20 @@ async def accounts_keep_their_states_and_names_in_later_points(path: Path) -> No
         await servers.expect(12, f"backup system {repo}", "account shop has streams")
         push = f"restore system {repo} --at latest --only-jwts --include 'shop/*'"
         await servers.expect(0, push, "JWTs that were added: shop")
+
+
+async def logins_avoid_a_stopped_server(path: Path) -> None:
+    async with Servers(path, nodes=3) as servers:
+        await fill(servers, has_copies=False)
+        servers.processes["n1"].send_signal(signal.SIGSTOP)
+        for name in servers.accounts:
+            context = json.loads((path / f"nats/context/{name}.json").read_text())
+            context["url"] = ",".join([servers.urls[0]] * 9 + servers.urls[1:])
+            servers.write(f"nats/context/{name}.json", json.dumps(context))
+
+        async def probe() -> None:
+            result = await servers.run(f"lifeboat triage {servers.logins()}")
+            assert "2 of 3 members respond" in result.stdout, result
+            assert "a login" not in result.stdout, result
+
+        await until(probe, 90)

@@ -122,7 +122,7 @@ impl ConnectSettings {
         format!("{error}{hint}")
     }
 
-    pub(super) fn addresses(&self) -> Result<Vec<ServerAddr>> {
+    pub(crate) fn addresses(&self) -> Result<Vec<ServerAddr>> {
         let without_login = |address: ServerAddr| {
             let mut url = address.into_inner();
             // This only fails for addresses without a host, which have no credentials.

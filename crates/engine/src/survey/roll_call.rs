@@ -287,7 +287,7 @@ impl RollCall {
         }
     }
 
-    pub(super) fn is_complete(&self) -> bool {
+    pub(crate) fn is_complete(&self) -> bool {
         !self.servers.is_empty() && self.absent_names().is_empty()
     }
 

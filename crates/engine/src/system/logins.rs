@@ -5,6 +5,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt as _, StreamExt as _};
+
 use crate::backup::{BackupError, Result, for_each_account};
 use crate::jetstream::{ConnectSettings, Connection, KeyFile, Login, RequestError, absolute};
 use crate::survey::SystemConnection;
@@ -241,17 +244,37 @@ impl Candidate {
         system: &SystemConnection,
         known: Option<Connection>,
     ) -> Result<(String, Session), String> {
-        let connection = match known {
-            Some(known) => known,
-            None => {
-                let opened = Connection::open(&self.settings)
-                    .await
-                    .map_err(|error| error.to_string())?;
-                opened.with_context(context_of(&self.source))
-            }
+        let identify = async |connection: Connection| {
+            let connection = connection.with_context(context_of(&self.source));
+            let (id, source) = (system.account_of(&connection).await?, self.source.clone());
+            Ok::<_, String>((id, Session { connection, source }))
         };
-        let (id, source) = (system.account_of(&connection).await?, self.source.clone());
-        Ok((id, Session { connection, source }))
+        let first = match known {
+            None if system.roll_call.is_complete() => {
+                let opened = Connection::open(&self.settings).await;
+                Some(opened.map_err(|error| error.to_string())?)
+            }
+            known => known,
+        };
+        if let Some(first) = first {
+            let identified = identify(first).await;
+            if identified.is_ok() || self.settings.addresses().is_ok_and(|all| all.len() == 1) {
+                return identified;
+            }
+        }
+        // A server that is cut off or stopped can have any of the addresses.
+        let openings = Connection::open_each(&self.settings).map_err(|error| error.to_string())?;
+        let attempts = Vec::from_iter(openings.into_iter().map(|opening| {
+            async { identify(opening.await.map_err(|error| error.to_string())?).await }.boxed()
+        }));
+        let (mut attempts, mut reasons) = (FuturesUnordered::from_iter(attempts), BTreeSet::new());
+        while let Some(attempt) = attempts.next().await {
+            match attempt {
+                Ok(found) => return Ok(found),
+                Err(reason) => reasons.insert(reason),
+            };
+        }
+        Err(Vec::from_iter(reasons).join("; "))
     }
 }
 
