@@ -182,6 +182,7 @@ cases! {
 
 cases! {
     points:
+    stream_is_replaced_in_an_account_with_one_tier,
     logins_avoid_a_stopped_server,
     accounts_keep_their_states_and_names_in_later_points,
     continuous_backup_outlasts_the_loss_of_the_system,

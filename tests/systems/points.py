@@ -11,7 +11,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from fixtures import busy, check_copies_follow, fill, follow_triage, read_all
-from jwts import Json
+from jwts import Json, limits
 from plain import until
 from servers import Servers
 
@@ -155,3 +155,17 @@ async def logins_avoid_a_stopped_server(path: Path) -> None:
             assert "a login" not in result.stdout, result
 
         await until(probe, 90)
+
+
+async def stream_is_replaced_in_an_account_with_one_tier(path: Path) -> None:
+    async with Servers(path, 3, has_operator=True, accounts=("shop",)) as servers:
+        tier = {"disk_storage": -1, "mem_storage": -1, "streams": -1, "consumer": -1}
+        content = {"limits": limits(False) | {"tiered_limits": {"R3": tier}}}
+        key = servers.keys["shop"]
+        servers.jwts["shop"] = servers.operator.issue(key, "shop", content)
+        before = await fill(servers, has_copies=False)
+        await servers.expect(0, f"backup system b {servers.logins()}")
+        await (await servers.login("shop")).api("STREAM.PURGE.ORDERS")
+        restore = f"restore system b --if-exists replace {servers.logins()}"
+        await servers.expect(0, restore)
+        assert await read_all(servers) == before

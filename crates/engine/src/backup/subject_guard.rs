@@ -19,6 +19,9 @@ use lifeboat_archive::model::PLACEHOLDER_PREFIX;
 /// The metadata key for the withdrawn subjects of a stream.
 const KEY: &str = "lifeboat-replacing";
 
+/// JetStream's error number for an account whose limits have no tier for this number of replicas.
+const NO_TIER: u32 = 10120;
+
 /// How long it may take to restore the subjects of a stream.
 const UPDATE_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -74,7 +77,7 @@ impl<'a> SubjectGuard<'a> {
             return Err(BackupError::request(doing)(error));
         }
         let name = placeholder_of(stream);
-        let placeholder = json!({
+        let mut placeholder = json!({
             "name": name,
             "description": format!("rejects messages while lifeboat replaces {stream}"),
             "subjects": subjects,
@@ -83,7 +86,12 @@ impl<'a> SubjectGuard<'a> {
             "discard": "new",
         });
         guard.has_placeholder = true;
-        let error = match connection.create_stream(&name, &placeholder).await {
+        let mut created = connection.create_stream(&name, &placeholder).await;
+        if (created.as_ref()).is_err_and(|error| error.err_code() == Some(NO_TIER)) {
+            placeholder["num_replicas"] = config["num_replicas"].clone();
+            created = connection.create_stream(&name, &placeholder).await;
+        }
+        let error = match created {
             Ok(_) => return Ok(guard),
             // A killed restore may have left its placeholder, which has the same subjects.
             Err(_) if connection.stream_info(&name).await.is_ok() => return Ok(guard),
