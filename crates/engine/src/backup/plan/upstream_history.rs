@@ -242,7 +242,13 @@ impl StayingUpstream {
         let is_queue = self.info.config["retention"] != "limits";
         let login = self.reader.as_ref().filter(|_| is_queue)?;
         let consumers = budget.run(Box::pin(login.list_consumers(self.info.name())));
-        copy.find_stall(self.info.name(), &consumers.await?.infos)
+        match consumers.await {
+            Some(all) => copy.find_stall(self.info.name(), &all.infos),
+            None => Some(format!(
+                "the consumers of its upstream {} could not be listed, so it is unknown whether it receives new messages; run `lifeboat triage`",
+                self.info.name()
+            )),
+        }
     }
 
     /// Whether its messages up to the copied sequence are the copied ones. The error says why that is unknown.
