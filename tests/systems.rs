@@ -195,6 +195,7 @@ cases! {
 #[case("system-1")]
 #[case("system-1-optional-keys")]
 #[case("system-1-topology")]
+#[case("system-1-unselected")]
 fn the_first_formats_open(#[case] sample: &str) {
     let (lifeboat, samples) = (
         Lifeboat::new(),
