@@ -114,8 +114,9 @@ impl SystemPoint {
                 }
                 self.keep_account(previous, id, filter.streams_of(id, &earlier.name).is_some());
             }
+            let own = &self.record.accounts[id];
             let has_lost_name =
-                self.record.accounts[id].name == *id && !self.has_name(&earlier.name);
+                own.name == *id && own.login.is_none() && !self.has_name(&earlier.name);
             let entry = self.record.accounts.entry(id.clone()).or_default();
             // Without its JWT, the servers know only the key of an account.
             if has_lost_name {
