@@ -23,8 +23,7 @@ use super::usability::check_usability;
 use crate::artifacts::RunDirectory;
 use crate::model::TestResult;
 use lifeboat_archive::model::group_by_upstreams;
-use lifeboat_engine::backup::BackupSpan;
-use lifeboat_engine::backup::Progress;
+use lifeboat_engine::backup::{BackupSpan, Progress};
 
 pub trait RestoreTestListener: Send + Sync {
     fn stage(&self, text: &str);

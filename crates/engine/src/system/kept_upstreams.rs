@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, timeout_at};
 
 use super::logins::Logins;
-use super::planned::{PlannedAccount, connect};
+use super::planned::{PlannedAccount, connect, existing_links};
 use crate::audit::{count_surplus, describe_surplus, find_countable, visible_surplus};
 use crate::backup::{
     BackupError, CHECK_TIMEOUT, Result, SearchBudget, StreamBackup, describe_repeats,
@@ -19,7 +19,7 @@ use crate::copies::{StreamKey, UpstreamName, recreation_warning, skipped_message
 use crate::forks::{Depth, Link, Readable};
 use crate::jetstream::{self, Connection, StreamInfo};
 use crate::survey::{Imports, Survey, SystemConnection};
-use lifeboat_archive::model::{copy_configs, parse_time_ns};
+use lifeboat_archive::model::parse_time_ns;
 
 /// From this version on, a source starts again when its upstream has another creation time.
 const RESTARTS_SINCE: Version = Version::new(2, 15, 0);
@@ -59,17 +59,13 @@ pub(super) async fn check_copies_of_kept(
     restored: &BTreeSet<StreamKey>,
     accounts: &mut BTreeMap<String, PlannedAccount>,
 ) -> Result<()> {
-    let mut links = Vec::new();
-    for (key, copy) in (survey.streams.iter()).filter(|(key, _)| !restored.contains(key)) {
-        let configs = copy.config().into_iter().flat_map(copy_configs);
-        links.extend(configs.filter_map(|config| {
-            let name = UpstreamName::of(config)?;
-            let (id, owner) =
-                accounts.get_key_value(&imports.resolve(&key.account, name)?.account)?;
-            let upstream = (id, &owner.connection, owner.plan.kept(name.name)?);
-            Some((key, config, name, upstream))
-        }));
-    }
+    let links = Vec::from_iter(
+        existing_links((survey, imports), restored).filter_map(|link| {
+            let (id, owner) = accounts.get_key_value(&link.upstream.account)?;
+            let upstream = (id, &owner.connection, owner.plan.kept(link.name.name)?);
+            Some((link.key, link.config, link.name, upstream))
+        }),
+    );
     let ids = links.iter().map(|(key, ..)| key.account.clone()).collect();
     let readers = connect((system, logins), accounts, ids).await;
     let countable = BTreeSet::from_iter(find_countable(survey).map(|(key, _)| key));

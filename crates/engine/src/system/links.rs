@@ -5,14 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::kept_upstreams::check_copies_of_kept;
 use super::logins::Logins;
-use super::planned::{PlannedAccount, connect};
+use super::planned::{PlannedAccount, connect, existing_links};
 use crate::backup::{
     AccountPlan, Action, BackupError, BackupSpan, CHECK_TIMEOUT, RestorePlan, Result, SearchBudget,
     TargetAccount, UpstreamState, check_foreign_copy, check_linked_upstreams, readers_of,
 };
 use crate::copies::{StreamKey, UpstreamName};
 use crate::survey::{Imports, Survey, SystemConnection, find_imports};
-use lifeboat_archive::model::copy_configs;
 use lifeboat_archive::offline::AccountEntry;
 
 /// Checks that each prefix leads to the same account as at the backup.
@@ -203,20 +202,17 @@ async fn check_survivors(
     restored: &BTreeSet<StreamKey>,
     accounts: &mut BTreeMap<String, PlannedAccount>,
 ) -> Result<()> {
-    let mut survivors = Vec::new();
-    for (key, copy) in survey
-        .streams
-        .iter()
-        .filter(|(key, _)| !restored.contains(key))
-    {
-        for config in copy.config().into_iter().flat_map(copy_configs) {
-            let external = UpstreamName::of(config).filter(|one| one.api.is_some());
-            let upstream = external
-                .and_then(|one| imports.resolve(&key.account, one))
-                .filter(|one| restored.contains(one));
-            survivors.extend(upstream.map(|upstream| (key, &copy.info, config, upstream)));
-        }
-    }
+    let survivors = existing_links((survey, imports), restored)
+        .filter(|one| one.name.api.is_some() && restored.contains(&one.upstream))
+        .map(|one| {
+            (
+                one.key,
+                &survey.streams[one.key].info,
+                one.config,
+                one.upstream,
+            )
+        });
+    let survivors = Vec::from_iter(survivors);
     // Only its messages show the position of a source, also in an account that is left out.
     let sourcing = survivors
         .iter()

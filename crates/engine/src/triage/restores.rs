@@ -249,39 +249,24 @@ impl Plan<'_> {
         }
     }
 
-    /// Whether a restored stream has a source that is taken back to an earlier point than its own.
-    fn sources_earlier_point(&self, key: &StreamKey) -> bool {
+    /// Whether a restored stream has a source that stays, or is taken back to an earlier point than its own. Either can have
+    /// another history than at its backup.
+    fn has_source_of_another_time(&self, key: &StreamKey) -> bool {
         let (own, options) = (&self.findings[key], self.commands.options);
-        let config = own.config(self.situation, key);
-        let Some((copy, config)) = own
-            .backup
-            .as_ref()
-            .zip(config.filter(|one| !is_mirror(one)))
-        else {
+        let config = own
+            .config(self.situation, key)
+            .filter(|one| !is_mirror(one));
+        let Some((copy, config)) = own.backup.as_ref().zip(config) else {
             return false;
         };
-        UpstreamName::all_of(config).any(|name| {
-            let upstream = resolve_saved((self.situation, options), &key.account, name);
-            let saved = upstream
-                .as_ref()
-                .and_then(|one| Some((one, self.findings.get(one)?.backup.as_ref()?)));
-            saved.is_some_and(|(upstream, backup)| {
+        let upstreams = UpstreamName::all_of(config)
+            .filter_map(|name| resolve_saved((self.situation, options), &key.account, name));
+        let mut known = upstreams.filter_map(|one| self.findings.get_key_value(&one));
+        known.any(|(upstream, finding)| {
+            finding.backup.as_ref().is_none_or(|backup| {
                 let moment = options.moment_of(upstream, backup);
                 backup.taken_at < copy.taken_at && moment.is_some_and(|at| at != "latest")
             })
-        })
-    }
-
-    /// Whether a restored stream has a source that stays. That can have another history than at the backup.
-    fn sources_staying_stream(&self, key: &StreamKey) -> bool {
-        let own = &self.findings[key];
-        let config = own.config(self.situation, key);
-        let config = config.filter(|one| own.backup.is_some() && !is_mirror(one));
-        (config.into_iter().flat_map(UpstreamName::all_of)).any(|name| {
-            let options = self.commands.options;
-            let upstream = resolve_saved((self.situation, options), &key.account, name);
-            let upstream = upstream.and_then(|one| self.findings.get(&one));
-            upstream.is_some_and(|one| one.backup.is_none())
         })
     }
 
@@ -302,7 +287,7 @@ impl Plan<'_> {
         let later = self
             .findings
             .keys()
-            .filter(|key| self.sources_earlier_point(key) || self.sources_staying_stream(key));
+            .filter(|key| self.has_source_of_another_time(key));
         let survivors = Vec::from_iter(survivors.map(|(key, _)| key).chain(later));
         if !survivors.is_empty() {
             let text = [
