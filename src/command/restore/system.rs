@@ -13,7 +13,7 @@ use crate::command::{Failure, Outcome, interruption, worst_exit};
 use crate::exit::Exit;
 use crate::report::{system_plan_json, system_plan_text, system_restore_json, system_restore_text};
 use crate::ui::{self, AccountBars};
-use lifeboat_archive::offline::{SystemFiles, SystemRecord};
+use lifeboat_archive::offline::SystemFiles;
 use lifeboat_engine::backup::{BackupError, IfExists};
 use lifeboat_engine::system::{
     SystemConnection, SystemPlan, SystemRestoreOptions, plan_system, restore_system,
@@ -39,7 +39,7 @@ pub(crate) async fn run(arguments: RestoreSystem) -> Outcome {
         () = stop.clone() => return Err(BackupError::Interrupted.into()),
     };
     if options.only_jwts {
-        leave_out_streams(&mut record);
+        record.ignore_lacks_of(|_, account| account.jwt.is_some());
     }
     report_notes(&record.notes);
     let (checked, expected) = (plan.check(options.all_or_nothing), expected_exit(&plan));
@@ -83,14 +83,6 @@ pub(crate) async fn run(arguments: RestoreSystem) -> Outcome {
         ui::status(&format!("not restored: account {name}: {error}"));
     }
     Ok(source.exit(worst_exit(exits)))
-}
-
-/// Removes what a backup lacks of the streams of those accounts whose JWTs it has.
-fn leave_out_streams(record: &mut SystemRecord) {
-    for account in record.accounts.values().filter(|one| one.jwt.is_some()) {
-        let subject = format!("account {} ", account.name);
-        record.missing.retain(|text| !text.starts_with(&subject));
-    }
 }
 
 async fn open_source(

@@ -103,6 +103,18 @@ fn is_portable(letter: char) -> bool {
 }
 
 impl SystemRecord {
+    /// Removes what it lacks of the streams of the accounts that `is_left_out` selects by their ids and entries.
+    #[doc(hidden)]
+    pub fn ignore_lacks_of(&mut self, is_left_out: impl Fn(&str, &AccountEntry) -> bool) {
+        self.missing.retain(|text| {
+            // The name of one account can begin with that of another, and a space.
+            let named = (self.accounts.iter())
+                .filter(|(_, one)| text.starts_with(&format!("account {} ", one.name)));
+            let own = named.max_by_key(|(_, one)| one.name.len());
+            !own.is_some_and(|(id, one)| is_left_out(id, one))
+        });
+    }
+
     /// Gives an account a directory that no other has, also on a file system that ignores case. Returns its name.
     pub fn assign_directory(&mut self, id: &str) -> String {
         let entry = self.accounts.entry(id.to_owned()).or_default();
@@ -176,5 +188,17 @@ mod tests {
         assert_eq!(directories[0], "shop");
         assert_eq!(BTreeSet::from(directories).len(), names.len());
         assert!(record.has_valid_directories());
+    }
+
+    #[test]
+    fn ignores_no_lack_of_an_account_with_a_longer_name() {
+        let mut record = SystemRecord::default();
+        for name in ["shop", "shop eu"] {
+            let entry = record.accounts.entry(name.to_owned()).or_default();
+            entry.name = name.to_owned();
+            record.missing.push(format!("account {name} was not saved"));
+        }
+        record.ignore_lacks_of(|id, _| id == "shop");
+        assert_eq!(record.missing, ["account shop eu was not saved"]);
     }
 }

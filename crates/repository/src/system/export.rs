@@ -15,7 +15,7 @@ use crate::incident::Incident;
 use crate::point::{Point, time_text};
 use crate::repository::Repository;
 use lifeboat_archive::model::{NameFilter, SystemFilter};
-use lifeboat_archive::offline::Staging;
+use lifeboat_archive::offline::{Staging, SystemRecord};
 
 /// The result of exporting a system.
 #[derive(Debug)]
@@ -49,7 +49,7 @@ impl SystemRepository {
             let (point, staging) = (self.choose(moment).await?, Staging::create(target)?);
             let (mut record, mut accounts, mut incidents) =
                 (point.record.clone(), BTreeMap::new(), Vec::new());
-            point.select(&mut record, filter);
+            select(&mut record, filter);
             let mut damage = Vec::new();
             for (id, entry) in &mut record.accounts {
                 let name = &entry.name;
@@ -113,6 +113,12 @@ impl SystemRepository {
             })
         })
     }
+}
+
+/// Removes the accounts that a filter leaves out, with what the record lacks of them.
+fn select(record: &mut SystemRecord, filter: &SystemFilter) {
+    record.ignore_lacks_of(|id, one| filter.streams_of(id, &one.name).is_none());
+    (record.accounts).retain(|id, one| filter.streams_of(id, &one.name).is_some());
 }
 
 fn had_selected(point: &Point, names: &NameFilter) -> bool {

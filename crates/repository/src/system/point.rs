@@ -57,17 +57,6 @@ impl SystemPoint {
         })
     }
 
-    /// Removes the accounts that a filter leaves out from a copy of its record, with what it lacks of them.
-    pub(super) fn select(&self, record: &mut SystemRecord, filter: &SystemFilter) {
-        for (id, entry) in &self.record.accounts {
-            if filter.streams_of(id, &entry.name).is_none() {
-                record.accounts.remove(id);
-                let subject = format!("account {} ", entry.name);
-                record.missing.retain(|text| !text.starts_with(&subject));
-            }
-        }
-    }
-
     fn keeps_earlier_state(&self, id: &str) -> bool {
         self.gone.contains_key(id) || self.unselected.contains_key(id)
     }
