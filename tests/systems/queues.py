@@ -59,6 +59,7 @@ async def copies_far_ahead_of_their_consumers_follow_again(path: Path) -> None:
         for queue in (f"TO_{name}" for name in copies):
             await shop.publish(queue, JOBS - 1)
             await servers.expect(0, f"backup stream {queue} b/{queue} --context shop")
+        await servers.expect(0, f"backup system queues {servers.logins()}")
         shop = await restart_moving_copies(path, streams)
         for name in copies:
             await wait_end(shop, name, JOBS)
@@ -76,6 +77,8 @@ async def copies_far_ahead_of_their_consumers_follow_again(path: Path) -> None:
             (await servers.run(triage)).expect(11, "wait for SOURCE, which takes none")
 
         await until(probe)
+        resume = f"restore system queues --resume --include shop/TO_SOURCE {servers.logins()}"
+        await servers.expect(12, resume, "can stop receiving messages")
         remedy = re.search(r"send (\{.*\}) to (\S+)", result.stderr)
         assert remedy, result
         await (await servers.login("shop")).request(remedy[2], json.loads(remedy[1]))

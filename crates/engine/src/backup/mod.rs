@@ -42,7 +42,7 @@ pub use plan::plan_stream::{plan_restore, plan_restore_into};
 pub use plan::restore_plan::{Action, ExistingStream, RestorePlan};
 pub(crate) use plan::search_budget::SearchBudget;
 pub(crate) use plan::source_position::{Copied, find_position, find_position_within};
-pub(crate) use plan::sourcing_consumers::{describe_reset, is_waiting, reader_of};
+pub(crate) use plan::sourcing_consumers::{Reader, describe_reset, is_waiting, reader_of};
 pub use plan::stream_backup::StreamBackup;
 pub(crate) use plan::surviving_copies::{check_foreign_copy, describe_repeats};
 pub(crate) use plan::surviving_upstreams::{

@@ -12,7 +12,7 @@ use super::logins::Logins;
 use super::planned::{PlannedAccount, connect, existing_links};
 use crate::audit::{count_surplus, describe_surplus, find_countable, visible_surplus};
 use crate::backup::{
-    BackupError, CHECK_TIMEOUT, Result, SearchBudget, StreamBackup, describe_repeats,
+    BackupError, CHECK_TIMEOUT, Reader, Result, SearchBudget, StreamBackup, describe_repeats,
     find_position_within, for_each_account,
 };
 use crate::copies::{StreamKey, UpstreamName, recreation_warning, skipped_messages};
@@ -26,6 +26,7 @@ const RESTARTS_SINCE: Version = Version::new(2, 15, 0);
 
 /// A mirror or a source that is not restored, with an upstream that exists and has the history of its backup.
 struct Pair<'a> {
+    key: &'a StreamKey,
     label: String,
     info: &'a StreamInfo,
     /// When it has stored its last message.
@@ -77,6 +78,7 @@ pub(super) async fn check_copies_of_kept(
         let (copy, (id, upstream_login, upstream_backup)) = (&survey.streams[key], upstream);
         let mut servers = (copy.replicas.keys()).filter_map(|node| survey.roll_call.server(node));
         let pair = Pair {
+            key,
             label: format!("{}/{}", survey.accounts[&key.account], key.name),
             info: &copy.info,
             last_time_ns: copy.last_time_ns(),
@@ -128,6 +130,9 @@ impl Pair<'_> {
                 "stream {label} is ahead of its upstream {name}, so {harm}; run `lifeboat triage`"
             )));
         }
+        if let Some(stall) = self.find_stall(&upstream, position).await? {
+            return Ok(Outcome::Harm(stall));
+        }
         let restarts = budget.run(self.will_restart(&upstream).boxed()).await;
         let backup = (self.upstream_backup, end);
         let repeats = describe_repeats((label, self.config), position, backup);
@@ -149,6 +154,26 @@ impl Pair<'_> {
             "it is unknown whether stream {label} has the messages of its upstream {name}; that needs the logins of both \
              accounts, with STREAM.MSG.GET, and a leader for each stream"
         ))))
+    }
+
+    /// Finds a consumer of a queue that has not even delivered what the copy has, and is too far behind to catch up.
+    async fn find_stall(
+        &self,
+        upstream: &StreamInfo,
+        position: Option<u64>,
+    ) -> jetstream::Result<Option<String>> {
+        let Some(position) = position.filter(|_| upstream.config["retention"] != "limits") else {
+            return Ok(None);
+        };
+        let listing = self.upstream_login.list_consumers(upstream.name());
+        let mut consumers = listing.boxed().await?.infos;
+        consumers.retain(|one| one.delivered.stream < position);
+        let copy = Reader {
+            account: Some(self.key.account.clone()),
+            stream: self.key.name.clone(),
+            position,
+        };
+        Ok(copy.find_stall(upstream.name(), &consumers))
     }
 
     /// Whether a queue without other inputs has stored a job since its upstream has got a message that the backup lacks.

@@ -68,7 +68,7 @@ impl Reader {
     }
 
     /// Describes the stall that one of the consumers of an existing upstream can cause.
-    pub(super) fn find_stall(&self, upstream: &str, consumers: &[ConsumerInfo]) -> Option<String> {
+    pub(crate) fn find_stall(&self, upstream: &str, consumers: &[ConsumerInfo]) -> Option<String> {
         let mut own = consumers.iter().filter(|one| self.uses(&one.config));
         let behind = own.find(|one| self.is_far_ahead(&one.config, one.ack_floor.stream))?;
         Some(self.describe_stall(upstream, &behind.name))
