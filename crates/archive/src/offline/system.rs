@@ -103,16 +103,28 @@ fn is_portable(letter: char) -> bool {
 }
 
 impl SystemRecord {
+    /// Whether a sentence names an account, and not one whose name extends that by a further word.
+    #[doc(hidden)]
+    pub fn mentions(&self, text: &str, account: &str) -> bool {
+        let has = |name: &str| text.contains(&format!("account {name} "));
+        let mut names = self.accounts.values().map(|one| &one.name);
+        has(account) && !names.any(|name| name.starts_with(&format!("{account} ")) && has(name))
+    }
+
     /// Removes what it lacks of the streams of the accounts that `is_left_out` selects by their ids and entries.
     #[doc(hidden)]
     pub fn ignore_lacks_of(&mut self, is_left_out: impl Fn(&str, &AccountEntry) -> bool) {
-        self.missing.retain(|text| {
-            // The name of one account can begin with that of another, and a space.
-            let named = (self.accounts.iter())
-                .filter(|(_, one)| text.starts_with(&format!("account {} ", one.name)));
-            let own = named.max_by_key(|(_, one)| one.name.len());
-            !own.is_some_and(|(id, one)| is_left_out(id, one))
-        });
+        let mut missing = std::mem::take(&mut self.missing);
+        for (_, left_out) in self
+            .accounts
+            .iter()
+            .filter(|(id, one)| is_left_out(id, one))
+        {
+            missing.retain(|text| {
+                !(text.starts_with("account ") && self.mentions(text, &left_out.name))
+            });
+        }
+        self.missing = missing;
     }
 
     /// Gives an account a directory that no other has, also on a file system that ignores case. Returns its name.

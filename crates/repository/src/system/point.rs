@@ -32,10 +32,6 @@ pub struct SystemPoint {
     pub(super) retired: BTreeMap<String, String>,
 }
 
-fn mentions(text: &str, account: &str) -> bool {
-    text.contains(&format!("account {account} "))
-}
-
 impl SystemPoint {
     /// Describes the accounts that the servers no longer have.
     pub fn describe_gone(&self) -> impl Iterator<Item = String> {
@@ -69,10 +65,11 @@ impl SystemPoint {
             id.clone_into(&mut kept.name);
         }
         // Its logins fail too. What it lacked before stays missing.
-        (self.record.missing).retain(|text| !mentions(text, id) && !mentions(text, &kept.name));
-        let lacked = previous.record.missing.iter();
-        let lacked = lacked.filter(|text| mentions(text, &earlier.name));
-        self.record.missing.extend(lacked.cloned());
+        let (own, before) = (&self.record, &previous.record);
+        let others = (own.missing.iter())
+            .filter(|text| !own.mentions(text, id) && !own.mentions(text, &kept.name));
+        let lacked = (before.missing.iter()).filter(|text| before.mentions(text, &earlier.name));
+        self.record.missing = others.chain(lacked).cloned().collect();
         let seen_at = (previous.gone.get(id).or(previous.unselected.get(id)))
             .cloned()
             .unwrap_or_else(|| time_text(previous.ended_at));
@@ -81,6 +78,11 @@ impl SystemPoint {
             false => self.unselected.insert(id.to_owned(), seen_at),
         };
         self.record.accounts.insert(id.to_owned(), kept);
+    }
+
+    fn lacks_part_of(&self, name: &str) -> bool {
+        let mut all = self.record.missing.iter();
+        all.any(|text| self.record.mentions(text, name))
     }
 
     fn has_name(&self, name: &str) -> bool {
@@ -174,7 +176,7 @@ impl SystemPoint {
             self.points.contains_key(*id) && !self.keeps_earlier_state(id) && !is_read(&one.name)
         });
         for name in &Vec::from_iter(unread.map(|(_, one)| one.name.clone())) {
-            if !self.record.missing.iter().any(|text| mentions(text, name)) {
+            if !self.lacks_part_of(name) {
                 self.record.missing.push(format!(
                     "account {name} has no working login, so its earlier state is kept"
                 ));
@@ -184,9 +186,10 @@ impl SystemPoint {
 
     /// Returns until when an account is known to have had the state of its point. One that has not changed gets no new point.
     pub(super) fn moment_of(&self, id: &str, own: &Point) -> OffsetDateTime {
-        let is_named = |name: &str| self.record.missing.iter().any(|text| mentions(text, name));
         let entry = self.record.accounts.get(id);
-        match !self.keeps_earlier_state(id) && entry.is_some_and(|one| !is_named(&one.name)) {
+        match !self.keeps_earlier_state(id)
+            && entry.is_some_and(|one| !self.lacks_part_of(&one.name))
+        {
             true => own.ended_at.max(self.ended_at),
             false => own.ended_at,
         }
@@ -198,5 +201,41 @@ impl SystemPoint {
             && self.unselected == other.unselected
             && self.record.accounts == other.record.accounts
             && self.record.missing == other.record.missing
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn point(accounts: &[&str], missing: &[&str]) -> SystemPoint {
+        let mut record = SystemRecord::default();
+        for name in accounts {
+            record.accounts.entry((*name).into()).or_default().name = (*name).into();
+            record.assign_directory(name);
+        }
+        record.missing = missing.iter().map(|text| (*text).into()).collect();
+        SystemPoint {
+            number: 1,
+            ended_at: OffsetDateTime::UNIX_EPOCH,
+            record,
+            points: accounts.iter().map(|name| ((*name).into(), 1)).collect(),
+            gone: BTreeMap::new(),
+            unselected: BTreeMap::new(),
+            retired: BTreeMap::new(),
+        }
+    }
+
+    #[test]
+    fn account_that_is_gone_takes_no_lack_of_one_with_a_longer_name() {
+        let both = ["shop", "shop eu"];
+        let (old, new) = ("account shop eu was slow", "account shop eu has no login");
+        let mut next = point(&["shop eu"], &[new]);
+        next.continue_from(&point(&both, &[old]), &SystemFilter::default());
+        assert_eq!(next.record.missing, [new]);
+
+        let mut unread = point(&both, &[new]);
+        unread.report_unread(|_| false);
+        assert!(unread.record.missing[1].starts_with("account shop has no working login"));
     }
 }
