@@ -228,4 +228,5 @@ cases! {
     queue_that_follows_its_restored_upstream_is_no_harm,
     lost_middle_of_a_chain_costs_no_later_mirror,
     copies_far_ahead_of_their_consumers_follow_again,
+    restored_queues_are_healthy_only_if_their_jobs_are_done,
 }

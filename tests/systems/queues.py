@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import shutil
 from pathlib import Path
 
 from advice import cases_of
@@ -147,3 +148,88 @@ async def restored_mirror_of_a_bucket_may_replace_all_values(path: Path) -> None
             await servers.expect(0, f"restore system b --resume {servers.logins()}")
             await shop.wait_for("COPY", payloads)
         await servers.expect(0, f"triage --backups b {servers.logins()}")
+
+
+async def work(client: Plain, queue: str, jobs: int) -> None:
+    for _ in range(jobs):
+        pull = f"$JS.API.CONSUMER.MSG.NEXT.{queue}.worker"
+        await (await client.client.request(pull, b"1", 10, old_style=True)).ack_sync(10)
+
+
+async def wait_empty(client: Plain, queue: str) -> None:
+    async def probe() -> None:
+        assert (await client.api(f"STREAM.INFO.{queue}"))["state"]["messages"] == 0
+
+    await until(probe)
+
+
+async def restored_queues_are_healthy_only_if_their_jobs_are_done(path: Path) -> None:
+    """A worker or a source empties a queue, or a purge does, or a new queue replaces it."""
+    fates = ("DONE", "PURGED", "NEW")
+    worked, copied = ([f"{taker}_{fate}" for fate in fates] for taker in "WS")
+
+    async def create(queue: str) -> None:
+        await shop.create(queue, retention="workqueue")
+        if queue in worked:
+            await shop.add_consumer(queue, "worker")
+        else:
+            await shop.create(f"OF_{queue}", sources=[{"name": queue}])
+        payloads = await shop.publish(queue, 30)
+        if queue in worked:
+            await work(shop, queue, 30)
+        else:
+            await shop.wait_for(f"OF_{queue}", payloads[-1:])
+
+    async def expect_cases(queues: list[str], *options: str) -> None:
+        for command in (LOGINS, "lifeboat triage --sys-context sys --json"):
+            for backups in options:
+                result = await servers.run(f"{command} {backups}")
+                cases = cases_of(result.json)
+                for name in queues:
+                    is_healthy = cases[f"shop/{name}"] == "healthy"
+                    assert is_healthy == name.endswith("DONE"), (name, result)
+
+    async with Servers(path, accounts=ACCOUNTS, version="2.15.1") as servers:
+        await servers.start()
+        shop = await servers.login("shop")
+        for queue in worked + copied:
+            await create(queue)
+        for queue in copied:
+            await wait_empty(shop, queue)
+            await servers.expect(0, f"backup stream OF_{queue} {queue} --context shop")
+        servers.stop()
+        for queue in copied:
+            shutil.rmtree(path / f"n1/jetstream/shop/streams/OF_{queue}")
+        await servers.start()
+        shop = await servers.login("shop")
+        for queue in worked + copied:
+            await shop.publish(queue, 20)
+        for target in ("b/1", "--repo r"):
+            await servers.expect(0, f"backup system {target} {servers.logins()}")
+
+        await servers.rebuild()
+        await servers.expect(0, f"restore system b/1 {servers.logins()}")
+        shop = await servers.login("shop")
+        await work(shop, "W_DONE", 20)
+        for queue in ("W_PURGED", "S_PURGED"):
+            await shop.api(f"STREAM.PURGE.{queue}")
+        for queue in ("S_DONE", "S_PURGED"):
+            await servers.expect(0, f"restore stream {queue} --context shop")
+        for queue in ("W_NEW", "S_NEW"):
+            await shop.api(f"STREAM.DELETE.{queue}")
+            await create(queue)
+            await shop.publish(queue, 20)
+        await work(shop, "W_NEW", 20)
+        for queue in worked + copied:
+            await wait_empty(shop, queue)
+
+        await expect_cases(worked + copied, "--backups b", "--repo r")
+        for queue in worked + copied:
+            resume = f"restore system b/1 --resume --include shop/{queue}"
+            code = 0 if queue.endswith("DONE") else 15
+            await servers.expect(code, f"{resume} {servers.logins()}")
+        for directory in ("b/2", "b/3"):
+            await servers.expect(0, f"backup system {directory} {servers.logins()}")
+            await expect_cases(worked + copied, "--backups b")
+            for queue in ("W_DONE", "S_DONE"):
+                await shop.publish(queue, 3)

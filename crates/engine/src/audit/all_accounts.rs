@@ -12,12 +12,11 @@ use super::check_cluster::{Resilience, check_cluster};
 use super::check_jwts::check_jwts;
 use super::collect::{POLL_INTERVAL, SETTLE_TIMEOUT, skip_busy};
 use super::facts::{Facts, StreamFacts};
-use super::reader::Reader;
+use super::reader::{Reader, SystemView};
 use super::surplus::skip_counts;
 use super::system::SystemFinding;
 use super::system_backups::{NO_BACKUP, SavedAccount, SystemBackups};
 use super::upstreams::{MirrorProgress, Upstream, name_of};
-use crate::backup::Observation;
 use crate::copies::StreamKey;
 use crate::jetstream::{Connection, RequestError, ServerReport};
 use crate::survey::{Health, Imports, Quorum, SeenStream, Survey, SystemConnection};
@@ -219,27 +218,18 @@ pub(crate) async fn compare_with_backups(
     backups: &SystemBackups,
     facts: &mut Facts,
 ) -> Vec<Absence> {
-    let observe = |name: &str| Observation {
-        subjects: survey
-            .streams
-            .get(&StreamKey::new(id, name))
-            .map_or(u64::MAX, |one| one.subjects),
-        time_ns: survey.time_ns,
+    let reader = Reader::System(SystemView {
+        survey,
+        id,
+        name: account,
         max_payload: system.max_payload() as u64,
-    };
+    });
     let none = SavedAccount::default();
     backups
         .accounts
         .get(id)
         .unwrap_or(&none)
-        .compare_through(
-            Reader::System {
-                account,
-                observe: &observe,
-            },
-            facts,
-            names,
-        )
+        .compare_through(reader, facts, names)
         .await
 }
 

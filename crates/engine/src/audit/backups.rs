@@ -32,6 +32,8 @@ pub struct BackupContent {
     pub(crate) earlier: Vec<(Backup, Baseline)>,
     /// The times of those whose next backup, which can be an empty one, is of a stream that was not created since.
     pub(super) continued: BTreeSet<OffsetDateTime>,
+    /// The times of those whose next backup has the same end, so that a stream created in between was restored.
+    pub(super) restored: BTreeSet<OffsetDateTime>,
 }
 
 /// The first message and the end of a stream.
@@ -86,6 +88,7 @@ impl BackupContent {
             orphan: None,
             earlier: Vec::new(),
             continued: BTreeSet::new(),
+            restored: BTreeSet::new(),
         }
     }
 }

@@ -158,7 +158,9 @@ fn add_newest(
         };
         found.unread += usize::from(read.is_none());
         backups.retain(|one| one.origin.compare(account) != Identity::Another);
-        let continued = find_continued(&backups, &newest);
+        let continued =
+            select_by_next(&backups, &newest, |one, next| !one.precedes_stream_of(next));
+        let restored = select_by_next(&backups, &newest, Baseline::ends_like);
         backups.retain(|one| one.backup.messages > 0);
         let orphan = find_orphan(&backups, &newest);
         let earlier = backups
@@ -180,6 +182,7 @@ fn add_newest(
             orphan,
             earlier,
             continued,
+            restored,
             ..BackupContent::new(
                 read.unwrap_or_else(|| *newest.outline.unwrap_or_default()),
                 identity,
@@ -204,15 +207,15 @@ fn find_orphan(earlier: &[Candidate], newest: &Candidate) -> Option<(Backup, End
     })
 }
 
-/// Returns the times of the `earlier` backups after which the stream was not created again before the next one.
-fn find_continued(earlier: &[Candidate], newest: &Candidate) -> BTreeSet<OffsetDateTime> {
+/// Returns the times of the `earlier` backups that pass a test with the next one.
+fn select_by_next(
+    earlier: &[Candidate],
+    newest: &Candidate,
+    test: impl Fn(&Baseline, &Baseline) -> bool,
+) -> BTreeSet<OffsetDateTime> {
     let neighbours = earlier.iter().zip(earlier.iter().chain([newest]).skip(1));
-    let continued = neighbours.filter_map(|(one, next)| {
-        let is_new = one
-            .outline
-            .as_ref()?
-            .precedes_stream_of(next.outline.as_ref()?);
-        (!is_new).then_some(one.backup.taken_at)
+    let selected = neighbours.filter_map(|(one, next)| {
+        test(one.outline.as_ref()?, next.outline.as_ref()?).then_some(one.backup.taken_at)
     });
-    continued.collect()
+    selected.collect()
 }

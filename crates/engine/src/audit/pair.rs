@@ -204,9 +204,8 @@ impl<'a> Pair<'a> {
             }
         }
         if result.absences.is_empty() && is_continued {
-            result
-                .absences
-                .extend(Self::find_doubt(&pairs, stream, info));
+            let doubt = Self::find_doubt(&pairs, stream, info).await;
+            result.absences.extend(doubt);
         }
         result.absences.extend(
             self.compare_consumers(&pairs, stream, Some(info).filter(|_| is_continued))
@@ -279,7 +278,7 @@ impl<'a> Pair<'a> {
         stream: &StreamFacts,
         info: &StreamInfo,
     ) -> Result<Option<Absence>, RequestError> {
-        let (mut losses, is_system) = (Vec::new(), matches!(self.reader, Reader::System { .. }));
+        let (mut losses, is_system) = (Vec::new(), matches!(self.reader, Reader::System(_)));
         // A login adds to the counts of the system account only which markers are gone.
         let counted = Self::under_same_limits(pairs, info).skip(1);
         for one in Vec::from_iter(counted.filter(|one| is_system || one.baseline.has_markers())) {
@@ -308,8 +307,8 @@ impl<'a> Pair<'a> {
         let (baseline, consumers) = (self.baseline, &stream.consumers);
         match self.reader {
             Reader::Account(connection) => baseline.count_lost(connection, info, consumers).await,
-            Reader::System { observe, .. } => {
-                baseline.count_observed(info, consumers, observe(self.name))
+            Reader::System(view) => {
+                baseline.count_observed(info, consumers, view.observe(self.name))
             }
         }
     }
@@ -336,8 +335,9 @@ impl<'a> Pair<'a> {
                 .list_consumers(self.name)
                 .await
                 .unwrap_or_default(),
-            Reader::System { .. } => listed_consumers(stream),
+            Reader::System(_) => listed_consumers(stream),
         };
-        self.unless_continued(info, &consumers)
+        let is_restored = baseline.ends_at(self.reader.last_time_ns(self.name).await);
+        self.unless_continued(info, &consumers, is_restored)
     }
 }

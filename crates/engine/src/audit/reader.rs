@@ -1,7 +1,9 @@
 //! Reads what identifies a stream, with the login of its account or through the system account.
 
 use crate::backup::{Baseline, Observation};
+use crate::copies::StreamKey;
 use crate::jetstream::{Connection, RequestError, StreamInfo};
+use crate::survey::Survey;
 use lifeboat_archive::model::Life;
 
 /// How streams are read.
@@ -9,11 +11,27 @@ use lifeboat_archive::model::Life;
 pub(super) enum Reader<'a> {
     Account(&'a Connection),
     /// The system account reads no messages.
-    System {
-        /// The name of the account of the streams.
-        account: &'a str,
-        observe: &'a (dyn Fn(&str) -> Observation + Sync),
-    },
+    System(SystemView<'a>),
+}
+
+/// What the system account has seen of an account.
+#[derive(Clone, Copy)]
+pub(super) struct SystemView<'a> {
+    pub(super) survey: &'a Survey,
+    pub(super) id: &'a str,
+    pub(super) name: &'a str,
+    pub(super) max_payload: u64,
+}
+
+impl SystemView<'_> {
+    pub(super) fn observe(self, stream: &str) -> Observation {
+        let seen = self.survey.streams.get(&StreamKey::new(self.id, stream));
+        Observation {
+            subjects: seen.map_or(u64::MAX, |one| one.subjects),
+            time_ns: self.survey.time_ns,
+            max_payload: self.max_payload,
+        }
+    }
 }
 
 impl Reader<'_> {
@@ -21,7 +39,38 @@ impl Reader<'_> {
     pub(super) fn label(self, stream: &str) -> String {
         match self {
             Self::Account(_) => stream.to_owned(),
-            Self::System { account, .. } => format!("{account}/{stream}"),
+            Self::System(view) => format!("{}/{stream}", view.name),
+        }
+    }
+
+    /// Returns the time of the newest message that a stream has or had.
+    pub(super) async fn last_time_ns(self, stream: &str) -> Option<i64> {
+        match self {
+            Self::Account(connection) => connection.last_time_ns(stream).await.ok()?,
+            Self::System(view) => {
+                let key = StreamKey::new(view.id, stream);
+                view.survey.streams.get(&key)?.last_time_ns()
+            }
+        }
+    }
+
+    /// Returns how far a copy in an account has copied a stream. A login sees only the copies in its own account.
+    pub(super) async fn position_of(
+        self,
+        (copy, account): (&str, &str),
+        stream: &str,
+    ) -> Option<u64> {
+        match self {
+            Self::Account(connection) => {
+                let info = connection.stream_info(copy).await.ok()?;
+                let is_local =
+                    (info.upstreams()).any(|one| one.name == stream && one.external.is_none());
+                info.resting_position(stream).filter(|_| is_local)
+            }
+            Self::System(view) => {
+                let seen = view.survey.streams.get(&StreamKey::new(account, copy))?;
+                seen.info.resting_position(stream)
+            }
         }
     }
 }
@@ -44,7 +93,7 @@ pub(super) async fn read_life(
                 .message_up_to(info.name(), last)
                 .await
         }
-        (None, _) | (_, Reader::System { .. }) => Ok(None),
+        (None, _) | (_, Reader::System(_)) => Ok(None),
     };
     let witness = (last.iter().flatten()).map(|one| (one.sequence, one.time_ns));
     let life = Life::new(info.created.as_deref(), state.last_seq, None);

@@ -112,7 +112,7 @@ impl SavedAccount {
             .retain(|one| one.stream.as_ref().is_none_or(|name| names.matches(name)));
         let mut absences = find_absences_through(reader, facts, &self.found.contents).await;
         // Only the search of a system knows whose a rejected backup is.
-        if let Reader::System { .. } = reader {
+        if let Reader::System(_) = reader {
             absences.extend(self.find_unsaved_losses(facts, names));
         }
         absences.extend(

@@ -12,6 +12,7 @@ use super::calls::RETRY_PAUSE;
 use super::connection::Connection;
 use super::error::{RequestError, Result};
 use super::stream::{ClusterInfo, StreamInfo};
+use lifeboat_archive::model::parse_time_ns;
 
 /// The part of a response that shows who sent it.
 #[derive(Deserialize)]
@@ -36,6 +37,12 @@ impl Connection {
     /// Like [`Connection::stream_info`]. It waits for an election.
     pub(crate) async fn leader_info(&self, stream: &str) -> Result<StreamInfo> {
         self.ask_leader(stream, &json!({}), 0).await
+    }
+
+    /// Returns the time of the newest message that a stream has or had.
+    pub(crate) async fn last_time_ns(&self, stream: &str) -> Result<Option<i64>> {
+        let info: Value = self.ask_leader(stream, &json!({}), 0).await?;
+        Ok(info["state"]["last_ts"].as_str().and_then(parse_time_ns))
     }
 
     /// Repeats `STREAM.INFO` until the leader responds. The stream is known to have reached the sequence `reached`.

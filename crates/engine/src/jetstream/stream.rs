@@ -49,6 +49,9 @@ pub struct UpstreamInfo {
     /// The number of messages that followed the last one that the copy was sent.
     #[serde(default)]
     pub(crate) lag: u64,
+    /// How far a source has copied it. Servers report that from 2.15 on.
+    #[serde(default)]
+    seq: Option<u64>,
 }
 
 /// The JetStream API of another domain or account.
@@ -191,6 +194,17 @@ impl StreamInfo {
     /// Returns the streams that this one copies.
     pub fn upstreams(&self) -> impl Iterator<Item = &UpstreamInfo> {
         self.mirror.iter().chain(&self.sources)
+    }
+
+    /// Returns how far it has copied the only upstream of this name, unless it is still receiving a backlog of that.
+    pub(crate) fn resting_position(&self, upstream: &str) -> Option<u64> {
+        let mut links = self.upstreams().filter(|one| one.name == upstream);
+        let link = links.next().filter(|one| one.lag == 0)?;
+        let position = match self.mirror {
+            Some(_) => Some(self.state.last_seq),
+            None => link.seq,
+        };
+        position.filter(|_| links.next().is_none() && self.is_from_leader())
     }
 
     /// Returns the sorted server names of the followers.

@@ -21,7 +21,7 @@ impl Pair<'_> {
         };
         let mut absences = Vec::from_iter(stream.consumers.iter().filter_map(find));
         // With a login, each backup could cost a request.
-        let is_free = matches!(self.reader, Reader::System { .. });
+        let is_free = matches!(self.reader, Reader::System(_));
         for pair in &pairs[..if is_free { pairs.len() } else { 1 }] {
             absences.extend(pair.find_lost_consumers(stream).await);
         }

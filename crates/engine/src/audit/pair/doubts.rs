@@ -4,7 +4,7 @@ use super::Pair;
 use crate::audit::absence::{Absence, AbsenceKind};
 use crate::audit::facts::StreamFacts;
 use crate::audit::reader::Reader;
-use crate::backup::Baseline;
+use crate::backup::{Baseline, full_copies};
 use crate::jetstream::{ConsumerList, StreamInfo};
 use lifeboat_archive::model::count;
 
@@ -12,7 +12,7 @@ const UNRELATED: &str = "it was created again or restored since its backup, and 
 
 impl Pair<'_> {
     /// Finds signs of a loss that its counts do not prove. The newest backup comes first.
-    pub(super) fn find_doubt(
+    pub(super) async fn find_doubt(
         pairs: &[Self],
         stream: &StreamFacts,
         info: &StreamInfo,
@@ -24,14 +24,41 @@ impl Pair<'_> {
             .filter_map(|one| one.baseline.holdings().late_sequences)
             .fold(0, u64::saturating_add);
         let counted = || Self::under_same_limits(pairs, info);
-        (counted().find_map(|one| one.find_gaps(info, left_out)))
+        let doubt = (counted().find_map(|one| one.find_gaps(info, left_out)))
             .or_else(|| {
                 neighbours
                     .find_map(|(later, one)| one.find_new_stream(later.baseline, stream, info))
             })
             .or_else(|| pairs.first()?.find_unread_purge(stream, info))
             .or_else(|| counted().find_map(|one| one.find_dropped_jobs(stream, info)))
-            .or_else(|| counted().find_map(|one| one.find_purge_among_markers(pairs[0], info)))
+            .or_else(|| counted().find_map(|one| one.find_purge_among_markers(pairs[0], info)));
+        match doubt {
+            None => Self::find_uncopied_jobs(pairs, stream, info).await,
+            Some(doubt) => Some(doubt),
+        }
+    }
+
+    /// A queue keeps its jobs until its copies have them. A copy passes the gap of a purge with the next job.
+    async fn find_uncopied_jobs(
+        pairs: &[Self],
+        stream: &StreamFacts,
+        info: &StreamInfo,
+    ) -> Option<Absence> {
+        let reader = pairs.first()?.reader;
+        for copy in Vec::from_iter(full_copies(info, &stream.consumers)) {
+            let Some(position) = reader.position_of(copy, &stream.name).await else {
+                continue;
+            };
+            for one in Self::under_same_limits(pairs, info) {
+                let jobs = one.baseline.count_uncopied_jobs(info, position);
+                if jobs > 0 {
+                    let (jobs, copy) = (count(jobs, "message"), copy.0);
+                    let what = format!("it has lost {jobs} that its copy {copy} does not have");
+                    return Some(one.absence(AbsenceKind::MessagesGone, &what, false));
+                }
+            }
+        }
+        None
     }
 
     /// A queue, a bucket or a stream with limits that was created again soon has higher sequences than its backups.
@@ -47,7 +74,9 @@ impl Pair<'_> {
             // Otherwise it can have been restored from this backup since.
             && !later.precedes(info.created.as_deref())
             && self.baseline.ends_before(later);
-        is_new.then(|| self.unless_continued(info, &listed_consumers(stream)))?
+        let is_restored =
+            self.baseline.ends_like(later) || self.content.restored.contains(&self.backup.taken_at);
+        is_new.then(|| self.unless_continued(info, &listed_consumers(stream), is_restored))?
     }
 
     /// Whether the stream was created after the backup, and that has messages which a restore would keep.
@@ -55,28 +84,38 @@ impl Pair<'_> {
         self.baseline.precedes(info.created.as_deref()) && !self.baseline.has_expired_in(info)
     }
 
-    /// Reports a stream that shares no message with the backup, unless it has a consumer from that time. A mirror that has
-    /// reached the end of its backup has the history of its upstream, whenever it was created.
+    /// Reports a stream that shares no message with the backup, unless it has a consumer from that time, or is known to be
+    /// restored from it. A mirror that has reached the end of its backup has the history of its upstream, whenever it was created.
     pub(super) fn unless_continued(
         self,
         info: &StreamInfo,
         consumers: &ConsumerList,
+        is_restored: bool,
     ) -> Option<Absence> {
         let created_ns = Baseline::consumer_times(info, consumers);
         let has_caught_up = info.mirror.is_some() && info.state.last_seq >= self.baseline.cursor();
-        (!has_caught_up && !self.baseline.had_consumer(&created_ns))
-            .then(|| self.absence(AbsenceKind::MessagesGone, UNRELATED, false))
+        if has_caught_up || self.baseline.had_consumer(&created_ns) {
+            return None;
+        } else if !is_restored {
+            return Some(self.absence(AbsenceKind::MessagesGone, UNRELATED, false));
+        }
+        let jobs = self.baseline.count_undelivered_jobs(info, &consumers.infos);
+        let what = format!(
+            "it was restored, and has lost {} since that none of its consumers has received",
+            count(jobs, "message")
+        );
+        (jobs > 0).then(|| self.absence(AbsenceKind::MessagesGone, &what, false))
     }
 
     fn find_unread_purge(self, stream: &StreamFacts, info: &StreamInfo) -> Option<Absence> {
-        let Reader::System { observe, .. } = self.reader else {
+        let Reader::System(view) = self.reader else {
             return None;
         };
         let assumed = self
             .baseline
             .may_have_ttls()
             .then(|| self.baseline.without_ttls())?;
-        let lost = assumed.count_observed(info, &stream.consumers, observe(self.name));
+        let lost = assumed.count_observed(info, &stream.consumers, view.observe(self.name));
         let what = format!(
             "it has lost {}, unless they had TTLs, and the archive that shows this was not read",
             count(lost, "message")
@@ -87,11 +126,11 @@ impl Pair<'_> {
 
     /// Counts can't show whether a bucket has lost values, or the markers of its deleted keys.
     fn find_purge_among_markers(self, newest: Self, info: &StreamInfo) -> Option<Absence> {
-        let Reader::System { observe, .. } = self.reader else {
+        let Reader::System(view) = self.reader else {
             return None;
         };
         let lost =
-            (self.baseline).count_unless_compacted(info, newest.baseline, observe(self.name));
+            (self.baseline).count_unless_compacted(info, newest.baseline, view.observe(self.name));
         let what = format!(
             "it has lost {}, unless a compaction has removed its deleted keys, which a login for its account shows",
             count(lost, "message")

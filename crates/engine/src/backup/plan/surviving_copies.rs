@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use futures_util::StreamExt as _;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::restore_plan::RestorePlan;
 use super::search_budget::SearchBudget;
@@ -16,7 +16,7 @@ use super::target_account::TargetAccount;
 use super::upstream_history::LastCopied;
 use crate::copies::{recreation_warning, short_hash, skipped_messages};
 use crate::jetstream::{Connection, StreamInfo};
-use lifeboat_archive::model::{count, parse_time_ns, upstream_configs};
+use lifeboat_archive::model::{count, upstream_configs};
 use lifeboat_archive::offline::is_mirror;
 
 /// The API level of 2.15, from which on a stream with sources notices that an upstream was created again.
@@ -197,10 +197,8 @@ impl Survivor<'_> {
         if self.last_time_ns.is_some() {
             return self.last_time_ns;
         }
-        let body = &json!({});
-        let request = self.reader?.ask_leader::<Value>(self.copy.name(), body, 0);
-        let info = budget.run(Box::pin(request)).await?;
-        parse_time_ns(info["state"]["last_ts"].as_str()?)
+        let request = self.reader?.last_time_ns(self.copy.name());
+        budget.run(Box::pin(request)).await?
     }
 
     /// Describes a copy that is not ahead, but has followed its upstream into another history.

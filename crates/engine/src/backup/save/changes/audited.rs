@@ -7,9 +7,8 @@ use super::holdings::{Holdings, count_gaps, is_set};
 use super::last_values::replaces_values;
 use super::losses::{Observation, Removal, own_time_ns};
 use super::value_collector::{READ_VALUES, ValueCollector};
-use super::worker::undelivered;
 use crate::jetstream::{Connection, ConsumerInfo, StreamInfo};
-use lifeboat_archive::model::{Retention, RetentionPolicy, parse_time_ns};
+use lifeboat_archive::model::{Retention, parse_time_ns};
 use lifeboat_archive::offline::BackupFiles;
 use lifeboat_archive::{Consumer, Expiry, Level, Message, Scan, Sequences};
 
@@ -99,6 +98,17 @@ impl Baseline {
     /// Whether the stream of a later backup was created after this one.
     pub(crate) fn precedes_stream_of(&self, later: &Self) -> bool {
         self.precedes(later.created.as_deref())
+    }
+
+    /// Whether a stream that has stored its last message at this time has the history of the backup, and nothing since. Servers
+    /// keep that time when the message is gone, and a restore brings it back.
+    pub(crate) fn ends_at(&self, last_time_ns: Option<i64>) -> bool {
+        last_time_ns.is_some_and(|time_ns| time_ns > 0 && time_ns == self.latest_time_ns)
+    }
+
+    /// Whether a later backup [ends](Self::ends_at) like this one.
+    pub(crate) fn ends_like(&self, later: &Self) -> bool {
+        self.ends_at(Some(later.latest_time_ns))
     }
 
     /// Whether a stream has other limits now.
@@ -205,32 +215,8 @@ impl Baseline {
         removal.count_observed(info, &[], seen)
     }
 
-    /// Counts the removed jobs of a queue that only consumers can have received which were deleted since.
-    pub(crate) fn count_unaccounted_jobs(
-        &self,
-        info: &StreamInfo,
-        consumers: &[ConsumerInfo],
-    ) -> u64 {
-        let is_queue = (info.config.as_object())
-            .is_some_and(|config| Retention::from_config(config).policy != RetentionPolicy::Limits);
-        // A restore creates all consumers again.
-        let has_own_consumers = is_queue && !self.precedes(info.created.as_deref());
-        let Some((worker, deliveries)) =
-            (self.holdings.work_of_replaced(consumers)).filter(|_| has_own_consumers)
-        else {
-            return 0;
-        };
-        let mut earlier = self.holdings.clone();
-        earlier.worker = Some(worker);
-        undelivered(
-            self.least_removal(info, &earlier, &earlier.markers)
-                .count_jobs(info),
-            Some(deliveries),
-        )
-    }
-
     /// `compacted` are the markers after the first message of the stream that can be gone.
-    fn least_removal<'a>(
+    pub(super) fn least_removal<'a>(
         &'a self,
         info: &StreamInfo,
         earlier: &'a Holdings,

@@ -222,30 +222,31 @@ impl Holdings {
         })
     }
 
-    /// If one of its consumers is gone or was created again, returns how far all had come, and the most deliveries that the
-    /// `live` ones have made since.
+    /// Returns [`Self::work_since`], if one of its consumers is gone or was created again.
     pub(super) fn work_of_replaced(&self, live: &[ConsumerInfo]) -> Option<(Worker, u64)> {
         let is_old =
-            |one: &&ConsumerInfo| one.created.as_deref().and_then(parse_time_ns) < self.read_at_ns;
-        let (_, replaced) = self.split_consumers(live.iter().filter(is_old).map(|one| &one.name));
+            |one: &ConsumerInfo| one.created.as_deref().and_then(parse_time_ns) < self.read_at_ns;
+        let old = live.iter().filter(|one| is_old(one));
+        let (_, replaced) = self.split_consumers(old.map(|one| &one.name));
+        (!replaced.is_empty()).then(|| self.work_since(live, is_old))
+    }
+
+    /// Returns how far all of its consumers had come, and the most deliveries that the `live` ones have made since.
+    pub(super) fn work_since(
+        &self,
+        live: &[ConsumerInfo],
+        counts_on: impl Fn(&ConsumerInfo) -> bool,
+    ) -> (Worker, u64) {
         let deliveries = live.iter().map(|one| {
-            let (acks, ..) = self
-                .position(&one.name)
-                .filter(|_| is_old(&one))
-                .unwrap_or_default();
+            let position = self.position(&one.name).filter(|_| counts_on(one));
+            let (acks, ..) = position.unwrap_or_default();
             one.delivered.consumer.saturating_sub(acks)
         });
-        let furthest = self
-            .positions
-            .values()
-            .map(|(.., delivered)| *delivered)
-            .max();
-        (!replaced.is_empty()).then(|| {
-            (
-                Worker::up_to(furthest.unwrap_or(0)),
-                deliveries.fold(0, u64::saturating_add),
-            )
-        })
+        let furthest = self.positions.values().map(|(.., delivered)| *delivered);
+        (
+            Worker::up_to(furthest.max().unwrap_or(0)),
+            deliveries.fold(0, u64::saturating_add),
+        )
     }
 
     /// Returns the sequence up to which a consumer had acknowledged, if it has started again and so repeats or skips messages.

@@ -5,6 +5,7 @@ pub(crate) mod baseline;
 mod cost;
 mod holdings;
 pub(super) mod increments;
+pub(crate) mod jobs;
 pub(crate) mod last_values;
 pub(crate) mod limits;
 pub(crate) mod losses;

@@ -1,0 +1,61 @@
+//! Counts the jobs that a queue has lost, if no worker from the time of its backup accounts for them.
+
+use super::baseline::Baseline;
+use super::worker::{Worker, undelivered};
+use crate::backup::plan::sourcing_consumers::reader_of;
+use crate::jetstream::{ConsumerInfo, StreamInfo};
+
+impl Baseline {
+    /// Counts the removed jobs of a queue that only consumers can have received which were deleted since.
+    pub(crate) fn count_unaccounted_jobs(
+        &self,
+        info: &StreamInfo,
+        consumers: &[ConsumerInfo],
+    ) -> u64 {
+        // A restore creates all consumers again.
+        let has_own_consumers = is_queue(info) && !self.precedes(info.created.as_deref());
+        let work = (self.holdings.work_of_replaced(consumers)).filter(|_| has_own_consumers);
+        work.map_or(0, |work| self.count_beyond(info, work))
+    }
+
+    /// Counts the removed jobs of a queue that was restored from it, which its consumers have not received. The consumer of a
+    /// copy counts from zero whenever that connects, so only [`Self::count_uncopied_jobs`] applies then.
+    pub(crate) fn count_undelivered_jobs(
+        &self,
+        info: &StreamInfo,
+        consumers: &[ConsumerInfo],
+    ) -> u64 {
+        match is_queue(info) && consumers.iter().all(|one| reader_of(&one.config).is_none()) {
+            true => self.count_beyond(info, self.holdings.work_since(consumers, |_| true)),
+            false => 0,
+        }
+    }
+
+    /// Counts the removed jobs after the position of a copy that receives all of them.
+    pub(crate) fn count_uncopied_jobs(&self, info: &StreamInfo, position: u64) -> u64 {
+        self.count_beyond(info, (Worker::up_to(position), 0))
+    }
+
+    /// Counts the removed jobs after those of a worker that neither limits nor a number of deliveries explain.
+    fn count_beyond(&self, info: &StreamInfo, (worker, deliveries): (Worker, u64)) -> u64 {
+        let mut earlier = self.holdings.clone();
+        earlier.worker = Some(worker);
+        let removal = self.least_removal(info, &earlier, &earlier.markers);
+        undelivered(removal.count_jobs(info), Some(deliveries))
+    }
+}
+
+/// Returns the streams that receive every job of a queue, each with its account.
+pub(crate) fn full_copies<'a>(
+    info: &'a StreamInfo,
+    consumers: &'a [ConsumerInfo],
+) -> impl Iterator<Item = (&'a str, &'a str)> {
+    let all = consumers.iter();
+    let all = all.filter(|one| is_queue(info) && Worker::of((*one).into()).is_some());
+    all.filter_map(|one| reader_of(&one.config))
+        .filter_map(|(stream, account)| Some((stream, account?)))
+}
+
+fn is_queue(info: &StreamInfo) -> bool {
+    (info.config["retention"].as_str()).is_some_and(|policy| policy != "limits")
+}
