@@ -126,6 +126,7 @@ cases! {
     accounts_without_backups_are_named,
     jwts_of_accounts_without_streams_are_missed,
     lost_majority_is_restored_if_the_survivor_is_older,
+    copies_are_not_restored_onto_a_new_upstream,
 }
 
 cases! {
@@ -193,6 +194,7 @@ cases! {
 
 #[rstest::rstest]
 #[case("system-1")]
+#[case("system-1-copied")]
 #[case("system-1-optional-keys")]
 #[case("system-1-topology")]
 #[case("system-1-unselected")]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import shutil
 import signal
 from pathlib import Path
 
@@ -12,7 +13,7 @@ from fixtures import fill, follow_triage
 from jwts import Json, limits
 from plain import until
 from rollbacks import LOGINS, roll_back
-from servers import Servers, upstream
+from servers import Result, Servers, upstream
 
 COPIES = (("billing", "MIRROR"), ("billing", "SOURCE"), ("shop", "LOCAL"))
 SKIPS = "but that stream has other messages there now"
@@ -242,3 +243,45 @@ async def lost_majority_is_restored_if_the_survivor_is_older(path: Path) -> None
         assert any(
             "--include shop/JOBS" in (one["command"] or "") for one in result["steps"]
         ), result
+
+
+async def copies_are_not_restored_onto_a_new_upstream(path: Path) -> None:
+    async def expect_cases(backups: str, case: str) -> Result:
+        result = await servers.run(f"{LOGINS} {backups}")
+        for account, name in COPIES:
+            assert cases_of(result.json)[f"{account}/{name}"] == case, result
+        return result
+
+    async with Servers(path, accounts=ACCOUNTS) as servers:
+        await start_with_copies(servers)
+        shop = await servers.login("shop")
+        await delete_copies(servers)
+        saved = await shop.read("ORDERS")
+        await shop.publish("ORDERS", 5)
+        for backups in ("--backups b", "--repo r"):
+            steps = (await expect_cases(backups, "needs-restore")).json["steps"]
+            inspected = [one["streams"] for one in steps if one["action"] == "inspect"]
+            assert inspected == [["billing/SOURCE", "shop/LOCAL"]], steps
+
+        await shop.api("STREAM.DELETE.ORDERS")
+        await shop.create("ORDERS")
+        await shop.publish("ORDERS", 15)
+        for backups in ("--backups b", "--repo r"):
+            result = await expect_cases(f"{backups} --dismiss shop/ORDERS", "unknown")
+            result.expect(11, "has other messages than shop/ORDERS")
+
+        await servers.expect(0, f"backup system b/2 {servers.logins()}")
+        await servers.rebuild()
+        shutil.rmtree(path / "b/1/shop/ORDERS")
+        result = await expect_cases("--backups b", "unknown")
+        assert cases_of(result.json)["shop/ORDERS"] == "needs-restore", result
+
+        await follow_triage(servers, "--backups b --context shop")
+        await servers.expect(12, "restore stream b/1/shop/LOCAL --context shop")
+        shop = await servers.login("shop")
+        source = {"name": "ORDERS", "filter_subject": "ORDERS.>", "opt_start_seq": 1}
+        config = (await shop.api("STREAM.INFO.LOCAL"))["config"]
+        await shop.api("STREAM.UPDATE.LOCAL", config | {"sources": [source]})
+        expected = saved + await shop.read("ORDERS")
+        await shop.wait_for("LOCAL", expected)
+        assert await shop.read("LOCAL") == expected

@@ -51,7 +51,7 @@ pub(crate) use plan::surviving_upstreams::{
 #[doc(hidden)]
 pub use plan::surviving_upstreams::{Misfit, find_misfits};
 pub use plan::target_account::TargetAccount;
-pub(crate) use plan::upstream_history::{LastCopied, StayingUpstream, UNRELATED};
+pub(crate) use plan::upstream_history::{StayingUpstream, UNRELATED};
 pub use progress::Progress;
 pub(crate) use restore::replace::path_next_to;
 pub use restore::restore_account::{AccountRestoreSummary, restore_account};

@@ -39,7 +39,7 @@ impl Situation {
         let (mut by_logins, forks, misfits) = tokio::join!(
             self.compare_through_logins(backups, deadline),
             self.compare_copies(Some(backups), deadline),
-            self.compare_saved_mirrors(options, deadline)
+            self.compare_saved_copies((backups, options), deadline)
         );
         self.misfits = misfits;
         self.add_forks(forks);

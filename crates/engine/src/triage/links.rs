@@ -162,16 +162,23 @@ impl Stream<'_> {
             };
             let reason = if is_mirror(config) && end < backup.last_sequence {
                 format!("its newest backup is ahead of sequence {end} of {label}, at which that ends")
-            } else if !self.can_fit(backup, upstream) {
+            } else if !self.can_fit(backup, (&key, upstream)) {
                 format!("its newest backup has other messages than {label}, which was restored or created again")
             } else {
                 return None;
             };
-            Some(match self.backup_up_to(end, upstream) {
-                Some(earlier) => self.restore(earlier, &format!("it has lost messages, and {reason}")),
+            let (loss, place) = (format!("it has lost messages, and {reason}"), self.place(backup));
+            // An earlier backup of a stream with sources lacks the messages of its other ones too.
+            if !is_mirror(config) {
+                return Some(Finding::new(Unknown, format!(
+                    "{loss}; to keep the messages of {place}, restore it, and give that source another filter_subject, with the first sequence that it lacks as opt_start_seq; or create the stream again{}",
+                    recreation_warning(config.get("retention").and_then(Value::as_str))
+                )));
+            }
+            Some(match self.backup_up_to(end, (&key, upstream)) {
+                Some(earlier) => self.restore(earlier, &loss),
                 None => Finding::new(Unknown, format!(
-                    "it has lost messages, and {reason}; read {} with `lifeboat cat`, and create the mirror again",
-                    self.place(backup)
+                    "{loss}; read {place} with `lifeboat cat`, and create the mirror again"
                 )),
             })
         })?;
@@ -207,7 +214,7 @@ impl Stream<'_> {
         // A reader moves it ahead again after it was set back, but its snapshot stays damaged.
         let may_be_damaged =
             findings[&upstream].backup.is_none() && is_set_back_by_server(&situation.last, mirror);
-        let mut finding = match self.backup_up_to(end, &findings[&upstream]) {
+        let mut finding = match self.backup_up_to(end, (&upstream, &findings[&upstream])) {
             _ if may_be_damaged => Finding::new(
                 Unknown,
                 format!(

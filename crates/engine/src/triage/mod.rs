@@ -20,7 +20,7 @@ mod plan;
 mod restores;
 mod result;
 mod run;
-mod saved_mirrors;
+mod saved_copies;
 mod situation;
 mod steps;
 mod stream;

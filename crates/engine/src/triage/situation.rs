@@ -17,6 +17,13 @@ use crate::survey::{Health, Imports, RollCall, SeenStream, Survey, is_same_node}
 pub(super) const UNKNOWN_ACCOUNT: &str = "is unknown to the servers";
 const RESCUES_SINCE: Version = Version::new(2, 15, 0);
 
+/// The backup of a copy that has another history than an upstream, or than a backup of that. Their times name the backups.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Misfit {
+    pub(super) copy: (StreamKey, OffsetDateTime),
+    pub(super) upstream: (StreamKey, Option<OffsetDateTime>),
+}
+
 #[derive(Default)]
 pub(super) struct Situation {
     pub(super) first: Survey,
@@ -43,8 +50,7 @@ pub(super) struct Situation {
     pub(super) absences: BTreeMap<StreamKey, Vec<Absence>>,
     /// The copies that differ from an upstream, each with that.
     pub(super) forks: BTreeMap<StreamKey, (StreamKey, Fork)>,
-    /// The backups of mirrors, by their times, that have other messages than their upstreams have now.
-    pub(super) misfits: BTreeSet<(StreamKey, OffsetDateTime)>,
+    pub(super) misfits: BTreeSet<Misfit>,
     /// The mirrors that count more messages than they have, with that number.
     pub(super) surpluses: BTreeMap<StreamKey, u64>,
     /// Only its checks that were not made are used.

@@ -8,7 +8,7 @@ use time::OffsetDateTime;
 use super::finding::Finding;
 use super::options::TriageOptions;
 use super::result::Case::{NeedsRestore, Unknown};
-use super::situation::Situation;
+use super::situation::{Misfit, Situation};
 use crate::audit::{Absence, AccountBackups, Backup, Severity, span_text};
 use crate::backup::Baseline;
 use crate::copies::StreamKey;
@@ -60,14 +60,23 @@ impl<'a> Stream<'a> {
         Some(orphan.filter(|_| newest.messages == 0).unwrap_or(newest))
     }
 
-    /// Whether a backup of this mirror is not known to have another history than its upstream has after the plan.
-    pub(super) fn can_fit(self, backup: &Backup, upstream: &Finding) -> bool {
-        let own = (self.key.clone(), backup.taken_at);
-        upstream.backup.is_some() || !self.situation.misfits.contains(&own)
+    /// Whether a backup of this copy is not known to have another history than an upstream has after the plan.
+    pub(super) fn can_fit(self, backup: &Backup, (key, upstream): (&StreamKey, &Finding)) -> bool {
+        !self.situation.misfits.contains(&Misfit {
+            copy: (self.key.clone(), backup.taken_at),
+            upstream: (
+                key.clone(),
+                upstream.backup.as_ref().map(|one| one.taken_at),
+            ),
+        })
     }
 
     /// Returns the newest backup of this mirror that can fit an upstream which ends at this sequence.
-    pub(super) fn backup_up_to(self, end: u64, upstream: &Finding) -> Option<&'a Backup> {
+    pub(super) fn backup_up_to(
+        self,
+        end: u64,
+        upstream: (&StreamKey, &Finding),
+    ) -> Option<&'a Backup> {
         let earlier = self
             .backups()?
             .contents

@@ -66,6 +66,15 @@ impl LastCopied {
         }
     }
 
+    /// Describes a position without its message.
+    pub(crate) fn at(sequence: u64, time_ns: Option<i64>) -> Self {
+        Self {
+            sequence,
+            time_ns,
+            content: Content::Unknown,
+        }
+    }
+
     /// Describes a message of a stream with sources that exists.
     pub(super) fn of_source(sequence: u64, message: &StoredMessage, copy: &StreamInfo) -> Self {
         Self {
@@ -96,9 +105,10 @@ impl LastCopied {
         if upstream.scan.live.rank(self.sequence) == 0 {
             let manifest = upstream.files.manifest.as_ref();
             let created = manifest.and_then(|one| one.stream_created.as_deref());
-            let first_ns = (upstream.files.state()).and_then(|one| parse_time_ns(&one.first_ts));
+            let first = (upstream.files.state())
+                .and_then(|one| Some((one.first_seq, parse_time_ns(&one.first_ts)?.into())));
             let is_later = self.is_stored() && !self.precedes(upstream, self.time_ns);
-            let is_unrelated = is_later || self.is_older_than(created, first_ns.map(i128::from));
+            let is_unrelated = is_later || self.is_older_than(created, first);
             return (!is_unrelated).then_some(true).ok_or(UNRELATED);
         }
         let found = read_up_to(upstream, self.sequence).await;
@@ -118,11 +128,16 @@ impl LastCopied {
     }
 
     /// Whether the copy has it from before an upstream was created, whose first message is no older. A restore creates a
-    /// stream again too, but with its old messages.
-    fn is_older_than(&self, created: Option<&str>, first_ns: Option<i128>) -> bool {
+    /// stream again too, but with its old messages. Those can be gone since, so a position alone counts only from the first one on.
+    pub(crate) fn is_older_than(&self, created: Option<&str>, first: Option<(u64, i128)>) -> bool {
         let times = self.time_ns.zip(created.and_then(parse_time_ns));
-        self.is_stored()
-            && times.is_some_and(|(own, created)| own < created && Some(created.into()) <= first_ns)
+        times
+            .zip(first)
+            .is_some_and(|((own, created), (sequence, first_ns))| {
+                (self.is_stored() || sequence <= self.sequence)
+                    && own < created
+                    && i128::from(created) <= first_ns
+            })
     }
 
     /// Whether a message that was stored at this time was copied before a backup of the upstream ended.
@@ -190,11 +205,7 @@ impl LastCopied {
             matches!(self.content, Content::Unknown).then(|| backup.last_sequence())
         };
         let later = position.filter(|own| self.sequence < *own);
-        Ok(later.map_or(self, |sequence| Self {
-            sequence,
-            time_ns: backup.end_time_ns(),
-            content: Content::Unknown,
-        }))
+        Ok(later.map_or(self, |sequence| Self::at(sequence, backup.end_time_ns())))
     }
 
     /// Whether an upstream with a message from this time at or before the sequence has the copied history. The clocks of two
@@ -259,11 +270,15 @@ impl StayingUpstream {
     ) -> Result<bool, &'static str> {
         let state = self.info.state;
         let first_ns = state.first_ts.map(OffsetDateTime::unix_timestamp_nanos);
+        let first = first_ns.map(|time_ns| (state.first_seq, time_ns));
+        let is_older = last.is_older_than(self.info.created.as_deref(), first);
         if state.messages == 0 || last.sequence < state.first_seq {
-            let is_unrelated = last.is_older_than(self.info.created.as_deref(), first_ns);
-            return (!is_unrelated).then_some(true).ok_or(UNRELATED);
+            return (!is_older).then_some(true).ok_or(UNRELATED);
         }
-        if first_ns.and_then(|time| last.fits_time(time)) == Some(false) {
+        // A stored message decides better than the clocks of two servers.
+        if first_ns.and_then(|time| last.fits_time(time)) == Some(false)
+            || (is_older && !last.is_stored())
+        {
             return Ok(false);
         }
         let reader = self.reader.as_ref().ok_or("its account has no login")?;

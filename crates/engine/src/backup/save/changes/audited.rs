@@ -148,8 +148,11 @@ impl Baseline {
         for (sequence, time_ns) in ends {
             time_ns.inspect(|time_ns| holdings.add_message(sequence, *time_ns));
         }
+        let first_ns = parse_time_ns(&state.first_ts).filter(|_| state.messages > 0);
+        holdings.first = first_ns.map(|time_ns| (state.first_seq, time_ns));
         let mut own = Self::default();
         own.holdings = holdings;
+        own.add_source_positions(files);
         (own.last_sequence, own.latest_time_ns) = (state.last_seq, last_ns.unwrap_or(0));
         own.created = (files.manifest.as_ref()).and_then(|one| one.stream_created.clone());
         own

@@ -33,7 +33,7 @@ pub struct Baseline {
     /// The last sequence of the stream before its messages were read.
     pub(super) last_sequence: u64,
     /// The highest sequence that was saved, and the time of its message.
-    newest: Option<(u64, i64)>,
+    pub(super) newest: Option<(u64, i64)>,
     /// The sequence and time of a mirror's first message.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) oldest: Option<(u64, i64)>,
@@ -97,14 +97,6 @@ impl Baseline {
     /// Returns the highest sequence that the stream is known to have used.
     pub fn cursor(&self) -> u64 {
         self.last_sequence.max(self.live.max().unwrap_or(0))
-    }
-
-    /// Returns the sequence and time of its last message, and whether it has that. If not, the time can be a later one.
-    pub(crate) fn last_message(&self) -> (u64, Option<i64>, bool) {
-        let end = (self.last_sequence, self.latest_time_ns);
-        let (sequence, time_ns) = self.newest.unwrap_or(end);
-        let is_stored = self.live.contains(sequence) && self.gaps.unwrap_or(0) == 0;
-        (sequence, (time_ns > 0).then_some(time_ns), is_stored)
     }
 
     /// Makes the next backup a full one.
@@ -319,6 +311,7 @@ impl Baseline {
         scan.defects.check()?;
         self.last_sequence = self.last_sequence.min(scan.indexed_sequence);
         self.holdings.add_scan(&scan);
+        self.add_source_positions(backup);
         self.live = scan.live;
         let Some(previous) = previous else {
             return Ok(Continuity::Full);

@@ -63,6 +63,12 @@ pub(crate) struct Holdings {
     /// The fields of its configuration that say what it copies and which servers it needs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) topology: Option<Map<String, Value>>,
+    /// How far it has copied each of its sources, by the key of that in headers.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) copied: BTreeMap<String, u64>,
+    /// For a backup in a directory, the sequence and time of its first message.
+    #[serde(skip)]
+    pub(super) first: Option<(u64, i64)>,
     /// Only for a queue.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) worker: Option<Worker>,
@@ -146,6 +152,8 @@ impl Holdings {
                 .map(|one| (one.name.clone(), one.delivered))
                 .collect(),
             topology: Some(topology_of(config)),
+            copied: BTreeMap::new(),
+            first: None,
             worker: worker.filter(|_| is_queue),
             limits: digest_of_limits(config),
             bytes: state["bytes"].as_u64(),

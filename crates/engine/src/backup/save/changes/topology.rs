@@ -1,9 +1,14 @@
-//! What a point records of the configuration of a stream, so that it can be ordered and placed without reading its parts.
+//! What a point records of the upstreams and the placement of a stream, so that its restore can be advised without reading its
+//! parts.
 
 use serde_json::{Map, Value};
+use time::OffsetDateTime;
 
 use super::baseline::Baseline;
+use crate::backup::plan::upstream_history::LastCopied;
 use crate::copies::UpstreamName;
+use lifeboat_archive::model::parse_time_ns;
+use lifeboat_archive::offline::{BackupFiles, is_mirror};
 
 impl Baseline {
     /// Returns the stream of the same account that this one mirrors.
@@ -16,5 +21,44 @@ impl Baseline {
     /// lack them.
     pub(crate) fn topology(&self) -> Option<&Map<String, Value>> {
         self.holdings.topology.as_ref()
+    }
+
+    /// Adds the positions that a backup has recorded. The assessment reports a damaged file.
+    pub(super) fn add_source_positions(&mut self, files: &BackupFiles) {
+        let sources = files
+            .config()
+            .and_then(|one| one.get("sources")?.as_array());
+        let Some(sources) = sources else { return };
+        let recorded = files.source_positions().unwrap_or_default();
+        for source in sources {
+            if let Some((name, position)) = UpstreamName::of(source).zip(recorded.get(source)) {
+                let own = self.holdings.copied.entry(name.header_key()).or_default();
+                *own = position.max(*own);
+            }
+        }
+    }
+
+    /// Describes how far it has copied an upstream, if that is known.
+    pub(crate) fn last_copied(&self, upstream: UpstreamName<'_>) -> Option<LastCopied> {
+        if !is_mirror(self.topology()?) {
+            let position = *self.holdings.copied.get(&upstream.header_key())?;
+            // A filter passes messages that are younger than the last one that it has stored.
+            let time_ns = self.holdings.read_at_ns?.max(self.latest_time_ns);
+            return (position > 0).then(|| LastCopied::at(position, Some(time_ns)));
+        }
+        let end = (self.last_sequence, self.latest_time_ns);
+        let (sequence, time_ns) = self.newest.unwrap_or(end);
+        let is_stored = self.live.contains(sequence) && self.gaps.unwrap_or(0) == 0;
+        let time_ns = (time_ns > 0).then_some(time_ns);
+        Some(LastCopied::of_mirror((sequence, time_ns, is_stored)))
+    }
+
+    /// Whether its stream was created after a copy was saved, and has none of the messages from before.
+    pub(crate) fn begins_after(&self, copied: &LastCopied, saved_at: OffsetDateTime) -> bool {
+        let created = self.created.as_deref();
+        let first = self.first_saved.or(self.holdings.first);
+        let first = first.map(|(sequence, time_ns)| (sequence, time_ns.into()));
+        created.and_then(parse_time_ns).map(i128::from) > Some(saved_at.unix_timestamp_nanos())
+            && copied.is_older_than(created, first)
     }
 }

@@ -1,0 +1,90 @@
+//! Finds the backups of copies that have another history than their upstreams, with the code of a restore's plan.
+
+use std::collections::BTreeSet;
+
+use tokio::time::{Instant, timeout_at};
+
+use super::links::resolve_saved;
+use super::options::TriageOptions;
+use super::situation::{Misfit, Situation};
+use crate::audit::{Backup, MAX_EARLIER_READS, SystemBackups};
+use crate::backup::{Baseline, SearchBudget, StayingUpstream, UNRELATED, for_each_account};
+use crate::copies::{StreamKey, UpstreamName};
+
+impl Situation {
+    /// Compares their recent backups with their upstreams, and with the recent backups of those. What it can't decide is left to
+    /// the restore, which then exits with 12.
+    pub(super) async fn compare_saved_copies(
+        &self,
+        (backups, options): (&SystemBackups, &TriageOptions),
+        deadline: Instant,
+    ) -> BTreeSet<Misfit> {
+        let budget = &SearchBudget::new(deadline.saturating_duration_since(Instant::now()));
+        let keys = (backups.accounts.iter())
+            .flat_map(|(id, one)| (one.found.contents.keys()).map(|name| StreamKey::new(id, name)));
+        let (mut misfits, mut checks) = (BTreeSet::new(), Vec::new());
+        for key in keys {
+            for (backup, baseline) in recent_backups(backups, &key) {
+                let links = (baseline.topology().into_iter()).flat_map(UpstreamName::all_of);
+                let links = links.filter_map(|name| {
+                    resolve_saved((self, options), &key.account, name)
+                        .zip(baseline.last_copied(name))
+                });
+                for (upstream, copied) in links {
+                    let misfit = |upstream_time| Misfit {
+                        copy: (key.clone(), backup.taken_at),
+                        upstream: (upstream.clone(), upstream_time),
+                    };
+                    let later = recent_backups(backups, &upstream)
+                        .filter(|(_, other)| other.begins_after(&copied, backup.taken_at));
+                    misfits.extend(later.map(|(other, _)| misfit(Some(other.taken_at))));
+                    if let Some(staying) = self.find_staying(&upstream, &key, backups) {
+                        let misfit = misfit(None);
+                        checks.push(async move {
+                            let fits = timeout_at(deadline, staying.has_history(&copied, budget));
+                            matches!(fits.await, Ok(Ok(false) | Err(UNRELATED))).then_some(misfit)
+                        });
+                    }
+                }
+            }
+        }
+        misfits.extend(for_each_account(checks).await.into_iter().flatten());
+        misfits
+    }
+
+    /// Returns the upstream of a copy that can need a restore: it is gone, has gone back, or is a mirror that is ahead.
+    fn find_staying(
+        &self,
+        upstream: &StreamKey,
+        copy: &StreamKey,
+        backups: &SystemBackups,
+    ) -> Option<StayingUpstream> {
+        let info = &self.last.streams.get(upstream)?.info;
+        let (saved, _) = recent_backups(backups, copy).next()?;
+        let is_in_order = self.last.streams.get(copy).is_some_and(|own| {
+            let reached = own.info.state.reached_sequence();
+            let is_ahead = own.info.mirror.is_some() && info.state.last_seq < reached;
+            own.info.state.messages > 0 && saved.last_sequence <= reached && !is_ahead
+        });
+        let is_readable =
+            self.call().is_led() && info.is_from_leader() && !self.is_set_back(upstream);
+        (!is_in_order && is_readable).then(|| StayingUpstream {
+            info: info.clone(),
+            reader: self.logins.get(&upstream.account).cloned(),
+        })
+    }
+}
+
+/// Returns the newest backups of a stream, the newest first.
+fn recent_backups<'a>(
+    backups: &'a SystemBackups,
+    key: &StreamKey,
+) -> impl Iterator<Item = (&'a Backup, &'a Baseline)> + use<'a> {
+    let saved = backups.accounts.get(&key.account).and_then(|one| {
+        (one.found.backups.newest.get(&key.name)).zip(one.found.contents.get(&key.name))
+    });
+    saved.into_iter().flat_map(|(newest, content)| {
+        let earlier = content.earlier.iter().take(MAX_EARLIER_READS);
+        std::iter::once((newest, &content.baseline)).chain(earlier.map(|(one, own)| (one, own)))
+    })
+}
