@@ -231,4 +231,5 @@ cases! {
     lost_middle_of_a_chain_costs_no_later_mirror,
     copies_far_ahead_of_their_consumers_follow_again,
     restored_queues_are_healthy_only_if_their_jobs_are_done,
+    replicated_queue_that_ends_with_a_gap_is_known_as_restored,
 }

@@ -163,6 +163,36 @@ async def wait_empty(client: Plain, queue: str) -> None:
     await until(probe)
 
 
+async def replicated_queue_that_ends_with_a_gap_is_known_as_restored(
+    path: Path,
+) -> None:
+    async def move_leader() -> None:
+        await shop.api("STREAM.LEADER.STEPDOWN.JOBS")
+        state = (await shop.api("STREAM.INFO.JOBS"))["state"]
+        assert state["last_ts"] != saved["last_ts"]
+
+    async with Servers(path, nodes=3, accounts=("shop",), version="2.15.1") as servers:
+        await servers.start()
+        shop = await servers.login("shop")
+        await shop.create("JOBS", retention="workqueue", num_replicas=3)
+        await shop.add_consumer("JOBS", "worker")
+        await shop.publish("JOBS", 10)
+        await shop.api("STREAM.MSG.DELETE.JOBS", {"seq": 10})
+        await servers.expect(0, f"backup system b/1 {servers.logins()}")
+        saved = json.loads((path / "b/1/shop/JOBS/backup.json").read_text())["state"]
+        await shop.api("STREAM.DELETE.JOBS")
+        await servers.expect(0, f"restore system b/1 {servers.logins()}")
+        await work(shop, "JOBS", 9)
+        await wait_empty(shop, "JOBS")
+        await until(move_leader)
+        for directory in ("b/2", "b/3"):
+            await until(
+                lambda: servers.expect(0, f"triage --backups b {servers.logins()}")
+            )
+            await servers.expect(0, f"backup system {directory} {servers.logins()}")
+            await shop.publish("JOBS", 1)
+
+
 async def restored_queues_are_healthy_only_if_their_jobs_are_done(path: Path) -> None:
     """A worker or a source empties a queue, or a purge does, or a new queue replaces it."""
     fates = ("DONE", "PURGED", "NEW")

@@ -337,7 +337,9 @@ impl<'a> Pair<'a> {
                 .unwrap_or_default(),
             Reader::System(_) => listed_consumers(stream),
         };
-        let is_restored = baseline.ends_at(self.reader.last_time_ns(self.name).await);
+        let last_time_ns = self.reader.last_time_ns(self.name).await;
+        let is_restored =
+            baseline.ends_at((info.state.last_seq, last_time_ns), info.config.as_object());
         self.unless_continued(info, &consumers, is_restored)
     }
 }

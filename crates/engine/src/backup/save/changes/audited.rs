@@ -1,6 +1,6 @@
 //! The baselines that audits make of the files of backups, and what streams have lost of them.
 
-use serde_json::json;
+use serde_json::{Map, Value, json};
 
 use super::baseline::Baseline;
 use super::holdings::{Holdings, count_gaps, is_set};
@@ -100,15 +100,27 @@ impl Baseline {
         self.precedes(later.created.as_deref())
     }
 
-    /// Whether a stream that has stored its last message at this time has the history of the backup, and nothing since. Servers
-    /// keep that time when the message is gone, and a restore brings it back.
-    pub(crate) fn ends_at(&self, last_time_ns: Option<i64>) -> bool {
-        last_time_ns.is_some_and(|time_ns| time_ns > 0 && time_ns == self.latest_time_ns)
+    /// Whether a stream has the history of the backup, and nothing since. Servers keep the time of the last message when that is
+    /// gone, and a restore brings it back. A follower replaces that time if the backup ends with a gap, so only the sequence remains.
+    pub(crate) fn ends_at(
+        &self,
+        (sequence, time_ns): (u64, Option<i64>),
+        config: Option<&Map<String, Value>>,
+    ) -> bool {
+        let has_followers = config.and_then(|one| one.get("num_replicas")?.as_u64()) > Some(1);
+        time_ns.is_some_and(|own| own > 0 && own == self.latest_time_ns)
+            || (has_followers && sequence == self.cursor() && !self.surely_has(sequence))
     }
 
     /// Whether a later backup [ends](Self::ends_at) like this one.
     pub(crate) fn ends_like(&self, later: &Self) -> bool {
-        self.ends_at(Some(later.latest_time_ns))
+        let end = (later.cursor(), Some(later.latest_time_ns));
+        self.ends_at(end, later.topology())
+    }
+
+    /// An outline does not show where its gaps are.
+    pub(super) fn surely_has(&self, sequence: u64) -> bool {
+        self.live.contains(sequence) && self.gaps.unwrap_or(0) == 0
     }
 
     /// Whether a stream has other limits now.

@@ -48,7 +48,7 @@ impl Baseline {
         }
         let end = (self.last_sequence, self.latest_time_ns);
         let (sequence, time_ns) = self.newest.unwrap_or(end);
-        let is_stored = self.live.contains(sequence) && self.gaps.unwrap_or(0) == 0;
+        let is_stored = self.surely_has(sequence);
         let time_ns = (time_ns > 0).then_some(time_ns);
         Some(LastCopied::of_mirror((sequence, time_ns, is_stored)))
     }
