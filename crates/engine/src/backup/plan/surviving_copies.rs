@@ -136,31 +136,33 @@ fn add_outcome(plan: &mut RestorePlan, outcome: Outcome, account: Option<String>
 
 impl Survivor<'_> {
     async fn judge(&self, budget: &SearchBudget) -> Outcome {
-        let mut position = 0;
-        match self.find_harm(&mut position, budget).await {
+        let (position, harm) = match self.copy.config["mirror"].is_object() {
+            true => self.judge_mirror(budget).await,
+            false => self.judge_source(budget).await,
+        };
+        match harm {
             Some(harm) => Err(harm + recreation_warning(self.copy.config["retention"].as_str())),
             None => Ok((self.copy.name().to_owned(), position)),
         }
     }
 
-    /// Sets `known` to the position of the copy, if it finds that.
-    async fn find_harm(&self, known: &mut u64, budget: &SearchBudget) -> Option<String> {
-        let (copy, end) = (self.label, self.end);
-        let last = self.copy.state.reached_sequence();
-        if self.copy.config["mirror"].is_object() {
-            *known = last;
-            let Some(harm) = skipped_messages(last, end) else {
-                let time_ns = self.fetch_last_time(budget).await;
-                let is_stored = self.copy.state.messages > 0;
-                return self
-                    .fork(&LastCopied::of_mirror((last, time_ns, is_stored)))
-                    .await;
-            };
-            return Some(format!(
-                "its mirror {copy} is at sequence {last}, but the restored stream ends at {end}, so {harm}; back up \
-                 the mirror, which may have the only copy of the later messages, then {RECREATE_MIRROR}"
-            ));
-        }
+    /// Returns its position, and its harm.
+    async fn judge_mirror(&self, budget: &SearchBudget) -> (u64, Option<String>) {
+        let (copy, last, end) = (self.label, self.copy.state.reached_sequence(), self.end);
+        let Some(harm) = skipped_messages(last, end) else {
+            let time_ns = self.fetch_last_time(budget).await;
+            let copied = LastCopied::of_mirror((last, time_ns, self.copy.state.messages > 0));
+            return (last, self.fork(&copied).await);
+        };
+        let harm = format!(
+            "its mirror {copy} is at sequence {last}, but the restored stream ends at {end}, so {harm}; back up \
+             the mirror, which may have the only copy of the later messages, then {RECREATE_MIRROR}"
+        );
+        (last, Some(harm))
+    }
+
+    /// Returns its position, or 0 if that is unknown, and its harm.
+    async fn judge_source(&self, budget: &SearchBudget) -> (u64, Option<String>) {
         // A stream with sources also has their subjects.
         let mut subjects = self.plan.subjects();
         if self.plan.config.contains_key("sources") {
@@ -168,8 +170,14 @@ impl Survivor<'_> {
         }
         let copy = (self.copy, self.config);
         let copied = find_position_within(self.reader, copy, &subjects, budget).await;
-        let position = copied.decisive_position(end);
-        *known = position.unwrap_or(0);
+        let position = copied.decisive_position(self.end);
+        (
+            position.unwrap_or(0),
+            self.find_harm(copied, position).await,
+        )
+    }
+
+    async fn find_harm(&self, copied: Copied, position: Option<u64>) -> Option<String> {
         let (identity, last) = match copied {
             Copied::Nothing => return None,
             Copied::UpTo(found, last) => {
@@ -189,7 +197,7 @@ impl Survivor<'_> {
         }
         // It begins at its start again, which can be beyond the end.
         let start = self.config["opt_start_seq"].as_u64().unwrap_or(0);
-        describe_repeats((self.label, self.config), position, (self.backup, end))
+        describe_repeats((self.label, self.config), position, (self.backup, self.end))
             .or_else(|| self.gap(Some(start.saturating_sub(1))))
     }
 
