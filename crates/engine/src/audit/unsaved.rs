@@ -32,13 +32,11 @@ impl SystemBackups {
         }
     }
 
-    /// Returns the names of the accounts whose JWTs the newest backup has, and the servers lack. Those that only older ones have
-    /// can have been deleted, so they are only noted.
-    pub(crate) fn find_lost_jwts(
+    /// Returns the names of the accounts whose JWTs the servers lack: those of the newest backup, and those of only older ones.
+    pub(crate) fn split_lost_jwts(
         &self,
         is_known: impl Fn(&str, &str) -> bool,
-        facts: &mut Facts,
-    ) -> Vec<&str> {
+    ) -> (Vec<&String>, Vec<&String>) {
         let (mut seen, mut lost, mut earlier) = (BTreeSet::new(), Vec::new(), Vec::new());
         for (age, saved) in self.systems.iter().rev().enumerate() {
             for (id, entry) in &saved.record.accounts {
@@ -47,14 +45,24 @@ impl SystemBackups {
                     && !is_known(id, &entry.name)
                     && !is_account_dismissed(&entry.name, &self.dismissed)
                 {
-                    if age == 0 { &mut lost } else { &mut earlier }.push(entry.name.as_str());
+                    if age == 0 { &mut lost } else { &mut earlier }.push(&entry.name);
                 }
             }
         }
+        (lost, earlier)
+    }
+
+    /// Returns the accounts of the newest backup whose JWTs are lost. The others can have been deleted, so they are only noted.
+    pub(crate) fn find_lost_jwts(
+        &self,
+        is_known: impl Fn(&str, &str) -> bool,
+        facts: &mut Facts,
+    ) -> Vec<&String> {
+        let (lost, earlier) = self.split_lost_jwts(is_known);
         if !earlier.is_empty() {
             facts.skip_check(format!(
                 "whether these accounts were deleted on purpose, because only older backups have their JWTs: {}",
-                names(earlier.into_iter(), "")
+                names(earlier.into_iter().map(String::as_str), "")
             ));
         }
         lost

@@ -183,20 +183,14 @@ impl Plan<'_> {
 
     /// Accounts without streams are lost with the resolver too.
     fn push_saved_jwts(&mut self) {
-        let (Some(saved), Some(known)) = (self.commands.systems().next(), &self.situation.jwts)
+        let (options, saved) = (self.commands.options, self.commands.systems().next());
+        let (Some(all), Some(saved), Some(known)) = (&options.backups, saved, &self.situation.jwts)
         else {
             return;
         };
-        let accounts = saved
-            .record
-            .accounts
-            .iter()
-            .filter(|(id, one)| one.jwt.is_some() && !known.contains(*id));
-        let names = list(
-            accounts
-                .map(|(_, one)| &one.name)
-                .filter(|name| !self.commands.options.dismisses_account(name)),
-        );
+        let is_known = |id: &str, name: &str| known.contains(id) || options.dismisses_account(name);
+        let (lost, _) = all.split_lost_jwts(is_known);
+        let names = list(lost);
         if !names.is_empty() {
             let text = format!(
                 "Push the JWTs of {names}, which only the backup has. For an account that you have deleted, pass --dismiss 'NAME/*'."
