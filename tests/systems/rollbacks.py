@@ -218,7 +218,9 @@ async def source_that_has_copied_twice_is_found(path: Path) -> None:
         await publish(servers, 1)
         copied = await (await servers.login("billing")).read("SOURCED")
         assert len(copied) == 41, len(copied)
-        (await servers.run(LOGINS)).expect(11, "of shop/ORDERS a second time")
+        (await servers.run(LOGINS)).expect(
+            11, "of shop/ORDERS a second time", "wait two minutes"
+        )
 
 
 async def mirror_that_was_set_back_is_salvaged_and_not_read(path: Path) -> None:

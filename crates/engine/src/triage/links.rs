@@ -1,7 +1,5 @@
 //! Judges whether a mirror or a stream with sources still follows its upstreams.
 
-use std::time::Duration;
-
 use serde_json::Value;
 
 use super::finding::{Finding, Findings};
@@ -14,13 +12,9 @@ use crate::backup::{describe_reset, reader_of, restart_source};
 use crate::copies::{
     SourcePosition, StreamKey, UpstreamName, recreation_warning, skipped_messages,
 };
-use crate::jetstream::UpstreamInfo;
 use crate::survey::SeenStream;
 use lifeboat_archive::model::count;
 use lifeboat_archive::offline::{is_mirror, short_hash};
-
-/// A source that is connected hears from its upstream each second.
-const HEARTBEATS: Duration = Duration::from_secs(2);
 
 /// Returns an upstream of a stream in an account. The imports are read only for the copies that exist, and the backups of the
 /// system have the others.
@@ -45,14 +39,11 @@ impl Stream<'_> {
         let warning = recreation_warning(config["retention"].as_str());
         if let Some((upstream, fork)) = situation.forks.get(key) {
             let sign = fork.describe(&situation.label(upstream));
-            let sources = &situation.last.streams[key].info.sources;
-            let is_silent =
-                |one: &UpstreamInfo| one.last_seen().is_none_or(|time| time > HEARTBEATS);
-            let wait = match sources.iter().any(is_silent) {
-                true => {
-                    "a source that has not connected again can still start anew, so wait two minutes; if it lasts, "
+            let wait = match config["mirror"].is_object() {
+                true => "",
+                false => {
+                    "a source can still start anew when it connects again, so wait two minutes; if it lasts, "
                 }
-                false => "",
             };
             return Some(format!(
                 "{sign}; {wait}back it up, delete it, and create it again, or pass --dismiss{warning}"
