@@ -114,17 +114,15 @@ impl SystemRecord {
     /// Removes what it lacks of the streams of the accounts that `is_left_out` selects by their ids and entries.
     #[doc(hidden)]
     pub fn ignore_lacks_of(&mut self, is_left_out: impl Fn(&str, &AccountEntry) -> bool) {
-        let mut missing = std::mem::take(&mut self.missing);
-        for (_, left_out) in self
-            .accounts
-            .iter()
-            .filter(|(id, one)| is_left_out(id, one))
-        {
-            missing.retain(|text| {
-                !(text.starts_with("account ") && self.mentions(text, &left_out.name))
-            });
-        }
-        self.missing = missing;
+        let is_ignored = |text: &str| {
+            self.accounts.iter().any(|(id, one)| {
+                text.starts_with(&format!("account {} ", one.name))
+                    && self.mentions(text, &one.name)
+                    && is_left_out(id, one)
+            })
+        };
+        let kept = self.missing.iter().filter(|text| !is_ignored(text));
+        self.missing = kept.cloned().collect();
     }
 
     /// Gives an account a directory that no other has, also on a file system that ignores case. Returns its name.
@@ -210,7 +208,9 @@ mod tests {
             entry.name = name.to_owned();
             record.missing.push(format!("account {name} was not saved"));
         }
+        let other = "account billing was not saved: account shop has its directory";
+        record.missing.push(other.to_owned());
         record.ignore_lacks_of(|id, _| id == "shop");
-        assert_eq!(record.missing, ["account shop eu was not saved"]);
+        assert_eq!(record.missing, ["account shop eu was not saved", other]);
     }
 }
