@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import shutil
 import signal
 from pathlib import Path
@@ -277,11 +278,11 @@ async def copies_are_not_restored_onto_a_new_upstream(path: Path) -> None:
         assert cases_of(result.json)["shop/ORDERS"] == "needs-restore", result
 
         await follow_triage(servers, "--backups b --context shop")
-        await servers.expect(12, "restore stream b/1/shop/LOCAL --context shop")
-        shop = await servers.login("shop")
         source = {"name": "ORDERS", "filter_subject": "ORDERS.>", "opt_start_seq": 1}
-        config = (await shop.api("STREAM.INFO.LOCAL"))["config"]
-        await shop.api("STREAM.UPDATE.LOCAL", config | {"sources": [source]})
+        restore = "restore stream b/1/shop/LOCAL --context shop"
+        await servers.expect(12, f"{restore} --dry-run")
+        await servers.expect(0, f"{restore} --set 'sources={json.dumps([source])}'")
+        shop = await servers.login("shop")
         expected = saved + await shop.read("ORDERS")
         await shop.wait_for("LOCAL", expected)
         assert await shop.read("LOCAL") == expected

@@ -24,6 +24,7 @@ pub(crate) const MAX_EARLIER_READS: usize = 7;
 const UNKNOWN_ACCOUNT: &str =
     "whether these backups are of this account, because they or the servers do not name it";
 const UNREAD: &str = "whether these streams were rolled back, because `STREAM.MSG.GET` is denied or could close a leaf connection";
+const UNREAD_COPY: &str = "whether the copies of these queues have the jobs that are gone, because their state could not be read";
 pub(super) const UNANSWERED: &str =
     "whether these streams were rolled back, because `STREAM.MSG.GET` has no response";
 
@@ -204,8 +205,10 @@ impl<'a> Pair<'a> {
             }
         }
         if result.absences.is_empty() && is_continued {
-            let doubt = Self::find_doubt(&pairs, stream, info).await;
-            result.absences.extend(doubt);
+            match Self::find_doubt(&pairs, stream, info).await {
+                Ok(doubt) => result.absences.extend(doubt),
+                Err(_) => result.skip(UNREAD_COPY),
+            }
         }
         result.absences.extend(
             self.compare_consumers(&pairs, stream, Some(info).filter(|_| is_continued))

@@ -59,19 +59,20 @@ impl Reader<'_> {
         self,
         (copy, account): (&str, &str),
         stream: &str,
-    ) -> Option<u64> {
-        match self {
-            Self::Account(connection) => {
-                let info = connection.stream_info(copy).await.ok()?;
-                let is_local =
-                    (info.upstreams()).any(|one| one.name == stream && one.external.is_none());
-                info.resting_position(stream).filter(|_| is_local)
-            }
-            Self::System(view) => {
-                let seen = view.survey.streams.get(&StreamKey::new(account, copy))?;
-                seen.info.resting_position(stream)
-            }
-        }
+    ) -> Result<Option<u64>, RequestError> {
+        Ok(match self {
+            Self::Account(connection) => match connection.stream_info(copy).await {
+                Err(error) if error.is_stream_not_found() => None,
+                info => {
+                    let info = info?;
+                    let is_local =
+                        (info.upstreams()).any(|one| one.name == stream && one.external.is_none());
+                    info.resting_position(stream).filter(|_| is_local)
+                }
+            },
+            Self::System(view) => (view.survey.streams.get(&StreamKey::new(account, copy)))
+                .and_then(|seen| seen.info.resting_position(stream)),
+        })
     }
 }
 

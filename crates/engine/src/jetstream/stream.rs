@@ -196,7 +196,8 @@ impl StreamInfo {
         self.mirror.iter().chain(&self.sources)
     }
 
-    /// Returns how far it has copied the only upstream of this name, unless it is still receiving a backlog of that.
+    /// Returns how far it has copied the only upstream of this name, unless it has nothing of that yet, or is receiving a
+    /// backlog.
     pub(crate) fn resting_position(&self, upstream: &str) -> Option<u64> {
         let mut links = self.upstreams().filter(|one| one.name == upstream);
         let link = links.next().filter(|one| one.lag == 0)?;
@@ -204,7 +205,7 @@ impl StreamInfo {
             Some(_) => Some(self.state.last_seq),
             None => link.seq,
         };
-        position.filter(|_| links.next().is_none() && self.is_from_leader())
+        position.filter(|own| *own > 0 && links.next().is_none() && self.is_from_leader())
     }
 
     /// Returns the sorted server names of the followers.

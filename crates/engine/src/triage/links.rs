@@ -162,7 +162,7 @@ impl Stream<'_> {
             // An earlier backup of a stream with sources lacks the messages of its other ones too.
             if !is_mirror(config) {
                 return Some(Finding::new(Unknown, format!(
-                    "{loss}; to keep the messages of {place}, restore it, and give that source another filter_subject, with the first sequence that it lacks as opt_start_seq; or create the stream again{}",
+                    "{loss}; to keep the messages of {place}, restore it with --set sources=JSON, in which that source has another filter_subject, and the first sequence that it lacks as opt_start_seq; or create the stream again{}",
                     recreation_warning(config.get("retention").and_then(Value::as_str))
                 )));
             }

@@ -5,7 +5,7 @@ use crate::audit::absence::{Absence, AbsenceKind};
 use crate::audit::facts::StreamFacts;
 use crate::audit::reader::Reader;
 use crate::backup::{Baseline, full_copies};
-use crate::jetstream::{ConsumerList, StreamInfo};
+use crate::jetstream::{ConsumerList, RequestError, StreamInfo};
 use lifeboat_archive::model::count;
 
 const UNRELATED: &str = "it was created again or restored since its backup, and has none of its messages, which is harmless if you have restored it";
@@ -16,7 +16,7 @@ impl Pair<'_> {
         pairs: &[Self],
         stream: &StreamFacts,
         info: &StreamInfo,
-    ) -> Option<Absence> {
+    ) -> Result<Option<Absence>, RequestError> {
         let mut neighbours = pairs.iter().zip(pairs.iter().skip(1));
         // Any of the backups can have been restored.
         let left_out = pairs
@@ -34,7 +34,7 @@ impl Pair<'_> {
             .or_else(|| counted().find_map(|one| one.find_purge_among_markers(pairs[0], info)));
         match doubt {
             None => Self::find_uncopied_jobs(pairs, stream, info).await,
-            Some(doubt) => Some(doubt),
+            Some(doubt) => Ok(Some(doubt)),
         }
     }
 
@@ -43,22 +43,24 @@ impl Pair<'_> {
         pairs: &[Self],
         stream: &StreamFacts,
         info: &StreamInfo,
-    ) -> Option<Absence> {
-        let reader = pairs.first()?.reader;
+    ) -> Result<Option<Absence>, RequestError> {
+        let find_after = |position| {
+            Self::under_same_limits(pairs, info)
+                .map(|one| (one, one.baseline.count_uncopied_jobs(info, position)))
+                .find(|(_, jobs)| *jobs > 0)
+        };
         for copy in Vec::from_iter(full_copies(info, &stream.consumers)) {
-            let Some(position) = reader.position_of(copy, &stream.name).await else {
-                continue;
+            let Some((newest, _)) = find_after(0) else {
+                break;
             };
-            for one in Self::under_same_limits(pairs, info) {
-                let jobs = one.baseline.count_uncopied_jobs(info, position);
-                if jobs > 0 {
-                    let (jobs, copy) = (count(jobs, "message"), copy.0);
-                    let what = format!("it has lost {jobs} that its copy {copy} does not have");
-                    return Some(one.absence(AbsenceKind::MessagesGone, &what, false));
-                }
+            let position = newest.reader.position_of(copy, &stream.name).await?;
+            if let Some((one, jobs)) = position.and_then(find_after) {
+                let (jobs, copy) = (count(jobs, "message"), copy.0);
+                let what = format!("it has lost {jobs} that its copy {copy} does not have");
+                return Ok(Some(one.absence(AbsenceKind::MessagesGone, &what, false)));
             }
         }
-        None
+        Ok(None)
     }
 
     /// A queue, a bucket or a stream with limits that was created again soon has higher sequences than its backups.
