@@ -18,7 +18,7 @@ use crate::backup::plan::backup_span::BackupSpan;
 use crate::backup::plan::stream_backup::StreamBackup;
 use crate::backup::plan::surviving_upstreams::find_misfits;
 use crate::backup::save::preflight::fetch_info;
-use crate::copies::{SOURCE_HEADER, SourcePosition, UpstreamName};
+use crate::copies::{SOURCE_HEADER, SourcePosition, UpstreamName, skipped_messages};
 use crate::jetstream::read_messages;
 use lifeboat_archive::model::copy_configs;
 use lifeboat_archive::offline::{Manifest, is_mirror};
@@ -248,6 +248,16 @@ impl JointRun<'_, '_> {
             run.report(format!(
                 "{kind} {copy} was saved later than its upstream {name}, and has {bound}{ahead} more messages: after a \
                  restore, it would skip as many new ones. Back up both to a new directory"
+            ));
+            return Ok(false);
+        }
+        // The backup of a stream that has gone back must not end beyond that stream.
+        if link.is_mirror
+            && let Ok(now) = fetch_info(run.connection, name).await
+            && let Some(harm) = skipped_messages(last, now.state.last_seq)
+        {
+            run.report(format!(
+                "mirror {copy} is ahead of its upstream {name}, so {harm}, also after a restore; run `lifeboat triage`"
             ));
             return Ok(false);
         }
