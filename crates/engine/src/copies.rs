@@ -144,15 +144,23 @@ pub(crate) fn filters_of(link: &Value) -> Vec<&str> {
     filters.map(|one| one.unwrap_or(">")).collect()
 }
 
-/// Returns what has to follow the advice to create a copy with this retention policy again.
-pub(crate) fn recreation_warning(retention: Option<&str>) -> &'static str {
-    match retention {
+/// Returns what has to follow the advice to create a copy again, for its retention policy and that of its upstream.
+pub(crate) fn recreation_warning(own: Option<&str>, upstream: Option<&str>) -> String {
+    let of_copy = match own {
         None | Some("limits") => "",
         Some(_) => {
             ". A queue that is created again gets its finished jobs again, unless its source has an opt_start_seq, and lacks the \
              unfinished ones that its upstream has lost"
         }
-    }
+    };
+    let of_upstream = match upstream {
+        Some("interest") => {
+            ". Its upstream is an interest stream, which drops the jobs that wait for a deleted copy; keep them with a durable \
+             consumer there, until the new copy has connected"
+        }
+        None | Some(_) => "",
+    };
+    [of_copy, of_upstream].concat()
 }
 
 /// Describes the harm to a copy that is ahead of its upstream. Returns `None` if it is not ahead.

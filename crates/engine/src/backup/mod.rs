@@ -39,6 +39,7 @@ pub(crate) use plan::plan_account::plan_account_offline;
 pub use plan::plan_account::{AccountPlan, plan_account};
 pub use plan::plan_archive::MESSAGE_ARCHIVES_SINCE;
 pub use plan::plan_stream::{plan_restore, plan_restore_into};
+pub(crate) use plan::replaced_copies::refuse_replaced_readers;
 pub use plan::restore_plan::{Action, ExistingStream, RestorePlan};
 pub(crate) use plan::search_budget::SearchBudget;
 pub(crate) use plan::source_position::{Copied, find_position, find_position_within};

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use futures_util::{FutureExt as _, StreamExt as _, stream};
+use semver::Version;
 use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
 use time::OffsetDateTime;
@@ -20,6 +21,10 @@ use lifeboat_archive::is_valid_name;
 use lifeboat_archive::model::parse_time_ns;
 
 const PARALLEL_ACCOUNTS: usize = 8;
+/// A source with a backlog that has stored nothing for this long has stopped.
+const REST_NS: i64 = 2_000_000_000;
+/// From this version on, a source starts again when its upstream has another creation time.
+const RESTARTS_SINCE: Version = Version::new(2, 15, 0);
 
 /// What one server has of a stream.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -146,7 +151,9 @@ impl SeenStream {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Survey {
     pub(crate) roll_call: RollCall,
-    /// The end of the survey, by the clocks of the servers.
+    /// The start of the survey, by the clocks of the servers.
+    pub(crate) start_ns: i64,
+    /// Its end.
     pub(crate) time_ns: i64,
     /// The names of the accounts that have JetStream and are loaded, by id.
     pub(crate) accounts: BTreeMap<String, String>,
@@ -198,16 +205,33 @@ impl Survey {
             }
         }
         drop(responses);
-        let start_ns = call
+        survey.start_ns = call
             .servers
             .values()
             .filter_map(Server::time_ns)
             .max()
             .unwrap_or(0);
-        survey.time_ns =
-            start_ns.saturating_add(began.elapsed().as_nanos().try_into().unwrap_or(0));
+        survey.time_ns = survey
+            .start_ns
+            .saturating_add(began.elapsed().as_nanos().try_into().unwrap_or(0));
         survey.roll_call = call;
         Ok(survey)
+    }
+
+    /// Whether a copy was taking no backlog of an upstream, so that it fits the state of that in this survey. A full source keeps
+    /// its lag, but has stored nothing for a while.
+    pub(crate) fn is_at_rest(&self, copy: &SeenStream, upstream: &str) -> bool {
+        let is_idle = |time_ns: i64| time_ns.saturating_add(REST_NS) < self.start_ns;
+        (copy.info.upstreams()).all(|one| one.name != upstream || one.lag == 0)
+            || (copy.info.mirror.is_none() && copy.last_time_ns().is_some_and(is_idle))
+    }
+
+    /// Whether a stream has sources that notice a restored upstream when they connect again.
+    pub(crate) fn can_restart_sources(&self, key: &StreamKey) -> bool {
+        let seen = (self.streams.get(key)).filter(|one| one.info.mirror.is_none());
+        let nodes = seen.into_iter().flat_map(|one| one.replicas.keys());
+        let mut servers = nodes.filter_map(|node| self.roll_call.server(node));
+        servers.any(|one| one.version() >= Some(RESTARTS_SINCE))
     }
 
     pub(crate) fn streams_of<'a>(

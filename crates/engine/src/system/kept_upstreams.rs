@@ -4,7 +4,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::FutureExt as _;
-use semver::Version;
 use serde_json::{Value, json};
 use tokio::time::{Instant, timeout_at};
 
@@ -20,9 +19,6 @@ use crate::forks::{Depth, Link, Readable};
 use crate::jetstream::{self, Connection, StreamInfo};
 use crate::survey::{Imports, Survey, SystemConnection};
 use lifeboat_archive::model::parse_time_ns;
-
-/// From this version on, a source starts again when its upstream has another creation time.
-const RESTARTS_SINCE: Version = Version::new(2, 15, 0);
 
 /// A mirror or a source that is not restored, with an upstream that exists and has the history of its backup.
 struct Pair<'a> {
@@ -76,7 +72,6 @@ pub(super) async fn check_copies_of_kept(
     );
     let checks = links.into_iter().map(|(key, config, name, upstream)| {
         let (copy, (id, upstream_login, upstream_backup)) = (&survey.streams[key], upstream);
-        let mut servers = (copy.replicas.keys()).filter_map(|node| survey.roll_call.server(node));
         let pair = Pair {
             key,
             label: format!("{}/{}", survey.accounts[&key.account], key.name),
@@ -86,8 +81,7 @@ pub(super) async fn check_copies_of_kept(
             reader: readers.get(&key.account),
             saved: (accounts.get(&key.account)).and_then(|own| own.plan.kept(&key.name)),
             is_countable: countable.contains(key),
-            can_restart: copy.info.mirror.is_none()
-                && servers.any(|one| one.version() >= Some(RESTARTS_SINCE)),
+            can_restart: survey.can_restart_sources(key),
             name,
             upstream_login,
             upstream_backup,
@@ -241,7 +235,10 @@ impl Pair<'_> {
             Some(fork) => Outcome::Harm(format!(
                 "stream {label}: {}; back it up, delete it, and create it again{}",
                 fork.describe(self.name.name),
-                recreation_warning(info.config["retention"].as_str())
+                recreation_warning(
+                    info.config["retention"].as_str(),
+                    upstream.config["retention"].as_str()
+                )
             )),
             None if link.is_complete() => Outcome::Fits,
             None => Outcome::Sampled,

@@ -9,6 +9,7 @@ use super::planned::{PlannedAccount, connect, existing_links};
 use crate::backup::{
     AccountPlan, Action, BackupError, BackupSpan, CHECK_TIMEOUT, RestorePlan, Result, SearchBudget,
     TargetAccount, UpstreamState, check_foreign_copy, check_linked_upstreams, readers_of,
+    refuse_replaced_readers,
 };
 use crate::copies::{StreamKey, UpstreamName};
 use crate::survey::{Imports, Survey, SystemConnection, find_imports};
@@ -77,11 +78,12 @@ pub(super) async fn check_copies(
     (survey, span): (&Survey, &BackupSpan),
     accounts: &mut BTreeMap<String, PlannedAccount>,
 ) -> Result<()> {
+    check_upstreams((system, logins), (survey, span), accounts).await?;
+    reject_replaced_readers(accounts);
     let restored = BTreeSet::from_iter(accounts.iter().flat_map(|(id, account)| {
         let sent = account.plan.streams().filter(|one| one.sends_messages());
         sent.map(move |one| StreamKey::new(id, &one.stream))
     }));
-    check_upstreams((system, logins), (survey, span), accounts).await?;
     reject_copies_of_refused(accounts);
     advance_consumers(accounts);
     let connection = &system.connection;
@@ -175,6 +177,22 @@ fn advance_consumers(accounts: &mut BTreeMap<String, PlannedAccount>) {
         for (_, plan) in account.plan.planned_mut() {
             let own = readers.remove(&Some(StreamKey::new(id, &plan.stream)));
             (own.iter().flatten()).for_each(|reader| plan.advance_consumer_of(reader));
+        }
+    }
+}
+
+/// Rejects the replacements that would cost jobs of a queue in another account.
+fn reject_replaced_readers(accounts: &mut BTreeMap<String, PlannedAccount>) {
+    let all = accounts.values_mut().flat_map(|account| {
+        let connection = &account.connection;
+        (account.plan.planned_mut()).map(move |(backup, plan)| (connection, backup, plan))
+    });
+    refuse_replaced_readers(&mut Vec::from_iter(all));
+    for PlannedAccount { plan, .. } in accounts.values_mut() {
+        let refused = plan.streams().filter(|one| !one.obstacles.is_empty());
+        let refused = refused.map(|one| (one.stream.clone(), one.obstacles.join("; ")));
+        for (stream, reasons) in Vec::from_iter(refused) {
+            plan.reject(&stream, reasons);
         }
     }
 }

@@ -33,25 +33,34 @@ pub(super) fn resolve_saved(
 }
 
 impl Stream<'_> {
+    /// Returns what has to follow the advice to delete this copy.
+    fn deletion_warning(self) -> String {
+        let retention = |key: &StreamKey| {
+            (self.situation.last.streams.get(key))?.info.config["retention"].as_str()
+        };
+        let mut upstreams = (self.situation.upstreams(self.key)).map(|(_, key)| retention(&key));
+        let interest = upstreams.find(|one| *one == Some("interest"));
+        recreation_warning(retention(self.key), interest.flatten())
+    }
+
     pub(super) fn find_broken_link(self) -> Option<String> {
         let Self { situation, key, .. } = self;
-        let config = &situation.last.streams.get(key)?.info.config;
-        let warning = recreation_warning(config["retention"].as_str());
+        let wait = match situation.last.can_restart_sources(key) {
+            true => {
+                "a source can still start anew when it connects again, so wait two minutes; if it lasts, "
+            }
+            false => "",
+        };
         if let Some((upstream, fork)) = situation.forks.get(key) {
             let sign = fork.describe(&situation.label(upstream));
-            let wait = match config["mirror"].is_object() {
-                true => "",
-                false => {
-                    "a source can still start anew when it connects again, so wait two minutes; if it lasts, "
-                }
-            };
             return Some(format!(
-                "{sign}; {wait}back it up, delete it, and create it again, or pass --dismiss{warning}"
+                "{sign}; {wait}back it up, delete it, and create it again, or pass --dismiss{}",
+                self.deletion_warning()
             ));
         }
         let mut positions = situation.positions.get(key).into_iter().flatten();
-        if let Some(harm) = positions.find_map(|(source, own)| self.find_lead(source, own)) {
-            return Some(harm + warning);
+        if let Some(harm) = positions.find_map(|(source, own)| self.find_lead(source, own, wait)) {
+            return Some(harm + &self.deletion_warning());
         } else if let Some(lack) = situation.imports.find_lacking(&situation.last, key) {
             return Some(format!("it {lack}"));
         }
@@ -64,7 +73,7 @@ impl Stream<'_> {
     }
 
     /// Finds a source that is ahead of its upstream.
-    fn find_lead(self, source: &Value, position: &SourcePosition) -> Option<String> {
+    fn find_lead(self, source: &Value, position: &SourcePosition, wait: &str) -> Option<String> {
         let Self { situation, key, .. } = self;
         let upstream = (situation.imports).resolve(&key.account, UpstreamName::of(source)?)?;
         let info = Some(&situation.last.streams.get(&upstream)?.info);
@@ -81,7 +90,7 @@ impl Stream<'_> {
                 "it is ahead of its source {label}, which has lost messages; the --dry-run of its restore says where the source has to resume"
             ),
             false => format!(
-                "it is ahead of its source {label}, so {harm}; {}",
+                "it is ahead of its source {label}, so {harm}; {wait}{}",
                 restart_source(end)
             ),
         })
@@ -113,10 +122,11 @@ impl Stream<'_> {
             situation.last.streams.get(&upstream)?.info.state.last_seq,
         );
         let remedy = match situation.is_lasting {
-            true => {
-                "if that lasts two minutes and it is not full, back it up, delete it, and create it again"
-            }
-            false => "raise --time-limit to see whether that lasts",
+            true => format!(
+                "if that lasts two minutes and it is not full, back it up, delete it, and create it again{}",
+                self.deletion_warning()
+            ),
+            false => String::from("raise --time-limit to see whether that lasts"),
         };
         (own.last_seq < end).then(|| {
             format!(
@@ -133,7 +143,11 @@ impl Stream<'_> {
         let account = Some(situation.account_name(&key.account).as_str());
         let surplus = (situation.surpluses.get(key))
             .filter(|_| !is_dismissed(account, &key.name, &self.options.dismissed))?;
-        let detail = format!("{}, or pass --dismiss", describe_surplus(*surplus));
+        let detail = format!(
+            "{}, or pass --dismiss{}",
+            describe_surplus(*surplus),
+            self.deletion_warning()
+        );
         Some(Finding::new(Unknown, detail))
     }
 
@@ -144,29 +158,27 @@ impl Stream<'_> {
         let mut changed = UpstreamName::all_of(config).find_map(|name| {
             let key = resolve_saved((situation, self.options), &self.key.account, name)?;
             let (upstream, label) = (findings.get(&key)?, situation.label(&key));
-            let Some(end) = upstream.end(situation, &key) else {
-                let is_open = upstream.has_open_loss(situation, &key);
-                return is_open.then(|| Finding::new(Unknown, format!(
+            let end = upstream.end(situation, &key);
+            let reason = match end {
+                None if upstream.has_open_loss(situation, &key) => return Some(Finding::new(Unknown, format!(
                     "it has lost messages that {} has, but would skip those of its upstream {label} after a restore; restore that stream first, or keep it and create this one again",
                     self.place(backup)
-                )));
-            };
-            let reason = if is_mirror(config) && end < backup.last_sequence {
-                format!("its newest backup is ahead of sequence {end} of {label}, at which that ends")
-            } else if !self.can_fit(backup, (&key, upstream)) {
-                format!("its newest backup has other messages than {label}, which was restored or created again")
-            } else {
-                return None;
+                ))),
+                Some(end) if is_mirror(config) && end < backup.last_sequence => {
+                    format!("its newest backup is ahead of sequence {end} of {label}, at which that ends")
+                }
+                None | Some(_) if self.can_fit(backup, (&key, upstream)) => return None,
+                None | Some(_) => format!("its newest backup has other messages than {label}, which was restored or created again"),
             };
             let (loss, place) = (format!("it has lost messages, and {reason}"), self.place(backup));
             // An earlier backup of a stream with sources lacks the messages of its other ones too.
             if !is_mirror(config) {
                 return Some(Finding::new(Unknown, format!(
                     "{loss}; to keep the messages of {place}, restore it with --set sources=JSON, in which that source has another filter_subject, and the first sequence that it lacks as opt_start_seq; or create the stream again{}",
-                    recreation_warning(config.get("retention").and_then(Value::as_str))
+                    recreation_warning(config.get("retention").and_then(Value::as_str), None)
                 )));
             }
-            Some(match self.backup_up_to(end, (&key, upstream)) {
+            Some(match end.and_then(|end| self.backup_up_to(end, (&key, upstream))) {
                 Some(earlier) => self.restore(earlier, &loss),
                 None => Finding::new(Unknown, format!(
                     "{loss}; read {place} with `lifeboat cat`, and create the mirror again"
@@ -209,13 +221,17 @@ impl Stream<'_> {
             _ if may_be_damaged => Finding::new(
                 Unknown,
                 format!(
-                    "{reason}; keep a copy of its disk, delete it, and restore or create it again"
+                    "{reason}; keep a copy of its disk, delete it, and restore or create it again{}",
+                    self.deletion_warning()
                 ),
             ),
             Some(backup) => self.restore(backup, &reason),
             None => Finding::new(
                 Unknown,
-                format!("{reason}; back it up, delete it, and create it again"),
+                format!(
+                    "{reason}; back it up, delete it, and create it again{}",
+                    self.deletion_warning()
+                ),
             ),
         };
         finding.disks.clone_from(&findings[key].disks);

@@ -11,6 +11,7 @@ pub(super) mod plan_archive;
 pub(super) mod plan_stream;
 mod plan_target;
 mod replace_check;
+pub(super) mod replaced_copies;
 pub(super) mod restore_plan;
 pub(super) mod search_budget;
 pub(super) mod source_position;

@@ -5,6 +5,7 @@ use super::account_limits::exceeded_limits;
 use super::backup_span::BackupSpan;
 use super::message_size::check_message_size;
 use super::mqtt_state::check_mqtt_state;
+use super::replaced_copies::refuse_replaced_readers;
 use super::restore_plan::{Action, RestorePlan};
 use super::store_limits::check_store_limits;
 use super::stream_backup::StreamBackup;
@@ -50,6 +51,11 @@ pub(crate) async fn check_surroundings(
     // In an account, the others are restored without such a stream, so its existing one survives.
     streams.retain(|(_, plan)| is_alone || plan.obstacles.is_empty());
     check_upstreams(target, &mut streams, span).await?;
+    let all = streams.iter_mut();
+    refuse_replaced_readers(&mut Vec::from_iter(
+        all.map(|(backup, plan)| (&target.connection, *backup, &mut **plan)),
+    ));
+    streams.retain(|(_, plan)| is_alone || plan.obstacles.is_empty());
     let unknown = check_copies(target, &mut streams).await;
     surroundings.notes.extend(unknown);
     check_mqtt_state(target, streams.into_iter().map(|(_, plan)| plan)).await;

@@ -141,7 +141,10 @@ impl Survivor<'_> {
             false => self.judge_source(budget).await,
         };
         match harm {
-            Some(harm) => Err(harm + recreation_warning(self.copy.config["retention"].as_str())),
+            Some(harm) => {
+                let own = self.copy.config["retention"].as_str();
+                Err(harm + &recreation_warning(own, self.plan.text("retention")))
+            }
             None => Ok((self.copy.name().to_owned(), position)),
         }
     }

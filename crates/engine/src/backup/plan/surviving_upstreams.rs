@@ -30,7 +30,7 @@ pub(super) const RECREATE_MIRROR: &str = "delete the mirror and create it again"
 /// Returns the remedy for a source that is ahead. Servers keep one position for each filter of a source.
 pub(crate) fn restart_source(upstream_last: u64) -> String {
     format!(
-        "give that source another filter_subject (or other subject_transforms, if it has those) and opt_start_seq {}, or back up the stream, delete it and create it again",
+        "give that source another filter_subject (or other subject_transforms, if it has those) and opt_start_seq {}; for a queue as upstream, remove the source in one update and add it in the next. Or back up the stream, delete it and create it again",
         upstream_last.saturating_add(1)
     )
 }
@@ -109,7 +109,11 @@ impl<'a> Upstream<'a> {
     ) -> Option<Misfit> {
         let label = &self.label;
         let copy = format!("it has copied {label} up to sequence {position}");
-        let warning = recreation_warning(plan.text("retention"));
+        let upstream_retention = match &self.state {
+            UpstreamState::Staying(one) => one.info.config["retention"].as_str(),
+            UpstreamState::Restored(..) | UpstreamState::Absent | UpstreamState::Unknown(_) => None,
+        };
+        let warning = recreation_warning(plan.text("retention"), upstream_retention);
         let ahead = (self.end()).and_then(|end| Some((end, skipped_messages(position, end)?)));
         let recreate = format!("create this stream again in place of its restore{warning}");
         let unknown = |reason: &str| {
@@ -150,11 +154,7 @@ impl<'a> Upstream<'a> {
             }
             (UpstreamState::Staying(one), None) => match one.has_history(copied, budget).await {
                 Ok(true) => {
-                    let reader = Reader {
-                        account: backup.files.origin().account,
-                        stream: plan.stream.clone(),
-                        position,
-                    };
+                    let reader = Reader::restored((backup, plan), position);
                     Err(one.find_stall(&reader, budget).await?)
                 }
                 Ok(false) => Ok(format!(
@@ -303,6 +303,10 @@ async fn compare(
         } else {
             copied.sequence
         };
+        if let UpstreamState::Staying(one) = &upstream.state {
+            let reader = Reader::restored((backup, plan), position);
+            one.guard_jobs((&reader, plan), budget).await;
+        }
         if position > 0 && (is_mirror || kept.contains(&upstream.key)) {
             let judged = upstream.judge((backup, plan), (position, &copied), budget);
             let misfit = judged.await;
