@@ -233,3 +233,14 @@ cases! {
     restored_queues_are_healthy_only_if_their_jobs_are_done,
     replicated_queue_that_ends_with_a_gap_is_known_as_restored,
 }
+
+cases! {
+    replacements:
+    replaced_copy_costs_no_job_of_an_interest_stream,
+    plan_names_the_jobs_that_wait_for_a_lost_copy,
+    replaced_copy_takes_no_job_of_its_restored_queue,
+    mirror_that_is_ahead_does_not_lengthen_its_queue,
+    mirror_is_not_restored_onto_a_new_queue,
+    purge_behind_a_full_source_is_found,
+    source_of_a_queue_resumes_as_advised,
+}

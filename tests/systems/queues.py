@@ -263,3 +263,7 @@ async def restored_queues_are_healthy_only_if_their_jobs_are_done(path: Path) ->
             await expect_cases(worked + copied, "--backups b")
             for queue in ("W_DONE", "S_DONE"):
                 await shop.publish(queue, 3)
+        await shop.publish("W_PURGED", 3)
+        streams = (await servers.run(f"{LOGINS} --backups b/1")).json["streams"]
+        purged = next(one for one in streams if one["stream"] == "W_PURGED")
+        assert "none of its consumers has received" in purged["detail"], purged

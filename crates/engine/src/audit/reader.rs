@@ -67,11 +67,12 @@ impl Reader<'_> {
                     let info = info?;
                     let is_local =
                         (info.upstreams()).any(|one| one.name == stream && one.external.is_none());
-                    info.resting_position(stream).filter(|_| is_local)
+                    info.position_in(stream).filter(|_| is_local)
                 }
             },
             Self::System(view) => (view.survey.streams.get(&StreamKey::new(account, copy)))
-                .and_then(|seen| seen.info.resting_position(stream)),
+                .filter(|seen| view.survey.is_at_rest(seen, stream))
+                .and_then(|seen| seen.info.position_in(stream)),
         })
     }
 }

@@ -196,11 +196,10 @@ impl StreamInfo {
         self.mirror.iter().chain(&self.sources)
     }
 
-    /// Returns how far it has copied the only upstream of this name, unless it has nothing of that yet, or is receiving a
-    /// backlog.
-    pub(crate) fn resting_position(&self, upstream: &str) -> Option<u64> {
+    /// Returns how far it has copied the only upstream of this name, unless it has nothing of that yet.
+    pub(crate) fn position_in(&self, upstream: &str) -> Option<u64> {
         let mut links = self.upstreams().filter(|one| one.name == upstream);
-        let link = links.next().filter(|one| one.lag == 0)?;
+        let link = links.next()?;
         let position = match self.mirror {
             Some(_) => Some(self.state.last_seq),
             None => link.seq,

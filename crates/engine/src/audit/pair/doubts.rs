@@ -98,15 +98,16 @@ impl Pair<'_> {
         let has_caught_up = info.mirror.is_some() && info.state.last_seq >= self.baseline.cursor();
         if has_caught_up || self.baseline.had_consumer(&created_ns) {
             return None;
-        } else if !is_restored {
-            return Some(self.absence(AbsenceKind::MessagesGone, UNRELATED, false));
         }
-        let jobs = self.baseline.count_undelivered_jobs(info, &consumers.infos);
-        let what = format!(
-            "it was restored, and has lost {} since that none of its consumers has received",
-            count(jobs, "message")
-        );
-        (jobs > 0).then(|| self.absence(AbsenceKind::MessagesGone, &what, false))
+        let what = match self.baseline.count_undelivered_jobs(info, &consumers.infos) {
+            0 if is_restored => return None,
+            0 => String::from(UNRELATED),
+            jobs => format!(
+                "it was created again or restored since its backup, and has lost {} that none of its consumers has received",
+                count(jobs, "message")
+            ),
+        };
+        Some(self.absence(AbsenceKind::MessagesGone, &what, false))
     }
 
     fn find_unread_purge(self, stream: &StreamFacts, info: &StreamInfo) -> Option<Absence> {

@@ -236,19 +236,20 @@ impl Holdings {
             |one: &ConsumerInfo| one.created.as_deref().and_then(parse_time_ns) < self.read_at_ns;
         let old = live.iter().filter(|one| is_old(one));
         let (_, replaced) = self.split_consumers(old.map(|one| &one.name));
-        (!replaced.is_empty()).then(|| self.work_since(live, is_old))
+        (!replaced.is_empty()).then(|| self.work_since(live, |one, _| is_old(one)))
     }
 
-    /// Returns how far all of its consumers had come, and the most deliveries that the `live` ones have made since.
+    /// Returns how far all of its consumers had come, and the most deliveries that the `live` ones have made since. `counts_on`
+    /// says whether one has kept the acknowledgements that it had then.
     pub(super) fn work_since(
         &self,
         live: &[ConsumerInfo],
-        counts_on: impl Fn(&ConsumerInfo) -> bool,
+        counts_on: impl Fn(&ConsumerInfo, u64) -> bool,
     ) -> (Worker, u64) {
         let deliveries = live.iter().map(|one| {
-            let position = self.position(&one.name).filter(|_| counts_on(one));
-            let (acks, ..) = position.unwrap_or_default();
-            one.delivered.consumer.saturating_sub(acks)
+            let (acks, ..) = self.position(&one.name).unwrap_or_default();
+            let before = if counts_on(one, acks) { acks } else { 0 };
+            one.delivered.consumer.saturating_sub(before)
         });
         let furthest = self.positions.values().map(|(.., delivered)| *delivered);
         (

@@ -18,15 +18,16 @@ impl Baseline {
         work.map_or(0, |work| self.count_beyond(info, work))
     }
 
-    /// Counts the removed jobs of a queue that was restored from it, which its consumers have not received. The consumer of a
+    /// Counts the removed jobs of a queue that can have been restored from it, which its consumers have not received. The consumer of a
     /// copy counts from zero whenever that connects, so only [`Self::count_uncopied_jobs`] applies then.
     pub(crate) fn count_undelivered_jobs(
         &self,
         info: &StreamInfo,
         consumers: &[ConsumerInfo],
     ) -> u64 {
+        let counts_on = |one: &ConsumerInfo, acks| acks <= one.delivered.consumer;
         match is_queue(info) && consumers.iter().all(|one| reader_of(&one.config).is_none()) {
-            true => self.count_beyond(info, self.holdings.work_since(consumers, |_| true)),
+            true => self.count_beyond(info, self.holdings.work_since(consumers, counts_on)),
             false => 0,
         }
     }

@@ -1,0 +1,192 @@
+"""Cases in which the copy of a queue is replaced, deleted or saved at a bad moment."""
+
+from __future__ import annotations
+
+import shutil
+from pathlib import Path
+
+from advice import cases_of
+from copies import ACCOUNTS
+from jwts import Json
+from plain import Plain, until
+from queues import wait_empty
+from rollbacks import LOGINS
+from servers import Servers, upstream
+
+# The account and the name of each source, by its queue.
+SOURCES = {"NEAR": ("shop", "OF_NEAR"), "FAR": ("billing", "OF_FAR")}
+
+
+async def start_with_full_sources(servers: Servers, retention: str) -> dict[str, Plain]:
+    """Each source takes five jobs, and then none until it is purged or enlarged."""
+
+    async def probe() -> None:
+        for queue in SOURCES:
+            assert (await shop.api(f"CONSUMER.LIST.{queue}"))["consumers"]
+
+    await servers.start()
+    clients = {name: await servers.login(name) for name in ACCOUNTS}
+    shop = clients["shop"]
+    links: dict[str, Json] = {
+        "NEAR": {"name": "NEAR"},
+        "FAR": upstream("billing", "shop", "FAR"),
+    }
+    for queue, (account, copy) in SOURCES.items():
+        await shop.create(queue, retention=retention)
+        limits = {"max_msgs": 5, "discard": "new"}
+        await clients[account].create(copy, sources=[links[queue]], **limits)
+    await until(probe)
+    for queue, (account, copy) in SOURCES.items():
+        await clients[account].wait_for(copy, await shop.publish(queue, 5))
+    return clients
+
+
+async def expect_all_jobs(
+    clients: dict[str, Plain], jobs: dict[str, list[str]]
+) -> None:
+    for queue, (account, copy) in SOURCES.items():
+        config = (await clients[account].api(f"STREAM.INFO.{copy}"))["config"]
+        await clients[account].api(f"STREAM.UPDATE.{copy}", config | {"max_msgs": -1})
+    for queue, (account, copy) in SOURCES.items():
+        await clients[account].wait_for(copy, jobs[queue])
+
+
+async def replaced_copy_costs_no_job_of_an_interest_stream(path: Path) -> None:
+    async with Servers(path, accounts=ACCOUNTS, version="2.15.1") as servers:
+        clients = await start_with_full_sources(servers, "interest")
+        shop = clients["shop"]
+        await servers.expect(0, f"backup system b {servers.logins()}")
+        jobs = {queue: await shop.publish(queue, 10) for queue in SOURCES}
+        for queue, (account, copy) in SOURCES.items():
+            options = f"--if-exists replace --include {account}/{copy}"
+            restore = f"restore system b {options} {servers.logins()}"
+            await servers.expect(15, restore, "drops the jobs that wait")
+            await shop.add_consumer(queue, "keeper")
+            await servers.expect(0, restore)
+        await expect_all_jobs(clients, jobs)
+
+
+async def plan_names_the_jobs_that_wait_for_a_lost_copy(path: Path) -> None:
+    async with Servers(path, accounts=ACCOUNTS, version="2.15.1") as servers:
+        await start_with_full_sources(servers, "interest")
+        await servers.expect(0, "backup stream OF_NEAR b --context shop")
+        servers.stop()
+        shutil.rmtree(path / "n1/jetstream/shop/streams/OF_NEAR")
+        await servers.start()
+        shop = await servers.login("shop")
+        jobs = await shop.publish("NEAR", 10)
+        restore = "restore stream b --context shop --set max_msgs=-1"
+        await servers.expect(0, restore, "if this restore fails")
+        await shop.wait_for("OF_NEAR", jobs)
+
+
+async def replaced_copy_takes_no_job_of_its_restored_queue(path: Path) -> None:
+    async with Servers(path, accounts=ACCOUNTS, version="2.15.1") as servers:
+        clients = await start_with_full_sources(servers, "workqueue")
+        shop = clients["shop"]
+        restore = f"restore system --if-exists replace {servers.logins()}"
+        await servers.expect(0, f"backup system idle {servers.logins()}")
+        await servers.expect(0, f"{restore} idle --dry-run")
+        jobs = {queue: await shop.publish(queue, 10) for queue in SOURCES}
+        await servers.expect(0, f"backup system b {servers.logins()}")
+        result = await servers.expect(15, f"{restore} b")
+        assert result.stderr.count("would take jobs of the restored") == 4, result
+        for account, copy in SOURCES.values():
+            await clients[account].api(f"STREAM.DELETE.{copy}")
+        await servers.expect(0, f"{restore} b")
+        await expect_all_jobs(clients, jobs)
+
+
+async def mirror_that_is_ahead_does_not_lengthen_its_queue(path: Path) -> None:
+    async def feed(count: int) -> None:
+        await shop.wait_for("COPY", await shop.publish("JOBS", count))
+        await wait_empty(shop, "JOBS")
+
+    async def probe() -> None:
+        assert (await shop.api("CONSUMER.LIST.JOBS"))["consumers"]
+
+    async with Servers(path, accounts=("shop",), version="2.15.1") as servers:
+        await servers.start()
+        shop, logins = await servers.login("shop"), servers.logins()
+        await shop.create("JOBS", retention="interest")
+        await shop.create("COPY", mirror={"name": "JOBS"})
+        await until(probe)
+        await feed(10)
+        await servers.expect(0, f"backup system b/1 {logins}")
+        await feed(10)
+        await shop.api("STREAM.DELETE.JOBS")
+        await servers.expect(12, f"restore system b/1 --include shop/JOBS {logins}")
+        await servers.expect(
+            11, f"triage {logins}", "keep them with a durable consumer"
+        )
+        await servers.expect(12, f"backup system b/2 {logins}", "ahead of its upstream")
+        result = await servers.run(f"lifeboat triage --json --backups b {logins}")
+        assert cases_of(result.json)["shop/JOBS"] == "healthy", result
+
+
+async def mirror_is_not_restored_onto_a_new_queue(path: Path) -> None:
+    async with Servers(path, accounts=ACCOUNTS, version="2.15.1") as servers:
+        await servers.start()
+        shop = await servers.login("shop")
+        await shop.create("JOBS", retention="workqueue")
+        await shop.create("COPY", mirror={"name": "JOBS"})
+        await shop.wait_for("COPY", await shop.publish("JOBS", 10))
+        await wait_empty(shop, "JOBS")
+        await servers.expect(0, f"backup system b {servers.logins()}")
+        for stream in ("COPY", "JOBS"):
+            await shop.api(f"STREAM.DELETE.{stream}")
+        await shop.create("JOBS", retention="workqueue")
+        await shop.publish("JOBS", 15)
+        result = (await servers.run(f"{LOGINS} --backups b")).expect(11)
+        assert cases_of(result.json)["shop/COPY"] == "unknown", result
+
+
+async def purge_behind_a_full_source_is_found(path: Path) -> None:
+    async def probe() -> None:
+        info = await billing.api("STREAM.INFO.COPY")
+        assert info["state"]["messages"] == 5 and info["sources"][0]["lag"] > 0
+
+    async with Servers(path, accounts=ACCOUNTS, version="2.15.1") as servers:
+        await servers.start()
+        shop, billing = await servers.login("shop"), await servers.login("billing")
+        await shop.create("JOBS", retention="workqueue")
+        await shop.publish("JOBS", 15)
+        link = upstream("billing", "shop", "JOBS")
+        await billing.create("COPY", sources=[link], max_msgs=5, discard="new")
+        await until(probe)
+        await servers.expect(0, f"backup system b {servers.logins()}")
+        triage = f"triage --backups b {servers.logins()}"
+        assert "does not have" not in (await servers.run(f"lifeboat {triage}")).stdout
+        await shop.api("STREAM.PURGE.JOBS")
+        loss = "10 messages that its copy COPY does not have"
+        await until(lambda: servers.expect(11, triage, loss))
+
+
+async def source_of_a_queue_resumes_as_advised(path: Path) -> None:
+    async def set_sources(*sources: Json) -> None:
+        await shop.api("STREAM.UPDATE.COPY", config | {"sources": list(sources)})
+
+    async def expect_positions(*positions: int) -> None:
+        consumers = (await shop.api("CONSUMER.LIST.JOBS"))["consumers"]
+        assert tuple(one["delivered"]["stream_seq"] for one in consumers) == positions
+
+    async with Servers(path, accounts=("shop",), version="2.14.6") as servers:
+        await servers.start()
+        shop = await servers.login("shop")
+        await shop.create("JOBS", retention="workqueue")
+        await servers.expect(0, "backup stream JOBS b --context shop")
+        await shop.create("COPY", sources=[{"name": "JOBS"}])
+        await shop.wait_for("COPY", await shop.publish("JOBS", 5))
+        await shop.api("STREAM.DELETE.JOBS")
+        advice = "opt_start_seq 1; for a queue as upstream, remove the source"
+        await servers.expect(12, "restore stream b --context shop", advice)
+        await until(lambda: expect_positions(5))
+        result = await servers.expect(11, f"triage {servers.logins()}", advice)
+        assert "wait two minutes" not in result.stdout, result
+        config = (await shop.api("STREAM.INFO.COPY"))["config"]
+        await set_sources()
+        await until(expect_positions)
+        await set_sources(
+            {"name": "JOBS", "filter_subject": "JOBS.>", "opt_start_seq": 1}
+        )
+        await shop.wait_for("COPY", await shop.publish("JOBS", 2))
