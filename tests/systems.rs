@@ -232,6 +232,7 @@ cases! {
     copies_far_ahead_of_their_consumers_follow_again,
     restored_queues_are_healthy_only_if_their_jobs_are_done,
     replicated_queue_that_ends_with_a_gap_is_known_as_restored,
+    later_work_hides_no_purge_between_two_backups,
 }
 
 cases! {

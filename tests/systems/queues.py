@@ -267,3 +267,29 @@ async def restored_queues_are_healthy_only_if_their_jobs_are_done(path: Path) ->
         streams = (await servers.run(f"{LOGINS} --backups b/1")).json["streams"]
         purged = next(one for one in streams if one["stream"] == "W_PURGED")
         assert "none of its consumers has received" in purged["detail"], purged
+
+
+async def later_work_hides_no_purge_between_two_backups(path: Path) -> None:
+    """The backup after the purge has new jobs, or none."""
+    waiting = {"BUSY": 2, "EMPTY": 0, "DONE": 0}
+    async with Servers(path, accounts=ACCOUNTS) as servers:
+        await servers.start()
+        shop = await servers.login("shop")
+        for queue in waiting:
+            await shop.create(queue, retention="workqueue")
+            await shop.add_consumer(queue, "worker")
+            await shop.publish(queue, 20)
+        await servers.expect(0, f"backup system b/1 {servers.logins()}")
+        await work(shop, "DONE", 20)
+        for queue, jobs in waiting.items():
+            if queue != "DONE":
+                await shop.api(f"STREAM.PURGE.{queue}")
+            await shop.publish(queue, jobs)
+        await servers.expect(0, f"backup system b/2 {servers.logins()}")
+        for queue in waiting:
+            await shop.publish(queue, 100)
+            await work(shop, queue, 95)
+        await servers.expect(0, f"backup system b/3 {servers.logins()}")
+        result = (await servers.run(f"{LOGINS} --backups b")).expect(11, "lost 20")
+        expected = {"BUSY": "unknown", "EMPTY": "unknown", "DONE": "healthy"}
+        assert cases_of(result.json) == {f"shop/{k}": v for k, v in expected.items()}

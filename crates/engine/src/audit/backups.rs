@@ -30,10 +30,8 @@ pub struct BackupContent {
     pub(super) orphan: Option<(Backup, Ends)>,
     /// The earlier backups with messages, the newest first. Only the search of a system keeps them.
     pub(crate) earlier: Vec<(Backup, Baseline)>,
-    /// The times of those whose next backup, which can be an empty one, is of a stream that was not created since.
-    pub(super) continued: BTreeSet<OffsetDateTime>,
-    /// The times of those whose next backup has the same end, so that a stream created in between was restored.
-    pub(super) restored: BTreeSet<OffsetDateTime>,
+    /// The empty backups that follow one of those directly, by the time of that.
+    pub(super) empty_successors: BTreeMap<OffsetDateTime, Baseline>,
 }
 
 /// The first message and the end of a stream.
@@ -87,8 +85,7 @@ impl BackupContent {
             account,
             orphan: None,
             earlier: Vec::new(),
-            continued: BTreeSet::new(),
-            restored: BTreeSet::new(),
+            empty_successors: BTreeMap::new(),
         }
     }
 }

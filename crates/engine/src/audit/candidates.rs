@@ -1,6 +1,6 @@
 //! Chooses the newest usable backup of each stream. It is read completely and assessed with the code of `verify`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Instant;
 
@@ -158,9 +158,7 @@ fn add_newest(
         };
         found.unread += usize::from(read.is_none());
         backups.retain(|one| one.origin.compare(account) != Identity::Another);
-        let continued =
-            select_by_next(&backups, &newest, |one, next| !one.precedes_stream_of(next));
-        let restored = select_by_next(&backups, &newest, Baseline::ends_like);
+        let empty_successors = find_empty_successors(&backups);
         backups.retain(|one| one.backup.messages > 0);
         let orphan = find_orphan(&backups, &newest);
         let earlier = backups
@@ -181,8 +179,7 @@ fn add_newest(
         let content = BackupContent {
             orphan,
             earlier,
-            continued,
-            restored,
+            empty_successors,
             ..BackupContent::new(
                 read.unwrap_or_else(|| *newest.outline.unwrap_or_default()),
                 identity,
@@ -207,15 +204,11 @@ fn find_orphan(earlier: &[Candidate], newest: &Candidate) -> Option<(Backup, End
     })
 }
 
-/// Returns the times of the `earlier` backups that pass a test with the next one.
-fn select_by_next(
-    earlier: &[Candidate],
-    newest: &Candidate,
-    test: impl Fn(&Baseline, &Baseline) -> bool,
-) -> BTreeSet<OffsetDateTime> {
-    let neighbours = earlier.iter().zip(earlier.iter().chain([newest]).skip(1));
-    let selected = neighbours.filter_map(|(one, next)| {
-        test(one.outline.as_ref()?, next.outline.as_ref()?).then_some(one.backup.taken_at)
-    });
-    selected.collect()
+/// Returns the empty backups that follow one with messages, by the time of that.
+fn find_empty_successors(backups: &[Candidate]) -> BTreeMap<OffsetDateTime, Baseline> {
+    let neighbours = backups.iter().zip(backups.iter().skip(1));
+    neighbours
+        .filter(|(one, next)| one.backup.messages > 0 && next.backup.messages == 0)
+        .filter_map(|(one, next)| Some((one.backup.taken_at, *next.outline.clone()?)))
+        .collect()
 }

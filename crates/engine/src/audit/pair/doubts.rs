@@ -31,6 +31,10 @@ impl Pair<'_> {
             })
             .or_else(|| pairs.first()?.find_unread_purge(stream, info))
             .or_else(|| counted().find_map(|one| one.find_dropped_jobs(stream, info)))
+            .or_else(|| {
+                (counted().zip(counted().skip(1)))
+                    .find_map(|(later, one)| one.find_passed_jobs(later.baseline, stream, info))
+            })
             .or_else(|| counted().find_map(|one| one.find_purge_among_markers(pairs[0], info)));
         match doubt {
             None => Self::find_uncopied_jobs(pairs, stream, info).await,
@@ -70,15 +74,36 @@ impl Pair<'_> {
         stream: &StreamFacts,
         info: &StreamInfo,
     ) -> Option<Absence> {
+        let next = self.next_backup(later);
         let is_new = self.is_older_than(info)
-            && !self.content.continued.contains(&self.backup.taken_at)
+            && self.baseline.precedes_stream_of(next)
             && self.baseline.precedes_stream_of(later)
             // Otherwise it can have been restored from this backup since.
             && !later.precedes(info.created.as_deref())
             && self.baseline.ends_before(later);
-        let is_restored =
-            self.baseline.ends_like(later) || self.content.restored.contains(&self.backup.taken_at);
+        let is_restored = self.baseline.ends_like(next);
         is_new.then(|| self.unless_continued(info, &listed_consumers(stream), is_restored))?
+    }
+
+    /// Returns the backup that follows this one. `later` is the next one with messages, or the newest.
+    fn next_backup<'b>(&'b self, later: &'b Baseline) -> &'b Baseline {
+        (self.content.empty_successors.get(&self.backup.taken_at)).unwrap_or(later)
+    }
+
+    /// The deliveries of later jobs soon hide a purge from the counts of a worker, but not from those in the next backup.
+    fn find_passed_jobs(
+        self,
+        later: &Baseline,
+        stream: &StreamFacts,
+        info: &StreamInfo,
+    ) -> Option<Absence> {
+        let next = self.next_backup(later);
+        let jobs = (self.baseline).count_passed_jobs(next, info, &stream.consumers);
+        let what = format!(
+            "before its next backup, it lost {} that its worker had not received",
+            count(jobs, "message")
+        );
+        (jobs > 0).then(|| self.absence(AbsenceKind::MessagesGone, &what, false))
     }
 
     /// Whether the stream was created after the backup, and that has messages which a restore would keep.

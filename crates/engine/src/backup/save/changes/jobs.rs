@@ -1,4 +1,4 @@
-//! Counts the jobs that a queue has lost, if no worker from the time of its backup accounts for them.
+//! Counts the jobs that a queue has lost, where the present counts of the worker of its backup do not show them.
 
 use super::baseline::Baseline;
 use super::worker::{Worker, undelivered};
@@ -30,6 +30,22 @@ impl Baseline {
             true => self.count_beyond(info, self.holdings.work_since(consumers, counts_on)),
             false => 0,
         }
+    }
+
+    /// Counts the removed jobs that its worker had passed at a later backup without receiving them.
+    pub(crate) fn count_passed_jobs(
+        &self,
+        later: &Self,
+        info: &StreamInfo,
+        consumers: &[ConsumerInfo],
+    ) -> u64 {
+        let [own, then] = [self, later].map(|one| one.holdings.with_worker_among(consumers).worker);
+        let Some((own, then)) = own.zip(then) else {
+            return 0;
+        };
+        let passed = (self.live.rank(then.sequence)).saturating_sub(self.live.rank(own.sequence));
+        let removed = self.count_beyond(info, (own, 0));
+        undelivered(passed.min(removed), own.deliveries_until(then))
     }
 
     /// Counts the removed jobs after the position of a copy that receives all of them.

@@ -85,8 +85,13 @@ impl Worker {
     pub(super) fn deliveries_in(self, consumers: &[ConsumerInfo]) -> Option<u64> {
         let led = (consumers.iter()).filter(|one| one.cluster.is_none() || one.leader().is_some());
         let mut workers = led.filter_map(|one| Self::of(one.into()));
-        let now = workers.find(|one| one.created_ns == self.created_ns)?;
-        now.deliveries.checked_sub(self.deliveries)
+        self.deliveries_until(workers.find(|one| one.created_ns == self.created_ns)?)
+    }
+
+    /// Returns the number of deliveries up to a later state, if that is of the same consumer.
+    pub(super) fn deliveries_until(self, later: Self) -> Option<u64> {
+        let own = later.deliveries.checked_sub(self.deliveries);
+        own.filter(|_| later.created_ns == self.created_ns)
     }
 }
 
