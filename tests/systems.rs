@@ -233,6 +233,7 @@ cases! {
     restored_queues_are_healthy_only_if_their_jobs_are_done,
     replicated_queue_that_ends_with_a_gap_is_known_as_restored,
     later_work_hides_no_purge_between_two_backups,
+    copy_hides_no_purge_of_the_jobs_of_a_worker,
 }
 
 cases! {

@@ -293,3 +293,18 @@ async def later_work_hides_no_purge_between_two_backups(path: Path) -> None:
         result = (await servers.run(f"{LOGINS} --backups b")).expect(11, "lost 20")
         expected = {"BUSY": "unknown", "EMPTY": "unknown", "DONE": "healthy"}
         assert cases_of(result.json) == {f"shop/{k}": v for k, v in expected.items()}
+
+
+async def copy_hides_no_purge_of_the_jobs_of_a_worker(path: Path) -> None:
+    async with Servers(path, accounts=("shop",), version="2.15.1") as servers:
+        await servers.start()
+        shop = await servers.login("shop")
+        await shop.create("JOBS", retention="interest")
+        await shop.add_consumer("JOBS", "worker")
+        await shop.create("COPY", sources=[{"name": "JOBS"}])
+        await shop.wait_for("COPY", await shop.publish("JOBS", 10))
+        await servers.expect(0, f"backup system b {servers.logins()}")
+        await servers.rebuild()
+        await servers.expect(0, f"restore system b {servers.logins()}")
+        await (await servers.login("shop")).api("STREAM.PURGE.JOBS")
+        await servers.expect(11, f"triage --backups b {servers.logins()}", "lost 10")

@@ -18,18 +18,23 @@ impl Baseline {
         work.map_or(0, |work| self.count_beyond(info, work))
     }
 
-    /// Counts the removed jobs of a queue that can have been restored from it, which its consumers have not received. The consumer of a
-    /// copy counts from zero whenever that connects, so only [`Self::count_uncopied_jobs`] applies then.
+    /// Counts the removed jobs of a queue that can have been restored from it, which its workers have not received. The consumer of
+    /// a copy counts from zero whenever that connects, so beside one, only a worker that needs every job shows a loss.
     pub(crate) fn count_undelivered_jobs(
         &self,
         info: &StreamInfo,
         consumers: &[ConsumerInfo],
     ) -> u64 {
-        let counts_on = |one: &ConsumerInfo, acks| acks <= one.delivered.consumer;
-        match is_queue(info) && consumers.iter().all(|one| reader_of(&one.config).is_none()) {
-            true => self.count_beyond(info, self.holdings.work_since(consumers, counts_on)),
-            false => 0,
+        let workers = consumers
+            .iter()
+            .filter(|one| reader_of(&one.config).is_none());
+        let workers = Vec::from_iter(workers.cloned());
+        let needs_all = workers.iter().any(|one| Worker::of(one.into()).is_some());
+        if !is_queue(info) || (workers.len() < consumers.len() && !needs_all) {
+            return 0;
         }
+        let counts_on = |one: &ConsumerInfo, acks| acks <= one.delivered.consumer;
+        self.count_beyond(info, self.holdings.work_since(&workers, counts_on))
     }
 
     /// Counts the removed jobs that its worker had passed at a later backup without receiving them.
