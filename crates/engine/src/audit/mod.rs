@@ -49,7 +49,6 @@ pub use coverage::{BackupCoverage, age, coverage, messages_since};
 pub(crate) use dismissal::{dismissal_of, is_account_dismissed, is_dismissed};
 pub use facts::{Facts, StreamFacts, Unchecked};
 pub use finding::{Finding, Kind, Severity};
-pub(crate) use pair::MAX_EARLIER_READS;
 pub use replica_counts::Agreement;
 pub(crate) use replica_histories::{Difference, LASTING, compare_replicas};
 pub use rules::Rules;

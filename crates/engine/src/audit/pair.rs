@@ -20,7 +20,7 @@ use crate::jetstream::{RequestError, StreamInfo};
 use lifeboat_archive::model::{Identity, count};
 
 /// The most earlier backups of a stream for which a message is read.
-pub(crate) const MAX_EARLIER_READS: usize = 7;
+pub(super) const MAX_EARLIER_READS: usize = 7;
 const UNKNOWN_ACCOUNT: &str =
     "whether these backups are of this account, because they or the servers do not name it";
 const UNREAD: &str = "whether these streams were rolled back, because `STREAM.MSG.GET` is denied or could close a leaf connection";

@@ -14,8 +14,11 @@ use super::backups::{AccountBackups, Backup, BackupContent, Backups, RejectedBac
 use super::candidates::{Reading, read_earlier_gaps};
 use super::facts::Facts;
 use super::finding::Kind;
+use super::pair::MAX_EARLIER_READS;
 use super::reader::Reader;
 use super::search::Search;
+use crate::backup::Baseline;
+use crate::copies::StreamKey;
 use crate::jetstream::Connection;
 use lifeboat_archive::ReadCallback;
 use lifeboat_archive::model::{Identity, NameFilter, Origin, count, parse_time_ns};
@@ -291,6 +294,20 @@ impl SystemBackups {
                 }));
             }
         }
+    }
+
+    /// Returns the newest backups of a stream, the newest first.
+    pub(crate) fn recent<'a>(
+        &'a self,
+        key: &StreamKey,
+    ) -> impl Iterator<Item = (&'a Backup, &'a Baseline)> + use<'a> {
+        let saved = self.accounts.get(&key.account).and_then(|one| {
+            (one.found.backups.newest.get(&key.name)).zip(one.found.contents.get(&key.name))
+        });
+        saved.into_iter().flat_map(|(newest, content)| {
+            let earlier = content.earlier.iter().take(MAX_EARLIER_READS);
+            std::iter::once((newest, &content.baseline)).chain(earlier.map(|(one, own)| (one, own)))
+        })
     }
 
     /// Returns when the newest saved JWT of each account was issued, by id.

@@ -9,7 +9,9 @@ use super::connection::Connection;
 use super::error::Result;
 use super::memory::KnownConsumer;
 use super::stream::{ClusterInfo, ConfigResponse};
-use lifeboat_archive::model::{SequencePair, inactive_threshold, is_durable, is_short_lived};
+use lifeboat_archive::model::{
+    SequencePair, filter_subjects, inactive_threshold, is_durable, is_short_lived,
+};
 
 /// The configuration and state of a consumer, as reported by its leader.
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -40,6 +42,12 @@ pub(crate) fn is_lasting(config: &Map<String, Value>) -> bool {
         && config.get("sourcing") != Some(&Value::Bool(true))
 }
 
+/// Whether a consumer receives every message of its stream.
+pub(crate) fn receives_all(config: &Map<String, Value>) -> bool {
+    filter_subjects(config).all(|filter| filter == ">")
+        && (config.get("deliver_policy")).is_none_or(|policy| policy == "all")
+}
+
 impl ConsumerInfo {
     /// Whether the consumer is durable, so that servers keep it while no client uses it.
     pub fn is_durable(&self) -> bool {
@@ -49,6 +57,11 @@ impl ConsumerInfo {
     /// Returns the leader's server name, if there is a leader.
     pub fn leader(&self) -> Option<&str> {
         self.cluster.as_ref()?.leader()
+    }
+
+    /// Whether its counts are current, because it has a leader or needs none.
+    pub(crate) fn is_led(&self) -> bool {
+        self.cluster.is_none() || self.leader().is_some()
     }
 }
 

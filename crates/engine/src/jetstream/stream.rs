@@ -181,6 +181,11 @@ impl StreamInfo {
             .is_none_or(ClusterInfo::is_from_leader)
     }
 
+    /// Whether it is a work queue or an interest stream, which remove what their consumers have acknowledged.
+    pub(crate) fn is_queue(&self) -> bool {
+        (self.config["retention"].as_str()).is_some_and(|policy| policy != "limits")
+    }
+
     /// Whether the stream has the messages of another one at the same sequences, for all subjects.
     pub fn is_full_mirror(&self) -> bool {
         let mirror = &self.config["mirror"];

@@ -156,7 +156,7 @@ impl Pair<'_> {
         upstream: &StreamInfo,
         position: Option<u64>,
     ) -> jetstream::Result<Option<String>> {
-        let Some(position) = position.filter(|_| upstream.config["retention"] != "limits") else {
+        let Some(position) = position.filter(|_| upstream.is_queue()) else {
             return Ok(None);
         };
         let listing = self.upstream_login.list_consumers(upstream.name());

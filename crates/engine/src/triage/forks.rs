@@ -6,7 +6,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::finding::list;
 use super::situation::Situation;
-use crate::audit::{MAX_EARLIER_READS, SystemBackups};
+use crate::audit::SystemBackups;
 use crate::backup::for_each_account;
 use crate::copies::{StreamKey, UpstreamName};
 use crate::forks::{Depth, Fork, Link, Readable};
@@ -123,8 +123,9 @@ impl Situation {
         let other = self.readable(upstream, deadline).await?;
         let nodes = self.last.streams[upstream].replicas.keys();
         let starts_ns = nodes.filter_map(|node| self.starts_ns.get(node).copied());
-        let sequences = backups.and_then(|all| first_after_backups(upstream, all));
-        let anchors = (sequences.unwrap_or_default(), starts_ns.collect());
+        let sequences = (backups.into_iter().flat_map(|all| all.recent(upstream)))
+            .map(|(backup, _)| backup.last_sequence.saturating_add(1));
+        let anchors = (sequences.collect(), starts_ns.collect());
         Ok(Link::open([own, other], name, anchors).await?)
     }
 
@@ -143,18 +144,4 @@ impl Situation {
         let login = login.guarded(info).await;
         Ok(Readable { login, info })
     }
-}
-
-/// Returns the first sequence after each recent backup of a stream.
-fn first_after_backups(key: &StreamKey, backups: &SystemBackups) -> Option<BTreeSet<u64>> {
-    let found = &backups.accounts.get(&key.account)?.found;
-    let earlier = found.contents.get(&key.name)?.earlier.iter();
-    let ends = earlier
-        .take(MAX_EARLIER_READS)
-        .map(|one| &one.0)
-        .chain(found.backups.newest.get(&key.name));
-    Some(
-        ends.map(|one| one.last_sequence.saturating_add(1))
-            .collect(),
-    )
 }

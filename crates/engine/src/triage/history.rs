@@ -210,9 +210,7 @@ impl Stream<'_> {
             let remedy = match absence.kind {
                 AbsenceKind::PositionGone => "",
                 // It has removed the jobs that are done, and a work queue accepts no position.
-                AbsenceKind::ConsumerGone if seen.info.config["retention"] != "limits" => {
-                    "; create it again"
-                }
+                AbsenceKind::ConsumerGone if seen.info.is_queue() => "; create it again",
                 AbsenceKind::ConsumerGone => {
                     "; create it again at the position that `lifeboat info` shows for the backup"
                 }

@@ -6,9 +6,9 @@ use tokio::time::{Instant, timeout_at};
 
 use super::links::resolve_saved;
 use super::options::TriageOptions;
-use super::situation::{Misfit, Situation};
-use crate::audit::{Backup, MAX_EARLIER_READS, SystemBackups};
-use crate::backup::{Baseline, SearchBudget, StayingUpstream, UNRELATED, for_each_account};
+use super::situation::{Situation, UnfitBackup};
+use crate::audit::SystemBackups;
+use crate::backup::{SearchBudget, StayingUpstream, UNRELATED, for_each_account};
 use crate::copies::{StreamKey, UpstreamName};
 
 impl Situation {
@@ -18,24 +18,24 @@ impl Situation {
         &self,
         (backups, options): (&SystemBackups, &TriageOptions),
         deadline: Instant,
-    ) -> BTreeSet<Misfit> {
+    ) -> BTreeSet<UnfitBackup> {
         let budget = &SearchBudget::new(deadline.saturating_duration_since(Instant::now()));
         let keys = (backups.accounts.iter())
             .flat_map(|(id, one)| (one.found.contents.keys()).map(|name| StreamKey::new(id, name)));
         let (mut misfits, mut checks) = (BTreeSet::new(), Vec::new());
         for key in keys {
-            for (backup, baseline) in recent_backups(backups, &key) {
+            for (backup, baseline) in backups.recent(&key) {
                 let links = (baseline.topology().into_iter()).flat_map(UpstreamName::all_of);
                 let links = links.filter_map(|name| {
                     resolve_saved((self, options), &key.account, name)
                         .zip(baseline.last_copied(name))
                 });
                 for (upstream, copied) in links {
-                    let misfit = |upstream_time| Misfit {
+                    let misfit = |upstream_time| UnfitBackup {
                         copy: (key.clone(), backup.taken_at),
                         upstream: (upstream.clone(), upstream_time),
                     };
-                    let later = recent_backups(backups, &upstream)
+                    let later = (backups.recent(&upstream))
                         .filter(|(_, other)| other.begins_after(&copied, backup.taken_at));
                     misfits.extend(later.map(|(other, _)| misfit(Some(other.taken_at))));
                     if let Some(staying) = self.find_staying(&upstream, &key, backups) {
@@ -60,7 +60,7 @@ impl Situation {
         backups: &SystemBackups,
     ) -> Option<StayingUpstream> {
         let info = &self.last.streams.get(upstream)?.info;
-        let (saved, _) = recent_backups(backups, copy).next()?;
+        let (saved, _) = backups.recent(copy).next()?;
         let is_in_order = self.last.streams.get(copy).is_some_and(|own| {
             let reached = own.info.state.reached_sequence();
             let is_ahead = own.info.mirror.is_some() && info.state.last_seq < reached;
@@ -73,18 +73,4 @@ impl Situation {
             reader: self.logins.get(&upstream.account).cloned(),
         })
     }
-}
-
-/// Returns the newest backups of a stream, the newest first.
-fn recent_backups<'a>(
-    backups: &'a SystemBackups,
-    key: &StreamKey,
-) -> impl Iterator<Item = (&'a Backup, &'a Baseline)> + use<'a> {
-    let saved = backups.accounts.get(&key.account).and_then(|one| {
-        (one.found.backups.newest.get(&key.name)).zip(one.found.contents.get(&key.name))
-    });
-    saved.into_iter().flat_map(|(newest, content)| {
-        let earlier = content.earlier.iter().take(MAX_EARLIER_READS);
-        std::iter::once((newest, &content.baseline)).chain(earlier.map(|(one, own)| (one, own)))
-    })
 }

@@ -19,7 +19,7 @@ const RESCUES_SINCE: Version = Version::new(2, 15, 0);
 
 /// The backup of a copy that has another history than an upstream, or than a backup of that. Their times name the backups.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Misfit {
+pub(super) struct UnfitBackup {
     pub(super) copy: (StreamKey, OffsetDateTime),
     pub(super) upstream: (StreamKey, Option<OffsetDateTime>),
 }
@@ -50,7 +50,7 @@ pub(super) struct Situation {
     pub(super) absences: BTreeMap<StreamKey, Vec<Absence>>,
     /// The copies that differ from an upstream, each with that.
     pub(super) forks: BTreeMap<StreamKey, (StreamKey, Fork)>,
-    pub(super) misfits: BTreeSet<Misfit>,
+    pub(super) misfits: BTreeSet<UnfitBackup>,
     /// The mirrors that count more messages than they have, with that number.
     pub(super) surpluses: BTreeMap<StreamKey, u64>,
     /// Only its checks that were not made are used.

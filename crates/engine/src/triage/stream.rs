@@ -8,7 +8,7 @@ use time::OffsetDateTime;
 use super::finding::Finding;
 use super::options::TriageOptions;
 use super::result::Case::{NeedsRestore, Unknown};
-use super::situation::{Misfit, Situation};
+use super::situation::{Situation, UnfitBackup};
 use crate::audit::{Absence, AccountBackups, Backup, Severity, span_text};
 use crate::backup::Baseline;
 use crate::copies::StreamKey;
@@ -62,7 +62,7 @@ impl<'a> Stream<'a> {
 
     /// Whether a backup of this copy is not known to have another history than an upstream has after the plan.
     pub(super) fn can_fit(self, backup: &Backup, (key, upstream): (&StreamKey, &Finding)) -> bool {
-        !self.situation.misfits.contains(&Misfit {
+        !self.situation.misfits.contains(&UnfitBackup {
             copy: (self.key.clone(), backup.taken_at),
             upstream: (
                 key.clone(),

@@ -284,8 +284,7 @@ impl Holdings {
         let skips = starts_at_end(&now.config)
             && passed > now.delivered.consumer
             && (is_reset || has_too_few());
-        let is_led = now.cluster.is_none() || now.leader().is_some();
-        (is_led && (repeats || skips)).then_some(floor)
+        (now.is_led() && (repeats || skips)).then_some(floor)
     }
 
     fn position(&self, name: &str) -> Option<Position> {

@@ -3,7 +3,7 @@
 use super::baseline::Baseline;
 use super::worker::{Worker, undelivered};
 use crate::backup::plan::sourcing_consumers::reader_of;
-use crate::jetstream::{ConsumerInfo, StreamInfo};
+use crate::jetstream::{ConsumerInfo, StreamInfo, receives_all};
 
 impl Baseline {
     /// Counts the removed jobs of a queue that only consumers can have received which were deleted since.
@@ -13,7 +13,7 @@ impl Baseline {
         consumers: &[ConsumerInfo],
     ) -> u64 {
         // A restore creates all consumers again.
-        let has_own_consumers = is_queue(info) && !self.precedes(info.created.as_deref());
+        let has_own_consumers = info.is_queue() && !self.precedes(info.created.as_deref());
         let work = (self.holdings.work_of_replaced(consumers)).filter(|_| has_own_consumers);
         work.map_or(0, |work| self.count_beyond(info, work))
     }
@@ -29,8 +29,8 @@ impl Baseline {
             .iter()
             .filter(|one| reader_of(&one.config).is_none());
         let workers = Vec::from_iter(workers.cloned());
-        let needs_all = workers.iter().any(|one| Worker::of(one.into()).is_some());
-        if !is_queue(info) || (workers.len() < consumers.len() && !needs_all) {
+        let needs_all = workers.iter().any(|one| receives_all(&one.config));
+        if !info.is_queue() || (workers.len() < consumers.len() && !needs_all) {
             return 0;
         }
         let counts_on = |one: &ConsumerInfo, acks| acks <= one.delivered.consumer;
@@ -73,11 +73,7 @@ pub(crate) fn full_copies<'a>(
     consumers: &'a [ConsumerInfo],
 ) -> impl Iterator<Item = (&'a str, &'a str)> {
     let all = consumers.iter();
-    let all = all.filter(|one| is_queue(info) && Worker::of((*one).into()).is_some());
+    let all = all.filter(|one| info.is_queue() && receives_all(&one.config));
     all.filter_map(|one| reader_of(&one.config))
         .filter_map(|(stream, account)| Some((stream, account?)))
-}
-
-fn is_queue(info: &StreamInfo) -> bool {
-    (info.config["retention"].as_str()).is_some_and(|policy| policy != "limits")
 }

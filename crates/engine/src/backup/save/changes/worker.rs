@@ -3,9 +3,9 @@
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use crate::jetstream::{Connection, ConsumerInfo, StreamInfo};
+use crate::jetstream::{Connection, ConsumerInfo, StreamInfo, receives_all};
 use lifeboat_archive::Consumer;
-use lifeboat_archive::model::{SequencePair, filter_subjects, parse_time_ns};
+use lifeboat_archive::model::{SequencePair, parse_time_ns};
 
 /// What a backup records of a consumer.
 #[derive(Clone, Copy)]
@@ -54,11 +54,9 @@ pub(super) struct Worker {
 
 impl Worker {
     pub(super) fn of(consumer: ConsumerSummary<'_>) -> Option<Self> {
-        let policy = consumer.config.get("deliver_policy");
-        let has_all = filter_subjects(consumer.config).all(|filter| filter == ">")
-            && policy.is_none_or(|policy| policy == "all");
+        let created = consumer.created.filter(|_| receives_all(consumer.config));
         Some(Self {
-            created_ns: parse_time_ns(consumer.created.filter(|_| has_all)?)?,
+            created_ns: parse_time_ns(created?)?,
             sequence: consumer.delivered.stream,
             deliveries: consumer.delivered.consumer,
         })
@@ -83,7 +81,7 @@ impl Worker {
     }
 
     pub(super) fn deliveries_in(self, consumers: &[ConsumerInfo]) -> Option<u64> {
-        let led = (consumers.iter()).filter(|one| one.cluster.is_none() || one.leader().is_some());
+        let led = consumers.iter().filter(|one| one.is_led());
         let mut workers = led.filter_map(|one| Self::of(one.into()));
         self.deliveries_until(workers.find(|one| one.created_ns == self.created_ns)?)
     }
