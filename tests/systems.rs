@@ -239,6 +239,8 @@ cases! {
 cases! {
     replacements:
     replaced_copy_costs_no_job_of_an_interest_stream,
+    unlisted_consumer_of_a_copy_can_have_jobs,
+    copy_is_not_replaced_while_only_it_has_jobs,
     plan_names_the_jobs_that_wait_for_a_lost_copy,
     replaced_copy_takes_no_job_of_its_restored_queue,
     mirror_that_is_ahead_does_not_lengthen_its_queue,

@@ -9,7 +9,7 @@ from advice import cases_of
 from copies import ACCOUNTS
 from jwts import Json
 from plain import Plain, until
-from queues import wait_empty
+from queues import wait_empty, work
 from rollbacks import LOGINS
 from servers import Servers, upstream
 
@@ -61,9 +61,61 @@ async def replaced_copy_costs_no_job_of_an_interest_stream(path: Path) -> None:
             options = f"--if-exists replace --include {account}/{copy}"
             restore = f"restore system b {options} {servers.logins()}"
             await servers.expect(15, restore, "drops the jobs that wait")
+            config = {"durable_name": "brief", "inactive_threshold": 600 * 10**9}
+            body = {"stream_name": queue, "config": config}
+            await shop.api(f"CONSUMER.CREATE.{queue}.brief", body)
+            await servers.expect(15, restore, "drops the jobs that wait")
             await shop.add_consumer(queue, "keeper")
             await servers.expect(0, restore)
         await expect_all_jobs(clients, jobs)
+
+
+async def unlisted_consumer_of_a_copy_can_have_jobs(path: Path) -> None:
+    """Old servers hide that consumer. A worker has received the first job."""
+    async with Servers(path, accounts=("shop",), version="2.12.8") as servers:
+        await servers.start()
+        shop = await servers.login("shop")
+        await shop.create("JOBS", retention="interest")
+        await shop.add_consumer("JOBS", "worker")
+        await shop.create("COPY", sources=[{"name": "JOBS"}])
+        await shop.wait_for("COPY", await shop.publish("JOBS", 3))
+        await work(shop, "JOBS", 1)
+        await servers.expect(0, "backup stream COPY b --context shop")
+        restore = "restore stream b --if-exists replace --context shop --dry-run"
+        await servers.expect(15, restore, "drops the jobs that wait")
+        await work(shop, "JOBS", 2)
+        await wait_empty(shop, "JOBS")
+        await servers.expect(0, restore)
+
+
+async def copy_is_not_replaced_while_only_it_has_jobs(
+    path: Path,
+) -> None:
+    async with Servers(path, accounts=("shop",), version="2.15.1") as servers:
+        await servers.start()
+        shop = await servers.login("shop")
+        await shop.create("JOBS", retention="workqueue")
+        await shop.create("COPY", sources=[{"name": "JOBS"}], max_msgs=5, discard="new")
+        jobs = await shop.publish("JOBS", 5)
+        await shop.wait_for("COPY", jobs)
+        jobs += await shop.publish("JOBS", 10)
+        await servers.expect(0, "backup account b --context shop")
+        replace = "--if-exists replace --context shop"
+        await servers.expect(0, f"restore stream b/COPY {replace} --dry-run")
+        config = (await shop.api("STREAM.INFO.COPY"))["config"]
+        await shop.api("STREAM.UPDATE.COPY", config | {"max_msgs": -1})
+        await shop.wait_for("COPY", jobs)
+        await wait_empty(shop, "JOBS")
+        await servers.expect(
+            15, f"restore stream b/COPY {replace}", "only the existing"
+        )
+        await shop.api("STREAM.DELETE.COPY")
+        await servers.expect(
+            0, f"restore stream b/COPY {replace} --dry-run", "from sequence 6 to 15"
+        )
+        await servers.expect(0, f"restore stream b/JOBS {replace}")
+        await servers.expect(0, f"restore stream b/COPY {replace} --set max_msgs=-1")
+        await shop.wait_for("COPY", jobs)
 
 
 async def plan_names_the_jobs_that_wait_for_a_lost_copy(path: Path) -> None:

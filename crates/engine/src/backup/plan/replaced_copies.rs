@@ -1,18 +1,17 @@
 //! Keeps the replacement of a mirror or a source from costing the jobs of a queue that it reads.
 //!
 //! Its deletion removes its consumer, with which an interest stream drops the jobs that wait. And until then, it takes the jobs of
-//! a queue that is restored before it.
+//! a queue that is restored before it. Those that it has taken since its backup are only in it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::restore_plan::{Action, RestorePlan};
-use super::search_budget::SearchBudget;
-use super::sourcing_consumers::{Reader, reader_of};
+use super::sourcing_consumers::reader_of;
 use super::stream_backup::StreamBackup;
-use super::upstream_history::StayingUpstream;
 use crate::copies::{StreamKey, UpstreamName};
-use crate::jetstream::{Connection, ConsumerInfo};
-use lifeboat_archive::model::filter_subjects;
+use crate::jetstream::{
+    Connection, ConsumerInfo, ConsumerList, StreamInfo, is_lasting, receives_all,
+};
 
 /// Adds an obstacle to each restored queue whose jobs a replaced copy would take, and to its replaced copies.
 pub(crate) fn refuse_replaced_readers(
@@ -54,50 +53,77 @@ pub(crate) fn refuse_replaced_readers(
 
 /// Whether a consumer keeps all jobs of an interest stream, because no client reads through it.
 fn holds_jobs(consumer: &ConsumerInfo) -> bool {
+    let config = &consumer.config;
     consumer.delivered.consumer == 0
-        && reader_of(&consumer.config).is_none()
-        && filter_subjects(&consumer.config).all(|filter| filter == ">")
-        && (consumer.config.get("deliver_policy")).is_none_or(|policy| policy == "all")
+        && consumer.is_led()
+        && reader_of(config).is_none()
+        && is_lasting(config)
+        && receives_all(config)
 }
 
-impl StayingUpstream {
-    /// Adds an obstacle to the replacement of a copy, if this stream would drop jobs that wait for that. A failed restore deletes
-    /// the copy too, but refusing every restore for that would block the recovery.
-    pub(super) async fn guard_jobs(
-        &self,
-        (copy, plan): (&Reader, &mut RestorePlan),
-        budget: &SearchBudget,
+/// Whether the consumers of a stream show that no job waits for a copy. Servers up to 2.12 do not list its consumer, and its
+/// account can have another id than in its backup.
+fn is_idle(copy: &str, consumers: &ConsumerList) -> bool {
+    let own = consumers.infos.iter();
+    let mut own = own
+        .filter(|one| reader_of(&one.config).is_some_and(|(stream, _)| stream == copy))
+        .peekable();
+    consumers.unresponsive.is_empty()
+        && own.peek().is_some()
+        && own.all(|one| one.is_led() && one.num_pending == 0 && one.num_ack_pending == 0)
+}
+
+impl RestorePlan {
+    /// Adds an obstacle to the replacement of a copy, unless its upstream is known to drop no jobs that wait for it. A failed
+    /// restore deletes the copy too, but refusing every restore for that would block the recovery.
+    pub(super) fn guard_waiting_jobs(
+        &mut self,
+        upstream: &StreamInfo,
+        consumers: Option<&ConsumerList>,
     ) {
-        if !plan.sends_messages() || self.info.config["retention"] != "interest" {
+        let is_kept = consumers.is_some_and(|all| all.infos.iter().any(holds_jobs));
+        if !self.sends_messages() || upstream.config["retention"] != "interest" || is_kept {
             return;
         }
-        let (name, has_jobs) = (self.info.name(), self.info.state.messages > 0);
-        let listed = match &self.reader {
-            Some(login) => budget.run(Box::pin(login.list_consumers(name))).await,
-            None => None,
-        };
-        let consumers = listed.map(|all| all.infos).unwrap_or_default();
-        if consumers.iter().any(holds_jobs) {
-            return;
-        }
-        // Servers up to 2.12 do not list the consumer of a copy.
-        let mut own = consumers.iter().filter(|one| copy.uses(&one.config));
-        let has_waiting = own.any(|one| one.num_pending > 0 || one.num_ack_pending > 0)
-            || (has_jobs && consumers.is_empty());
+        let (name, is_led) = (upstream.name(), upstream.is_from_leader());
+        let has_none =
+            upstream.state.messages == 0 || consumers.is_some_and(|all| is_idle(&self.stream, all));
         let remedy = format!(
-            "create a durable consumer of {name} that no client uses, and delete it when the restored stream has connected"
+            "create a durable consumer of {name} that no client uses, without inactive_threshold, and delete it when the restored stream has connected"
         );
-        match (plan.action == Action::Replace, has_waiting) {
-            (true, true) => plan.obstacles.push(format!(
+        match (self.action == Action::Replace, is_led && has_none) {
+            (true, false) if !is_led => self.obstacles.push(format!(
+                "its upstream {name} is an interest stream without a leader, so it is unknown whether it drops jobs when the existing stream is deleted; recover {name} first"
+            )),
+            (true, false) => self.obstacles.push(format!(
                 "its upstream {name} is an interest stream, and drops the jobs that wait for the existing stream when that is deleted; {remedy}"
             )),
-            (true, false) => plan.notes.push(format!(
+            (true, true) => self.notes.push(format!(
                 "its upstream {name} is an interest stream, and keeps no jobs for it during the replacement; stop the publishers, or {remedy}"
             )),
-            (false, true) => plan.notes.push(format!(
+            (false, false) => self.notes.push(format!(
                 "its upstream {name} is an interest stream, and can drop the jobs that wait for it if this restore fails; to be safe, {remedy}"
             )),
-            (false, false) => {}
+            (false, true) => {}
+        }
+    }
+
+    /// Names the jobs after the position of a copy that its queue no longer has. Other copies catch up after a replacement,
+    /// but these would be in neither stream.
+    pub(super) fn guard_taken_jobs(&mut self, upstream: &StreamInfo, position: u64) {
+        let (name, first) = (upstream.name(), position.saturating_add(1));
+        let last = upstream.state.first_seq.saturating_sub(1);
+        if !self.sends_messages() || !upstream.is_queue() || last < first {
+            return;
+        }
+        let has_taken = (self.existing.iter()).any(|one| one.last_sequence > self.last_sequence);
+        let gap =
+            format!("its upstream {name} has removed the jobs from sequence {first} to {last}");
+        match self.action == Action::Replace && has_taken {
+            true => self.obstacles.push(format!(
+                "{gap}, so only the existing stream has them; to go back anyway, back it up and delete it, and if a backup of {name} has those jobs, restore that first"
+            )),
+            false => (self.notes).push(format!("{gap}, so it will not receive those")),
         }
     }
 }

@@ -6,7 +6,6 @@
 use serde_json::{Map, Value};
 
 use super::restore_plan::RestorePlan;
-use super::stream_backup::StreamBackup;
 use crate::jetstream::ConsumerInfo;
 
 /// A mirror or a source, and how far it has copied its upstream.
@@ -45,15 +44,15 @@ pub(crate) fn describe_reset((stream, consumer): (&str, &str), next: &str) -> St
 }
 
 impl Reader {
-    pub(super) fn restored((backup, plan): (&StreamBackup, &RestorePlan), position: u64) -> Self {
+    pub(super) fn of(plan: &RestorePlan, account: Option<String>, position: u64) -> Self {
         Self {
-            account: backup.files.origin().account,
+            account,
             stream: plan.stream.clone(),
             position,
         }
     }
 
-    pub(super) fn uses(&self, config: &Map<String, Value>) -> bool {
+    fn uses(&self, config: &Map<String, Value>) -> bool {
         reader_of(config).is_some_and(|(stream, account)| {
             stream == self.stream
                 && self

@@ -16,7 +16,7 @@ use super::target_account::TargetAccount;
 use super::upstream_history::{LastCopied, StayingUpstream, UNRELATED};
 use crate::backup::error::Result;
 use crate::copies::{UpstreamName, recreation_warning, skipped_messages};
-use crate::jetstream::{Connection, StreamInfo};
+use crate::jetstream::{Connection, ConsumerList, StreamInfo};
 use lifeboat_archive::model::copy_configs;
 use lifeboat_archive::offline::{SourcePositions, is_mirror};
 
@@ -57,6 +57,8 @@ pub(crate) enum UpstreamState<'a> {
     /// It will end at this sequence. Its backup is set unless that was taken together with that of the copy.
     Restored(u64, Option<&'a StreamBackup>),
     Staying(Box<StayingUpstream>),
+    /// Any replica responds then, and it may be behind.
+    Leaderless(Box<StreamInfo>),
     Absent,
     /// The reason.
     Unknown(String),
@@ -77,8 +79,7 @@ impl<'a> UpstreamState<'a> {
     pub(crate) fn of(info: StreamInfo, reader: Option<Connection>) -> Self {
         match info.is_from_leader() {
             true => Self::Staying(Box::new(StayingUpstream { info, reader })),
-            // Any replica responds then, and it may be behind.
-            false => Self::Unknown(String::from("it has no leader")),
+            false => Self::Leaderless(Box::new(info)),
         }
     }
 }
@@ -96,7 +97,18 @@ impl<'a> Upstream<'a> {
         match &self.state {
             UpstreamState::Restored(end, _) => Some(*end),
             UpstreamState::Staying(one) => Some(one.info.state.last_seq),
-            UpstreamState::Absent | UpstreamState::Unknown(_) => None,
+            UpstreamState::Leaderless(_) | UpstreamState::Absent | UpstreamState::Unknown(_) => {
+                None
+            }
+        }
+    }
+
+    /// Returns its state, if it exists and is not restored.
+    fn info(&self) -> Option<&StreamInfo> {
+        match &self.state {
+            UpstreamState::Staying(one) => Some(&one.info),
+            UpstreamState::Leaderless(info) => Some(info),
+            UpstreamState::Restored(..) | UpstreamState::Absent | UpstreamState::Unknown(_) => None,
         }
     }
 
@@ -105,14 +117,11 @@ impl<'a> Upstream<'a> {
         &self,
         (backup, plan): (&StreamBackup, &mut RestorePlan),
         (position, copied): (u64, &LastCopied),
-        budget: &SearchBudget,
+        (consumers, budget): (Option<&ConsumerList>, &SearchBudget),
     ) -> Option<Misfit> {
         let label = &self.label;
         let copy = format!("it has copied {label} up to sequence {position}");
-        let upstream_retention = match &self.state {
-            UpstreamState::Staying(one) => one.info.config["retention"].as_str(),
-            UpstreamState::Restored(..) | UpstreamState::Absent | UpstreamState::Unknown(_) => None,
-        };
+        let upstream_retention = self.info().and_then(|one| one.config["retention"].as_str());
         let warning = recreation_warning(plan.text("retention"), upstream_retention);
         let ahead = (self.end()).and_then(|end| Some((end, skipped_messages(position, end)?)));
         let recreate = format!("create this stream again in place of its restore{warning}");
@@ -154,8 +163,8 @@ impl<'a> Upstream<'a> {
             }
             (UpstreamState::Staying(one), None) => match one.has_history(copied, budget).await {
                 Ok(true) => {
-                    let reader = Reader::restored((backup, plan), position);
-                    Err(one.find_stall(&reader, budget).await?)
+                    let reader = Reader::of(plan, backup.files.origin().account, position);
+                    Err(one.find_stall(&reader, consumers)?)
                 }
                 Ok(false) => Ok(format!(
                     "{copy}, but that stream has other messages there now, which it will not receive; restore {label} too, or {recreate}"
@@ -166,6 +175,7 @@ impl<'a> Upstream<'a> {
                 )),
                 Err(reason) => Err(unread(reason)),
             },
+            (UpstreamState::Leaderless(_), None) => Err(unread("it has no leader")),
             (UpstreamState::Unknown(reason), None) => Err(unread(reason)),
         };
         Some(Misfit {
@@ -209,12 +219,8 @@ pub(crate) fn readers_of(
     account: Option<String>,
 ) -> impl Iterator<Item = (UpstreamName<'_>, Reader)> {
     distinct_upstreams(plan).filter_map(move |name| {
-        let reader = Reader {
-            account: account.clone(),
-            stream: plan.stream.clone(),
-            position: *plan.positions.get(&name.header_key())?,
-        };
-        Some((name, reader))
+        let position = *plan.positions.get(&name.header_key())?;
+        Some((name, Reader::of(plan, account.clone(), position)))
     })
 }
 
@@ -303,12 +309,20 @@ async fn compare(
         } else {
             copied.sequence
         };
-        if let UpstreamState::Staying(one) = &upstream.state {
-            let reader = Reader::restored((backup, plan), position);
-            one.guard_jobs((&reader, plan), budget).await;
+        let consumers = match &upstream.state {
+            UpstreamState::Staying(one) => one.list_consumers(budget).await,
+            _ => None,
+        };
+        if let Some(info) = upstream.info() {
+            plan.guard_waiting_jobs(info, consumers.as_ref());
+            plan.guard_taken_jobs(info, position);
         }
         if position > 0 && (is_mirror || kept.contains(&upstream.key)) {
-            let judged = upstream.judge((backup, plan), (position, &copied), budget);
+            let judged = upstream.judge(
+                (backup, plan),
+                (position, &copied),
+                (consumers.as_ref(), budget),
+            );
             let misfit = judged.await;
             if misfit.is_none() {
                 plan.positions.insert(upstream.key.clone(), position);

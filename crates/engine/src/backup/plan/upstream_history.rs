@@ -11,7 +11,7 @@ use super::stream_backup::StreamBackup;
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::Result;
 use crate::copies::{SOURCE_HEADER, SourcePosition, UpstreamName};
-use crate::jetstream::{Connection, StreamInfo};
+use crate::jetstream::{Connection, ConsumerList, StreamInfo};
 use lifeboat_archive::Sequences;
 use lifeboat_archive::model::{StoredMessage, copy_configs, parse_time_ns};
 
@@ -248,12 +248,21 @@ async fn read_up_to(backup: &StreamBackup, last: u64) -> Option<StoredMessage> {
 }
 
 impl StayingUpstream {
-    /// Describes how its consumer can stall a restored copy.
-    pub(super) async fn find_stall(&self, copy: &Reader, budget: &SearchBudget) -> Option<String> {
-        let is_queue = self.info.config["retention"] != "limits";
-        let login = self.reader.as_ref().filter(|_| is_queue)?;
-        let consumers = budget.run(Box::pin(login.list_consumers(self.info.name())));
-        match consumers.await {
+    /// Returns its consumers, if it is a queue and they can be listed.
+    pub(super) async fn list_consumers(&self, budget: &SearchBudget) -> Option<ConsumerList> {
+        let login = self.reader.as_ref().filter(|_| self.info.is_queue())?;
+        let listing = login.list_consumers(self.info.name());
+        budget.run(Box::pin(listing)).await
+    }
+
+    /// Describes how one of its consumers can stall a restored copy.
+    pub(super) fn find_stall(
+        &self,
+        copy: &Reader,
+        consumers: Option<&ConsumerList>,
+    ) -> Option<String> {
+        match consumers {
+            None if self.reader.is_none() || !self.info.is_queue() => None,
             Some(all) => copy.find_stall(self.info.name(), &all.infos),
             None => Some(format!(
                 "the consumers of its upstream {} could not be listed, so it is unknown whether it receives new messages; run `lifeboat triage`",
