@@ -197,14 +197,8 @@ impl Removal<'_> {
         // An eviction and a rollup leave the message that caused them, unless that has expired.
         let added = state.last_seq.saturating_sub(self.last_sequence);
         if let Some(worker) = earlier.worker {
-            // In a queue, the message that caused one can have been acknowledged since.
-            let may_evict = limits.evicts_messages() || is_set(&config, "allow_rollup_hdrs");
             rest.remove_range(..=worker.sequence);
-            return if added > 0 && may_evict {
-                0
-            } else {
-                rest.len()
-            };
+            return self.unevicted_jobs(rest, (&limits, is_set(&config, "allow_rollup_hdrs")), now);
         }
         let is_object_store = now.info.name().starts_with("OBJ_");
         let had_only_deleted = (1..=earlier.markers.len()).contains(&earlier.subjects.unwrap_or(0));
@@ -218,6 +212,28 @@ impl Removal<'_> {
             return 0;
         }
         self.unreplaced(&rest, (&limits, is_set(&config, "allow_rollup_hdrs")), now)
+    }
+
+    /// Counts those of the removed jobs that no later one can have evicted. That can have been acknowledged since, so the present
+    /// size of the queue shows nothing.
+    fn unevicted_jobs(
+        &self,
+        mut rest: Sequences,
+        (limits, has_rollups): (&Retention, bool),
+        now: Now<'_>,
+    ) -> u64 {
+        let last = now.info.state.last_seq;
+        let added = last.saturating_sub(self.last_sequence);
+        let most_bytes = added.saturating_mul(now.max_payload.saturating_mul(2));
+        let most_bytes = most_bytes.saturating_add(self.earlier.bytes.unwrap_or(u64::MAX));
+        if added > 0 && (has_rollups || limits.bytes.is_some_and(|limit| most_bytes >= limit)) {
+            return 0;
+        }
+        let kept = limits.messages.into_iter().chain(limits.per_subject).min();
+        if let Some(kept) = kept.filter(|_| added > 0) {
+            rest.remove_range(..=last.saturating_sub(kept));
+        }
+        rest.len()
     }
 
     /// Counts those of the removed messages that no later one of their subject can have replaced.
