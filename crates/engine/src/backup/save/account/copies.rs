@@ -252,10 +252,14 @@ impl JointRun<'_, '_> {
             return Ok(false);
         }
         // The backup of a stream that has gone back must not end beyond that stream.
-        if link.is_mirror
-            && let Ok(now) = fetch_info(run.connection, name).await
-            && let Some(harm) = skipped_messages(last, now.state.last_seq)
-        {
+        let end = match link.is_mirror {
+            true => match fetch_info(run.connection, name).await {
+                Err(error) if error.is_stream_not_found() => last,
+                now => now?.state.last_seq,
+            },
+            false => last,
+        };
+        if let Some(harm) = skipped_messages(last, end) {
             run.report(format!(
                 "mirror {copy} is ahead of its upstream {name}, so {harm}, also after a restore; run `lifeboat triage`"
             ));
