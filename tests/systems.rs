@@ -171,6 +171,7 @@ cases! {
 
 cases! {
     purges:
+    newer_backup_in_another_place_hides_no_loss,
     triage_and_points_agree_with_a_model_of_purges,
     compaction_during_points_is_no_incident,
 }
@@ -233,6 +234,8 @@ cases! {
     restored_queues_are_healthy_only_if_their_jobs_are_done,
     replicated_queue_that_ends_with_a_gap_is_known_as_restored,
     later_work_hides_no_purge_between_two_backups,
+    purge_counts_until_its_queue_is_restored,
+    distant_limit_explains_no_purge_of_a_queue,
     copy_hides_no_purge_of_the_jobs_of_a_worker,
 }
 
@@ -240,6 +243,7 @@ cases! {
     replacements:
     replaced_copy_costs_no_job_of_an_interest_stream,
     unlisted_consumer_of_a_copy_can_have_jobs,
+    silent_half_of_a_queue_and_its_copy_is_no_evidence,
     copy_is_not_replaced_while_only_it_has_jobs,
     plan_names_the_jobs_that_wait_for_a_lost_copy,
     replaced_copy_takes_no_job_of_its_restored_queue,

@@ -187,7 +187,7 @@ fn reject(
     });
 }
 
-/// Adds the streams of the newest point, unless another backup is newer.
+/// Adds the streams of the newest point, and its open incidents.
 async fn add_repository(
     saved: &mut SavedAccount,
     (location, use_of): (&str, Incidents),
@@ -255,18 +255,24 @@ async fn add_repository(
                 .await
         };
         if let Some(stream) = before.await.transpose() {
+            let time = stream.as_ref().ok().map(|one| one.at);
             add(saved, &incident.stream, stream, Some(at));
+            if let Some((time, loss)) = time.zip(incident.describe_lost_messages()) {
+                saved.add_loss(&incident.stream, time, loss);
+            }
         }
     }
     Ok(())
 }
 
-/// Selects the severe incidents, and the first few others of each stream. A stream can have one at every point.
+/// Selects the severe incidents, and the first few others of each stream, with and without lost messages. A stream can have one
+/// at every point.
 fn is_needed() -> impl FnMut(&Incident) -> bool {
     const MOST_OTHERS: usize = 3;
-    let mut others = BTreeMap::<String, usize>::new();
+    let mut others = BTreeMap::<_, usize>::new();
     move |incident| {
-        let seen = others.entry(incident.stream.clone()).or_default();
+        let key = (incident.stream.clone(), incident.lost_messages > 0);
+        let seen = others.entry(key).or_default();
         *seen += usize::from(!incident.is_severe());
         incident.is_severe() || *seen <= MOST_OTHERS
     }

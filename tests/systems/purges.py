@@ -10,6 +10,7 @@ from pathlib import Path
 from random import Random
 
 from advice import TRIAGE, cases_of
+from fixtures import follow_triage
 from jwts import Json
 from nats.js import JetStreamContext
 from nats.js.kv import KeyValue
@@ -144,3 +145,34 @@ async def compact(client: JetStreamContext, keys: int) -> None:
     for number in (one for one in range(keys) if one % 4):
         await client.purge_stream("KV_keys", subject=f"$KV.keys.k{number}")
         await asyncio.sleep(0.002)
+
+
+async def newer_backup_in_another_place_hides_no_loss(path: Path) -> None:
+    """Directories and repositories are from before a loss, or from after it."""
+    async with Servers(path, accounts=("shop",)) as servers:
+        await servers.start()
+        shop, logins = await servers.login("shop"), servers.logins()
+        for stream in ("PURGED", "WIPED", "WHOLE"):
+            await shop.create(stream)
+        payloads = {name: await shop.publish(name, 10) for name in await shop.streams()}
+        for target in ("early", "--repo before"):
+            await servers.expect(0, f"backup system {target} {logins}")
+        await shop.api("STREAM.PURGE.PURGED")
+        await shop.api("STREAM.DELETE.WIPED")
+        await shop.create("WIPED")
+        for target in ("--repo before", "late", "--repo after"):
+            await servers.expect(0, f"backup system {target} {logins}")
+        places = (
+            "--backups late --repo before",
+            "--repo before --repo after",
+            "--backups early --repo after",
+        )
+        for place in places:
+            result = await servers.run(f"lifeboat triage --json {place} {logins}")
+            cases = cases_of(result.expect(10).json)
+            assert [name for name in cases if cases[name] == "healthy"] == [
+                "shop/WHOLE"
+            ]
+        await follow_triage(servers, f"{places[0]} --context shop")
+        for stream, own in payloads.items():
+            assert await shop.read(stream) == own, stream

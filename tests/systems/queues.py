@@ -267,10 +267,23 @@ async def restored_queues_are_healthy_only_if_their_jobs_are_done(path: Path) ->
         streams = (await servers.run(f"{LOGINS} --backups b/1")).json["streams"]
         purged = next(one for one in streams if one["stream"] == "W_PURGED")
         assert "none of its consumers has received" in purged["detail"], purged
+        for queue in ("W_DONE", "W_PURGED"):
+            await shop.publish(queue, 100)
+            await work(shop, queue, 95)
+        await expect_cases(["W_DONE", "W_PURGED"], "--backups b")
 
 
 async def later_work_hides_no_purge_between_two_backups(path: Path) -> None:
     """The backup after the purge has new jobs, or none."""
+
+    async def save(directory: str) -> None:
+        for target in (directory, "--repo r"):
+            await servers.expect(0, f"backup system {target} {servers.logins()}")
+
+    async def expect_cases(backups: str, **expected: str) -> None:
+        result = (await servers.run(f"{LOGINS} {backups}")).expect(11, "lost 20")
+        assert cases_of(result.json) == {f"shop/{k}": v for k, v in expected.items()}
+
     waiting = {"BUSY": 2, "EMPTY": 0, "DONE": 0}
     async with Servers(path, accounts=ACCOUNTS) as servers:
         await servers.start()
@@ -279,20 +292,82 @@ async def later_work_hides_no_purge_between_two_backups(path: Path) -> None:
             await shop.create(queue, retention="workqueue")
             await shop.add_consumer(queue, "worker")
             await shop.publish(queue, 20)
-        await servers.expect(0, f"backup system b/1 {servers.logins()}")
+        await save("b/1")
         await work(shop, "DONE", 20)
         for queue, jobs in waiting.items():
             if queue != "DONE":
                 await shop.api(f"STREAM.PURGE.{queue}")
             await shop.publish(queue, jobs)
-        await servers.expect(0, f"backup system b/2 {servers.logins()}")
+        await save("b/2")
         for queue in waiting:
             await shop.publish(queue, 100)
             await work(shop, queue, 95)
-        await servers.expect(0, f"backup system b/3 {servers.logins()}")
-        result = (await servers.run(f"{LOGINS} --backups b")).expect(11, "lost 20")
-        expected = {"BUSY": "unknown", "EMPTY": "unknown", "DONE": "healthy"}
-        assert cases_of(result.json) == {f"shop/{k}": v for k, v in expected.items()}
+        await save("b/3")
+        for backups in ("--backups b", "--repo r"):
+            await expect_cases(backups, BUSY="unknown", EMPTY="unknown", DONE="healthy")
+
+
+async def purge_counts_until_its_queue_is_restored(path: Path) -> None:
+    """The older server keeps the creation times of what it restores."""
+
+    async def check(servers: Servers, retries: int) -> None:
+        await servers.start()
+        shop, source = await servers.login("shop"), f"--repo r {servers.logins()}"
+        for queue in ("LOST", "RESTORED"):
+            await shop.create(queue, retention="workqueue")
+            await shop.add_consumer(queue, "worker")
+            await shop.publish(queue, 20)
+        await servers.expect(0, f"backup system {source}")
+        for queue in ("LOST", "RESTORED"):
+            await shop.api(f"STREAM.PURGE.{queue}")
+        await servers.expect(0, f"backup system {source}", "has lost 20")
+        options = "--at last-good --if-exists replace --include shop/RESTORED"
+        await servers.expect(0, f"restore system {options} {source}")
+        await shop.publish("LOST", 40)
+        for _ in range(retries):
+            pull = "$JS.API.CONSUMER.MSG.NEXT.LOST.worker"
+            await (await shop.client.request(pull, b"1", 10, old_style=True)).nak()
+        await work(shop, "LOST", 35)
+        for _ in range(2):
+            await servers.expect(0, f"backup system {source}")
+            await work(shop, "RESTORED", 5)
+            cases = cases_of((await servers.expect(11, f"triage --json {source}")).json)
+            assert cases == {"shop/LOST": "unknown", "shop/RESTORED": "healthy"}, cases
+
+    for version, retries in (("2.12.8", 0), ("2.15.1", 30)):
+        async with Servers(path / version, accounts=("shop",), version=version) as one:
+            await check(one, retries)
+
+
+async def distant_limit_explains_no_purge_of_a_queue(path: Path) -> None:
+    """Each queue has 20 jobs at its backup. Limits evict those of two, and the others are purged."""
+    queues: dict[str, Json] = {
+        "COUNT_PURGED": {"max_msgs": 1000},
+        "SIZE_PURGED": {"max_bytes": 1 << 30},
+        "COUNT_FULL": {"max_msgs": 20},
+        "SIZE_FULL": {"max_bytes": 3000},
+    }
+    async with Servers(path, accounts=ACCOUNTS) as servers:
+        await servers.start()
+        shop = await servers.login("shop")
+        for queue, limits in queues.items():
+            await shop.create(queue, retention="workqueue", **limits)
+            await shop.add_consumer(queue, "worker")
+            await shop.publish(queue, 20)
+        for target in ("b", "--repo r"):
+            await servers.expect(0, f"backup system {target} {servers.logins()}")
+        for queue in queues:
+            if queue.endswith("PURGED"):
+                await shop.api(f"STREAM.PURGE.{queue}")
+            await shop.publish(queue, 40)
+            await work(shop, queue, 3)
+        await servers.expect(0, f"backup system --repo r {servers.logins()}")
+        for command in (LOGINS, "lifeboat triage --sys-context sys --json"):
+            for backups in ("--backups b", "--repo r"):
+                result = await servers.run(f"{command} {backups}")
+                cases = cases_of(result.json)
+                harmed = {name for name, case in cases.items() if case != "healthy"}
+                assert harmed == {"shop/COUNT_PURGED", "shop/SIZE_PURGED"}, result
 
 
 async def copy_hides_no_purge_of_the_jobs_of_a_worker(path: Path) -> None:

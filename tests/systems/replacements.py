@@ -88,6 +88,42 @@ async def unlisted_consumer_of_a_copy_can_have_jobs(path: Path) -> None:
         await servers.expect(0, restore)
 
 
+async def silent_half_of_a_queue_and_its_copy_is_no_evidence(path: Path) -> None:
+    """One queue is on the node that fails, and the copy of the other one."""
+
+    async def place(stream: str, node: str, **config: object) -> None:
+        await shop.create(stream, placement={"tags": [node]}, **config)
+
+    async def expect_consumer(queue: str) -> None:
+        assert (await shop.api(f"CONSUMER.LIST.{queue}"))["consumers"]
+
+    async with Servers(path, nodes=3, accounts=("shop",), version="2.15.1") as servers:
+        await servers.start()
+        shop, logins = await servers.login("shop"), servers.logins()
+        await shop.create("SPLIT", retention="interest", num_replicas=2)
+        group = (await shop.api("STREAM.INFO.SPLIT"))["cluster"]
+        staying, failing = group["leader"], group["replicas"][0]["name"]
+        await place("OF_SPLIT", staying, sources=[{"name": "SPLIT"}])
+        await until(lambda: expect_consumer("SPLIT"))
+        await shop.wait_for("OF_SPLIT", await shop.publish("SPLIT", 3))
+        await place("JOBS", staying, retention="workqueue")
+        jobs = await shop.publish("JOBS", 10)
+        await servers.expect(0, f"backup system b {logins}")
+        await place("OF_JOBS", failing, sources=[{"name": "JOBS"}])
+        await shop.wait_for("OF_JOBS", jobs)
+        await wait_empty(shop, "JOBS")
+        audit = "audit --backups b --include JOBS --context shop"
+        assert "their state" not in (await servers.run(f"lifeboat {audit}")).stdout
+        servers.kill(failing)
+
+        replace = "restore stream b/shop/OF_SPLIT --if-exists replace --dry-run"
+        replace += " --context shop"
+        await until(lambda: servers.expect(15, replace, "stream without a leader"), 120)
+        await servers.expect(11, audit, "their state could not be read")
+        resume = f"restore system b --resume --include shop/JOBS {logins}"
+        await servers.expect(15, resume, "their state could not be read")
+
+
 async def copy_is_not_replaced_while_only_it_has_jobs(
     path: Path,
 ) -> None:

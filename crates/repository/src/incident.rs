@@ -84,6 +84,22 @@ impl Incident {
         )
     }
 
+    /// Describes the messages that it has counted as lost, or as doubtful, if there are any.
+    #[doc(hidden)]
+    pub fn describe_lost_messages(&self) -> Option<String> {
+        match (self.lost_messages, self.doubtful_messages) {
+            (0, 0) => None,
+            (0, jobs) => Some(format!(
+                "has lost {}, unless a consumer that was created again since had received them",
+                count(jobs, "message")
+            )),
+            (lost, _) => Some(format!(
+                "has lost {} that its limits do not remove",
+                count(lost, "message")
+            )),
+        }
+    }
+
     fn describe_loss(&self) -> String {
         let messages = count(self.lost_messages, "message");
         let messages = format!("{messages} that its limits do not remove");
@@ -92,12 +108,8 @@ impl Incident {
             all => count(all.len() as u64, "consumer"),
         };
         match (self.lost_messages, self.lost_consumers.len()) {
-            (0, 0) => format!(
-                "has lost {}, unless a consumer that was created again since had received them",
-                count(self.doubtful_messages, "message")
-            ),
+            (_, 0) => self.describe_lost_messages().unwrap_or_default(),
             (0, _) => format!("has lost {consumers}"),
-            (_, 0) => format!("has lost {messages}"),
             _ => format!("has lost {consumers} and {messages}"),
         }
     }

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use futures_util::StreamExt as _;
 
 use super::absence::Absence;
-use super::backups::{BackupContent, RejectedBackup};
-use super::facts::{Facts, Unchecked};
+use super::backups::{AccountBackups, BackupContent, Backups, RejectedBackup};
+use super::facts::{Facts, StreamFacts, Unchecked};
 use super::finding::Kind;
-use super::pair::{Pair, UNANSWERED};
+use super::pair::{Comparison, Pair, is_unanswered};
 use super::reader::Reader;
 use super::text::names;
 use crate::backup::PLACEMENT_PROBE_PREFIX;
@@ -16,6 +16,14 @@ use crate::jetstream::Connection;
 
 /// The number of streams that are compared at the same time.
 const MAX_CONCURRENT: usize = 8;
+
+/// What keeps a stream from being taken for its backup.
+pub(crate) enum Lack {
+    /// What it lacks.
+    Found(String),
+    /// The question that no server has answered.
+    Unknown(&'static str),
+}
 
 /// Compares the newest backups with their streams. Those of another life of their stream no longer count as its backups.
 /// It reads a few messages of each stream.
@@ -27,6 +35,41 @@ pub async fn find_absences(
     find_absences_through(Reader::Account(connection), facts, contents).await
 }
 
+/// Says for each stream why it is not known to have everything of its backup, unless it is.
+pub(crate) async fn describe_lacks(
+    connection: &Connection,
+    streams: &[StreamFacts],
+    found: &AccountBackups,
+) -> Vec<(String, Lack)> {
+    let reader = Reader::Account(connection);
+    let results = compare_all(reader, streams, &found.backups, &found.contents).await;
+    let lacks = results.into_iter().filter_map(|one| {
+        let lack = match one.absences.first() {
+            Some(absence) => Lack::Found(absence.summary()),
+            None => Lack::Unknown(one.unchecked.filter(|what| is_unanswered(what))?),
+        };
+        Some((one.stream, lack))
+    });
+    lacks.collect()
+}
+
+async fn compare_all(
+    reader: Reader<'_>,
+    streams: &[StreamFacts],
+    backups: &Backups,
+    contents: &BTreeMap<String, BackupContent>,
+) -> Vec<Comparison> {
+    let streams: BTreeMap<_, _> = (streams.iter().map(|one| (&one.name, one))).collect();
+    let saved =
+        (backups.newest.iter()).filter(|(name, _)| !name.starts_with(PLACEMENT_PROBE_PREFIX));
+    let comparisons = saved.filter_map(|(name, backup)| {
+        let pair = Pair::new(reader, name, backup, contents.get(name)?);
+        Some(pair.compare(streams.get(name).copied()))
+    });
+    let comparisons = futures_util::stream::iter(comparisons.collect::<Vec<_>>());
+    comparisons.buffered(MAX_CONCURRENT).collect().await
+}
+
 pub(super) async fn find_absences_through(
     reader: Reader<'_>,
     facts: &mut Facts,
@@ -35,15 +78,7 @@ pub(super) async fn find_absences_through(
     let Some(mut backups) = facts.backups.take() else {
         return Vec::new();
     };
-    let streams: BTreeMap<_, _> = (facts.streams.iter().map(|one| (&one.name, one))).collect();
-    let saved =
-        (backups.newest.iter()).filter(|(name, _)| !name.starts_with(PLACEMENT_PROBE_PREFIX));
-    let comparisons = saved.filter_map(|(name, backup)| {
-        let pair = Pair::new(reader, name, backup, contents.get(name)?);
-        Some(pair.compare(streams.get(name).copied()))
-    });
-    let comparisons = futures_util::stream::iter(comparisons.collect::<Vec<_>>());
-    let results: Vec<_> = comparisons.buffered(MAX_CONCURRENT).collect().await;
+    let results = compare_all(reader, &facts.streams, &backups, contents).await;
     let (mut all, mut unchecked) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
     for result in results {
         all.extend(result.absences);
@@ -63,7 +98,7 @@ pub(super) async fn find_absences_through(
     for (what, streams) in unchecked {
         facts.unchecked.push(Unchecked {
             what: format!("{what}: {}", names(streams.iter().map(String::as_str), "")),
-            no_response: what == UNANSWERED,
+            no_response: is_unanswered(what),
         });
     }
     facts.backups = Some(backups);

@@ -1,5 +1,6 @@
 //! The backups that an audit compares with the streams.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
@@ -28,10 +29,12 @@ pub struct BackupContent {
     pub(super) account: Identity,
     /// The newest older backup whose messages the stream had lost before this one, because it began again.
     pub(super) orphan: Option<(Backup, Ends)>,
-    /// The earlier backups with messages, the newest first. Only the search of a system keeps them.
+    /// The earlier backups with messages, the newest first. Of directories, only the search of a system keeps all.
     pub(crate) earlier: Vec<(Backup, Baseline)>,
     /// The empty backups that follow one of those directly, by the time of that.
     pub(super) empty_successors: BTreeMap<OffsetDateTime, Baseline>,
+    /// What the next point of a repository has found to be lost of one of those, by the time of that.
+    pub(super) recorded_losses: BTreeMap<OffsetDateTime, String>,
 }
 
 /// The first message and the end of a stream.
@@ -61,17 +64,26 @@ impl Ends {
 }
 
 impl BackupContent {
-    /// Adds a point of a repository that is older than all others so far.
-    pub(super) fn add_earlier(&mut self, backup: Backup, baseline: Baseline, newest: &Backup) {
+    /// Adds an older backup or point, with those before it. They can be from another place, so their times can interleave.
+    pub(super) fn add_earlier(&mut self, (backup, older): (Backup, Self), newest: &Backup) {
         let ends = |baseline: &Baseline, backup: &Backup| Ends {
             life: baseline.life(),
             last_sequence: backup.last_sequence,
         };
-        let own = ends(&baseline, &backup);
-        if self.orphan.is_none() && own.is_lost_in(&ends(&self.baseline, newest)) {
-            self.orphan = Some((backup.clone(), own));
-        }
-        self.earlier.push((backup, baseline));
+        let (own, has_messages) = (ends(&older.baseline, &backup), backup.messages > 0);
+        let is_orphan = has_messages && own.is_lost_in(&ends(&self.baseline, newest));
+        let orphans = [
+            self.orphan.take(),
+            older.orphan,
+            is_orphan.then(|| (backup.clone(), own)),
+        ];
+        self.orphan = (orphans.into_iter().flatten()).max_by_key(|(one, _)| one.taken_at);
+        self.earlier
+            .extend(has_messages.then_some((backup, older.baseline)));
+        self.earlier.extend(older.earlier);
+        self.earlier.sort_by_key(|(one, _)| Reverse(one.taken_at));
+        self.empty_successors.extend(older.empty_successors);
+        self.recorded_losses.extend(older.recorded_losses);
     }
 
     pub(crate) fn orphan(&self) -> Option<&Backup> {
@@ -86,6 +98,7 @@ impl BackupContent {
             orphan: None,
             earlier: Vec::new(),
             empty_successors: BTreeMap::new(),
+            recorded_losses: BTreeMap::new(),
         }
     }
 }

@@ -37,6 +37,7 @@ mod upstreams;
 
 pub use absence::{Absence, AbsenceKind};
 pub use absences::find_absences;
+pub(crate) use absences::{Lack, describe_lacks};
 pub(crate) use account_names::account_names;
 pub use all_accounts::{AccountAudit, SystemAudit, audit_system};
 pub(crate) use all_accounts::{compare_with_backups, facts_of};

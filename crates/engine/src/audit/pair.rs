@@ -13,7 +13,7 @@ use super::coverage::contradicts;
 use super::dismissal::dismissal_of;
 use super::facts::StreamFacts;
 use super::finding::Severity;
-use super::reader::{Reader, read_life};
+use super::reader::{Reader, UnreadCopy, read_life};
 use super::surplus::is_set_back;
 use crate::backup::Baseline;
 use crate::jetstream::{RequestError, StreamInfo};
@@ -25,8 +25,9 @@ const UNKNOWN_ACCOUNT: &str =
     "whether these backups are of this account, because they or the servers do not name it";
 const UNREAD: &str = "whether these streams were rolled back, because `STREAM.MSG.GET` is denied or could close a leaf connection";
 const UNREAD_COPY: &str = "whether the copies of these queues have the jobs that are gone, because their state could not be read";
-pub(super) const UNANSWERED: &str =
-    "whether these streams were rolled back, because `STREAM.MSG.GET` has no response";
+const DENIED_COPY: &str = "whether the copies of these queues have the jobs that are gone, because `STREAM.INFO` is denied for them";
+const UNANSWERED: &str =
+    "whether these streams were rolled back, because their messages were not read in time";
 
 /// A stream and one of its backups, at first the newest.
 #[derive(Clone, Copy)]
@@ -47,10 +48,15 @@ pub(super) struct Comparison {
     pub(super) unchecked: Option<&'static str>,
 }
 
+/// Whether a check was left out because a server did not respond.
+pub(super) fn is_unanswered(reason: &str) -> bool {
+    [UNANSWERED, UNREAD_COPY].contains(&reason)
+}
+
 impl Comparison {
     /// No other reason replaces a timeout, because only that makes the result inconclusive.
     fn skip(&mut self, reason: &'static str) {
-        if self.unchecked.is_none() || reason == UNANSWERED {
+        if self.unchecked.is_none() || is_unanswered(reason) {
             self.unchecked = Some(reason);
         }
     }
@@ -207,7 +213,8 @@ impl<'a> Pair<'a> {
         if result.absences.is_empty() && is_continued {
             match Self::find_doubt(&pairs, stream, info).await {
                 Ok(doubt) => result.absences.extend(doubt),
-                Err(_) => result.skip(UNREAD_COPY),
+                Err(UnreadCopy::Denied) => result.skip(DENIED_COPY),
+                Err(UnreadCopy::Silent) => result.skip(UNREAD_COPY),
             }
         }
         result.absences.extend(

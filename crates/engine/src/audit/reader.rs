@@ -2,7 +2,7 @@
 
 use crate::backup::{Baseline, Observation};
 use crate::copies::StreamKey;
-use crate::jetstream::{Connection, RequestError, StreamInfo};
+use crate::jetstream::{Connection, DATES_RESTORES_SINCE, RequestError, StreamInfo};
 use crate::survey::Survey;
 use lifeboat_archive::model::Life;
 
@@ -21,6 +21,13 @@ pub(super) struct SystemView<'a> {
     pub(super) id: &'a str,
     pub(super) name: &'a str,
     pub(super) max_payload: u64,
+}
+
+/// Why the position of a copy is unknown.
+pub(super) enum UnreadCopy {
+    Denied,
+    /// It does not respond, or has no leader.
+    Silent,
 }
 
 impl SystemView<'_> {
@@ -43,6 +50,17 @@ impl Reader<'_> {
         }
     }
 
+    /// Whether a restore is known to give a stream a new creation time. Lists of streams lack the version of their server.
+    pub(super) fn dates_restores(self, info: &StreamInfo) -> bool {
+        match self {
+            Self::Account(_) => info.reported_version() >= Some(DATES_RESTORES_SINCE),
+            Self::System(view) => {
+                let key = StreamKey::new(view.id, info.name());
+                view.survey.has_replica_on(&key, &DATES_RESTORES_SINCE)
+            }
+        }
+    }
+
     /// Returns the time of the newest message that a stream has or had.
     pub(super) async fn last_time_ns(self, stream: &str) -> Option<i64> {
         match self {
@@ -59,12 +77,14 @@ impl Reader<'_> {
         self,
         (copy, account): (&str, &str),
         stream: &str,
-    ) -> Result<Option<u64>, RequestError> {
+    ) -> Result<Option<u64>, UnreadCopy> {
         Ok(match self {
             Self::Account(connection) => match connection.stream_info(copy).await {
                 Err(error) if error.is_stream_not_found() => None,
+                Err(RequestError::PublishDenied(_)) => return Err(UnreadCopy::Denied),
                 info => {
-                    let info = info?;
+                    let info = info.ok().filter(StreamInfo::is_from_leader);
+                    let info = info.ok_or(UnreadCopy::Silent)?;
                     let is_local =
                         (info.upstreams()).any(|one| one.name == stream && one.external.is_none());
                     info.position_in(stream).filter(|_| is_local)

@@ -45,7 +45,7 @@ pub struct SavedAccount {
 }
 
 impl SavedAccount {
-    /// Adds a stream of a repository's point, which `--at moment` selects. Later points have to be added first.
+    /// Adds a stream of a repository's point, which `--at moment` selects.
     #[doc(hidden)]
     pub fn add_point(
         &mut self,
@@ -59,16 +59,22 @@ impl SavedAccount {
         let AccountBackups {
             backups, contents, ..
         } = &mut self.found;
-        match backups.newest.get(stream).zip(contents.get_mut(stream)) {
-            Some((newest, known)) if backup.taken_at <= newest.taken_at => {
-                if backup.messages > 0 && backup.path == newest.path {
-                    known.add_earlier(backup, content.baseline, newest);
-                }
+        let mut newest = (backup, content);
+        if let Some(mut older) = backups.newest.remove(stream).zip(contents.remove(stream)) {
+            if newest.0.taken_at <= older.0.taken_at {
+                std::mem::swap(&mut newest, &mut older);
             }
-            Some(_) | None => {
-                backups.newest.insert(stream.to_owned(), backup);
-                contents.insert(stream.to_owned(), content);
-            }
+            newest.1.add_earlier(older, &newest.0);
+        }
+        backups.newest.insert(stream.to_owned(), newest.0);
+        contents.insert(stream.to_owned(), newest.1);
+    }
+
+    /// Adds the messages that an open incident has counted as lost of an added point, as in `has lost 3 messages`.
+    #[doc(hidden)]
+    pub fn add_loss(&mut self, stream: &str, point: OffsetDateTime, loss: String) {
+        if let Some(content) = self.found.contents.get_mut(stream) {
+            content.recorded_losses.insert(point, loss);
         }
     }
 

@@ -228,10 +228,16 @@ impl Survey {
 
     /// Whether a stream has sources that notice a restored upstream when they connect again.
     pub(crate) fn can_restart_sources(&self, key: &StreamKey) -> bool {
-        let seen = (self.streams.get(key)).filter(|one| one.info.mirror.is_none());
-        let nodes = seen.into_iter().flat_map(|one| one.replicas.keys());
+        (self.streams.get(key)).is_some_and(|one| one.info.mirror.is_none())
+            && self.has_replica_on(key, &RESTARTS_SINCE)
+    }
+
+    /// Whether a server with a replica of a stream has this version, or a later one.
+    pub(crate) fn has_replica_on(&self, key: &StreamKey, version: &Version) -> bool {
+        let seen = self.streams.get(key).into_iter();
+        let nodes = seen.flat_map(|one| one.replicas.keys());
         let mut servers = nodes.filter_map(|node| self.roll_call.server(node));
-        servers.any(|one| one.version() >= Some(RESTARTS_SINCE))
+        servers.any(|one| one.version().as_ref() >= Some(version))
     }
 
     pub(crate) fn streams_of<'a>(

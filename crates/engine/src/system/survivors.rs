@@ -1,10 +1,8 @@
 //! Checks the existing streams that a restore would keep or replace.
 
-use std::collections::BTreeMap;
-
 use glob::Pattern;
 
-use crate::audit::{Facts, StreamFacts, find_absences, find_backups_of};
+use crate::audit::{Lack, StreamFacts, describe_lacks, find_backups_of};
 use crate::backup::{AccountPlan, Action, BackupError, Result, run_blocking};
 use crate::copies::StreamKey;
 use crate::jetstream::Connection;
@@ -43,10 +41,7 @@ pub(super) async fn check_skipped(
     );
     let found =
         run_blocking(move || find_backups_of(&Origin::default(), &paths, &names, None)).await??;
-    let mut facts = Facts {
-        backups: Some(found.backups),
-        ..Facts::default()
-    };
+    let mut streams = Vec::new();
     for name in skipped {
         let info = connection
             .leader_info(&name)
@@ -58,22 +53,18 @@ pub(super) async fn check_skipped(
             .map_err(BackupError::request(format!(
                 "listing the consumers of {name}"
             )))?;
-        facts.streams.push(StreamFacts {
+        streams.push(StreamFacts {
             consumers: consumers.infos,
             name,
             info: Some(info),
             ..StreamFacts::default()
         });
     }
-    let absences = find_absences(connection, &mut facts, &found.contents).await;
-    let firsts = BTreeMap::from_iter(
-        absences
-            .iter()
-            .rev()
-            .map(|one| (&one.stream, one.summary())),
-    );
-    for (stream, lack) in firsts {
-        plan.reject(stream, format!("it exists, but differs from its backup ({lack}); use --if-exists replace with --include, or --exclude it"));
+    for (stream, lack) in describe_lacks(connection, &streams, &found).await {
+        plan.reject(&stream, match lack {
+            Lack::Found(what) => format!("it exists, but differs from its backup ({what}); use --if-exists replace with --include, or --exclude it"),
+            Lack::Unknown(what) => format!("it exists, but it is unknown {what}; repeat the restore when the servers respond, or --exclude it"),
+        });
     }
     Ok(())
 }

@@ -49,7 +49,8 @@ impl Situation {
                 compare_with_backups((system, &self.last), (id, name, &all), backups, &mut facts)
                     .await;
             if let Some(mut read) = by_logins.remove(id) {
-                absences.retain(|one| !one.needs_login || read.is_late);
+                let is_open = read.is_late || read.unchecked.iter().any(|one| one.no_response);
+                absences.retain(|one| !one.needs_login || is_open);
                 read.losses.retain(|one| {
                     !absences.iter().any(|known| {
                         (&known.stream, known.kind, known.severity)
@@ -58,8 +59,9 @@ impl Situation {
                 });
                 absences.extend(read.losses);
                 late.extend(read.is_late.then_some(name));
-                for one in read.unchecked.iter().filter(|_| !read.is_late) {
-                    (self.facts).skip_check(format!("account {name}: {}", one.what));
+                for mut one in read.unchecked {
+                    one.what = format!("account {name}: {}", one.what);
+                    self.facts.unchecked.push(one);
                 }
             } else if !facts.streams.is_empty() && backups.accounts.contains_key(id) {
                 unread.push(name);
@@ -121,7 +123,7 @@ impl Situation {
                     .await
                     .ok();
             }
-            let is_late = losses.is_none() || facts.unchecked.iter().any(|one| one.no_response);
+            let is_late = losses.is_none();
             let mut losses = losses.unwrap_or_default();
             losses.retain(|one| one.kind == AbsenceKind::MessagesGone);
             let read = Read {

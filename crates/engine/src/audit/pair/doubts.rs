@@ -3,9 +3,9 @@
 use super::Pair;
 use crate::audit::absence::{Absence, AbsenceKind};
 use crate::audit::facts::StreamFacts;
-use crate::audit::reader::Reader;
+use crate::audit::reader::{Reader, UnreadCopy};
 use crate::backup::{Baseline, full_copies};
-use crate::jetstream::{ConsumerList, RequestError, StreamInfo};
+use crate::jetstream::{ConsumerList, StreamInfo};
 use lifeboat_archive::model::count;
 
 const UNRELATED: &str = "it was created again or restored since its backup, and has none of its messages, which is harmless if you have restored it";
@@ -16,7 +16,7 @@ impl Pair<'_> {
         pairs: &[Self],
         stream: &StreamFacts,
         info: &StreamInfo,
-    ) -> Result<Option<Absence>, RequestError> {
+    ) -> Result<Option<Absence>, UnreadCopy> {
         let mut neighbours = pairs.iter().zip(pairs.iter().skip(1));
         // Any of the backups can have been restored.
         let left_out = pairs
@@ -31,6 +31,11 @@ impl Pair<'_> {
             })
             .or_else(|| pairs.first()?.find_unread_purge(stream, info))
             .or_else(|| counted().find_map(|one| one.find_dropped_jobs(stream, info)))
+            .or_else(|| {
+                pairs
+                    .iter()
+                    .find_map(|one| one.find_recorded_loss(stream, info))
+            })
             .or_else(|| {
                 (counted().zip(counted().skip(1)))
                     .find_map(|(later, one)| one.find_passed_jobs(later.baseline, stream, info))
@@ -47,7 +52,7 @@ impl Pair<'_> {
         pairs: &[Self],
         stream: &StreamFacts,
         info: &StreamInfo,
-    ) -> Result<Option<Absence>, RequestError> {
+    ) -> Result<Option<Absence>, UnreadCopy> {
         let find_after = |position| {
             Self::under_same_limits(pairs, info)
                 .map(|one| (one, one.baseline.count_uncopied_jobs(info, position)))
@@ -81,8 +86,9 @@ impl Pair<'_> {
             // Otherwise it can have been restored from this backup since.
             && !later.precedes(info.created.as_deref())
             && self.baseline.ends_before(later);
-        let is_restored = self.baseline.ends_like(next);
-        is_new.then(|| self.unless_continued(info, &listed_consumers(stream), is_restored))?
+        let mut consumers = is_new.then(|| listed_consumers(stream))?;
+        (self.baseline).drop_later_deliveries(next, &mut consumers.infos);
+        self.unless_continued(info, &consumers, self.baseline.ends_like(next))
     }
 
     /// Returns the backup that follows this one. `later` is the next one with messages, or the newest.
@@ -106,6 +112,15 @@ impl Pair<'_> {
         (jobs > 0).then(|| self.absence(AbsenceKind::MessagesGone, &what, false))
     }
 
+    /// Later work hides the purge of a queue from its counts, and a prune can remove the point that shows it. Only a restore
+    /// brings the jobs back.
+    fn find_recorded_loss(self, stream: &StreamFacts, info: &StreamInfo) -> Option<Absence> {
+        let loss = self.content.recorded_losses.get(&self.backup.taken_at)?;
+        let (consumers, is_dated) = (listed_consumers(stream), self.reader.dates_restores(info));
+        let is_lasting = (self.baseline).lacks_jobs_for_good(info, &consumers, is_dated);
+        is_lasting.then(|| self.absence(AbsenceKind::MessagesGone, &format!("it {loss}"), false))
+    }
+
     /// Whether the stream was created after the backup, and that has messages which a restore would keep.
     pub(super) fn is_older_than(self, info: &StreamInfo) -> bool {
         self.baseline.precedes(info.created.as_deref()) && !self.baseline.has_expired_in(info)
@@ -126,6 +141,7 @@ impl Pair<'_> {
         }
         let what = match self.baseline.count_undelivered_jobs(info, &consumers.infos) {
             0 if is_restored => return None,
+            0 if info.is_queue() => format!("{UNRELATED} and its jobs were done"),
             0 => String::from(UNRELATED),
             jobs => format!(
                 "it was created again or restored since its backup, and has lost {} that none of its consumers has received",

@@ -258,6 +258,13 @@ impl Holdings {
         )
     }
 
+    /// Returns the number of deliveries that this very consumer had needed, if it had acknowledged up to a sequence.
+    pub(super) fn deliveries_up_to(&self, now: &ConsumerInfo, sequence: u64) -> Option<u64> {
+        let (deliveries, floor, _) = self.position(&now.name)?;
+        let created_ns = parse_time_ns(now.created.as_deref()?)?;
+        (sequence <= floor && created_ns < self.read_at_ns?).then_some(deliveries)
+    }
+
     /// Returns the sequence up to which a consumer had acknowledged, if it has started again and so repeats or skips messages.
     pub(crate) fn lost_ack_floor(&self, now: &ConsumerInfo, stream: &StreamState) -> Option<u64> {
         let position = self.position(&now.name);

@@ -3,7 +3,7 @@
 use super::baseline::Baseline;
 use super::worker::{Worker, undelivered};
 use crate::backup::plan::sourcing_consumers::reader_of;
-use crate::jetstream::{ConsumerInfo, StreamInfo, receives_all};
+use crate::jetstream::{ConsumerInfo, ConsumerList, StreamInfo, receives_all};
 
 impl Baseline {
     /// Counts the removed jobs of a queue that only consumers can have received which were deleted since.
@@ -37,6 +37,15 @@ impl Baseline {
         self.count_beyond(info, self.holdings.work_since(&workers, counts_on))
     }
 
+    /// Leaves out the deliveries that consumers have made since a later backup, at which they had passed all of its jobs.
+    pub(crate) fn drop_later_deliveries(&self, later: &Self, consumers: &mut [ConsumerInfo]) {
+        let last_job = self.live.max().unwrap_or(0);
+        for one in consumers {
+            let needed = later.holdings.deliveries_up_to(one, last_job);
+            one.delivered.consumer = needed.unwrap_or(one.delivered.consumer);
+        }
+    }
+
     /// Counts the removed jobs that its worker had passed at a later backup without receiving them.
     pub(crate) fn count_passed_jobs(
         &self,
@@ -51,6 +60,31 @@ impl Baseline {
         let passed = (self.live.rank(then.sequence)).saturating_sub(self.live.rank(own.sequence));
         let removed = self.count_beyond(info, (own, 0));
         undelivered(passed.min(removed), own.deliveries_until(then))
+    }
+
+    /// Whether a queue lacks some of its jobs, and was not restored since. Unless its server `dates_restores`, the only sign of one
+    /// is a worker that has skipped nothing.
+    pub(crate) fn lacks_jobs_for_good(
+        &self,
+        info: &StreamInfo,
+        consumers: &ConsumerList,
+        dates_restores: bool,
+    ) -> bool {
+        let is_created_again = self.precedes(info.created.as_deref())
+            && !self.had_consumer(&Self::consumer_times(info, consumers));
+        let is_restored = is_created_again
+            || (!dates_restores && self.count_skipped_jobs(&consumers.infos) == Some(0));
+        let removal = self.least_removal(info, &self.holdings, &self.holdings.markers);
+        info.is_queue() && !is_restored && !removal.sequences.is_empty()
+    }
+
+    /// Counts the jobs, also later ones, that its worker has passed beyond its deliveries.
+    fn count_skipped_jobs(&self, consumers: &[ConsumerInfo]) -> Option<u64> {
+        let own = self.holdings.worker?;
+        let now = own.find_in(consumers)?;
+        let saved = (self.live.rank(now.sequence)).saturating_sub(self.live.rank(own.sequence));
+        let passed = saved.saturating_add(now.sequence.saturating_sub(self.cursor()));
+        Some(passed.saturating_sub(own.deliveries_until(now)?))
     }
 
     /// Counts the removed jobs after the position of a copy that receives all of them.

@@ -81,9 +81,14 @@ impl Worker {
     }
 
     pub(super) fn deliveries_in(self, consumers: &[ConsumerInfo]) -> Option<u64> {
+        self.deliveries_until(self.find_in(consumers)?)
+    }
+
+    /// Returns its present state.
+    pub(super) fn find_in(self, consumers: &[ConsumerInfo]) -> Option<Self> {
         let led = consumers.iter().filter(|one| one.is_led());
         let mut workers = led.filter_map(|one| Self::of(one.into()));
-        self.deliveries_until(workers.find(|one| one.created_ns == self.created_ns)?)
+        workers.find(|one| one.created_ns == self.created_ns)
     }
 
     /// Returns the number of deliveries up to a later state, if that is of the same consumer.
