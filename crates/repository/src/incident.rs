@@ -90,25 +90,24 @@ impl Incident {
         match (self.lost_messages, self.doubtful_messages) {
             (0, 0) => None,
             (0, jobs) => Some(format!(
-                "has lost {}, unless a consumer that was created again since had received them",
+                "{}, unless a consumer that was created again since had received them",
                 count(jobs, "message")
             )),
             (lost, _) => Some(format!(
-                "has lost {} that its limits do not remove",
+                "{} that its limits do not remove",
                 count(lost, "message")
             )),
         }
     }
 
     fn describe_loss(&self) -> String {
-        let messages = count(self.lost_messages, "message");
-        let messages = format!("{messages} that its limits do not remove");
+        let messages = self.describe_lost_messages().unwrap_or_default();
         let consumers = match &self.lost_consumers[..] {
             [name] if !name.starts_with('*') => format!("consumer {name}"),
             all => count(all.len() as u64, "consumer"),
         };
         match (self.lost_messages, self.lost_consumers.len()) {
-            (_, 0) => self.describe_lost_messages().unwrap_or_default(),
+            (_, 0) => format!("has lost {messages}"),
             (0, _) => format!("has lost {consumers}"),
             _ => format!("has lost {consumers} and {messages}"),
         }

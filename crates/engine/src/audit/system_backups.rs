@@ -70,7 +70,7 @@ impl SavedAccount {
         contents.insert(stream.to_owned(), newest.1);
     }
 
-    /// Adds the messages that an open incident has counted as lost of an added point, as in `has lost 3 messages`.
+    /// Adds the messages that an open incident has counted as lost of an added point, such as `3 messages that its limits do not remove`.
     #[doc(hidden)]
     pub fn add_loss(&mut self, stream: &str, point: OffsetDateTime, loss: String) {
         if let Some(content) = self.found.contents.get_mut(stream) {

@@ -118,7 +118,8 @@ impl Pair<'_> {
         let loss = self.content.recorded_losses.get(&self.backup.taken_at)?;
         let (consumers, is_dated) = (listed_consumers(stream), self.reader.dates_restores(info));
         let is_lasting = (self.baseline).lacks_jobs_for_good(info, &consumers, is_dated);
-        is_lasting.then(|| self.absence(AbsenceKind::MessagesGone, &format!("it {loss}"), false))
+        let what = format!("it has lost {loss}");
+        is_lasting.then(|| self.absence(AbsenceKind::MessagesGone, &what, false))
     }
 
     /// Whether the stream was created after the backup, and that has messages which a restore would keep.

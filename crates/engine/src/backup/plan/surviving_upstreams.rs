@@ -309,10 +309,10 @@ async fn compare(
         } else {
             copied.sequence
         };
-        let consumers = match &upstream.state {
-            UpstreamState::Staying(one) => one.list_consumers(budget).await,
-            _ => None,
-        };
+        let mut consumers = None;
+        if let UpstreamState::Staying(one) = &upstream.state {
+            consumers = one.list_consumers(budget).await;
+        }
         if let Some(info) = upstream.info() {
             plan.guard_waiting_jobs(info, consumers.as_ref());
             plan.guard_taken_jobs(info, position);
