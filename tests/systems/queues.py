@@ -370,14 +370,19 @@ async def distant_limit_explains_no_purge_of_a_queue(path: Path) -> None:
                 assert harmed == {"shop/COUNT_PURGED", "shop/SIZE_PURGED"}, result
 
 
+async def start_with_worker_and_copy(servers: Servers, jobs: int) -> Plain:
+    await servers.start()
+    shop = await servers.login("shop")
+    await shop.create("JOBS", retention="interest")
+    await shop.add_consumer("JOBS", "worker")
+    await shop.create("COPY", sources=[{"name": "JOBS"}])
+    await shop.wait_for("COPY", await shop.publish("JOBS", jobs))
+    return shop
+
+
 async def copy_hides_no_purge_of_the_jobs_of_a_worker(path: Path) -> None:
     async with Servers(path, accounts=("shop",), version="2.15.1") as servers:
-        await servers.start()
-        shop = await servers.login("shop")
-        await shop.create("JOBS", retention="interest")
-        await shop.add_consumer("JOBS", "worker")
-        await shop.create("COPY", sources=[{"name": "JOBS"}])
-        await shop.wait_for("COPY", await shop.publish("JOBS", 10))
+        await start_with_worker_and_copy(servers, 10)
         await servers.expect(0, f"backup system b {servers.logins()}")
         await servers.rebuild()
         await servers.expect(0, f"restore system b {servers.logins()}")

@@ -9,7 +9,7 @@ from advice import cases_of
 from copies import ACCOUNTS
 from jwts import Json
 from plain import Plain, until
-from queues import wait_empty, work
+from queues import start_with_worker_and_copy, wait_empty, work
 from rollbacks import LOGINS
 from servers import Servers, upstream
 
@@ -17,13 +17,15 @@ from servers import Servers, upstream
 SOURCES = {"NEAR": ("shop", "OF_NEAR"), "FAR": ("billing", "OF_FAR")}
 
 
+async def wait_consumer(client: Plain, queue: str) -> None:
+    async def probe() -> None:
+        assert (await client.api(f"CONSUMER.LIST.{queue}"))["consumers"]
+
+    await until(probe)
+
+
 async def start_with_full_sources(servers: Servers, retention: str) -> dict[str, Plain]:
     """Each source takes five jobs, and then none until it is purged or enlarged."""
-
-    async def probe() -> None:
-        for queue in SOURCES:
-            assert (await shop.api(f"CONSUMER.LIST.{queue}"))["consumers"]
-
     await servers.start()
     clients = {name: await servers.login(name) for name in ACCOUNTS}
     shop = clients["shop"]
@@ -35,8 +37,8 @@ async def start_with_full_sources(servers: Servers, retention: str) -> dict[str,
         await shop.create(queue, retention=retention)
         limits = {"max_msgs": 5, "discard": "new"}
         await clients[account].create(copy, sources=[links[queue]], **limits)
-    await until(probe)
     for queue, (account, copy) in SOURCES.items():
+        await wait_consumer(shop, queue)
         await clients[account].wait_for(copy, await shop.publish(queue, 5))
     return clients
 
@@ -73,12 +75,7 @@ async def replaced_copy_costs_no_job_of_an_interest_stream(path: Path) -> None:
 async def unlisted_consumer_of_a_copy_can_have_jobs(path: Path) -> None:
     """Old servers hide that consumer. A worker has received the first job."""
     async with Servers(path, accounts=("shop",), version="2.12.8") as servers:
-        await servers.start()
-        shop = await servers.login("shop")
-        await shop.create("JOBS", retention="interest")
-        await shop.add_consumer("JOBS", "worker")
-        await shop.create("COPY", sources=[{"name": "JOBS"}])
-        await shop.wait_for("COPY", await shop.publish("JOBS", 3))
+        shop = await start_with_worker_and_copy(servers, 3)
         await work(shop, "JOBS", 1)
         await servers.expect(0, "backup stream COPY b --context shop")
         restore = "restore stream b --if-exists replace --context shop --dry-run"
@@ -94,9 +91,6 @@ async def silent_half_of_a_queue_and_its_copy_is_no_evidence(path: Path) -> None
     async def place(stream: str, node: str, **config: object) -> None:
         await shop.create(stream, placement={"tags": [node]}, **config)
 
-    async def expect_consumer(queue: str) -> None:
-        assert (await shop.api(f"CONSUMER.LIST.{queue}"))["consumers"]
-
     async with Servers(path, nodes=3, accounts=("shop",), version="2.15.1") as servers:
         await servers.start()
         shop, logins = await servers.login("shop"), servers.logins()
@@ -104,7 +98,7 @@ async def silent_half_of_a_queue_and_its_copy_is_no_evidence(path: Path) -> None
         group = (await shop.api("STREAM.INFO.SPLIT"))["cluster"]
         staying, failing = group["leader"], group["replicas"][0]["name"]
         await place("OF_SPLIT", staying, sources=[{"name": "SPLIT"}])
-        await until(lambda: expect_consumer("SPLIT"))
+        await wait_consumer(shop, "SPLIT")
         await shop.wait_for("OF_SPLIT", await shop.publish("SPLIT", 3))
         await place("JOBS", staying, retention="workqueue")
         jobs = await shop.publish("JOBS", 10)
@@ -190,15 +184,12 @@ async def mirror_that_is_ahead_does_not_lengthen_its_queue(path: Path) -> None:
         await shop.wait_for("COPY", await shop.publish("JOBS", count))
         await wait_empty(shop, "JOBS")
 
-    async def probe() -> None:
-        assert (await shop.api("CONSUMER.LIST.JOBS"))["consumers"]
-
     async with Servers(path, accounts=("shop",), version="2.15.1") as servers:
         await servers.start()
         shop, logins = await servers.login("shop"), servers.logins()
         await shop.create("JOBS", retention="interest")
         await shop.create("COPY", mirror={"name": "JOBS"})
-        await until(probe)
+        await wait_consumer(shop, "JOBS")
         await feed(10)
         await servers.expect(0, f"backup system b/1 {logins}")
         await feed(10)
