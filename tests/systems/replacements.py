@@ -148,6 +148,31 @@ async def copy_is_not_replaced_while_only_it_has_jobs(
         await shop.wait_for("COPY", jobs)
 
 
+async def older_job_hides_none_that_a_copy_has_taken(path: Path) -> None:
+    """The filter of the copy leaves the first job in the queue."""
+
+    async def probe() -> None:
+        assert (await shop.api("STREAM.INFO.JOBS"))["state"]["messages"] == 1
+
+    async with Servers(path, accounts=("shop",), version="2.15.1") as servers:
+        await servers.start()
+        shop = await servers.login("shop")
+        await shop.create("JOBS", retention="workqueue")
+        await shop.request("JOBS.other")
+        await shop.create(
+            "COPY", sources=[{"name": "JOBS", "filter_subject": "JOBS.x"}]
+        )
+        await shop.wait_for("COPY", await shop.publish("JOBS", 5))
+        await servers.expect(0, "backup stream COPY b --context shop")
+        restore = "restore stream b --if-exists replace --context shop"
+        await servers.expect(0, f"{restore} --dry-run")
+        jobs = await shop.publish("JOBS", 5)
+        await shop.wait_for("COPY", jobs)
+        await until(probe)
+        await servers.expect(15, restore, "only the existing")
+        await shop.wait_for("COPY", jobs)
+
+
 async def plan_names_the_jobs_that_wait_for_a_lost_copy(path: Path) -> None:
     async with Servers(path, accounts=ACCOUNTS, version="2.15.1") as servers:
         await start_with_full_sources(servers, "interest")

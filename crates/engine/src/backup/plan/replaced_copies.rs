@@ -112,13 +112,19 @@ impl RestorePlan {
     /// but these would be in neither stream.
     pub(super) fn guard_taken_jobs(&mut self, upstream: &StreamInfo, position: u64) {
         let (name, first) = (upstream.name(), position.saturating_add(1));
-        let last = upstream.state.first_seq.saturating_sub(1);
+        // An older job for another consumer holds the first sequence, and the state does not say where the gaps are.
+        let (last, removal) = match upstream.state.has_gaps() {
+            true => (upstream.state.last_seq, "can have removed"),
+            false => (
+                upstream.state.first_seq.saturating_sub(1),
+                "has removed the",
+            ),
+        };
         if !self.sends_messages() || !upstream.is_queue() || last < first {
             return;
         }
         let has_taken = (self.existing.iter()).any(|one| one.last_sequence > self.last_sequence);
-        let gap =
-            format!("its upstream {name} has removed the jobs from sequence {first} to {last}");
+        let gap = format!("its upstream {name} {removal} jobs from sequence {first} to {last}");
         match self.action == Action::Replace && has_taken {
             true => self.obstacles.push(format!(
                 "{gap}, so only the existing stream has them; to go back anyway, back it up and delete it, and if a backup of {name} has those jobs, restore that first"
