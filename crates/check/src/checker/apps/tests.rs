@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::checker::{
     CheckReport, HistoryIndex, Model, Reason, Rules, StreamRules, check, coverage, recovery_span,
 };
-use crate::history::{LossScope, TimedEvent};
+use crate::history::{Event, LossScope, TimedEvent};
 use crate::model::StreamSource;
 use lifeboat_archive::model::{Digest, Retention};
 
@@ -28,6 +28,14 @@ impl Run {
         event["at_us"] = json!(self.now());
         self.0.push(serde_json::from_value(event).unwrap());
         self
+    }
+
+    /// Makes the times of the history comparable with those of the servers.
+    fn at_epoch(self, server: &str) -> Self {
+        self.event(json!({
+            "event": "drill-started", "scenario": "", "server": server, "server_sha256": "", "runtime": "", "seed": 0,
+            "at": "1970-01-01T00:00:00Z",
+        }))
     }
 
     fn app(self, what: Value) -> Self {
@@ -156,6 +164,33 @@ fn equal_message_at_a_reused_sequence_does_not_hide_a_loss() {
         (2, failed.clone())
     );
     assert_eq!(check(LossScope::AfterBackup, &both[..1]), (2, failed));
+}
+
+#[test]
+fn equal_message_without_a_response_does_not_hide_a_loss() {
+    // The second message is acknowledged after 1 s, and the third one is sent after 3 s.
+    let lost = |is_restored: bool, stored_ms: [i64; 2]| {
+        let run = Run::start().at_epoch("2.15.1");
+        let run = run.publish(1, "x").of_backup("backup-finished");
+        let run = run.wait(1).publish(2, "x").wait(1);
+        let run = if is_restored { run.restore() } else { run };
+        let run = run.wait(1).publish_without_response("x");
+        let mut events = run.read(&[(1, "x"), (2, "x")]).0;
+        let mut times = stored_ms.into_iter();
+        for one in &mut events {
+            if let Event::ReplicaMessage { message, .. } = &mut one.event {
+                message.time_ns = times.next().unwrap() * 1_000_000;
+            }
+        }
+        let rules = rules(LossScope::Nothing, &Value::Null);
+        check(&rules, &events).metrics.lost
+    };
+    assert_eq!(lost(true, [0, 3000]), 1);
+    assert_eq!(lost(true, [0, 1000]), 0);
+    // The clock of all servers is ahead, or that of a later leader.
+    assert_eq!(lost(true, [2000, 3000]), 0);
+    assert_eq!(lost(true, [2000, 5000]), 1);
+    assert_eq!(lost(false, [0, 3000]), 0);
 }
 
 #[test]
@@ -616,9 +651,8 @@ fn a_missing_late_or_truncated_inventory_is_a_gap() {
 #[test]
 fn the_end_of_a_late_index_does_not_show_that_the_backup_had_its_message() {
     let end = |ranges: Value| {
-        let started = json!({ "event": "drill-started", "scenario": "", "server": "2.10.26", "server_sha256": "", "runtime": "", "seed": 0, "at": "1970-01-01T00:00:00Z" });
         let run = Run::start()
-            .event(started)
+            .at_epoch("2.10.26")
             .publish(1, "x")
             .outside("backup");
         let run = run.publish(2, "y").publish(3, "z").outside("restore");
@@ -770,8 +804,7 @@ fn buffered_publishes_leave_a_restore_of_files_unproved() {
 #[test]
 fn a_message_that_overtakes_the_inventory_of_a_restore_is_a_gap() {
     let has_gap = |stored_seconds: i64| {
-        let started = json!({ "event": "drill-started", "scenario": "", "server": "2.15.1", "server_sha256": "", "runtime": "", "seed": 0, "at": "1970-01-01T00:00:00Z" });
-        let run = Run::start().event(started).publish(1, "x");
+        let run = Run::start().at_epoch("2.15.1").publish(1, "x");
         let run = run.outside("backup").publish(2, "y").wait(2).wait(0);
         let run = run.outside("restore").wait(2);
         let left = json!({ "left": {

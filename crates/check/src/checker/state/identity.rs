@@ -6,7 +6,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::checker::index::{AckedMessage, Client, EventNumber, HistoryIndex, Key, StreamIndex};
+use super::lives::CLOCK_ERROR_NS;
+use crate::checker::index::{
+    AckedMessage, Client, EventNumber, HistoryIndex, Key, StreamIndex, UnknownPublish,
+};
 use lifeboat_archive::model::{Digest, Fingerprint};
 
 /// A message as a replica stores it, or as a client receives it.
@@ -115,7 +118,45 @@ impl<'a> Identities<'a> {
                 }
             }
         }
+        own.forget_unanswered(origins, &stored);
         own
+    }
+
+    /// Takes back the match of each stored message that is a later, equal one without a response. It would hide the loss of the
+    /// message that had its sequence before.
+    fn forget_unanswered(
+        &mut self,
+        origins: &[Origin<'a>],
+        stored: &BTreeMap<(u64, Digest), &'a Fingerprint>,
+    ) {
+        let index = self.index;
+        let in_place = self.found.iter().filter_map(|(place, key)| {
+            let mut origins = origins.iter().filter(|one| one.keeps_sequences);
+            let (stream, sent) =
+                origins.find_map(|one| Some((one.stream, one.stream.recorded(*key)?)))?;
+            let is_own =
+                sent.sequence == place.0 && sent.app().is_some() && sent.has_new_sequence();
+            is_own.then_some((stream, sent, *stored.get(place)?))
+        });
+        let in_place = Vec::from_iter(in_place);
+        let after =
+            |at_us, stored: &Fingerprint| stored.time_ns.checked_sub(index.wall_time_ns(at_us)?);
+        // No message is stored before it is sent, so the clock of the servers is at most so far ahead.
+        let delays =
+            (in_place.iter()).filter_map(|(_, sent, stored)| after(sent.sent_at_us, stored));
+        let clock_ns = delays.min().unwrap_or(0).max(0);
+        for (stream, sent, stored) in in_place {
+            let is_later = |one: &UnknownPublish<'_>| {
+                one.payload == Some(stored.payload) && one.sent_at_us > sent.acked_at_us
+            };
+            if after(sent.acked_at_us, stored) > Some(clock_ns.saturating_add(CLOCK_ERROR_NS))
+                && index.apps.unknown_publishes.iter().any(is_later)
+                && can_reuse_sequence(stream, sent)
+            {
+                self.found.remove(&(stored.sequence, stored.payload));
+                self.claimed.remove(&sent.key);
+            }
+        }
     }
 
     /// Identifies a delivered message. `stored` is the one that the stream has at its sequence in the end.
@@ -195,6 +236,17 @@ impl<'a> Identities<'a> {
             }
         }
     }
+}
+
+/// Whether a stream was restored after it had acknowledged a message, or went back before that in another way.
+fn can_reuse_sequence(stream: &StreamIndex<'_>, message: &AckedMessage<'_>) -> bool {
+    let is_reuse = |one: &AckedMessage<'_>| {
+        one.sent_event > message.acked_event
+            && one.sequence <= message.sequence
+            && one.has_new_sequence()
+    };
+    (stream.restores.iter()).any(|one| one.start > message.acked_event)
+        || stream.acknowledged.iter().any(is_reuse)
 }
 
 /// Returns the key of a stored message.
