@@ -180,6 +180,7 @@ cases! {
     records:
     streams_that_a_backup_lacks_are_missed,
     jwt_that_was_rolled_back_is_pushed_again,
+    restore_waits_until_its_account_has_jetstream,
 }
 
 cases! {

@@ -1,12 +1,14 @@
-"""Cases in which only the record of a system's backup shows a loss."""
+"""Cases in which only the record of a system's backup shows a loss, or the JWT of an account changes."""
 
 from __future__ import annotations
 
+import asyncio
 import shutil
 from pathlib import Path
 
 from advice import TRIAGE, cases_of
 from fixtures import fill, follow_triage
+from jwts import limits
 from servers import Servers
 
 
@@ -56,3 +58,30 @@ async def jwt_that_was_rolled_back_is_pushed_again(path: Path) -> None:
             assert await follow_triage(servers, source) == ["push-jwts", "triage-again"]
             assert (await system.client.request(lookup, b"", 30)).data.decode() == newer
             await servers.expect(0, f"triage --sys-context sys {source}")
+
+
+async def restore_waits_until_its_account_has_jetstream(path: Path) -> None:
+    """A server that is loading an account responds as if its JWT had no JetStream."""
+
+    async def push(jwt: str) -> None:
+        await system.client.request("$SYS.REQ.CLAIMS.UPDATE", jwt.encode(), 30)
+
+    async with Servers(path, has_operator=True, accounts=("shop",)) as servers:
+        await servers.start()
+        shop, system = await servers.login("shop"), await servers.login("sys")
+        await shop.create("ORDERS")
+        payloads = await shop.publish("ORDERS", 3)
+        await servers.expect(0, "backup stream ORDERS b --context shop")
+        await shop.api("STREAM.DELETE.ORDERS")
+        content = {"limits": limits(False)}
+        await push(servers.operator.issue(servers.keys["shop"], "shop", content))
+        restore = "restore stream b --context shop"
+        await servers.expect(14, restore, "JetStream not enabled for account")
+        requests = await shop.client.subscribe("$JS.API.INFO")
+        await shop.client.flush()
+        running = asyncio.create_task(servers.expect(0, restore))
+        for _ in range(2):
+            await requests.next_msg(30)
+        await push(servers.issue("shop"))
+        await running
+        assert await shop.read("ORDERS") == payloads

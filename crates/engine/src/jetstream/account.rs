@@ -1,12 +1,15 @@
 //! Reads the usage and limits of an account.
 
 use std::collections::BTreeMap;
+use std::time::Instant;
 
+use lifeboat_wait::pause_for;
 use serde::Deserialize;
 use serde_json::json;
 
+use super::calls::RETRY_PAUSE;
 use super::connection::Connection;
-use super::error::Result;
+use super::error::{RequestError, Result};
 
 /// The usage and limits of an account.
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -85,6 +88,22 @@ impl Connection {
     /// [`super::RequestError::Rejected`] when JetStream is not enabled for the account.
     pub async fn account_totals(&self) -> Result<AccountTotals> {
         self.read("INFO", &json!({})).await
+    }
+
+    /// Like [`Self::account_totals`], for an account that can be new to the servers. They load it from its JWT at its first use,
+    /// and until then they can respond that it has no JetStream.
+    pub(crate) async fn wait_account_totals(&self) -> Result<AccountTotals> {
+        let deadline = Instant::now() + self.request_timeout();
+        loop {
+            let totals = self.account_totals().await;
+            let can_be_loading = totals.as_ref().is_err_and(RequestError::is_not_enabled)
+                && self.settings().login.has_key();
+            if !can_be_loading || deadline <= Instant::now() {
+                return totals;
+            }
+            tracing::debug!("waiting for JetStream of the account");
+            pause_for(RETRY_PAUSE).await;
+        }
     }
 
     /// Returns the usage and limits of the account, and the sorted names of its streams.

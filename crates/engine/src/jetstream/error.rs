@@ -10,6 +10,8 @@ pub type Result<T, E = RequestError> = std::result::Result<T, E>;
 
 /// JetStream's error number while there is no meta leader.
 const UNAVAILABLE: u32 = 10008;
+/// JetStream's error number for an account without JetStream.
+const NOT_ENABLED: u32 = 10039;
 /// JetStream's error number for a stream that does not exist.
 const STREAM_NOT_FOUND: u32 = 10059;
 /// JetStream's error number for a snapshot that failed.
@@ -121,6 +123,10 @@ impl RequestError {
 
     pub(super) fn lacks_meta_leader(&self) -> bool {
         self.err_code() == Some(UNAVAILABLE)
+    }
+
+    pub(crate) fn is_not_enabled(&self) -> bool {
+        self.err_code() == Some(NOT_ENABLED)
     }
 
     /// Returns what the user can do, if messages can't be read this way now. A snapshot may still work.

@@ -22,8 +22,6 @@ use lifeboat_archive::offline::{AccountEntry, SystemRecord};
 const SURVEY_WITHIN: Duration = Duration::from_secs(300);
 /// The time for a health check. A server can wait two seconds for each JWT that it lacks.
 pub(super) const HEALTH_WITHIN: Duration = Duration::from_secs(30);
-/// JetStream's error number for an account without JetStream.
-const NOT_ENABLED: u32 = 10039;
 
 /// The accounts of a system before their backup.
 #[derive(Debug)]
@@ -356,7 +354,7 @@ async fn log_in(
     let requests = for_each_account(unlisted.map(|(id, session)| async move {
         let error = session.connection.account_totals().await.err()?;
         let is_denied = matches!(error, RequestError::PublishDenied(_));
-        (is_denied || error.err_code() == Some(NOT_ENABLED)).then(|| id.clone())
+        (is_denied || error.is_not_enabled()).then(|| id.clone())
     }));
     let disabled = requests.await;
     for id in disabled.iter().flatten() {

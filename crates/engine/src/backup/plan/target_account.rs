@@ -34,7 +34,7 @@ impl TargetAccount {
     /// [`BackupError::Request`] when the server does not respond.
     pub async fn fetch(connection: &Connection) -> Result<Self> {
         let failed = || BackupError::request("reading the streams and limits of the account");
-        let totals = connection.account_totals().await.map_err(failed())?;
+        let totals = connection.wait_account_totals().await.map_err(failed())?;
         let streams = connection.list_streams(|_| true).await.map_err(failed())?;
         Ok(Self {
             subjects: SubjectIndex::of(&streams.infos),
