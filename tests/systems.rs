@@ -246,6 +246,8 @@ cases! {
     unlisted_consumer_of_a_copy_can_have_jobs,
     silent_half_of_a_queue_and_its_copy_is_no_evidence,
     copy_is_not_replaced_while_only_it_has_jobs,
+    new_life_of_a_copy_keeps_its_jobs,
+    copy_keeps_the_jobs_that_it_takes_after_the_plan,
     older_job_hides_none_that_a_copy_has_taken,
     plan_names_the_jobs_that_wait_for_a_lost_copy,
     replaced_copy_takes_no_job_of_its_restored_queue,

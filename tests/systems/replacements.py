@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import shutil
 from pathlib import Path
 
@@ -146,6 +147,67 @@ async def copy_is_not_replaced_while_only_it_has_jobs(
         await servers.expect(0, f"restore stream b/JOBS {replace}")
         await servers.expect(0, f"restore stream b/COPY {replace} --set max_msgs=-1")
         await shop.wait_for("COPY", jobs)
+
+
+async def new_life_of_a_copy_keeps_its_jobs(path: Path) -> None:
+    """Each copy begins again, empty or from an older backup, and stays below its last sequence."""
+
+    async def feed(count: int) -> list[str]:
+        jobs = await shop.publish("JOBS", count)
+        await shop.wait_for("COPY", jobs)
+        await wait_empty(shop, "JOBS")
+        return jobs
+
+    async with Servers(path, accounts=("shop",), version="2.15.1") as servers:
+        await servers.start()
+        shop = await servers.login("shop")
+        await shop.create("JOBS", retention="workqueue")
+        await shop.create("COPY", sources=[{"name": "JOBS"}])
+        for directory, count in (("early", 2), ("b", 8)):
+            await feed(count)
+            await servers.expect(0, f"backup stream COPY {directory} --context shop")
+        replace = "restore stream b --if-exists replace --context shop"
+        for is_restored in (False, True):
+            await shop.api("STREAM.DELETE.COPY")
+            if is_restored:
+                await servers.expect(0, "restore stream early --context shop")
+            else:
+                await shop.create("COPY", sources=[{"name": "JOBS"}])
+            await servers.expect(0, f"{replace} --dry-run")
+            jobs = await feed(3)
+            await servers.expect(15, replace, "only the existing")
+            await shop.wait_for("COPY", jobs)
+
+
+async def copy_keeps_the_jobs_that_it_takes_after_the_plan(path: Path) -> None:
+    """The restore waits for the lock of another one, while a stream gets messages."""
+
+    async def replace_during(stream: str) -> tuple[int, list[str]]:
+        lock = await shop.client.subscribe("_INBOX.lifeboat.held.$JS.API.all.streams")
+        await shop.client.flush()
+        restore = "restore stream b --if-exists replace --context shop"
+        running = asyncio.create_task(servers.run(f"lifeboat {restore}"))
+        await lock.next_msg(60)
+        payloads = await shop.publish(stream, 3)
+        await shop.wait_for("COPY", payloads)
+        await wait_empty(shop, "JOBS")
+        await lock.unsubscribe()
+        return (await running).code, payloads
+
+    async with Servers(path, accounts=("shop",), version="2.15.1") as servers:
+        await servers.start()
+        shop = await servers.login("shop")
+        await shop.create("JOBS", retention="workqueue")
+        await shop.create("EVENTS")
+        await shop.create("COPY", sources=[{"name": "JOBS"}, {"name": "EVENTS"}])
+        for stream in ("JOBS", "EVENTS"):
+            await shop.wait_for("COPY", await shop.publish(stream, 5))
+        await servers.expect(0, "backup stream COPY b --context shop")
+        for stream, expected in (("EVENTS", 0), ("JOBS", 15)):
+            code, payloads = await replace_during(stream)
+            assert code == expected, (stream, code)
+            await shop.wait_for("COPY", payloads)
+        await shop.publish("COPY", 1)
 
 
 async def older_job_hides_none_that_a_copy_has_taken(path: Path) -> None:

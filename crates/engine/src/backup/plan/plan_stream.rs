@@ -130,6 +130,7 @@ pub async fn plan_restore_into(
     }
     if plan.action == Action::Replace {
         plan.check_replacement(target).await;
+        plan.find_later_messages(&target.connection, backup).await;
     }
     debug!(
         stream = plan.stream,

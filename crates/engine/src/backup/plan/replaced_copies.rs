@@ -108,28 +108,85 @@ impl RestorePlan {
         }
     }
 
+    /// Compares an existing copy with its backup. One that has begun again has later messages at lower sequences.
+    pub(super) async fn find_later_messages(
+        &mut self,
+        connection: &Connection,
+        backup: &StreamBackup,
+    ) {
+        let is_copy = UpstreamName::all_of(&self.config).next().is_some();
+        let Some(existing) = self.existing.as_ref().filter(|_| is_copy) else {
+            return;
+        };
+        let archived_ns = backup.scan.totals.and_then(|sums| sums.last_time_ns);
+        let end_ns = backup.end_time_ns().max(archived_ns);
+        self.has_later_messages = existing.last_sequence > self.last_sequence
+            || (existing.messages > 0
+                && !(connection.last_time_ns(&self.stream).await).is_ok_and(|own| own <= end_ns));
+    }
+
     /// Names the jobs after the position of a copy that its queue no longer has. Other copies catch up after a replacement,
     /// but these would be in neither stream.
-    pub(super) fn guard_taken_jobs(&mut self, upstream: &StreamInfo, position: u64) {
-        let (name, first) = (upstream.name(), position.saturating_add(1));
-        // An older job for another consumer holds the first sequence, and the state does not say where the gaps are.
-        let (last, removal) = match upstream.state.has_gaps() {
-            true => (upstream.state.last_seq, "can have removed"),
-            false => (
-                upstream.state.first_seq.saturating_sub(1),
-                "has removed the",
-            ),
-        };
-        if !self.sends_messages() || !upstream.is_queue() || last < first {
+    pub(super) fn guard_taken_jobs(&mut self, (key, upstream): (&str, &StreamInfo), position: u64) {
+        if !self.sends_messages() || !upstream.is_queue() {
             return;
         }
-        let has_taken = (self.existing.iter()).any(|one| one.last_sequence > self.last_sequence);
-        let gap = format!("its upstream {name} {removal} jobs from sequence {first} to {last}");
-        match self.action == Action::Replace && has_taken {
-            true => self.obstacles.push(format!(
-                "{gap}, so only the existing stream has them; to go back anyway, back it up and delete it, and if a backup of {name} has those jobs, restore that first"
-            )),
+        self.queues.insert(key.to_owned(), position);
+        let Some(gap) = describe_removed_jobs(upstream, position) else {
+            return;
+        };
+        match self.has_later_messages {
+            true => self
+                .obstacles
+                .push(describe_taken_jobs(&gap, upstream.name())),
             false => (self.notes).push(format!("{gap}, so it will not receive those")),
         }
     }
+
+    /// Describes the jobs that the existing copy can have taken since it was planned. Nothing stops it before its deletion.
+    pub(crate) async fn find_jobs_taken_since(&self, connection: &Connection) -> Option<String> {
+        let planned = self.existing.as_ref().filter(|_| !self.queues.is_empty())?;
+        let own = connection.leader_info(&self.stream).await;
+        if own.is_ok_and(|own| own.state.last_seq == planned.last_sequence) {
+            return None;
+        }
+        for name in UpstreamName::all_of(&self.config) {
+            let Some(&position) = self.queues.get(&name.header_key()) else {
+                continue;
+            };
+            let login = name
+                .exporter(connection)
+                .and_then(|one| one.connection.clone());
+            let reader = login.unwrap_or_else(|| name.through(connection));
+            let gap = match reader.stream_info(name.name).await {
+                Ok(queue) if queue.is_from_leader() => describe_removed_jobs(&queue, position),
+                Ok(_) | Err(_) => Some(format!(
+                    "it has got new messages during the restore, which can be jobs of {}",
+                    name.label()
+                )),
+            };
+            if let Some(gap) = gap {
+                return Some(describe_taken_jobs(&gap, name.name));
+            }
+        }
+        None
+    }
+}
+
+/// Describes the jobs after a position that a queue no longer has.
+fn describe_removed_jobs(queue: &StreamInfo, position: u64) -> Option<String> {
+    let (name, first) = (queue.name(), position.saturating_add(1));
+    // An older job for another consumer holds the first sequence, and the state does not say where the gaps are.
+    let (last, removal) = match queue.state.has_gaps() {
+        true => (queue.state.last_seq, "can have removed"),
+        false => (queue.state.first_seq.saturating_sub(1), "has removed the"),
+    };
+    (first <= last)
+        .then(|| format!("its upstream {name} {removal} jobs from sequence {first} to {last}"))
+}
+
+fn describe_taken_jobs(gap: &str, queue: &str) -> String {
+    format!(
+        "{gap}, so only the existing stream has them; to go back anyway, back it up and delete it, and if a backup of {queue} has those jobs, restore that first"
+    )
 }

@@ -53,6 +53,10 @@ pub struct RestorePlan {
     pub(crate) has_harm: bool,
     /// How far it has copied each upstream that it fits, by the key of that in its headers.
     pub(crate) positions: BTreeMap<String, u64>,
+    /// Whether the existing stream is a copy that can have messages from after its backup.
+    pub(crate) has_later_messages: bool,
+    /// How far it has copied each queue that is not restored, by the key of that in its headers.
+    pub(crate) queues: BTreeMap<String, u64>,
     /// For a mirror, the end of its upstream, which it reaches without new messages.
     pub(crate) upstream_end: u64,
     /// What happens to clients that publish during the restore.
@@ -116,6 +120,8 @@ impl RestorePlan {
             notes: Vec::new(),
             has_harm: false,
             positions: BTreeMap::new(),
+            has_later_messages: false,
+            queues: BTreeMap::new(),
             upstream_end: 0,
             warning: None,
         }

@@ -88,14 +88,18 @@ impl RestoreJob<'_> {
         let options = BackupOptions::default();
         let progress = Arc::new(());
         let saved = back_up_stream(self.connection, stream, &directory, options, progress).await?;
-        if !saved.missing.is_empty() {
+        let obstacle = match saved.missing.is_empty() {
+            true => self.plan.find_jobs_taken_since(self.connection).await,
+            false => Some(format!(
+                "it cannot be backed up completely: {}",
+                saved.missing.join("; ")
+            )),
+        };
+        if let Some(obstacle) = obstacle {
             fs::remove_dir_all(&directory).map_err(BackupError::io("removing", &directory))?;
             return Err(BackupError::NotRestorable {
                 stream: stream.clone(),
-                reasons: format!(
-                    "the existing stream is not replaced, because it cannot be backed up completely: {}",
-                    saved.missing.join("; ")
-                ),
+                reasons: format!("the existing stream is not replaced, because {obstacle}"),
             });
         }
         set_saved_config(&directory, &guard.config)?;
