@@ -177,6 +177,12 @@ cases! {
 }
 
 cases! {
+    evictions:
+    only_an_earlier_eviction_explains_a_purge,
+    size_limit_hides_no_purge_after_a_restore,
+}
+
+cases! {
     records:
     streams_that_a_backup_lacks_are_missed,
     jwt_that_was_rolled_back_is_pushed_again,

@@ -315,7 +315,7 @@ async def purge_behind_a_full_source_is_found(path: Path) -> None:
     async with Servers(path, accounts=ACCOUNTS, version="2.15.1") as servers:
         await servers.start()
         shop, billing = await servers.login("shop"), await servers.login("billing")
-        await shop.create("JOBS", retention="workqueue")
+        await shop.create("JOBS", retention="workqueue", max_bytes=64 << 20)
         await shop.publish("JOBS", 15)
         link = upstream("billing", "shop", "JOBS")
         await billing.create("COPY", sources=[link], max_msgs=5, discard="new")
@@ -325,6 +325,8 @@ async def purge_behind_a_full_source_is_found(path: Path) -> None:
         assert "does not have" not in (await servers.run(f"lifeboat {triage}")).stdout
         await shop.api("STREAM.PURGE.JOBS")
         loss = "10 messages that its copy COPY does not have"
+        await until(lambda: servers.expect(11, triage, loss))
+        await shop.publish("JOBS", 1)
         await until(lambda: servers.expect(11, triage, loss))
 
 

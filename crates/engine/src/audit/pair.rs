@@ -36,6 +36,8 @@ pub(super) struct Pair<'a> {
     name: &'a str,
     backup: &'a Backup,
     baseline: &'a Baseline,
+    /// The backup that follows this one.
+    next: Option<&'a Baseline>,
     content: &'a BackupContent,
 }
 
@@ -82,6 +84,7 @@ impl<'a> Pair<'a> {
             name,
             backup,
             baseline: &content.baseline,
+            next: None,
             content,
         }
     }
@@ -246,10 +249,16 @@ impl<'a> Pair<'a> {
                 }
                 .is_lost_in(stream)
             });
-        let earlier = earlier.map(|(backup, baseline)| Self {
-            backup,
-            baseline,
-            ..self
+        let mut later = self.baseline;
+        let earlier = earlier.map(|(backup, baseline)| {
+            let later = std::mem::replace(&mut later, baseline);
+            let empty = self.content.empty_successors.get(&backup.taken_at);
+            Self {
+                backup,
+                baseline,
+                next: empty.or(Some(later)),
+                ..self
+            }
         });
         [self].into_iter().chain(earlier).collect()
     }

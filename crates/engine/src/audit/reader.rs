@@ -50,6 +50,13 @@ impl Reader<'_> {
         }
     }
 
+    pub(super) fn max_payload(self) -> u64 {
+        match self {
+            Self::Account(connection) => connection.max_payload() as u64,
+            Self::System(view) => view.max_payload,
+        }
+    }
+
     /// Whether a restore is known to give a stream a new creation time. Lists of streams lack the version of their server.
     pub(super) fn dates_restores(self, info: &StreamInfo) -> bool {
         match self {

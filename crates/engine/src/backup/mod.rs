@@ -72,7 +72,7 @@ pub use save::backup_changes::{back_up_changes_together, back_up_changes_within}
 pub use save::backup_stream::back_up_stream;
 pub(crate) use save::backup_stream::now;
 pub use save::changes::baseline::{Baseline, Continuity};
-pub(crate) use save::changes::jobs::full_copies;
+pub(crate) use save::changes::jobs::{Afterwards, full_copies};
 pub(crate) use save::changes::last_values::{
     LastValues, can_remove_oldest, chunks_of, ends_history, replaces_values, store_of,
     subject_digest,

@@ -4,7 +4,7 @@ use super::Pair;
 use crate::audit::absence::{Absence, AbsenceKind};
 use crate::audit::facts::StreamFacts;
 use crate::audit::reader::{Reader, UnreadCopy};
-use crate::backup::{Baseline, full_copies};
+use crate::backup::{Afterwards, Baseline, full_copies};
 use crate::jetstream::{ConsumerList, StreamInfo};
 use lifeboat_archive::model::count;
 
@@ -36,10 +36,7 @@ impl Pair<'_> {
                     .iter()
                     .find_map(|one| one.find_recorded_loss(stream, info))
             })
-            .or_else(|| {
-                (counted().zip(counted().skip(1)))
-                    .find_map(|(later, one)| one.find_passed_jobs(later.baseline, stream, info))
-            })
+            .or_else(|| counted().find_map(|one| one.find_passed_jobs(stream, info)))
             .or_else(|| counted().find_map(|one| one.find_purge_among_markers(pairs[0], info)));
         match doubt {
             None => Self::find_uncopied_jobs(pairs, stream, info).await,
@@ -54,8 +51,10 @@ impl Pair<'_> {
         info: &StreamInfo,
     ) -> Result<Option<Absence>, UnreadCopy> {
         let find_after = |position| {
+            let jobs =
+                |one: &Self| (one.baseline).count_uncopied_jobs(one.afterwards(info), position);
             Self::under_same_limits(pairs, info)
-                .map(|one| (one, one.baseline.count_uncopied_jobs(info, position)))
+                .map(|one| (one, jobs(one)))
                 .find(|(_, jobs)| *jobs > 0)
         };
         for copy in Vec::from_iter(full_copies(info, &stream.consumers)) {
@@ -72,14 +71,15 @@ impl Pair<'_> {
         Ok(None)
     }
 
-    /// A queue, a bucket or a stream with limits that was created again soon has higher sequences than its backups.
+    /// A queue, a bucket or a stream with limits that was created again soon has higher sequences than its backups. `later` is the
+    /// next one with messages, or the newest.
     fn find_new_stream(
         self,
         later: &Baseline,
         stream: &StreamFacts,
         info: &StreamInfo,
     ) -> Option<Absence> {
-        let next = self.next_backup(later);
+        let next = self.next?;
         let is_new = self.is_older_than(info)
             && self.baseline.precedes_stream_of(next)
             && self.baseline.precedes_stream_of(later)
@@ -91,20 +91,17 @@ impl Pair<'_> {
         self.unless_continued(info, &consumers, self.baseline.ends_like(next))
     }
 
-    /// Returns the backup that follows this one. `later` is the next one with messages, or the newest.
-    fn next_backup<'b>(&'b self, later: &'b Baseline) -> &'b Baseline {
-        (self.content.empty_successors.get(&self.backup.taken_at)).unwrap_or(later)
+    fn afterwards<'b>(&'b self, info: &'b StreamInfo) -> Afterwards<'b> {
+        Afterwards {
+            info,
+            next: self.next,
+            max_payload: self.reader.max_payload(),
+        }
     }
 
     /// The deliveries of later jobs soon hide a purge from the counts of a worker, but not from those in the next backup.
-    fn find_passed_jobs(
-        self,
-        later: &Baseline,
-        stream: &StreamFacts,
-        info: &StreamInfo,
-    ) -> Option<Absence> {
-        let next = self.next_backup(later);
-        let jobs = (self.baseline).count_passed_jobs(next, info, &stream.consumers);
+    fn find_passed_jobs(self, stream: &StreamFacts, info: &StreamInfo) -> Option<Absence> {
+        let jobs = (self.baseline).count_passed_jobs(self.afterwards(info), &stream.consumers);
         let what = format!(
             "before its next backup, it lost {} that its worker had not received",
             count(jobs, "message")
@@ -140,7 +137,8 @@ impl Pair<'_> {
         if has_caught_up || self.baseline.had_consumer(&created_ns) {
             return None;
         }
-        let what = match self.baseline.count_undelivered_jobs(info, &consumers.infos) {
+        let jobs = (self.baseline).count_undelivered_jobs(self.afterwards(info), &consumers.infos);
+        let what = match jobs {
             0 if is_restored => return None,
             0 if info.is_queue() => format!("{UNRELATED} and its jobs were done"),
             0 => String::from(UNRELATED),
@@ -203,7 +201,7 @@ impl Pair<'_> {
     fn find_dropped_jobs(self, stream: &StreamFacts, info: &StreamInfo) -> Option<Absence> {
         let jobs = self
             .baseline
-            .count_unaccounted_jobs(info, &stream.consumers);
+            .count_unaccounted_jobs(self.afterwards(info), &stream.consumers);
         let what = format!(
             "it has lost {}, unless a consumer that was deleted since has received them",
             count(jobs, "message")

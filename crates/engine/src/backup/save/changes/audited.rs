@@ -1,5 +1,6 @@
 //! The baselines that audits make of the files of backups, and what streams have lost of them.
 
+use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
 
 use super::baseline::Baseline;
@@ -7,7 +8,7 @@ use super::holdings::{Holdings, count_gaps, is_set};
 use super::last_values::replaces_values;
 use super::losses::{Observation, Removal, own_time_ns};
 use super::value_collector::{READ_VALUES, ValueCollector};
-use crate::jetstream::{Connection, ConsumerInfo, StreamInfo};
+use crate::jetstream::{Connection, ConsumerInfo, StreamInfo, StreamState};
 use lifeboat_archive::model::{Retention, parse_time_ns};
 use lifeboat_archive::offline::BackupFiles;
 use lifeboat_archive::{Consumer, Expiry, Level, Message, Scan, Sequences};
@@ -146,6 +147,10 @@ impl Baseline {
         );
         let consumers = consumers.iter().map(Into::into);
         let mut holdings = Holdings::new(&config, &json!(state), consumers);
+        let removed = files.manifest.as_ref().map(|one| one.removed_meanwhile);
+        holdings.state = (files.metadata.as_ref())
+            .and_then(|one| StreamState::deserialize(&one.state).ok())
+            .zip(removed);
         holdings.read_at_ns =
             (files.manifest.as_ref()).and_then(|one| parse_time_ns(&one.taken_at));
         holdings.has_ttls = (!is_set(&config, "allow_msg_ttl")).then_some(false);

@@ -69,6 +69,9 @@ pub(crate) struct Holdings {
     /// For a backup in a directory, the sequence and time of its first message.
     #[serde(skip)]
     pub(super) first: Option<(u64, i64)>,
+    /// For a backup in a directory, the state of its stream, and the number of messages that were removed while it was read.
+    #[serde(skip)]
+    pub(super) state: Option<(StreamState, u64)>,
     /// Only for a queue.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) worker: Option<Worker>,
@@ -154,6 +157,7 @@ impl Holdings {
             topology: Some(topology_of(config)),
             copied: BTreeMap::new(),
             first: None,
+            state: None,
             worker: worker.filter(|_| is_queue),
             limits: digest_of_limits(config),
             bytes: state["bytes"].as_u64(),

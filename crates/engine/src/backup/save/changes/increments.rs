@@ -13,6 +13,7 @@ use serde_json::Value;
 
 use super::baseline::Baseline;
 use super::cost::{SMALL_BACKLOG, needs_snapshot};
+use super::jobs::Afterwards;
 use super::limits::RoundLimits;
 use super::new_messages::{Increment, Source, save_increment, seal_increment};
 use super::witnesses::{check_mirror, has_sequences};
@@ -253,7 +254,7 @@ impl<'a> Increments<'a> {
         let has_all_names = has_consumers && before.unnamed_consumers == 0;
         let lost_consumers = (previous.filter(|_| has_all_names))
             .map(|previous| baseline.follow_consumers(previous, &before));
-        let doubtful_messages = count_doubtful(previous, &before, lost_consumers.as_deref());
+        let doubtful = count_doubtful(connection, previous, &before, lost_consumers.as_deref());
         if let Some(previous) = previous.filter(|_| !has_all_names) {
             baseline.keep_consumers_of(previous);
         }
@@ -263,7 +264,7 @@ impl<'a> Increments<'a> {
                 baseline: baseline.clone(),
                 info: info.clone(),
                 lost_consumers: lost_consumers.clone().unwrap_or_default(),
-                doubtful_messages,
+                doubtful_messages: doubtful,
                 seen_at: now(),
                 retained,
                 unchanged,
@@ -314,10 +315,20 @@ impl<'a> Increments<'a> {
 }
 
 /// Counts the jobs that a consumer of the same name can't account for. A consumer that is gone is a loss already.
-fn count_doubtful(previous: Option<&Baseline>, now: &SourceState, lost: Option<&[String]>) -> u64 {
+fn count_doubtful(
+    connection: &Connection,
+    previous: Option<&Baseline>,
+    now: &SourceState,
+    lost: Option<&[String]>,
+) -> u64 {
     let has_all = lost.is_some_and(<[_]>::is_empty) && now.consumers.unresponsive.is_empty();
     (previous.filter(|_| has_all)).map_or(0, |one| {
-        one.count_unaccounted_jobs(&now.info, &now.consumers.infos)
+        let after = Afterwards {
+            info: &now.info,
+            next: None,
+            max_payload: connection.max_payload() as u64,
+        };
+        one.count_unaccounted_jobs(after, &now.consumers.infos)
     })
 }
 

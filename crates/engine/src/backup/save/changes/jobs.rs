@@ -5,24 +5,35 @@ use super::worker::{Worker, undelivered};
 use crate::backup::plan::sourcing_consumers::reader_of;
 use crate::jetstream::{ConsumerInfo, ConsumerList, StreamInfo, receives_all};
 
+/// What shows whether the limits of a queue can have evicted the jobs of a backup.
+#[derive(Clone, Copy)]
+pub(crate) struct Afterwards<'a> {
+    /// The queue now.
+    pub(crate) info: &'a StreamInfo,
+    /// Its next backup.
+    pub(crate) next: Option<&'a Baseline>,
+    pub(crate) max_payload: u64,
+}
+
 impl Baseline {
     /// Counts the removed jobs of a queue that only consumers can have received which were deleted since.
     pub(crate) fn count_unaccounted_jobs(
         &self,
-        info: &StreamInfo,
+        after: Afterwards<'_>,
         consumers: &[ConsumerInfo],
     ) -> u64 {
+        let info = after.info;
         // A restore creates all consumers again.
         let has_own_consumers = info.is_queue() && !self.precedes(info.created.as_deref());
         let work = (self.holdings.work_of_replaced(consumers)).filter(|_| has_own_consumers);
-        work.map_or(0, |work| self.count_beyond(info, work))
+        work.map_or(0, |work| self.count_beyond(after, work))
     }
 
     /// Counts the removed jobs of a queue that can have been restored from it, which its workers have not received. The consumer of
     /// a copy counts from zero whenever that connects, so beside one, only a worker that needs every job shows a loss.
     pub(crate) fn count_undelivered_jobs(
         &self,
-        info: &StreamInfo,
+        after: Afterwards<'_>,
         consumers: &[ConsumerInfo],
     ) -> u64 {
         let workers = consumers
@@ -30,11 +41,11 @@ impl Baseline {
             .filter(|one| reader_of(&one.config).is_none());
         let workers = Vec::from_iter(workers.cloned());
         let needs_all = workers.iter().any(|one| receives_all(&one.config));
-        if !info.is_queue() || (workers.len() < consumers.len() && !needs_all) {
+        if !after.info.is_queue() || (workers.len() < consumers.len() && !needs_all) {
             return 0;
         }
         let counts_on = |one: &ConsumerInfo, acks| acks <= one.delivered.consumer;
-        self.count_beyond(info, self.holdings.work_since(&workers, counts_on))
+        self.count_beyond(after, self.holdings.work_since(&workers, counts_on))
     }
 
     /// Leaves out the deliveries that consumers have made since a later backup, at which they had passed all of its jobs.
@@ -46,20 +57,18 @@ impl Baseline {
         }
     }
 
-    /// Counts the removed jobs that its worker had passed at a later backup without receiving them.
+    /// Counts the removed jobs that its worker had passed at the next backup without receiving them.
     pub(crate) fn count_passed_jobs(
         &self,
-        later: &Self,
-        info: &StreamInfo,
+        after: Afterwards<'_>,
         consumers: &[ConsumerInfo],
     ) -> u64 {
-        let [own, then] = [self, later].map(|one| one.holdings.with_worker_among(consumers).worker);
-        let Some((own, then)) = own.zip(then) else {
+        let worker_of = |one: &Self| one.holdings.with_worker_among(consumers).worker;
+        let Some((own, then)) = worker_of(self).zip(after.next.and_then(worker_of)) else {
             return 0;
         };
-        let passed = (self.live.rank(then.sequence)).saturating_sub(self.live.rank(own.sequence));
-        let removed = self.count_beyond(info, (own, 0));
-        undelivered(passed.min(removed), own.deliveries_until(then))
+        let passed = self.count_removed_jobs(after, own, then.sequence);
+        undelivered(passed, own.deliveries_until(then))
     }
 
     /// Whether a queue lacks some of its jobs, and was not restored since. Unless its server `dates_restores`, the only sign of one
@@ -88,16 +97,34 @@ impl Baseline {
     }
 
     /// Counts the removed jobs after the position of a copy that receives all of them.
-    pub(crate) fn count_uncopied_jobs(&self, info: &StreamInfo, position: u64) -> u64 {
-        self.count_beyond(info, (Worker::up_to(position), 0))
+    pub(crate) fn count_uncopied_jobs(&self, after: Afterwards<'_>, position: u64) -> u64 {
+        self.count_removed_jobs(after, Worker::up_to(position), u64::MAX)
     }
 
     /// Counts the removed jobs after those of a worker that neither limits nor a number of deliveries explain.
-    fn count_beyond(&self, info: &StreamInfo, (worker, deliveries): (Worker, u64)) -> u64 {
-        let mut earlier = self.holdings.clone();
+    fn count_beyond(&self, after: Afterwards<'_>, (worker, deliveries): (Worker, u64)) -> u64 {
+        undelivered(
+            self.count_removed_jobs(after, worker, u64::MAX),
+            Some(deliveries),
+        )
+    }
+
+    /// Counts the removed jobs after those of a worker and up to a sequence that limits do not explain. One that the next backup
+    /// lacks was not evicted by a job after that.
+    fn count_removed_jobs(&self, after: Afterwards<'_>, worker: Worker, last: u64) -> u64 {
+        let (mut earlier, mut info) = (self.holdings.clone(), after.info.clone());
         earlier.worker = Some(worker);
-        let removal = self.least_removal(info, &earlier, &earlier.markers);
-        undelivered(removal.count_jobs(info), Some(deliveries))
+        let mut removal = self.least_removal(&info, &earlier, &earlier.markers);
+        removal.sequences.remove_range(last.saturating_add(1)..);
+        let until_now = removal.count_jobs(&info, after.max_payload);
+        let next = after.next.filter(|one| !one.has_other_limits_than(&info));
+        let Some((state, removed_meanwhile)) = next.and_then(|one| one.holdings.state) else {
+            return until_now;
+        };
+        info.state = state;
+        removal.sequences.remove_range(state.first_seq..);
+        let until_next = removal.count_jobs(&info, after.max_payload);
+        until_now.max(until_next.saturating_sub(removed_meanwhile))
     }
 }
 

@@ -110,13 +110,13 @@ impl Removal<'_> {
     }
 
     /// Counts the jobs that the worker had not received, and that the limits of the queue do not explain.
-    pub(super) fn count_jobs(&self, info: &StreamInfo) -> u64 {
+    pub(super) fn count_jobs(&self, info: &StreamInfo, max_payload: u64) -> u64 {
         self.unexplained(Now {
             info,
             subjects: u64::MAX,
             has_ttls: self.earlier.has_ttls != Some(false),
             time_ns: own_time_ns().unwrap_or(i64::MAX),
-            max_payload: u64::MAX,
+            max_payload,
         })
     }
 
@@ -214,18 +214,22 @@ impl Removal<'_> {
         self.unreplaced(&rest, (&limits, is_set(&config, "allow_rollup_hdrs")), now)
     }
 
-    /// Counts those of the removed jobs that no later one can have evicted. That can have been acknowledged since, so the present
-    /// size of the queue shows nothing.
+    /// Counts those of the removed jobs that no later one can have evicted. A later one that is gone too can have had any
+    /// size.
     fn unevicted_jobs(
         &self,
         mut rest: Sequences,
         (limits, has_rollups): (&Retention, bool),
         now: Now<'_>,
     ) -> u64 {
-        let last = now.info.state.last_seq;
+        let (state, largest) = (now.info.state, now.max_payload.saturating_mul(2));
+        let (last, before) = (state.last_seq, state.first_seq.saturating_sub(1));
         let added = last.saturating_sub(self.last_sequence);
-        let most_bytes = added.saturating_mul(now.max_payload.saturating_mul(2));
-        let most_bytes = most_bytes.saturating_add(self.earlier.bytes.unwrap_or(u64::MAX));
+        let stored = (state.messages).saturating_sub(self.last_sequence.saturating_sub(before));
+        let gone_bytes = added.saturating_sub(stored).saturating_mul(largest);
+        let most_bytes = (added.saturating_mul(largest))
+            .min(gone_bytes.saturating_add(state.bytes))
+            .saturating_add(self.earlier.bytes.unwrap_or(u64::MAX));
         if added > 0 && (has_rollups || limits.bytes.is_some_and(|limit| most_bytes >= limit)) {
             return 0;
         }

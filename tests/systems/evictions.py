@@ -1,0 +1,104 @@
+"""Queues whose limits evict jobs, or do not. Some are purged between two backups."""
+
+from __future__ import annotations
+
+import itertools
+from dataclasses import dataclass
+from pathlib import Path
+
+from advice import TRIAGE, cases_of
+from copies import ACCOUNTS
+from jwts import Json
+from plain import Plain
+from queues import work
+from rollbacks import LOGINS
+from servers import Servers
+
+SAVED = 20
+#: The limits, and the number of jobs that surely fit into them.
+LIMITS: dict[str, tuple[Json, int]] = {
+    "FEW": ({"max_msgs": SAVED}, SAVED),
+    "MANY": ({"max_msgs": 70}, 70),
+    "SUBJECT": ({"max_msgs_per_subject": 70}, 70),
+    "SMALL": ({"max_bytes": 5000}, SAVED),
+    "LARGE": ({"max_bytes": 64 << 20}, 10_000),
+}
+
+
+@dataclass
+class Queue:
+    limit: str
+    is_purged: bool
+    #: The jobs that it gets before its second backup.
+    added: int
+
+    @property
+    def name(self) -> str:
+        return f"{self.limit}_{'PURGED' if self.is_purged else 'KEPT'}_{self.added}"
+
+
+async def feed(client: Plain, queue: str, published: int, worked: int) -> None:
+    await client.publish(queue, published)
+    state = (await client.api(f"STREAM.INFO.{queue}"))["state"]
+    await work(client, queue, min(worked, state["messages"]))
+
+
+async def only_an_earlier_eviction_explains_a_purge(path: Path) -> None:
+    """The jobs after the second backup reach every limit, or could have by their sizes."""
+
+    async def judge() -> None:
+        for command in (LOGINS, f"{TRIAGE} --time-limit 2m"):
+            result = await servers.run(f"{command} --backups b")
+            cases = cases_of(result.json)
+            lost = {
+                one.name for one in queues if cases[f"shop/{one.name}"] != "healthy"
+            }
+            assert certain <= lost <= purged, (certain - lost, lost - purged)
+
+    variants = itertools.product(LIMITS, (False, True), (0, 10, 40))
+    queues = [Queue(*one) for one in variants]
+    purged = {one.name for one in queues if one.is_purged}
+    roomy = (one for one in queues if SAVED + one.added <= LIMITS[one.limit][1])
+    certain = purged & {one.name for one in roomy}
+    async with Servers(path, accounts=ACCOUNTS) as servers:
+        await servers.start()
+        shop = await servers.login("shop")
+        for one in queues:
+            await shop.create(one.name, retention="workqueue", **LIMITS[one.limit][0])
+            await shop.add_consumer(one.name, "worker")
+            await shop.publish(one.name, SAVED)
+        await servers.expect(0, f"backup system b/1 {servers.logins()}")
+        for one in queues:
+            if one.is_purged:
+                await shop.api(f"STREAM.PURGE.{one.name}")
+            await feed(shop, one.name, one.added, 2)
+        await servers.expect(0, f"backup system b/2 {servers.logins()}")
+        await judge()
+        for published in (0, 80):
+            for one in queues:
+                await feed(shop, one.name, published, 60)
+            await judge()
+
+
+async def size_limit_hides_no_purge_after_a_restore(path: Path) -> None:
+    async with Servers(path, accounts=ACCOUNTS, version="2.15.1") as servers:
+        await servers.start()
+        shop, logins = await servers.login("shop"), servers.logins()
+        for queue in ("DONE", "PURGED"):
+            await shop.create(queue, retention="workqueue", **LIMITS["LARGE"][0])
+            await shop.add_consumer(queue, "worker")
+            await shop.publish(queue, SAVED)
+        await servers.expect(0, f"backup system b/1 {logins}")
+        await servers.expect(
+            0, f"restore system b/1 --if-exists replace --keep-old old {logins}"
+        )
+        await work(shop, "DONE", SAVED)
+        await shop.api("STREAM.PURGE.PURGED")
+        await servers.expect(0, f"backup system b/2 {logins}")
+        for queue in ("DONE", "PURGED"):
+            await feed(shop, queue, 80, 60)
+        result = await servers.run(f"{LOGINS} --backups b")
+        assert cases_of(result.json) == {
+            "shop/DONE": "healthy",
+            "shop/PURGED": "unknown",
+        }, result
