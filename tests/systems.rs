@@ -180,6 +180,7 @@ cases! {
     evictions:
     only_an_earlier_eviction_explains_a_purge,
     size_limit_hides_no_purge_after_a_restore,
+    full_queue_that_is_busy_during_its_backup_is_healthy,
 }
 
 cases! {

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import asyncio
 import itertools
+import json
+import shutil
 from dataclasses import dataclass
 from pathlib import Path
 
 from advice import TRIAGE, cases_of
 from copies import ACCOUNTS
 from jwts import Json
-from plain import Plain
+from plain import Plain, until
 from queues import work
 from rollbacks import LOGINS
 from servers import Servers
@@ -102,3 +105,38 @@ async def size_limit_hides_no_purge_after_a_restore(path: Path) -> None:
             "shop/DONE": "healthy",
             "shop/PURGED": "unknown",
         }, result
+
+
+async def full_queue_that_is_busy_during_its_backup_is_healthy(path: Path) -> None:
+    """Its newest jobs do not fit into the backup, which only reserves their sequences."""
+
+    async def save_with_gap() -> None:
+        shutil.rmtree(path / "b", ignore_errors=True)
+        saving = asyncio.create_task(servers.expect(0, f"backup system b/1 {logins}"))
+        while not saving.done():
+            await shop.publish("JOBS", 1)
+        await saving
+        state = json.loads((path / "b/1/shop/JOBS/backup.json").read_text())["state"]
+        assert state["first_seq"] + state["messages"] <= state["last_seq"], state
+        assert await shop.api("STREAM.MSG.GET.JOBS", {"seq": state["last_seq"]})
+
+    async with Servers(path, accounts=ACCOUNTS) as servers:
+        await servers.start()
+        shop, logins = await servers.login("shop"), servers.logins()
+        # Only queues that are saved together get later jobs.
+        for queue in ("JOBS", "OTHER"):
+            await shop.create(queue, retention="workqueue", max_msgs=500)
+            await shop.add_consumer(queue, "worker")
+            await shop.publish(queue, 500)
+        await until(save_with_gap)
+        for later in ("b/2", "b/3"):
+            (await servers.run(f"{LOGINS} --backups b")).expect(0)
+            audit = await servers.run("lifeboat audit --backups b --context shop")
+            assert "messages-gone" not in audit.stdout, audit
+            await servers.expect(0, f"backup system {later} {logins}")
+        await shop.api("STREAM.DELETE.JOBS")
+        await shop.create("JOBS", retention="workqueue")
+        last = json.loads((path / "b/1/shop/JOBS/backup.json").read_text())["state"]
+        await shop.publish("JOBS", last["last_seq"])
+        result = await servers.run(f"{LOGINS} --backups b/1")
+        result.expect(11, "has lost its history")

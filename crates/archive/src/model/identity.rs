@@ -91,8 +91,9 @@ pub struct Life {
     /// The sequences and times of some messages.
     messages: Vec<(u64, i64)>,
     last_sequence: u64,
-    /// No message up to the last sequence is younger.
+    /// No message up to the last sequence, or up to the dated one, is younger.
     last_time_ns: Option<i64>,
+    dated_sequence: Option<u64>,
 }
 
 /// Parses a time of a server, in nanoseconds since 1970. Servers write the year 1 if there is none.
@@ -109,7 +110,16 @@ impl Life {
             messages: Vec::new(),
             last_sequence,
             last_time_ns: last_time_ns.filter(|time_ns| *time_ns > 0),
+            dated_sequence: None,
         }
+    }
+
+    /// States that the last time can be that of this earlier sequence.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_dated_sequence(mut self, sequence: Option<u64>) -> Self {
+        self.dated_sequence = sequence;
+        self
     }
 
     /// Adds the sequences and times of some of its messages.
@@ -133,7 +143,8 @@ impl Life {
     }
 
     fn stamps(&self) -> impl Iterator<Item = (u64, i64)> {
-        let end = (self.last_time_ns).map(|time_ns| (self.last_sequence, time_ns));
+        let last = self.dated_sequence.unwrap_or(self.last_sequence);
+        let end = (self.last_time_ns).map(|time_ns| (last, time_ns));
         self.messages.iter().copied().chain(end)
     }
 
@@ -196,6 +207,7 @@ mod tests {
             messages: messages.iter().map(|(n, at)| (*n, at * SECOND)).collect(),
             last_sequence: last,
             last_time_ns: (time > 0).then_some(time * SECOND),
+            dated_sequence: None,
         };
         let saved = life(1, &[(5, 15)], (10, 20));
         for (name, other, expected) in [

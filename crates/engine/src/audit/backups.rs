@@ -8,7 +8,7 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use super::finding::Kind;
-use crate::backup::Baseline;
+use crate::backup::{Baseline, find_dated_sequence};
 use lifeboat_archive::model::{Identity, Life, parse_time_ns};
 use lifeboat_archive::offline::BackupFiles;
 
@@ -49,7 +49,8 @@ impl Ends {
         let (state, manifest) = (files.state()?, files.manifest.as_ref()?);
         let first = parse_time_ns(&state.first_ts).filter(|_| state.messages > 0);
         let created = manifest.stream_created.as_deref();
-        let life = Life::new(created, state.last_seq, parse_time_ns(&state.last_ts));
+        let life = Life::new(created, state.last_seq, parse_time_ns(&state.last_ts))
+            .with_dated_sequence(find_dated_sequence(files));
         Some(Self {
             life: life.with_messages(first.map(|time_ns| (state.first_seq, time_ns))),
             last_sequence: state.last_seq,

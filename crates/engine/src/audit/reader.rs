@@ -113,7 +113,7 @@ pub(super) async fn read_life(
     let state = info.state;
     let first_ns = (state.first_ts).and_then(|time| time.unix_timestamp_nanos().try_into().ok());
     let first = (first_ns.filter(|_| state.messages > 0)).map(|time_ns| (state.first_seq, time_ns));
-    let last = Some(baseline.cursor()).filter(|last| (1..=*last).contains(&state.first_seq));
+    let last = Some(baseline.last_dated()).filter(|last| (1..=*last).contains(&state.first_seq));
     let last = match (last, reader) {
         (Some(last), Reader::Account(connection)) => {
             connection

@@ -71,6 +71,7 @@ pub use save::backup_changes::{Changes, StreamChange, back_up_changes};
 pub use save::backup_changes::{back_up_changes_together, back_up_changes_within};
 pub use save::backup_stream::back_up_stream;
 pub(crate) use save::backup_stream::now;
+pub(crate) use save::changes::audited::find_dated_sequence;
 pub use save::changes::baseline::{Baseline, Continuity};
 pub(crate) use save::changes::jobs::{Afterwards, full_copies};
 pub(crate) use save::changes::last_values::{

@@ -13,12 +13,22 @@ use lifeboat_archive::model::{Retention, parse_time_ns};
 use lifeboat_archive::offline::BackupFiles;
 use lifeboat_archive::{Consumer, Expiry, Level, Message, Scan, Sequences};
 
+/// Returns the sequence that the messages of a backup reach at least, if it can end with sequences that were used while it ran. Its
+/// last time is then that of its last message, and the stream can still have younger ones at those sequences.
+pub(crate) fn find_dated_sequence(files: &BackupFiles) -> Option<u64> {
+    let (state, start) = (files.state()?, files.archive_facts().start_sequence);
+    let can_be_extended = start.is_none_or(|start| start < state.last_seq);
+    let reached = (state.first_seq).saturating_add(state.messages.checked_sub(1)?);
+    (can_be_extended && reached < state.last_seq).then_some(reached)
+}
+
 impl Baseline {
     /// Describes a full backup with these messages and consumers.
     pub(crate) fn of_backup(files: &BackupFiles, scan: Scan, consumers: &[Consumer]) -> Self {
         let mut own = Self::of_files(files, consumers);
         own.holdings.add_scan(&scan);
         own.live = scan.live;
+        own.dated_sequence = (own.dated_sequence).and(own.live.max().min(Some(own.last_sequence)));
         own.holdings.has_ttls = own.read_messages(files);
         own
     }
@@ -171,6 +181,7 @@ impl Baseline {
         own.holdings = holdings;
         own.add_source_positions(files);
         (own.last_sequence, own.latest_time_ns) = (state.last_seq, last_ns.unwrap_or(0));
+        own.dated_sequence = find_dated_sequence(files);
         own.created = (files.manifest.as_ref()).and_then(|one| one.stream_created.clone());
         own
     }

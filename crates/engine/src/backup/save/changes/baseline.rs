@@ -43,6 +43,9 @@ pub struct Baseline {
     pub(super) first_saved: Option<(u64, i64)>,
     /// No message up to the cursor is younger.
     pub(super) latest_time_ns: i64,
+    /// For a backup in a directory, the sequence after which that does not hold.
+    #[serde(skip)]
+    pub(super) dated_sequence: Option<u64>,
     pub(super) created: Option<String>,
     /// The digest of the configuration, the state and the consumers.
     pub(super) fingerprint: String,
@@ -118,9 +121,15 @@ impl Baseline {
         }
     }
 
+    /// Returns the last sequence at which a message shows whether a stream has its history.
+    pub(crate) fn last_dated(&self) -> u64 {
+        self.dated_sequence.unwrap_or(self.cursor())
+    }
+
     pub(crate) fn life(&self) -> Life {
         let created = self.created.as_deref();
         Life::new(created, self.last_sequence, Some(self.latest_time_ns))
+            .with_dated_sequence(self.dated_sequence)
             .with_messages(self.first_saved.into_iter().chain(self.newest))
     }
 
@@ -160,13 +169,15 @@ impl Baseline {
 
     /// Describes that the stream no longer has these of its messages.
     pub(crate) fn removal(&self, sequences: Sequences) -> Removal<'_> {
+        // The messages at its reserved sequences can have evicted others. The outline of a bucket has too many gaps to tell them.
+        let dated = self.dated_sequence.filter(|_| !self.hides_markers());
         Removal {
             compacted: sequences.intersection_len(&self.holdings.markers),
             trimmed: self.holdings.markers.len(),
             is_unreplaced: false,
             sequences,
             earlier: &self.holdings,
-            last_sequence: self.last_sequence,
+            last_sequence: dated.unwrap_or(self.last_sequence),
             newest: self.newest,
         }
     }

@@ -138,3 +138,29 @@ pub(crate) fn full_copies<'a>(
     all.filter_map(|one| reader_of(&one.config))
         .filter_map(|(stream, account)| Some((stream, account?)))
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn jobs_at_the_reserved_sequences_of_a_backup_can_have_evicted_others() {
+        let lost = |first_seq: u64| {
+            let mut saved = Baseline::default();
+            saved.live.insert_range(1..=10);
+            (saved.last_sequence, saved.dated_sequence) = (12, Some(10));
+            let config = json!({ "name": "Q", "retention": "workqueue", "max_msgs": 10 });
+            let state = json!({ "messages": 13 - first_seq, "bytes": 1, "first_seq": first_seq, "last_seq": 12 });
+            let info = serde_json::from_value(json!({ "config": config, "state": state }));
+            let after = Afterwards {
+                info: &info.unwrap(),
+                next: None,
+                max_payload: 1,
+            };
+            saved.count_uncopied_jobs(after, 0)
+        };
+        assert_eq!([3, 6].map(lost), [0, 3]);
+    }
+}

@@ -1,6 +1,6 @@
 //! Backups of what has changed since earlier ones.
 
-mod audited;
+pub(crate) mod audited;
 pub(crate) mod baseline;
 mod cost;
 mod holdings;
