@@ -13,13 +13,18 @@ use lifeboat_archive::model::{Retention, parse_time_ns};
 use lifeboat_archive::offline::BackupFiles;
 use lifeboat_archive::{Consumer, Expiry, Level, Message, Scan, Sequences};
 
-/// Returns the sequence that the messages of a backup reach at least, if it can end with sequences that were used while it ran. Its
-/// last time is then that of its last message, and the stream can still have younger ones at those sequences.
+/// Returns the sequence after which a backup can have only reserved those that were used while it ran. Its last time is then that
+/// of its last message, and the stream can still have younger ones at those sequences.
 pub(crate) fn find_dated_sequence(files: &BackupFiles) -> Option<u64> {
-    let (state, start) = (files.state()?, files.archive_facts().start_sequence);
-    let can_be_extended = start.is_none_or(|start| start < state.last_seq);
+    let state = files.state()?;
     let reached = (state.first_seq).saturating_add(state.messages.checked_sub(1)?);
-    (can_be_extended && reached < state.last_seq).then_some(reached)
+    let dated = match files.archive_facts().start_sequence {
+        Some(start) => reached.max(start),
+        // A bucket has so many gaps that this would hide its rollbacks.
+        None if replaces_values(files.config()?) => return None,
+        None => reached,
+    };
+    (dated < state.last_seq).then_some(dated)
 }
 
 impl Baseline {
@@ -28,7 +33,8 @@ impl Baseline {
         let mut own = Self::of_files(files, consumers);
         own.holdings.add_scan(&scan);
         own.live = scan.live;
-        own.dated_sequence = (own.dated_sequence).and(own.live.max().min(Some(own.last_sequence)));
+        let newest = own.live.max().unwrap_or(0).min(own.last_sequence);
+        own.dated_sequence = own.dated_sequence.map(|dated| dated.max(newest));
         own.holdings.has_ttls = own.read_messages(files);
         own
     }

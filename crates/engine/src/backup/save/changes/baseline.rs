@@ -169,15 +169,14 @@ impl Baseline {
 
     /// Describes that the stream no longer has these of its messages.
     pub(crate) fn removal(&self, sequences: Sequences) -> Removal<'_> {
-        // The messages at its reserved sequences can have evicted others. The outline of a bucket has too many gaps to tell them.
-        let dated = self.dated_sequence.filter(|_| !self.hides_markers());
         Removal {
             compacted: sequences.intersection_len(&self.holdings.markers),
             trimmed: self.holdings.markers.len(),
             is_unreplaced: false,
             sequences,
             earlier: &self.holdings,
-            last_sequence: dated.unwrap_or(self.last_sequence),
+            // The messages at its reserved sequences can have evicted others.
+            last_sequence: self.dated_sequence.unwrap_or(self.last_sequence),
             newest: self.newest,
         }
     }
