@@ -18,6 +18,10 @@ use lifeboat_archive::{Consumer, Expiry, Level, Message, Scan, Sequences};
 pub(crate) fn find_dated_sequence(files: &BackupFiles) -> Option<u64> {
     let state = files.state()?;
     let reached = (state.first_seq).saturating_add(state.messages.checked_sub(1)?);
+    // Most backups have no gaps, and the facts are read from the disk.
+    if reached >= state.last_seq {
+        return None;
+    }
     let dated = match files.archive_facts().start_sequence {
         Some(start) => reached.max(start),
         // A bucket has so many gaps that this would hide its rollbacks.
