@@ -132,6 +132,7 @@ async def full_queue_that_is_busy_during_its_backup_is_healthy(path: Path) -> No
         for later in ("b/2", "b/3"):
             (await servers.run(f"{LOGINS} --backups b")).expect(0)
             audit = await servers.run("lifeboat audit --backups b --context shop")
+            assert audit.code in (0, 10), audit
             assert "messages-gone" not in audit.stdout, audit
             await servers.expect(0, f"backup system {later} {logins}")
         await shop.api("STREAM.DELETE.JOBS")
