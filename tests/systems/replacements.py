@@ -177,6 +177,15 @@ async def new_life_of_a_copy_keeps_its_jobs(path: Path) -> None:
             jobs = await feed(3)
             await servers.expect(15, replace, "only the existing")
             await shop.wait_for("COPY", jobs)
+        # A new queue stays below the position of the backup, and then reaches it.
+        for stream in ("COPY", "JOBS"):
+            await shop.api(f"STREAM.DELETE.{stream}")
+        await shop.create("JOBS", retention="workqueue")
+        await shop.create("COPY", sources=[{"name": "JOBS"}])
+        for count in (3, 7):
+            jobs = await feed(count)
+            await servers.expect(15, replace, "only the existing")
+            await shop.wait_for("COPY", jobs)
 
 
 async def copy_keeps_the_jobs_that_it_takes_after_the_plan(path: Path) -> None:
@@ -207,6 +216,7 @@ async def copy_keeps_the_jobs_that_it_takes_after_the_plan(path: Path) -> None:
             code, payloads = await replace_during(stream)
             assert code == expected, (stream, code)
             await shop.wait_for("COPY", payloads)
+        # The refused restore has given its subjects back.
         await shop.publish("COPY", 1)
 
 

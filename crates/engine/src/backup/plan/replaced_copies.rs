@@ -12,6 +12,7 @@ use crate::copies::{StreamKey, UpstreamName};
 use crate::jetstream::{
     Connection, ConsumerInfo, ConsumerList, StreamInfo, is_lasting, receives_all,
 };
+use lifeboat_archive::model::parse_time_ns;
 
 /// Adds an obstacle to each restored queue whose jobs a replaced copy would take, and to its replaced copies.
 pub(crate) fn refuse_replaced_readers(
@@ -127,19 +128,31 @@ impl RestorePlan {
 
     /// Names the jobs after the position of a copy that its queue no longer has. Other copies catch up after a replacement,
     /// but these would be in neither stream.
-    pub(super) fn guard_taken_jobs(&mut self, (key, upstream): (&str, &StreamInfo), position: u64) {
+    pub(super) fn guard_taken_jobs(
+        &mut self,
+        backup: &StreamBackup,
+        (key, upstream): (&str, &StreamInfo),
+        position: u64,
+    ) {
         if !self.sends_messages() || !upstream.is_queue() {
             return;
         }
-        self.queues.insert(key.to_owned(), position);
-        let Some(gap) = describe_removed_jobs(upstream, position) else {
-            return;
+        // A queue that was created since can have other jobs at the copied sequences.
+        let created_ns = upstream.created.as_deref().and_then(parse_time_ns);
+        let saved = if created_ns > backup.end_time_ns() {
+            0
+        } else {
+            position
         };
-        match self.has_later_messages {
-            true => self
+        self.queues.insert(key.to_owned(), saved);
+        match describe_removed_jobs(upstream, saved).filter(|_| self.has_later_messages) {
+            Some(gap) => self
                 .obstacles
                 .push(describe_taken_jobs(&gap, upstream.name())),
-            false => (self.notes).push(format!("{gap}, so it will not receive those")),
+            None => self.notes.extend(
+                describe_removed_jobs(upstream, position)
+                    .map(|gap| format!("{gap}, so it will not receive those")),
+            ),
         }
     }
 

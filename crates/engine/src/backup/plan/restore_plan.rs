@@ -55,7 +55,7 @@ pub struct RestorePlan {
     pub(crate) positions: BTreeMap<String, u64>,
     /// Whether the existing stream is a copy that can have messages from after its backup.
     pub(crate) has_later_messages: bool,
-    /// How far it has copied each queue that is not restored, by the key of that in its headers.
+    /// How far it is known to have the jobs of each queue that is not restored, by the key of that in its headers.
     pub(crate) queues: BTreeMap<String, u64>,
     /// For a mirror, the end of its upstream, which it reaches without new messages.
     pub(crate) upstream_end: u64,

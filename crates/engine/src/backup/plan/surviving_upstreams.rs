@@ -315,7 +315,7 @@ async fn compare(
         }
         if let Some(info) = upstream.info() {
             plan.guard_waiting_jobs(info, consumers.as_ref());
-            plan.guard_taken_jobs((&upstream.key, info), position);
+            plan.guard_taken_jobs(backup, (&upstream.key, info), position);
         }
         if position > 0 && (is_mirror || kept.contains(&upstream.key)) {
             let judged = upstream.judge(
