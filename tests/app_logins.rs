@@ -18,7 +18,7 @@ fn python(lifeboat: &Lifeboat, name: &str, options: &Value) -> String {
     lifeboat.scenario(name, &options.to_string());
     let python = root().join("target/venv/bin/python3");
     let python = python.to_str().filter(|_| python.exists());
-    let script = root().join("tests/apps/login.py");
+    let script = root().join("tests/python/lifeboat_tests/apps/login.py");
     let command = shlex::try_join([python.unwrap_or("python3"), script.to_str().unwrap()]);
     format!("{} \"$(cat {name})\"", command.unwrap())
 }

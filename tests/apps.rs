@@ -12,7 +12,7 @@ use crate::support::{Lifeboat, expect_valid, root};
 fn worker(argument: &str) -> String {
     let python = root().join("target/venv/bin/python3");
     let python = python.to_str().filter(|_| python.exists());
-    let script = root().join("tests/apps/worker.py");
+    let script = root().join("tests/python/lifeboat_tests/apps/worker.py");
     let script = script.to_str().unwrap();
     shlex::try_join([python.unwrap_or("python3"), script, argument]).unwrap()
 }

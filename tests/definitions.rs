@@ -16,7 +16,10 @@ const HEAD: &str = "name = 'own'\nguarantee = 'own'\nabout = 'Own streams.'\n";
 
 /// Copies the example definitions, and returns the path of their scenario.
 fn example(lifeboat: &Lifeboat) -> String {
-    let (from, to) = (root().join("tests/definitions"), lifeboat.home.path());
+    let (from, to) = (
+        root().join("tests/fixtures/definitions"),
+        lifeboat.home.path(),
+    );
     fs::create_dir(to.join("streams")).unwrap();
     for file in fs::read_dir(from.join("streams")).unwrap() {
         let file = file.unwrap();
@@ -420,7 +423,8 @@ fn invalid_input_is_explained(
 #[tokio::test(flavor = "multi_thread")]
 async fn resources_are_applied_and_their_backup_defines_the_same_drill() {
     let (context, lifeboat) = (TestContext::start(1).await, Lifeboat::new());
-    let text = fs::read_to_string(root().join("tests/definitions/streams/nack.yaml")).unwrap();
+    let text =
+        fs::read_to_string(root().join("tests/fixtures/definitions/streams/nack.yaml")).unwrap();
     let is_portable = |line: &&str| {
         !["maxBytes", "placement", "cluster:", "tags:"]
             .iter()

@@ -1,4 +1,4 @@
-//! The checks of charts and of scenarios for Kubernetes, with the real Helm and without a cluster. `tests/kubernetes/` has
+//! The checks of charts and of scenarios for Kubernetes, with the real Helm and without a cluster. `tests/python/lifeboat_tests/kubernetes/` has
 //! the drills on a cluster.
 
 use std::fs;
@@ -10,7 +10,7 @@ use rstest::rstest;
 use crate::docs::shown_files;
 use crate::support::{Called, Lifeboat, root};
 
-const CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/kubernetes/chart");
+const CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/chart");
 const RUN: &str = "drill run drill.toml --runtime kubernetes";
 
 fn release(values: &str, (step, more): (&str, &str)) -> Lifeboat {

@@ -17,7 +17,7 @@ const START: &str = "{ start_app = { app = 'a' } }";
 
 /// A command with the functions `tool` and `writer`, as a TOML string.
 fn command(text: &str) -> Value {
-    let directory = root().join("tests/generated");
+    let directory = root().join("tests/python/lifeboat_tests/generated");
     let directory = shlex::try_quote(directory.to_str().unwrap()).unwrap();
     json!(format!(
         "tool() {{ python3 -B {directory}/tools.py \"$@\"; }}; \

@@ -287,11 +287,7 @@ fn digest_of_a_drill_follows_the_settings_that_are_used() {
 #[test]
 fn lab_starts_with_the_file_of_the_helm_chart() {
     let lifeboat = Lifeboat::new();
-    write(
-        &lifeboat,
-        "nats.conf",
-        include_str!("server_config/helm.conf"),
-    );
+    write(&lifeboat, "nats.conf", include_str!("fixtures/helm.conf"));
     write(
         &lifeboat,
         "auth.conf",

@@ -1,4 +1,4 @@
-//! Tests of the commands for all accounts. The cases are in `tests/systems/`, where a Python client is their oracle.
+//! Tests of the commands for all accounts. The cases are in `tests/python/lifeboat_tests/systems/`, where a Python client is their oracle.
 
 use std::process::Command;
 
@@ -11,7 +11,7 @@ fn run(module: &str, case: &str) {
     let mut python = Command::new(root().join("target/venv/bin/python3"));
     python
         .arg("-B")
-        .arg(root().join("tests/systems/run.py"))
+        .arg(root().join("tests/python/lifeboat_tests/systems/run.py"))
         .args([module, case]);
     python.env("LIFEBOAT", env!("CARGO_BIN_EXE_lifeboat"));
     python.env(

@@ -64,7 +64,7 @@ fn recorded_histories_keep_their_results() {
     if let Some(pattern) = std::env::var_os("LIFEBOAT_RECHECK_RUNS") {
         compare_stored_runs(Path::new(&pattern));
     }
-    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/properties");
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures");
     let scenarios =
         ["histories", "recorded"].map(|name| files(&directory.join(name).join("*.toml")));
     let lines = scenarios.iter().flatten().map(|path| {

@@ -57,7 +57,7 @@ pub(super) struct Publish {
 }
 
 fn directory() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/properties/histories")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/histories")
 }
 
 /// The committed histories, and those of the passed runs in the directory `LIFEBOAT_MUTATE_RUNS`.

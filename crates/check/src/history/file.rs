@@ -352,7 +352,7 @@ mod tests {
 
     /// Writes recorded events again, packed from the second one on.
     fn packed_file(directory: &tempfile::TempDir) -> (PathBuf, Vec<TimedEvent>) {
-        let file = include_bytes!("../../../../tests/properties/histories/restore.jsonl.gz");
+        let file = include_bytes!("../../../../tests/fixtures/histories/restore.jsonl.gz");
         let lines = BufReader::new(flate2::read::GzDecoder::new(&file[..])).lines();
         let events = lines.map(|line| serde_json::from_str(&line.unwrap()).unwrap());
         let mut events: Vec<TimedEvent> = events.collect();

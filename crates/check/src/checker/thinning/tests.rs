@@ -14,7 +14,7 @@ use crate::model::TestResult;
 
 /// A recorded drill, fifty times as fast, so that few acknowledgements are samples.
 fn recording() -> (Rules, Vec<TimedEvent>) {
-    let file = include_bytes!("../../../../../tests/properties/histories/node-lost.jsonl.gz");
+    let file = include_bytes!("../../../../../tests/fixtures/histories/node-lost.jsonl.gz");
     let lines = BufReader::new(GzDecoder::new(&file[..])).lines();
     let parse = |line: String| serde_json::from_str::<TimedEvent>(&line).unwrap();
     let mut events: Vec<_> = lines.map(Result::unwrap).map(parse).collect();

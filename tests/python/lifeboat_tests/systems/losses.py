@@ -260,7 +260,7 @@ async def sequences_that_a_restore_leaves_out_are_no_loss(path: Path) -> None:
     """The sample is of a busy stream on 2.12.8. Its index has one more sequence."""
     async with Servers(path, accounts=("billing",)) as servers:
         await servers.start()
-        backup = Path(__file__).parent / "late-index"
+        backup = Path(__file__).parents[3] / "fixtures/late-index"
         restore = f"lifeboat restore stream {backup} --context billing"
         (await servers.run(restore)).expect(0)
         billing = await servers.login("billing")

@@ -28,7 +28,7 @@ class Case:
 
     def __init__(self, cluster: Cluster, name: str) -> None:
         self.cluster, self.directory = cluster, cluster.shared / name
-        shutil.copytree(HERE / "chart", self.directory / "chart")
+        shutil.copytree(HERE.parents[2] / "fixtures/chart", self.directory / "chart")
         self.write("values.yaml", {})
         #: The messages per second of its scenarios.
         self.rate = 100

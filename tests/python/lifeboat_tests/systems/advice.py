@@ -270,7 +270,7 @@ async def newer_messages_of_a_replaced_stream_are_published_again(path: Path) ->
         (saved,) = path.glob("*replaced*/**/lifeboat.json")
         (await servers.run(f"lifeboat cat {saved.parent} >newer")).expect(0)
         url = servers.urls[0].replace("//", "//shop:secret-shop@")
-        script = Path(__file__).parents[2] / "examples/republish.py"
+        script = Path(__file__).parents[4] / "examples/republish.py"
         command = shlex.join(["env", f"NATS_URL={url}", sys.executable, str(script)])
         (await servers.run(f"{command} <newer")).expect(0)
         assert await read_all(servers) == before
