@@ -11,7 +11,7 @@ use rstest::rstest;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::backup::context::{TestContext, read_json};
+use crate::support::context::{TestContext, read_json};
 use crate::support::{Called, Lifeboat, entries, root};
 
 const OLD: &str = "1b3dcf3";

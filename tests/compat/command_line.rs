@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::{Value, json};
 
-use crate::backup::context::TestContext;
+use crate::support::context::TestContext;
 use crate::support::{Called, Lifeboat, entries, root};
 
 fn call(lifeboat: &Lifeboat, line: &str) -> Called {

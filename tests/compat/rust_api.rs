@@ -13,7 +13,7 @@ use lifeboat::scenario::Catalog;
 use lifeboat::{audit, page};
 use serde_json::json;
 
-use crate::backup::context::TestContext;
+use crate::support::context::TestContext;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn old_modules_read_convert_and_plan_a_backup() {

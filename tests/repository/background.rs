@@ -10,9 +10,9 @@ use rstest::rstest;
 use serde_json::json;
 
 use super::context::RepoContext;
-use crate::backup::bounded::start_editing_link;
-use crate::backup::context::TIMEOUT;
+use crate::backups::bounded::start_editing_link;
 use crate::support::Called;
+use crate::support::context::TIMEOUT;
 
 /// A writer with a point of these empty streams.
 async fn start_empty(streams: &[&str]) -> (RepoContext, Writer) {

@@ -10,8 +10,8 @@ use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::TcpStream;
 
 use super::context::RepoContext;
-use crate::backup::bounded::start_editing_link;
-use crate::backup::context::TestContext;
+use crate::backups::bounded::start_editing_link;
+use crate::support::context::TestContext;
 use crate::support::{Called, read_archive};
 
 /// Lines that a client library would reorder, trim or reject, and those that servers append to a batch.

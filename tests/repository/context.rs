@@ -8,7 +8,7 @@ use std::process::{Child, Command, Stdio};
 use lifeboat_wait::{Probe, until};
 use serde_json::{Value, json};
 
-use crate::backup::context::{TIMEOUT, TestContext};
+use crate::support::context::{TIMEOUT, TestContext};
 use crate::support::{Called, Lifeboat};
 
 pub(super) struct RepoContext {

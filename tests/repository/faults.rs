@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use tokio::task::JoinHandle;
 
 use super::context::{RepoContext, Running};
-use crate::backup::context::log;
+use crate::support::context::log;
 use crate::support::read_archive;
 
 /// Publishes the sequence of each message as its payload, to a stream that keeps the last 300.
@@ -307,7 +307,7 @@ async fn a_part_of_an_interrupted_writer_is_never_used() {
 async fn a_later_format_is_neither_read_nor_changed() {
     let context = four_points().await;
     let text = r#"{"version":3}"#;
-    let digest = crate::backup::context::sha256(text.as_bytes());
+    let digest = crate::support::context::sha256(text.as_bytes());
     let text = format!(r#"{{"version":3,"sha256":"{digest}"}}"#);
     fs::write(&context.objects("points/*")[3], text).unwrap();
     for line in [

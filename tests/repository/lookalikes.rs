@@ -5,8 +5,8 @@ use rstest::rstest;
 use serde_json::json;
 
 use super::context::RepoContext;
-use crate::backup::bounded::start_editing_link;
-use crate::backup::context::TestContext;
+use crate::backups::bounded::start_editing_link;
+use crate::support::context::TestContext;
 use crate::support::read_archive;
 
 /// Sends the requests for the first message to a subject on which nobody listens.

@@ -9,7 +9,7 @@ use rstest::rstest;
 use serde_json::{Value, json};
 
 use super::context::RepoContext;
-use crate::backup::context::{TIMEOUT, TestContext};
+use crate::support::context::{TIMEOUT, TestContext};
 use crate::support::{Called, read_archive};
 
 /// Three nodes. LARGE, LIVE and its consumer are on the first one, and each other one has twelve streams.

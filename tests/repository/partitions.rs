@@ -8,7 +8,7 @@ use lifeboat_wait::{Probe, until};
 use serde_json::{Value, json};
 
 use super::context::RepoContext;
-use crate::backup::context::{TIMEOUT, TestContext};
+use crate::support::context::{TIMEOUT, TestContext};
 use crate::support::{Called, Lifeboat};
 
 const NODES: [&str; 3] = ["n1", "n2", "n3"];

@@ -7,7 +7,7 @@ use rstest::rstest;
 use serde_json::json;
 
 use super::context::RepoContext;
-use crate::backup::context::{STREAM, TestContext};
+use crate::support::context::{STREAM, TestContext};
 use crate::support::{entries, root};
 
 /// Changes the sample stream in every way between points, and restores each point by its time.

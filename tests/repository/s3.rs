@@ -14,7 +14,7 @@ use tokio::task::JoinSet;
 use super::context::{RepoContext, Running};
 use super::faults::{Counter, kill_writers};
 use super::points::restore_each_point;
-use crate::backup::context::TIMEOUT;
+use crate::support::context::TIMEOUT;
 
 const KEY: &str = "lifeboat";
 const SECRET: &str = "lifeboat-test-secret";

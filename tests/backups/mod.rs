@@ -1,0 +1,31 @@
+//! Tests of backups and restores with real servers.
+
+mod account;
+mod archives;
+mod atomic;
+mod audit;
+pub(crate) mod bounded;
+mod busy;
+mod config_files;
+mod damage;
+mod eviction;
+mod hidden;
+mod interrupted;
+mod killed;
+mod model;
+mod nats_cli;
+mod parallel;
+mod peculiar;
+mod power;
+mod printed;
+mod refused;
+mod repaired;
+mod replaced;
+mod restore_test;
+mod restores;
+mod resumption;
+mod roundtrip;
+mod salvage;
+mod surroundings;
+mod unreadable;
+mod versions;

@@ -1,0 +1,11 @@
+//! The program as a whole: its options, input, logins, terminal and installation.
+
+mod action;
+mod connect;
+mod input;
+mod install;
+pub(crate) mod leaks;
+mod machine;
+mod terminal;
+mod usage;
+mod version;

@@ -1,0 +1,504 @@
+//! Follows the guides, the README and the examples: runs all their commands in a shell, in order, against real servers.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+use async_nats::ConnectOptions;
+use lifeboat_wait::{Probe, until};
+use serde_json::Value;
+
+use crate::manual::pages::{code_blocks, documents, shown_files};
+use crate::support::{Called, Lifeboat, root};
+
+/// Text of documented commands that tests replace.
+const REPLACEMENTS: &[(&str, &str)] = &[
+    // Absolute paths.
+    ("/backups", "backups"),
+    ("/var/lib/node_exporter/", ""),
+    ("/var/tmp/", ""),
+    ("/mnt/", ""),
+    ("=/", "="),
+    // Selections that take too long: one quick drill, once.
+    ("matrix --", "matrix nats-6778-purged-then-killed --"),
+    ("run --", "run nats-6778-purged-then-killed --"),
+    ("run drills/*.toml", "run drills/lost-node.toml"),
+    (
+        "lost-cluster.toml --server-version 2.12.8,2.14.6,2.15.1",
+        "lost-cluster.toml --server-version 2.15.1",
+    ),
+    ("--repeat 5", "--repeat 1"),
+    (
+        "r3-rolling-upgrade r3-upgrade-node-lost",
+        "r3-rolling-upgrade",
+    ),
+    // Commands of the nats CLI, in terms of the lab that acts as production system.
+    (
+        "nats server cluster peer-remove NODE --force --context system",
+        "lifeboat lab peer-remove lost --name production",
+    ),
+    // Variables of GitHub.
+    ("${{ matrix.server }}", "2.15.1"),
+];
+
+/// A user who follows a document: a shell in an empty home directory, with the program in its path.
+struct User {
+    lifeboat: Lifeboat,
+}
+
+impl User {
+    fn new() -> Self {
+        Self {
+            lifeboat: Lifeboat::new(),
+        }
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.lifeboat.home.path().join(name)
+    }
+
+    /// Runs a command in a shell.
+    fn run(&self, command: &str) -> Called {
+        let program = Path::new(env!("CARGO_BIN_EXE_lifeboat"));
+        let directory = program.parent().unwrap().display();
+        let path = std::env::var("PATH").unwrap();
+        // The applications need nats-py.
+        let python = root().join("target/venv/bin");
+        let mut shell = Command::new("bash");
+        shell
+            .args(["-c", command])
+            .env("PATH", format!("{directory}:{}:{path}", python.display()))
+            .env("GITHUB_STEP_SUMMARY", "summary.md");
+        // The documents name their server versions.
+        for name in ["SERVER", "SERVER_VERSION", "RUNTIME", "IMAGE"] {
+            shell.env_remove(format!("LIFEBOAT_{name}"));
+        }
+        Called::from(self.lifeboat.settle(&mut shell).output().unwrap())
+    }
+
+    /// Runs a documented command. A comment such as `# exit code 10` states the expected exit code.
+    fn follow_command(&self, command: &str) {
+        let code = command.split_once("# exit code ");
+        let code = code.map_or(0, |(_, code)| code.trim().parse().unwrap());
+        let replace = |command: String, (from, to): &(&str, &str)| command.replace(from, to);
+        let command = REPLACEMENTS.iter().fold(command.to_owned(), replace);
+        let called = self.run(&command);
+        assert_eq!(
+            called.code,
+            Some(code),
+            "{command}\nstdout:\n{}\nstderr:\n{}",
+            called.stdout,
+            called.stderr
+        );
+    }
+
+    /// Saves the files that a text shows, and runs all its commands.
+    fn follow(&self, text: &str) {
+        for (name, content) in shown_files(text) {
+            fs::write(self.path(&name), content).unwrap();
+        }
+        // `containers` runs the others.
+        let commands = code_blocks(text).flat_map(console_commands);
+        for command in commands.filter(|command| !needs_containers(command)) {
+            self.follow_command(command);
+        }
+    }
+
+    /// Follows pages of the manual, one after the other.
+    fn follow_pages(&self, pages: &[&str]) {
+        for page in pages {
+            self.follow(&read(&format!("docs/{page}.md")));
+        }
+    }
+
+    /// Checks that a file has all metrics with this prefix that the page about alerts names.
+    fn expect_alert_metrics(&self, file: &str, prefix: &str) {
+        let metrics = fs::read_to_string(self.path(file)).unwrap();
+        let page = read("docs/backup/alerts.md");
+        let words = page.split(|c: char| !c.is_ascii_lowercase() && c != '_');
+        let names: Vec<_> = words.filter(|word| word.starts_with(prefix)).collect();
+        assert!(!names.is_empty(), "{prefix}");
+        for name in names {
+            assert!(
+                metrics.contains(&format!("\n{name}{{")),
+                "{name}\n{metrics}"
+            );
+        }
+    }
+
+    /// Returns the number of messages that a stream of the production system has.
+    fn count_messages(&self, stream: &str) -> Value {
+        let backup = format!("lifeboat backup stream {stream} counted-{stream} >&2");
+        let info = self.run(&format!(
+            "{backup} && lifeboat info counted-{stream} --json"
+        ));
+        info.expect_code(0).json()["totals"]["messages"].clone()
+    }
+
+    /// Starts a lab that acts as production system, with the contexts `prod` and `system`.
+    fn start_production(&self) {
+        self.start_lab(
+            "--nodes 4 --stream ORDERS --stream AUDIT:1 --rate 0 --server-version 2.14.6",
+        );
+        for stream in ["ORDERS", "AUDIT"] {
+            self.follow_command(&format!(
+                "lifeboat lab publish {stream} --messages 300 --name production"
+            ));
+        }
+    }
+
+    fn start_lab(&self, arguments: &str) {
+        let up = format!("lifeboat lab up --name production {arguments} --json");
+        let lab = self.run(&up);
+        let lab = lab.expect_code(0).json();
+        let contexts = Path::new(lab["nats_config_home"].as_str().unwrap()).join("nats/context");
+        fs::create_dir_all(self.path(".config/nats/context")).unwrap();
+        for (from, to) in [("production", "prod"), ("production-system", "system")] {
+            let to = self.path(&format!(".config/nats/context/{to}.json"));
+            fs::copy(contexts.join(format!("lifeboat-{from}.json")), to).unwrap();
+        }
+        fs::write(self.path(".config/nats/context.txt"), "prod").unwrap();
+    }
+
+    /// Provides a server binary in the working directory, as if the user had built it.
+    fn build_server(&self) {
+        let link = "ln -s \"$(lifeboat servers fetch 2.15.1)\" nats-server";
+        let _called = self.run(link).expect_code(0);
+    }
+}
+
+impl Drop for User {
+    fn drop(&mut self) {
+        for lab in ["lab", "production"] {
+            let _called = self.run(&format!("lifeboat lab down --discard --name {lab}"));
+        }
+    }
+}
+
+fn read(document: &str) -> String {
+    fs::read_to_string(root().join(document)).unwrap()
+}
+
+/// Returns the commands after the prompts. Like in a shell, an open quote, `\` or `&&` continues a line.
+fn console_commands(block: &str) -> impl Iterator<Item = &str> {
+    let prompts = block.match_indices("$ ").map(|(at, _)| at);
+    let prompts = prompts.filter(|&at| at == 0 || block[..at].ends_with('\n'));
+    prompts.map(|at| {
+        let rest = &block[at + 2..];
+        let mut candidates = rest.match_indices('\n').map(|(end, _)| &rest[..end]);
+        let is_complete =
+            |command: &&str| !command.ends_with("&&") && shlex::split(command).is_some();
+        candidates.find(is_complete).expect("a command has no end")
+    })
+}
+
+/// Returns the commands below a heading.
+fn section_commands<'a, const N: usize>(text: &'a str, heading: &str) -> [&'a str; N] {
+    let (_, rest) = text.split_once(&format!("\n## {heading}\n")).unwrap();
+    let (section, _) = rest.split_once("\n## ").unwrap();
+    let commands: Vec<_> = code_blocks(section).flat_map(console_commands).collect();
+    commands.try_into().expect("the procedure has other steps")
+}
+
+fn needs_containers(command: &str) -> bool {
+    command.contains("--runtime container")
+}
+
+#[test]
+fn operators_guide_works() {
+    let user = User::new();
+    user.start_production();
+    user.follow_pages(&[
+        "backup/nightly",
+        "backup/restore-test",
+        "backup/audit",
+        "backup/alerts",
+        "backup/configuration",
+    ]);
+    user.expect_alert_metrics("lifeboat.prom", "lifeboat_restore_test_");
+
+    for stream in ["ORDERS", "AUDIT"] {
+        user.follow_command(&format!(
+            "lifeboat lab delete-stream {stream} --name production"
+        ));
+    }
+    user.follow_pages(&["emergency/restore"]);
+    assert_eq!(user.count_messages("ORDERS"), 300);
+
+    user.follow_command("lifeboat lab kill 'leader of AUDIT' --wipe --as lost --name production");
+    user.follow_command("lifeboat lab wait-ready --name production");
+    user.follow_pages(&["emergency/lost-node"]);
+    assert_eq!(user.count_messages("AUDIT"), 300);
+}
+
+#[test]
+fn repositories_guide_works() {
+    let user = User::new();
+    user.start_lab("--nodes 1 --stream ORDERS:1 --rate 0");
+    user.follow_command("lifeboat lab publish ORDERS --messages 300 --name production");
+    user.follow_pages(&["backup/continuous"]);
+    user.follow_command("lifeboat lab purge ORDERS --name production");
+    user.follow_command("lifeboat backup account --repo /backups/repo --metrics repo.prom");
+    user.expect_alert_metrics("repo.prom", "lifeboat_repository_");
+    user.follow_pages(&["emergency/point-in-time", "backup/prune"]);
+    assert_eq!(user.count_messages("ORDERS"), 300);
+}
+
+#[test]
+fn drill_guides_work() {
+    let user = User::new();
+    user.follow_pages(&["start/install", "start/first-drill", "start/report"]);
+    user.follow_pages(&["drill/server-config", "drill/runbook", "drill/application"]);
+    user.start_production();
+    user.follow_pages(&["drill/streams"]);
+}
+
+#[test]
+fn services_of_the_examples_have_valid_commands() {
+    use clap::Parser as _;
+    let unit = read("examples/lifeboat-backup.service").replace("\\\n", " ");
+    let command = unit
+        .lines()
+        .find_map(|line| line.strip_prefix("ExecStart="));
+    lifeboat::cli::Cli::try_parse_from(command.unwrap().split_whitespace()).unwrap();
+    let example = read("examples/kubernetes-continuous-backup.yaml");
+    let containers: Vec<_> = example.split("args:\n").skip(1).collect();
+    assert_eq!(containers.len(), 2);
+    for container in containers {
+        let arguments = container
+            .lines()
+            .map_while(|line| line.trim().strip_prefix("- "));
+        lifeboat::cli::Cli::try_parse_from(["lifeboat"].into_iter().chain(arguments)).unwrap();
+    }
+}
+
+#[test]
+fn kubernetes_example_works() {
+    let user = User::new();
+    user.start_production();
+    user.follow_command("lifeboat backup account /backups/nightly");
+    // A mounted volume.
+    fs::create_dir(user.path("metrics")).unwrap();
+    let example = read("examples/kubernetes-restore-test.yaml");
+    let lines = example.lines().map(str::trim);
+    let arguments = lines.skip_while(|line| *line != "args:").skip(1);
+    let arguments: Vec<_> = arguments
+        .map_while(|line| line.strip_prefix("- "))
+        .collect();
+    user.follow_command(&format!("lifeboat {}", arguments.join(" ")));
+}
+
+#[test]
+fn ci_guide_and_github_example_work() {
+    let user = User::new();
+    user.start_production();
+    user.follow_pages(&["drill/first-drills", "drill/ci"]);
+    let example = read("examples/github-recovery.yml");
+    let (_, command) = example.split_once("command: ").unwrap();
+    user.follow_command(&format!("lifeboat {command}"));
+}
+
+#[test]
+fn shop_example_works() {
+    let user = User::new();
+    std::os::unix::fs::symlink(root().join("examples"), user.path("examples")).unwrap();
+    user.follow(&read("examples/shop/README.md"));
+}
+
+#[test]
+fn developers_guide_works() {
+    User::new().follow_pages(&["investigate/labs"]);
+}
+
+#[test]
+fn releases_guide_works() {
+    let user = User::new();
+    user.build_server();
+    user.start_production();
+    user.follow_command("lifeboat backup account nightly");
+    user.follow_pages(&["investigate/releases", "investigate/matrices"]);
+}
+
+/// Two regions and an arbiter. The mirror in `west` replaces the stream in `east`.
+const REGIONS: &str = r#"
+name = "regions"
+guarantee = "region-loss"
+about = "x"
+[cluster.regions]
+arbiter = 1
+east = 3
+west = 3
+[[stream]]
+name = "ORDERS"
+subjects = ["orders.>"]
+replicas = 3
+consumers = ["billing"]
+config = { placement = { cluster = "east" } }
+[[stream]]
+name = "ORDERS_DR"
+mirror = "ORDERS"
+replicas = 3
+config = { placement = { cluster = "west" } }
+[workload]
+rate = 0
+[expect]
+lost = "nothing"
+"#;
+
+/// Sends the requests of documented `nats` commands.
+struct NatsCli(async_nats::Client);
+
+impl NatsCli {
+    async fn connect(user: &User) -> Self {
+        let context = fs::read(user.path(".config/nats/context/prod.json")).unwrap();
+        let context: Value = serde_json::from_slice(&context).unwrap();
+        let field = |name: &str| context[name].as_str().unwrap().to_owned();
+        let options = ConnectOptions::with_user_and_password(field("user"), field("password"));
+        let urls: Vec<_> = field("url").split(',').map(str::to_owned).collect();
+        Self(options.connect(urls).await.unwrap())
+    }
+
+    /// Returns the response, or nothing if no server responds.
+    async fn run(&self, command: &str) -> Option<Value> {
+        let words = shlex::split(command).unwrap();
+        let mut words: Vec<_> = words.iter().map(String::as_str).collect();
+        let context = words
+            .windows(2)
+            .position(|pair| pair == ["--context", "prod"]);
+        let context = context.unwrap_or_else(|| panic!("no context: {command}"));
+        words.drain(context..context + 2);
+        let (subject, body) = match words[..] {
+            ["nats", "request", subject, body] => (subject.to_owned(), body.to_owned()),
+            ["nats", "stream", "info", stream, "--json"] => {
+                (format!("$JS.API.STREAM.INFO.{stream}"), String::new())
+            }
+            _ => panic!("{command}"),
+        };
+        let response = self.0.request(subject, body.into()).await.ok()?;
+        Some(serde_json::from_slice(&response.payload).unwrap())
+    }
+
+    /// Repeats commands until the last one has an effect. During an election, servers reject them.
+    async fn run_until(&self, commands: &[&str], is_done: impl Fn(&Value) -> bool) -> Value {
+        let done = until(Duration::from_secs(90), || async {
+            let mut last = None;
+            for command in commands {
+                last = self.run(command).await;
+            }
+            match last {
+                Some(response) if response["error"].is_null() && is_done(&response) => {
+                    Probe::Ready(response)
+                }
+                other => Probe::Pending(format!("{other:?}")),
+            }
+        });
+        done.await.unwrap()
+    }
+}
+
+#[tokio::test]
+async fn regions_guide_works() {
+    let user = User::new();
+    fs::write(user.path("regions.toml"), REGIONS).unwrap();
+    user.start_lab("--scenario regions.toml --server-version 2.15.1");
+    let nats = NatsCli::connect(&user).await;
+    let lab = |step: &str| user.follow_command(&format!("lifeboat lab {step} --name production"));
+    let failover = read("docs/emergency/failover.md");
+    let failback = read("docs/emergency/failback.md");
+    let [create, save] = section_commands(&failover, "Prepare");
+    let [release, info, promote, apply] = section_commands(&failover, "Fail over");
+    let [copy_tail, back_up, delete, mirror] =
+        section_commands(&failback, "Regions that gateways connect");
+
+    let _exists = nats.run_until(&[create], |_| true).await;
+    lab("publish ORDERS --messages 300");
+    lab("wait-replicas ORDERS_DR");
+    user.follow_command(save);
+    // These messages do not reach the mirror.
+    lab("partition east");
+    lab("publish ORDERS --messages 20");
+    lab("kill-all --region east");
+    lab("heal");
+
+    let _promoted = nats.run_until(&[release, info, promote], |_| true).await;
+    let noted = nats.run_until(&[info], |_| true).await["state"]["last_seq"].clone();
+    assert_eq!(noted, 300);
+    user.follow_command(apply);
+    lab("publish ORDERS --messages 100");
+    let after_failover = nats.run_until(&[info], |_| true).await;
+    let expected = after_failover["state"]["messages"].as_u64().unwrap() + 20;
+
+    lab("start-all --region east");
+    let is_released = |info: &Value| info["config"]["subjects"][0] == "replaced.orders";
+    let old = "nats stream info ORDERS --json --context prod";
+    let _released = nats.run_until(&[old], is_released).await;
+    let _copying = nats
+        .run_until(&[&copy_tail.replace("1411", "301")], |_| true)
+        .await;
+    let has_all = |info: &Value| info["state"]["messages"] == expected;
+    let _copied = nats.run_until(&[info], has_all).await;
+    // Removes the source.
+    let _updated = nats.run_until(&[promote], |_| true).await;
+    user.follow_command(back_up);
+    let _deleted = nats.run(delete).await;
+    let _created = nats.run_until(&[mirror], |_| true).await;
+    let _mirrored = nats.run_until(&[old], has_all).await;
+
+    // The same commands lead back to the first region.
+    let release = release.replace("ORDERS", "ORDERS_DR");
+    let promote = promote.replace("ORDERS_DR", "ORDERS");
+    let back = [
+        release.replace("east", "west"),
+        promote.replace("west", "east"),
+    ];
+    let has_subjects = |info: &Value| info["config"]["subjects"][0] == "orders.>";
+    let _promoted = nats
+        .run_until(&[&back[0], &back[1], old], has_subjects)
+        .await;
+    lab("publish ORDERS --messages 10");
+    let all = nats.run(old).await.unwrap()["state"]["messages"].clone();
+    assert!(all.as_u64() >= Some(expected + 10), "{all}");
+}
+
+#[test]
+fn readme_and_salvage_guide_work() {
+    let user = User::new();
+    user.build_server();
+    user.start_production();
+    // The core drills have tests of their own.
+    let quick = "$ lifeboat drill run nats-6778-purged-then-killed\n";
+    let readme = read("README.md").replace("$ lifeboat drill run\n", quick);
+    user.follow(&readme);
+    for (role, node) in [("follower", "n1"), ("leader", "n2")] {
+        let kill = format!("lifeboat lab kill '{role} of ORDERS' --as {role}-disk");
+        user.follow_command(&format!("{kill} --name production"));
+        let copy = format!(
+            "cp -r \"$LIFEBOAT_STORE_DIR\" {}",
+            user.path(node).display()
+        );
+        user.follow_command(&format!(
+            "lifeboat lab exec '{copy}' --store {role}-disk --name production"
+        ));
+    }
+    // The page about salvages uses the backup of the README.
+    user.follow(&read("docs/emergency/salvage.md").replace("/backups/nightly", "nightly"));
+    let saved = user.run("lifeboat info saved/*/ORDERS --json");
+    assert_eq!(saved.expect_code(0).json()["totals"]["messages"], 300);
+}
+
+/// Runs the documented commands that need a container engine.
+pub(crate) fn follow_with_containers(image: &str) {
+    let user = User::new();
+    let documents = documents().into_iter().map(fs::read_to_string);
+    let mut count = 0;
+    for text in documents.map(Result::unwrap) {
+        let commands = code_blocks(&text).flat_map(console_commands);
+        for command in commands.filter(|command| needs_containers(command)) {
+            let (command, _) = command.split_once("--image ").unwrap_or((command, ""));
+            user.follow_command(&format!("{command} --image {image}"));
+            count += 1;
+        }
+    }
+    assert!(count > 0);
+}

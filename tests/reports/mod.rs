@@ -1,0 +1,4 @@
+//! HTML reports.
+
+mod browser;
+mod html;

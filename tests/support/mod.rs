@@ -1,0 +1,170 @@
+//! Runs the program like a user, but isolated from the settings of the current user.
+
+pub(crate) mod context;
+
+use std::collections::BTreeMap;
+use std::ffi::OsStr;
+use std::io::{BufRead as _, BufReader};
+use std::path::Path;
+use std::process::{Child, Command, Output, Stdio};
+
+use lifeboat_archive::model::{ConsumerPosition, StoredMessage};
+use lifeboat_archive::{Archive, Consumer, Level};
+use serde_json::Value;
+use tempfile::TempDir;
+
+/// The program with its own directories.
+pub(crate) struct Lifeboat {
+    /// The working directory, which receives the artifacts.
+    pub(crate) home: TempDir,
+    /// The directory for temporary files, such as those of clusters.
+    pub(crate) scratch: TempDir,
+}
+
+/// The result of a program run.
+#[must_use]
+pub(crate) struct Called {
+    pub(crate) code: Option<i32>,
+    pub(crate) stdout: String,
+    pub(crate) stderr: String,
+}
+
+impl Lifeboat {
+    pub(crate) fn new() -> Self {
+        Self {
+            home: tempfile::tempdir().unwrap(),
+            scratch: tempfile::tempdir().unwrap(),
+        }
+    }
+
+    /// Returns a command that runs the program with these arguments.
+    pub(crate) fn command<S: AsRef<OsStr>>(&self, arguments: &[S]) -> Command {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_lifeboat"));
+        command.args(arguments);
+        self.settle(&mut command);
+        command
+    }
+
+    /// Makes a command use these directories instead of the user's settings.
+    pub(crate) fn settle<'a>(&self, command: &'a mut Command) -> &'a mut Command {
+        for (name, _) in std::env::vars_os() {
+            if name.to_string_lossy().starts_with("NATS_") {
+                command.env_remove(name);
+            }
+        }
+        command
+            .current_dir(self.home.path())
+            .env("TMPDIR", self.scratch.path())
+            .env("XDG_CONFIG_HOME", self.home.path().join(".config"))
+            .env_remove("XDG_RUNTIME_DIR")
+            .env_remove("RUST_BACKTRACE")
+    }
+
+    /// Runs the program until it exits.
+    pub(crate) fn call<S: AsRef<OsStr>>(&self, arguments: &[S]) -> Called {
+        Called::from(self.command(arguments).output().unwrap())
+    }
+
+    /// Writes a scenario file and returns its path.
+    pub(crate) fn scenario(&self, name: &str, text: &str) -> String {
+        let path = self.home.path().join(name);
+        std::fs::write(&path, text).unwrap();
+        path.to_str().unwrap().to_owned()
+    }
+
+    /// Returns the temporary files that still exist.
+    pub(crate) fn leftovers(&self) -> Vec<String> {
+        entries(self.scratch.path())
+    }
+}
+
+impl Called {
+    /// Parses standard output as JSON.
+    pub(crate) fn json(&self) -> Value {
+        serde_json::from_str(&self.stdout)
+            .unwrap_or_else(|error| panic!("{error}\n{}\n{}", self.stdout, self.stderr))
+    }
+
+    /// Checks the exit code. A failure shows the output.
+    #[track_caller]
+    pub(crate) fn expect_code(self, code: i32) -> Self {
+        assert_eq!(
+            self.code,
+            Some(code),
+            "\nstdout:\n{}\nstderr:\n{}",
+            self.stdout,
+            self.stderr
+        );
+        self
+    }
+}
+
+impl From<Output> for Called {
+    fn from(output: Output) -> Self {
+        Self {
+            code: output.status.code(),
+            stdout: String::from_utf8_lossy(&output.stdout).into_owned(),
+            stderr: String::from_utf8_lossy(&output.stderr).into_owned(),
+        }
+    }
+}
+
+/// The content of an archive.
+#[derive(Debug, PartialEq)]
+pub(crate) struct ArchiveContent {
+    pub(crate) messages: BTreeMap<u64, StoredMessage>,
+    pub(crate) consumers: Vec<ConsumerPosition>,
+    pub(crate) last_sequence: u64,
+}
+
+/// Reads an archive. Returns the first defect as an error.
+pub(crate) fn read_archive(path: &Path) -> lifeboat_archive::Result<ArchiveContent> {
+    let archive = Archive::open(path)?;
+    let scan = archive.scan(Level::Content)?;
+    scan.defects.check()?;
+    let mut messages = BTreeMap::new();
+    archive.messages(Some(&scan.live), &mut |message| {
+        messages.insert(message.sequence, message.to_stored());
+        Ok(())
+    })?;
+    Ok(ArchiveContent {
+        messages,
+        consumers: scan.consumers.iter().map(Consumer::position).collect(),
+        last_sequence: scan.last_sequence,
+    })
+}
+
+/// Checks that a document matches its schema and has no unknown fields.
+#[track_caller]
+pub(crate) fn expect_valid(name: &str, document: &Value) {
+    let schema = serde_json::to_value(lifeboat::report::schema(name).unwrap()).unwrap();
+    let validator = jsonschema::validator_for(&schema).unwrap();
+    let errors: Vec<String> = validator
+        .iter_errors(document)
+        .map(|error| format!("{}: {error}", error.instance_path()))
+        .collect();
+    assert_eq!(errors, [""; 0]);
+}
+
+/// Starts the program and returns when a text appears on standard error.
+pub(crate) fn spawn_until(command: &mut Command, text: &str) -> Child {
+    command.stdout(Stdio::null()).stderr(Stdio::piped());
+    let mut child = command.spawn().unwrap();
+    let output = BufReader::new(child.stderr.take().unwrap());
+    let is_printed = output.lines().any(|line| line.unwrap().contains(text));
+    assert!(is_printed, "the program exited before it printed `{text}`");
+    child
+}
+
+/// Returns the root directory of the project.
+pub(crate) fn root() -> &'static Path {
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+}
+
+/// Returns the names of the files in a directory.
+pub(crate) fn entries(directory: &Path) -> Vec<String> {
+    let entries = std::fs::read_dir(directory).unwrap();
+    entries
+        .map(|entry| entry.unwrap().file_name().to_string_lossy().into_owned())
+        .collect()
+}
