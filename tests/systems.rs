@@ -9,10 +9,7 @@ use crate::support::{Called, Lifeboat, root};
 fn run(module: &str, case: &str) {
     let (lifeboat, key) = (Lifeboat::new(), age::pq::Identity::generate());
     let mut python = Command::new(root().join("target/venv/bin/python3"));
-    python
-        .arg("-B")
-        .arg(root().join("tests/python/lifeboat_tests/systems/run.py"))
-        .args([module, case]);
+    python.args(["-m", "lifeboat_tests.systems.run", module, case]);
     python.env("LIFEBOAT", env!("CARGO_BIN_EXE_lifeboat"));
     python.env(
         "AGE_KEYS",

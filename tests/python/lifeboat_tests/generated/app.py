@@ -22,7 +22,7 @@ from nats.errors import Error
 from nats.js.api import ConsumerConfig, StreamConfig
 from nats.js.errors import NotFoundError
 
-from account import Account, Consumer, Stream, parse_account
+from lifeboat_tests.generated.account import Account, Consumer, Stream, parse_account
 
 
 class App:

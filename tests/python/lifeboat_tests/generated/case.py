@@ -9,11 +9,12 @@ from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from random import Random
 
-import second_account
-from account import Account, Json, Stream, draw_account
-from client import FAR_MIRROR, SECOND_ACCOUNT
-from mistakes import KINDS, Mistakes
-from runbook import EARLIER_BACKUP, Runbook, draw_runbook
+from lifeboat_tests.generated import second_account
+from lifeboat_tests.generated.account import Account, Json, Stream, draw_account
+from lifeboat_tests.generated.client import FAR_MIRROR, SECOND_ACCOUNT
+from lifeboat_tests.generated.mistakes import KINDS, Mistakes
+from lifeboat_tests.generated.runbook import EARLIER_BACKUP, Runbook, draw_runbook
+from lifeboat_tests.paths import ROOT
 
 APP = {"app": "app"}
 # A drill waits long for missing replicas, so this mistake is half as frequent.
@@ -82,9 +83,10 @@ def write_case(case: Case, directory: Path) -> None:
 
 
 def python(module: str) -> str:
-    path = Path(__file__).resolve().with_name(f"{module}.py")
     # Only the application needs packages, and Python starts faster without them.
-    return shlex.join([sys.executable, *([] if module == "app" else ["-S"]), str(path)])
+    options = [] if module == "app" else ["-S"]
+    command = [sys.executable, *options, "-m", f"lifeboat_tests.generated.{module}"]
+    return shlex.join(["env", f"PYTHONPATH={ROOT / 'tests/python'}", *command])
 
 
 def scenario(case: Case) -> str:

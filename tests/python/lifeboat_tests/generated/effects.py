@@ -10,10 +10,10 @@ import json
 from collections.abc import Iterator
 from pathlib import Path
 
-from account import Consumer, Json, Stream
-from case import Case
-from client import FAR_MIRROR
-from mistakes import UNLIMITED
+from lifeboat_tests.generated.account import Consumer, Json, Stream
+from lifeboat_tests.generated.case import Case
+from lifeboat_tests.generated.client import FAR_MIRROR
+from lifeboat_tests.generated.mistakes import UNLIMITED
 
 # Fewer deliveries could have been in flight at the backup or the fault.
 MIN_DELIVERIES = 3

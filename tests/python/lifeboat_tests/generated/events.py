@@ -8,8 +8,8 @@ import shutil
 import time
 from dataclasses import dataclass, field
 
-from client import Client
-from system import CONFIGS, OTHER, OWN, VERSION, States, System
+from lifeboat_tests.generated.client import Client
+from lifeboat_tests.generated.system import CONFIGS, OTHER, OWN, VERSION, States, System
 
 # The events that remove what no limit and no consumer would remove.
 DISASTERS = (

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import argparse
 import json
-import os
 import random
 import shutil
 import subprocess
@@ -18,9 +17,10 @@ from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from events import DISASTERS, Events
-from properties import Properties, Violation
-from system import VERSION, System
+from lifeboat_tests.generated.events import DISASTERS, Events
+from lifeboat_tests.generated.properties import Properties, Violation
+from lifeboat_tests.generated.system import VERSION, System
+from lifeboat_tests.paths import find_lifeboat
 
 WEIGHTS = {"publish": 8, "consume": 4, "edit": 1, "create": 1, "back_up": 2}
 WEIGHTS |= {"copy_disk": 2, "add_point": 4, "prune": 1}
@@ -86,9 +86,7 @@ def run_case(name: str, directory: Path, tools: list[str]) -> tuple[set[str], in
 
 def find_tools(directory: Path) -> list[str]:
     """Returns the server, Lifeboat, and the library with the wrong clock."""
-    lifeboat = shutil.which(os.environ.get("LIFEBOAT", "lifeboat"))
-    if not lifeboat:
-        sys.exit("error: set LIFEBOAT to the path of the binary")
+    lifeboat = find_lifeboat()
     fetched = subprocess.check_output(
         [lifeboat, "servers", "fetch", VERSION], text=True
     )
@@ -96,7 +94,7 @@ def find_tools(directory: Path) -> list[str]:
     if clock:
         command = ["cc", "-shared", "-fPIC", "-xc", "-", "-o", clock, "-ldl"]
         subprocess.run(command, input=CLOCK, text=True, check=True)
-    return [fetched.strip(), os.path.abspath(lifeboat), clock]
+    return [fetched.strip(), lifeboat, clock]
 
 
 def main() -> int:

@@ -8,8 +8,8 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Any, Callable
 
-from account import Account, Consumer, Stream
-from runbook import (
+from lifeboat_tests.generated.account import Account, Consumer, Stream
+from lifeboat_tests.generated.runbook import (
     APPLY_CONFIG,
     BACKUP,
     RESTORE,

@@ -19,16 +19,16 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from client import Client
-from faulty import KEYS, NODES, FaultySystem
-from system import VERSION
+from lifeboat_tests.generated.client import Client
+from lifeboat_tests.generated.faulty import KEYS, NODES, FaultySystem
+from lifeboat_tests.generated.system import VERSION
+from lifeboat_tests.paths import find_lifeboat
 
 REPLICAS = {"A1": 1, "B1": 1, "A3": 3, "DIRECT3": 3, "DIRECT5": 5}
 FAULTS = ["kill", "pause", "partition", "quorum", "password", "store"]
 MAX_MESSAGES = 100
 # A stream counts as having a leader while its acknowledgements are this close.
 MAX_GAP = 2.0
-LIFEBOAT = os.path.abspath(os.environ.get("LIFEBOAT", "lifeboat"))
 REPOSITORY = "--repo=s3://backups/nats"
 
 
@@ -124,7 +124,7 @@ class Run:
         system, ends = self.system, {}
         words = f"restore account {REPOSITORY} --at={number} --replicas=1 --no-context"
         restored = subprocess.run(
-            [LIFEBOAT, *words.split(), f"--server=127.0.0.1:{system.spare}"],
+            [find_lifeboat(), *words.split(), f"--server=127.0.0.1:{system.spare}"],
             env=environment(system.minio),
             capture_output=True,
             check=False,
@@ -179,7 +179,7 @@ class Run:
         words = f"backup account {REPOSITORY} --every=2s --json --verbose"
         with (directory / "writer.log").open("wb") as log:
             writer = await asyncio.create_subprocess_exec(
-                LIFEBOAT,
+                find_lifeboat(),
                 *words.split(),
                 f"--context={directory}/context.json",
                 env=environment(self.system.store),
@@ -214,7 +214,7 @@ async def main() -> int:
     arguments.out.mkdir()
     threads = ThreadPoolExecutor(len(REPLICAS) + 2)
     asyncio.get_running_loop().set_default_executor(threads)
-    fetch = [LIFEBOAT, "servers", "fetch", VERSION]
+    fetch = [find_lifeboat(), "servers", "fetch", VERSION]
     server = (await asyncio.to_thread(subprocess.check_output, fetch)).decode().strip()
     with FaultySystem(arguments.out.resolve(), server) as system:
         await system.start(os.path.abspath(os.environ["LIFEBOAT_MINIO"]))

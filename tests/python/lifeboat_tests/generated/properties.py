@@ -10,9 +10,9 @@ import re
 from dataclasses import dataclass, field
 from datetime import datetime, timezone
 
-from client import Json
-from events import Events, Source
-from system import OTHER, OWN, TARGET, State, States
+from lifeboat_tests.generated.client import Json
+from lifeboat_tests.generated.events import Events, Source
+from lifeboat_tests.generated.system import OTHER, OWN, TARGET, State, States
 
 # No limit removes their messages.
 UNLIMITED = ("LOG", "COPY")

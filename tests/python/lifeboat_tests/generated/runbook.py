@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from random import Random
 
-from account import Account, Stream
+from lifeboat_tests.generated.account import Account, Stream
 
 SAVE_CONFIG = "lifeboat config save config --positions"
 APPLY_CONFIG = "lifeboat config apply config"

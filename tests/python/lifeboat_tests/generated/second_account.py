@@ -6,9 +6,9 @@ import re
 from collections.abc import Iterator
 from dataclasses import replace
 
-from account import Account, Stream
-from client import FAR_MIRROR, SECOND_ACCOUNT
-from runbook import BACKUP, RESTORE, Runbook
+from lifeboat_tests.generated.account import Account, Stream
+from lifeboat_tests.generated.client import FAR_MIRROR, SECOND_ACCOUNT
+from lifeboat_tests.generated.runbook import BACKUP, RESTORE, Runbook
 
 SECOND = f"--context {SECOND_ACCOUNT}"
 LOGINS = f"--sys-context lifeboat-system --context APP {SECOND}"

@@ -10,7 +10,7 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
-from client import Client, Json
+from lifeboat_tests.generated.client import Client, Json
 
 # The backups are of the first two. The last one gets what is restored.
 OWN, OTHER, TARGET = "OWN", "OTHER", "TARGET"

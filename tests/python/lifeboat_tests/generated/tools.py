@@ -1,10 +1,13 @@
-"""The commands with which runbooks make mistakes: `tools.py COMMAND STREAM ...`."""
+"""The commands with which runbooks make mistakes.
+
+`python -m lifeboat_tests.generated.tools COMMAND STREAM ...`
+"""
 
 import json
 import sys
 import time
 
-from client import FAR_MIRROR, Client, Json, connect_second
+from lifeboat_tests.generated.client import FAR_MIRROR, Client, Json, connect_second
 
 
 class Tools:

@@ -5,7 +5,7 @@ import sys
 import time
 import zlib
 
-from client import Client, connect_second
+from lifeboat_tests.generated.client import Client, connect_second
 
 
 def main(moment: str) -> None:

@@ -4,7 +4,7 @@ import itertools
 import sys
 import time
 
-from client import Client
+from lifeboat_tests.generated.client import Client
 
 if __name__ == "__main__":
     name, client = sys.argv[1], Client()

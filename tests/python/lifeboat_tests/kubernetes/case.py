@@ -9,7 +9,8 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from cluster import HERE, Cluster
+from lifeboat_tests.kubernetes.cluster import Cluster
+from lifeboat_tests.paths import ROOT
 
 Json = dict[str, Any]
 RUN = "lifeboat drill run --runtime kubernetes --kube-context test --no-progress"
@@ -28,7 +29,7 @@ class Case:
 
     def __init__(self, cluster: Cluster, name: str) -> None:
         self.cluster, self.directory = cluster, cluster.shared / name
-        shutil.copytree(HERE.parents[2] / "fixtures/chart", self.directory / "chart")
+        shutil.copytree(ROOT / "tests/fixtures/chart", self.directory / "chart")
         self.write("values.yaml", {})
         #: The messages per second of its scenarios.
         self.rate = 100

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import json
 
-from case import Case, Json, until
-from cluster import HERE
+from lifeboat_tests.kubernetes.case import Case, Json, until
+from lifeboat_tests.paths import ROOT
 
 UPGRADE = "helm upgrade $LIFEBOAT_RELEASE chart -f values.yaml -f next.yaml"
 
@@ -409,7 +409,7 @@ def matrix_runs_as_an_indexed_job(case: Case) -> None:
         'cpu: "1", memory: 2Gi': "cpu: 10m",
     }
     for name in ("kubernetes-matrix.yaml", "kubernetes-matrix-merge.yaml"):
-        text = (HERE.parents[3] / "examples" / name).read_text()
+        text = (ROOT / "examples" / name).read_text()
         for old, new in changes.items():
             text = text.replace(old, new)
         case.write(name, text)

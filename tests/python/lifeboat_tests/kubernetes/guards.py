@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import re
 
-from case import RUN, Case, until
+from lifeboat_tests.kubernetes.case import RUN, Case, until
 
 # Each command has to fail with its text, and the drill then goes on.
 FORBIDDEN = {

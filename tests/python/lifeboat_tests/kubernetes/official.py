@@ -5,8 +5,8 @@ from __future__ import annotations
 import os
 import shutil
 
-from case import Case, Json
-from drills import UPGRADE
+from lifeboat_tests.kubernetes.case import Case, Json
+from lifeboat_tests.kubernetes.drills import UPGRADE
 
 
 def install(case: Case, has_volumes: bool = True) -> None:

@@ -17,11 +17,9 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-import cluster
-import drills
-import guards
-import official
-from case import Case, until
+from lifeboat_tests.kubernetes import cluster, drills, guards, official
+from lifeboat_tests.kubernetes.case import Case, until
+from lifeboat_tests.paths import find_lifeboat
 
 
 def run_case(test: Callable[[Case], None], case: Case, out: Path | None) -> bool:
@@ -55,9 +53,9 @@ def main() -> int:
     tests = [*drills.CASES, *guards.CASES]
     tests += official.CASES if "NATS_CHART" in os.environ else []
     tests = [one for one in tests if arguments.only in one.__name__] * arguments.repeat
-    lifeboat = shutil.which(os.environ.get("LIFEBOAT", "lifeboat"))
-    if not lifeboat or not tests:
-        sys.exit("error: set LIFEBOAT to the path of the binary, and select a case")
+    if not tests:
+        sys.exit(f"error: no case has {arguments.only!r} in its name; change --only")
+    lifeboat = find_lifeboat()
     version = os.environ.get("LIFEBOAT_SERVER_VERSION", "2.14.6")
     server = Path(cluster.call(lifeboat, "servers", "fetch", version).strip())
     pool = ThreadPoolExecutor(arguments.jobs)

@@ -11,10 +11,11 @@ import sys
 import time
 from pathlib import Path
 
-from fixtures import busy, fill, follow_triage, log_in, read_all
-from jwts import Json, limits
-from plain import until
-from servers import Servers, upstream
+from lifeboat_tests.paths import ROOT
+from lifeboat_tests.systems.fixtures import busy, fill, follow_triage, log_in, read_all
+from lifeboat_tests.systems.jwts import Json, limits
+from lifeboat_tests.systems.plain import until
+from lifeboat_tests.systems.servers import Servers, upstream
 
 TRIAGE = "lifeboat triage --sys-context sys --json"
 
@@ -270,7 +271,7 @@ async def newer_messages_of_a_replaced_stream_are_published_again(path: Path) ->
         (saved,) = path.glob("*replaced*/**/lifeboat.json")
         (await servers.run(f"lifeboat cat {saved.parent} >newer")).expect(0)
         url = servers.urls[0].replace("//", "//shop:secret-shop@")
-        script = Path(__file__).parents[4] / "examples/republish.py"
+        script = ROOT / "examples/republish.py"
         command = shlex.join(["env", f"NATS_URL={url}", sys.executable, str(script)])
         (await servers.run(f"{command} <newer")).expect(0)
         assert await read_all(servers) == before

@@ -8,10 +8,18 @@ import re
 import shutil
 from pathlib import Path
 
-from fixtures import busy, check_copies_follow, fill, log_in, read_all
 from nats.errors import TimeoutError as NoResponse
-from plain import Plain
-from servers import Servers
+
+from lifeboat_tests.paths import ROOT
+from lifeboat_tests.systems.fixtures import (
+    busy,
+    check_copies_follow,
+    fill,
+    log_in,
+    read_all,
+)
+from lifeboat_tests.systems.plain import Plain
+from lifeboat_tests.systems.servers import Servers
 
 
 async def busy_system_returns_after_the_loss_of_every_disk(path: Path) -> None:
@@ -195,7 +203,7 @@ async def newer_and_foreign_jwts_are_not_replaced(path: Path) -> None:
 
 
 async def permissions_in_the_manual_suffice(path: Path) -> None:
-    manual = Path(__file__).parents[4] / "docs/reference/connections.md"
+    manual = ROOT / "docs/reference/connections.md"
     _, of_account, of_system = manual.read_text().split("```text")
     async with Servers(path, has_operator=True) as servers:
         await fill(servers)

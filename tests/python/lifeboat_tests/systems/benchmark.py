@@ -1,7 +1,8 @@
 """Compares `backup system` with a `backup account` for each account, in one run.
 
-`benchmark.py ACCOUNTS [PAIRS]`. Each account has ten streams, each with a consumer and
-100 messages of 1 KiB, on one server with an operator. It needs GNU time.
+`python -m lifeboat_tests.systems.benchmark ACCOUNTS [PAIRS]`. Each account has ten
+streams, each with a consumer and 100 messages of 1 KiB, on one server with an operator.
+It needs GNU time.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from servers import Servers
+from lifeboat_tests.systems.servers import Servers
 
 
 async def measure(servers: Servers, command: str) -> tuple[float, float]:

@@ -7,11 +7,12 @@ import json
 import os
 from pathlib import Path
 
-from advice import TRIAGE, cases_of
 from nats.js.api import RetentionPolicy
-from relay import add_slow_context
-from rollbacks import roll_back
-from servers import Servers
+
+from lifeboat_tests.systems.advice import TRIAGE, cases_of
+from lifeboat_tests.systems.relay import add_slow_context
+from lifeboat_tests.systems.rollbacks import roll_back
+from lifeboat_tests.systems.servers import Servers
 
 LOGIN = f"{TRIAGE} --context shop --time-limit 2m"
 SOURCES = ("--backups b", "--repo r")

@@ -8,11 +8,11 @@ import signal
 from collections.abc import Iterable
 from pathlib import Path
 
-from advice import TRIAGE, cases_of
-from fixtures import follow_triage, read_all
-from jwts import Json
-from plain import Plain, until
-from servers import VERSION, Result, Servers, upstream
+from lifeboat_tests.systems.advice import TRIAGE, cases_of
+from lifeboat_tests.systems.fixtures import follow_triage, read_all
+from lifeboat_tests.systems.jwts import Json
+from lifeboat_tests.systems.plain import Plain, until
+from lifeboat_tests.systems.servers import VERSION, Result, Servers, upstream
 
 COPIES: dict[str, Json] = {
     "MIRROR": {"mirror": upstream("billing", "shop", "ORDERS")},

@@ -3,7 +3,7 @@
 A lab runs the faults of a drill, without its recovery. This script then does what the
 JSON says, and nothing else. The checkers of the drill judge every acknowledged message.
 
-`drilled.py [NAME ...]` runs the named disasters, or all.
+`python -m lifeboat_tests.systems.drilled [NAME ...]` runs the named disasters, or all.
 """
 
 from __future__ import annotations
@@ -22,10 +22,12 @@ from pathlib import Path
 from typing import NamedTuple
 
 import nats
-from jwts import Json
 from nats.errors import Error
-from plain import Plain, until
-from servers import LIFEBOAT, VERSION, Result
+
+from lifeboat_tests.paths import find_lifeboat
+from lifeboat_tests.systems.jwts import Json
+from lifeboat_tests.systems.plain import Plain, until
+from lifeboat_tests.systems.servers import VERSION, Result
 
 
 class Disaster(NamedTuple):
@@ -76,7 +78,9 @@ class Lab:
     def __init__(self, directory: Path, disaster: Disaster) -> None:
         self.directory, self.disaster = directory, disaster
         self.environment = {k: v for k, v in os.environ.items() if "NATS_" not in k}
-        self.environment["PATH"] = f"{Path(LIFEBOAT).parent}:{os.environ['PATH']}"
+        self.environment["PATH"] = (
+            f"{Path(find_lifeboat()).parent}:{os.environ['PATH']}"
+        )
         self.environment["XDG_RUNTIME_DIR"] = str(directory)
         self.lost: set[str] = set()
         self.done: list[Json] = []

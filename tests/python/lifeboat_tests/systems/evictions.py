@@ -9,13 +9,13 @@ import shutil
 from dataclasses import dataclass
 from pathlib import Path
 
-from advice import TRIAGE, cases_of
-from copies import ACCOUNTS
-from jwts import Json
-from plain import Plain, until
-from queues import work
-from rollbacks import LOGINS
-from servers import Servers
+from lifeboat_tests.systems.advice import TRIAGE, cases_of
+from lifeboat_tests.systems.copies import ACCOUNTS
+from lifeboat_tests.systems.jwts import Json
+from lifeboat_tests.systems.plain import Plain, until
+from lifeboat_tests.systems.queues import work
+from lifeboat_tests.systems.rollbacks import LOGINS
+from lifeboat_tests.systems.servers import Servers
 
 SAVED = 20
 #: The limits, and the number of jobs that surely fit into them.

@@ -6,8 +6,8 @@ import asyncio
 import contextlib
 from collections.abc import AsyncIterator
 
-from plain import Plain
-from servers import Servers, upstream
+from lifeboat_tests.systems.plain import Plain
+from lifeboat_tests.systems.servers import Servers, upstream
 
 Content = dict[tuple[str, str], list[str]]
 # Each copy, with the stream whose messages reach it. No order of whole accounts fits

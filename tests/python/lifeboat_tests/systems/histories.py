@@ -10,10 +10,10 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from random import Random
 
-from advice import TRIAGE, cases_of
-from jwts import Json
-from plain import Plain, until
-from servers import Servers
+from lifeboat_tests.systems.advice import TRIAGE, cases_of
+from lifeboat_tests.systems.jwts import Json
+from lifeboat_tests.systems.plain import Plain, until
+from lifeboat_tests.systems.servers import Servers
 
 SEED = int(os.environ.get("SEED", "1"))
 BUCKETS = 24

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from advice import cases_of
-from copies import ACCOUNTS, COPIES, begin, publish, triage
-from jwts import Json
-from servers import Servers, upstream
+from lifeboat_tests.systems.advice import cases_of
+from lifeboat_tests.systems.copies import ACCOUNTS, COPIES, begin, publish, triage
+from lifeboat_tests.systems.jwts import Json
+from lifeboat_tests.systems.servers import Servers, upstream
 
 
 class WithoutDeliveries(Servers):

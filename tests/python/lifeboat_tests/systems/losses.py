@@ -15,12 +15,13 @@ import shutil
 from dataclasses import dataclass
 from pathlib import Path
 
-from advice import TRIAGE, cases_of
-from fixtures import fill, follow_triage
-from jwts import Json
-from plain import Plain
-from relay import add_slow_context
-from servers import VERSION, Servers
+from lifeboat_tests.paths import ROOT
+from lifeboat_tests.systems.advice import TRIAGE, cases_of
+from lifeboat_tests.systems.fixtures import fill, follow_triage
+from lifeboat_tests.systems.jwts import Json
+from lifeboat_tests.systems.plain import Plain
+from lifeboat_tests.systems.relay import add_slow_context
+from lifeboat_tests.systems.servers import VERSION, Servers
 
 LOGIN = "--context shop --time-limit 2m"
 HAS_TTLS = not VERSION.startswith("2.10.")
@@ -260,7 +261,7 @@ async def sequences_that_a_restore_leaves_out_are_no_loss(path: Path) -> None:
     """The sample is of a busy stream on 2.12.8. Its index has one more sequence."""
     async with Servers(path, accounts=("billing",)) as servers:
         await servers.start()
-        backup = Path(__file__).parents[3] / "fixtures/late-index"
+        backup = ROOT / "tests/fixtures/late-index"
         restore = f"lifeboat restore stream {backup} --context billing"
         (await servers.run(restore)).expect(0)
         billing = await servers.login("billing")

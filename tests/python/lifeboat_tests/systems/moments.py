@@ -8,13 +8,13 @@ import shutil
 import time
 from pathlib import Path
 
-from advice import cases_of
-from copies import ACCOUNTS
-from fixtures import follow_triage
-from plain import Plain, until
-from rollbacks import LOGINS
-from servers import Servers, upstream
-from stale import COPIES, delete_copies, start_with_copies
+from lifeboat_tests.systems.advice import cases_of
+from lifeboat_tests.systems.copies import ACCOUNTS
+from lifeboat_tests.systems.fixtures import follow_triage
+from lifeboat_tests.systems.plain import Plain, until
+from lifeboat_tests.systems.rollbacks import LOGINS
+from lifeboat_tests.systems.servers import Servers, upstream
+from lifeboat_tests.systems.stale import COPIES, delete_copies, start_with_copies
 
 FORKED = "the backup of that stream has other messages there"
 

@@ -10,9 +10,9 @@ import shutil
 from pathlib import Path
 from random import Random
 
-from copies import ACCOUNTS
-from fits import SEED, Copy, check_passed, publish_all
-from servers import Servers
+from lifeboat_tests.systems.copies import ACCOUNTS
+from lifeboat_tests.systems.fits import SEED, Copy, check_passed, publish_all
+from lifeboat_tests.systems.servers import Servers
 
 #: What happens to an upstream after the first night. These keep its history.
 KEEPING = ("idle", "purged", "deleted")

@@ -10,9 +10,10 @@ import time
 from collections.abc import Awaitable, Callable
 from typing import TypeVar
 
-from jwts import Json
 from nats.aio.client import Client
 from nats.errors import Error
+
+from lifeboat_tests.systems.jwts import Json
 
 T = TypeVar("T")
 

@@ -10,10 +10,16 @@ import signal
 from collections.abc import Callable
 from pathlib import Path
 
-from fixtures import busy, check_copies_follow, fill, follow_triage, read_all
-from jwts import Json, limits
-from plain import until
-from servers import Servers
+from lifeboat_tests.systems.fixtures import (
+    busy,
+    check_copies_follow,
+    fill,
+    follow_triage,
+    read_all,
+)
+from lifeboat_tests.systems.jwts import Json, limits
+from lifeboat_tests.systems.plain import until
+from lifeboat_tests.systems.servers import Servers
 
 
 async def continuous_backup_outlasts_the_loss_of_the_system(path: Path) -> None:

@@ -9,12 +9,13 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from random import Random
 
-from advice import TRIAGE, cases_of
-from fixtures import follow_triage
-from jwts import Json
 from nats.js import JetStreamContext
 from nats.js.kv import KeyValue
-from servers import Servers
+
+from lifeboat_tests.systems.advice import TRIAGE, cases_of
+from lifeboat_tests.systems.fixtures import follow_triage
+from lifeboat_tests.systems.jwts import Json
+from lifeboat_tests.systems.servers import Servers
 
 SEED = int(os.environ.get("SEED", "1"))
 BUCKETS = 24

@@ -7,14 +7,14 @@ import re
 import shutil
 from pathlib import Path
 
-from advice import cases_of
-from copies import ACCOUNTS
-from fixtures import follow_triage
-from jwts import Json
-from moments import drain, start_with_queue
-from plain import Plain, until
-from rollbacks import LOGINS
-from servers import Servers, upstream
+from lifeboat_tests.systems.advice import cases_of
+from lifeboat_tests.systems.copies import ACCOUNTS
+from lifeboat_tests.systems.fixtures import follow_triage
+from lifeboat_tests.systems.jwts import Json
+from lifeboat_tests.systems.moments import drain, start_with_queue
+from lifeboat_tests.systems.plain import Plain, until
+from lifeboat_tests.systems.rollbacks import LOGINS
+from lifeboat_tests.systems.servers import Servers, upstream
 
 JOBS = 5000
 

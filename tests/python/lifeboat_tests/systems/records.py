@@ -6,10 +6,10 @@ import asyncio
 import shutil
 from pathlib import Path
 
-from advice import TRIAGE, cases_of
-from fixtures import fill, follow_triage
-from jwts import limits
-from servers import Servers
+from lifeboat_tests.systems.advice import TRIAGE, cases_of
+from lifeboat_tests.systems.fixtures import fill, follow_triage
+from lifeboat_tests.systems.jwts import limits
+from lifeboat_tests.systems.servers import Servers
 
 
 async def streams_that_a_backup_lacks_are_missed(path: Path) -> None:

@@ -6,7 +6,7 @@ import asyncio
 import contextlib
 import json
 
-from servers import Servers
+from lifeboat_tests.systems.servers import Servers
 
 
 async def add_slow_context(servers: Servers, prefix: bytes, text: bytes = b"") -> None:

@@ -6,13 +6,13 @@ import asyncio
 import shutil
 from pathlib import Path
 
-from advice import cases_of
-from copies import ACCOUNTS
-from jwts import Json
-from plain import Plain, until
-from queues import start_with_worker_and_copy, wait_empty, work
-from rollbacks import LOGINS
-from servers import Servers, upstream
+from lifeboat_tests.systems.advice import cases_of
+from lifeboat_tests.systems.copies import ACCOUNTS
+from lifeboat_tests.systems.jwts import Json
+from lifeboat_tests.systems.plain import Plain, until
+from lifeboat_tests.systems.queues import start_with_worker_and_copy, wait_empty, work
+from lifeboat_tests.systems.rollbacks import LOGINS
+from lifeboat_tests.systems.servers import Servers, upstream
 
 # The account and the name of each source, by its queue.
 SOURCES = {"NEAR": ("shop", "OF_NEAR"), "FAR": ("billing", "OF_FAR")}

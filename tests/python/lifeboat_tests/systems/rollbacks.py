@@ -8,12 +8,12 @@ from base64 import b64decode
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 
-from advice import TRIAGE, cases_of
-from copies import ACCOUNTS, COPIES, begin, publish
-from fixtures import follow_triage
-from jwts import Json
-from plain import until
-from servers import Servers, upstream
+from lifeboat_tests.systems.advice import TRIAGE, cases_of
+from lifeboat_tests.systems.copies import ACCOUNTS, COPIES, begin, publish
+from lifeboat_tests.systems.fixtures import follow_triage
+from lifeboat_tests.systems.jwts import Json
+from lifeboat_tests.systems.plain import until
+from lifeboat_tests.systems.servers import Servers, upstream
 
 LOGINS = f"{TRIAGE} --context shop --context billing --time-limit 2m"
 

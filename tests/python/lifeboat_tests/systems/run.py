@@ -1,5 +1,6 @@
-"""Runs one case: `run.py MODULE CASE`. `tests/systems.rs` lists them.
+"""Runs one case: `python -m lifeboat_tests.systems.run MODULE CASE`.
 
+`tests/systems.rs` lists the cases.
 The variable LIFEBOAT names the binary, and LIFEBOAT_SERVER_VERSION the server.
 """
 
@@ -10,6 +11,7 @@ import tempfile
 from pathlib import Path
 
 if __name__ == "__main__":
-    case = getattr(importlib.import_module(sys.argv[1]), sys.argv[2])
+    module = importlib.import_module(f"lifeboat_tests.systems.{sys.argv[1]}")
+    case = getattr(module, sys.argv[2])
     with tempfile.TemporaryDirectory() as directory:
         asyncio.run(asyncio.wait_for(case(Path(directory)), 220))

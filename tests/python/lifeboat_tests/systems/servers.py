@@ -15,13 +15,14 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import nats
-from jwts import Json, Key, limits
-from plain import Plain, until
+
+from lifeboat_tests.paths import find_lifeboat
+from lifeboat_tests.systems.jwts import Json, Key, limits
+from lifeboat_tests.systems.plain import Plain, until
 
 ACCOUNTS = ("shop", "billing", "stats")
 # The first account of each pair can copy the streams of the second.
 LINKS = (("billing", "shop"), ("shop", "billing"), ("stats", "billing"))
-LIFEBOAT = os.path.abspath(os.environ.get("LIFEBOAT", "target/debug/lifeboat"))
 VERSION = os.environ.get("LIFEBOAT_SERVER_VERSION", "2.15.1")
 
 
@@ -82,7 +83,7 @@ class Servers(contextlib.AsyncExitStack):
         self.gateways = {node: self.reserve_port() for node in self.nodes}
         self.urls = [f"nats://127.0.0.1:{port}" for port, _ in self.ports.values()]
         self.binary = subprocess.check_output(
-            [LIFEBOAT, "servers", "fetch", version], text=True
+            [find_lifeboat(), "servers", "fetch", version], text=True
         ).strip()
         for name, key in self.keys.items():
             login = {"user": name, "password": f"secret-{name}"}
@@ -233,7 +234,7 @@ class Servers(contextlib.AsyncExitStack):
     async def spawn(self, command: str) -> asyncio.subprocess.Process:
         environment = {k: v for k, v in os.environ.items() if not k.startswith("NATS_")}
         environment["XDG_CONFIG_HOME"] = str(self.directory)
-        environment["PATH"] = f"{Path(LIFEBOAT).parent}:{environment['PATH']}"
+        environment["PATH"] = f"{Path(find_lifeboat()).parent}:{environment['PATH']}"
         process = await asyncio.create_subprocess_shell(
             f"exec {command}",
             cwd=self.directory,

@@ -8,13 +8,13 @@ import shutil
 import signal
 from pathlib import Path
 
-from advice import TRIAGE, cases_of
-from copies import ACCOUNTS
-from fixtures import fill, follow_triage
-from jwts import Json, limits
-from plain import until
-from rollbacks import LOGINS, roll_back
-from servers import Result, Servers, upstream
+from lifeboat_tests.systems.advice import TRIAGE, cases_of
+from lifeboat_tests.systems.copies import ACCOUNTS
+from lifeboat_tests.systems.fixtures import fill, follow_triage
+from lifeboat_tests.systems.jwts import Json, limits
+from lifeboat_tests.systems.plain import until
+from lifeboat_tests.systems.rollbacks import LOGINS, roll_back
+from lifeboat_tests.systems.servers import Result, Servers, upstream
 
 COPIES = (("billing", "MIRROR"), ("billing", "SOURCE"), ("shop", "LOCAL"))
 SKIPS = "but that stream has other messages there now"

@@ -19,9 +19,10 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 
-from case import draw_case, write_case
-from effects import Effects
-from mistakes import KINDS
+from lifeboat_tests.generated.case import draw_case, write_case
+from lifeboat_tests.generated.effects import Effects
+from lifeboat_tests.generated.mistakes import KINDS
+from lifeboat_tests.paths import find_lifeboat
 
 PASS, FAIL, INCONCLUSIVE = 0, 10, 11
 TIME_LIMIT_SECONDS = 300
@@ -119,7 +120,8 @@ def summarize(outcomes: list[Outcome], lifeboat: str, seed: int) -> bool:
         replay = [
             f"LIFEBOAT={lifeboat}",
             sys.executable,
-            sys.argv[0],
+            "-m",
+            "lifeboat_tests.generated.recoveries",
             "--seed",
             str(seed),
         ]
@@ -147,10 +149,7 @@ def main() -> int:
     add("--jobs", type=positive, default=4, help="parallel drills [default: 4]")
     add("--out", type=Path, help="keep the files of each case in OUT/SEED-N")
     options = parser.parse_args()
-    found = shutil.which(os.environ.get("LIFEBOAT", "lifeboat"))
-    if not found:
-        parser.error("lifeboat was not found; set LIFEBOAT to its path")
-    lifeboat, seed = os.path.abspath(found), options.seed
+    lifeboat, seed = find_lifeboat(), options.seed
     numbers = sorted(set(options.only or range(options.cases)))
     print(
         f"Seed {seed}. * is created by the application, ! has the mistake.", flush=True

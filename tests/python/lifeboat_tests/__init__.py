@@ -1,0 +1,1 @@
+"""The Python of the tests. It shares no code with Lifeboat."""

@@ -1,0 +1,1 @@
+"""Applications that the drills of the tests run."""

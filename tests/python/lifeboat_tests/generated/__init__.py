@@ -1,0 +1,1 @@
+"""Tests that draw recoveries, lives and outages from a seed."""

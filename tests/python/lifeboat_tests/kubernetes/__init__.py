@@ -1,0 +1,1 @@
+"""Drills on a real Kubernetes. They need only the standard library."""

@@ -1,0 +1,1 @@
+"""Tests of the commands for all accounts of a system."""
