@@ -3,7 +3,7 @@
 //! They run on the server version in `LIFEBOAT_SERVER_VERSION`, by default on the newest one.
 
 mod accounts;
-mod apps;
+pub(crate) mod apps;
 mod containers;
 mod definition_files;
 mod definitions;
@@ -15,6 +15,7 @@ mod lab;
 mod limits;
 pub(crate) mod matrix;
 mod results;
+mod scripts;
 mod server_config;
 mod workloads;
 

@@ -81,22 +81,6 @@ fn conditions_batches_and_workers_pass_on_a_stream_and_its_mirror() {
 }
 
 #[test]
-fn a_stream_with_sources_can_be_purged() {
-    let steps = r#"
-        stream = [{ name = "A", subjects = ["a"] }, { name = "B", sources = ["A"], consumers = ["c"] }]
-        step = [{ publish = { stream = "A", messages = 200 } }, { purge = { stream = "B", keep = 10 } }, { run = "500ms" }]
-        expect = { lost = "nothing" }
-    "#;
-    let lifeboat = Lifeboat::new();
-    let run = run(
-        &lifeboat,
-        &lifeboat.scenario("own.toml", &[HEAD, steps].concat()),
-        0,
-    );
-    assert_eq!(run["result"], "pass", "{run}");
-}
-
-#[test]
 fn a_point_of_a_continuous_backup_undoes_a_purge() {
     let steps = r#"
         stream = [{ name = "S", subjects = ["s"], consumers = ["c"] }]

@@ -49,9 +49,11 @@ struct User {
 
 impl User {
     fn new() -> Self {
-        Self {
-            lifeboat: Lifeboat::new(),
-        }
+        let lifeboat = Lifeboat::new();
+        fs::create_dir(lifeboat.bin_directory()).unwrap();
+        let installed = lifeboat.bin_directory().join("lifeboat");
+        std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_lifeboat"), installed).unwrap();
+        Self { lifeboat }
     }
 
     fn path(&self, name: &str) -> PathBuf {
@@ -60,16 +62,9 @@ impl User {
 
     /// Runs a command in a shell.
     fn run(&self, command: &str) -> Called {
-        let program = Path::new(env!("CARGO_BIN_EXE_lifeboat"));
-        let directory = program.parent().unwrap().display();
-        let path = std::env::var("PATH").unwrap();
-        // The applications need nats-py.
-        let python = root().join("target/venv/bin");
         let mut shell = Command::new("bash");
-        shell
-            .args(["-c", command])
-            .env("PATH", format!("{directory}:{}:{path}", python.display()))
-            .env("GITHUB_STEP_SUMMARY", "summary.md");
+        shell.args(["-c", command]);
+        shell.env("GITHUB_STEP_SUMMARY", "summary.md");
         // The documents name their server versions.
         for name in ["SERVER", "SERVER_VERSION", "RUNTIME", "IMAGE"] {
             shell.env_remove(format!("LIFEBOAT_{name}"));

@@ -3,9 +3,9 @@
 pub(crate) mod context;
 
 use std::collections::BTreeMap;
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
 use std::io::{BufRead as _, BufReader};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 
 use lifeboat_archive::model::{ConsumerPosition, StoredMessage};
@@ -45,6 +45,18 @@ impl Lifeboat {
         command
     }
 
+    /// Returns the first directory in the path of commands. A test that has own commands creates it.
+    pub(crate) fn bin_directory(&self) -> PathBuf {
+        self.home.path().join(".bin")
+    }
+
+    /// Returns the path of commands. Its `python3` is that of `tests/venv`, which has nats-py and `lifeboat_tests`.
+    fn search_path(&self) -> OsString {
+        let inherited = std::env::var_os("PATH").unwrap();
+        let first = [self.bin_directory(), root().join("target/venv/bin")];
+        std::env::join_paths(first.into_iter().chain(std::env::split_paths(&inherited))).unwrap()
+    }
+
     /// Makes a command use these directories instead of the user's settings.
     pub(crate) fn settle<'a>(&self, command: &'a mut Command) -> &'a mut Command {
         for (name, _) in std::env::vars_os() {
@@ -54,6 +66,7 @@ impl Lifeboat {
         }
         command
             .current_dir(self.home.path())
+            .env("PATH", self.search_path())
             .env("TMPDIR", self.scratch.path())
             .env("XDG_CONFIG_HOME", self.home.path().join(".config"))
             .env_remove("XDG_RUNTIME_DIR")

@@ -7,7 +7,7 @@ use lifeboat_wait::pause_for;
 use rstest::rstest;
 use serde_json::{Value, json};
 
-use crate::support::{Lifeboat, root};
+use crate::support::Lifeboat;
 
 const SECRET: &str = "never-printed";
 /// The variable that makes a test run the application with async-nats, and selects its login.
@@ -16,11 +16,7 @@ const SIGNED_LOGIN: &str = "SIGNED_LOGIN";
 /// The command of an application with these options of nats-py. They are in a file, because artifacts have the command.
 fn python(lifeboat: &Lifeboat, name: &str, options: &Value) -> String {
     lifeboat.scenario(name, &options.to_string());
-    let python = root().join("target/venv/bin/python3");
-    let python = python.to_str().filter(|_| python.exists());
-    let script = root().join("tests/python/lifeboat_tests/apps/login.py");
-    let command = shlex::try_join([python.unwrap_or("python3"), script.to_str().unwrap()]);
-    format!("{} \"$(cat {name})\"", command.unwrap())
+    format!("python3 -m lifeboat_tests.apps.login \"$(cat {name})\"")
 }
 
 /// Runs applications, each with its name, command and other fields, through a crash of their server.

@@ -1,30 +1,15 @@
-//! Drills and labs with applications that use nats-py and async-nats.
+//! Drills and labs with applications: their reports, steps and errors. `verdicts` judges what they lose.
 
 mod logins;
-mod rust_app;
+pub(crate) mod rust_app;
 
 use std::fs;
 
 use serde_json::{Value, json};
 
-use crate::support::{Lifeboat, expect_valid, root};
+use crate::support::{Lifeboat, expect_valid};
 
-/// The command of the Python application. `tests/venv` installs its library.
-fn worker(argument: &str) -> String {
-    let python = root().join("target/venv/bin/python3");
-    let python = python.to_str().filter(|_| python.exists());
-    let script = root().join("tests/python/lifeboat_tests/apps/worker.py");
-    let script = script.to_str().unwrap();
-    shlex::try_join([python.unwrap_or("python3"), script, argument]).unwrap()
-}
-
-/// The command of the Rust application.
-fn rust_worker() -> String {
-    let program = std::env::current_exe().unwrap();
-    let test = "drills::apps::application_follows_a_failover_and_loses_its_own_stream";
-    let command = shlex::try_join([program.to_str().unwrap(), "--exact", test, "--nocapture"]);
-    format!("{}=$NATS_URL {}", rust_app::URL, command.unwrap())
-}
+const WORKER: &str = "python3 -m lifeboat_tests.apps.worker resumes";
 
 /// A scenario with the app `shop` and the stream ORDERS. `app` and `stream` are more fields, `rest` are more tables.
 fn scenario(command: &str, app: &str, stream: &str, steps: &[&str], rest: &str) -> String {
@@ -51,15 +36,6 @@ fn run(lifeboat: &Lifeboat, text: &str, code: i32) -> Value {
     document["runs"][0].clone()
 }
 
-/// The findings that decide the result, each as its kind and its text.
-fn findings(run: &Value) -> Vec<String> {
-    let all = run["findings"].as_array().unwrap().iter();
-    let text = |one: &Value, key: &str| one[key].as_str().unwrap().to_owned();
-    all.filter(|one| one["result"] != "pass")
-        .map(|one| format!("{}: {}", text(one, "kind"), text(one, "text")))
-        .collect()
-}
-
 fn artifact(run: &Value, name: &str) -> String {
     fs::read_to_string(format!("{}/{name}", run["artifacts"].as_str().unwrap())).unwrap()
 }
@@ -75,7 +51,7 @@ fn events(run: &Value) -> Vec<Value> {
 const WORK: &str = "wait_app = { app = 'shop', published = 60, received = 60 }";
 const ALONE: &str = "[cluster]\nnodes = 1\n[workload]\nrate = 0";
 
-fn restore_drill(argument: &str, app: &str) -> String {
+fn restore_drill() -> String {
     let steps = [
         WORK,
         "backup = { stream = 'ORDERS', as = 'nightly' }",
@@ -85,61 +61,13 @@ fn restore_drill(argument: &str, app: &str) -> String {
         "restore = { backup = 'nightly' }",
     ];
     let rest = format!("{ALONE}\n[expect]\nlost = 'after-backup'");
-    scenario(&worker(argument), app, "", &steps, &rest)
-}
-
-#[test]
-fn application_that_stops_consuming_after_a_restore_fails() {
-    let text = restore_drill("gives-up", "within = '12s'");
-    let run = run(&Lifeboat::new(), &text, 10);
-    let findings = findings(&run);
-    assert_eq!(findings.len(), 1, "{run}");
-    assert!(findings[0].starts_with("app-stalled: app shop"), "{run}");
-    assert!(
-        findings[0].contains("consumer worker of ORDERS has"),
-        "{run}"
-    );
-    let app = &run["apps"][0];
-    assert!(app["published_again_seconds"].is_f64(), "{app}");
-    assert!(app["consumed_again_seconds"].is_null(), "{app}");
-}
-
-/// A runbook restores the stream without its consumer, and creates that at another position.
-#[rstest::rstest]
-#[case::backlog_skipped(
-    "\"deliver_policy\": \"new\"",
-    "undelivered: consumer worker of ORDERS: it has passed"
-)]
-#[case::beyond_the_end(
-    "\"deliver_policy\": \"by_start_sequence\", \"opt_start_seq\": 900000",
-    "is beyond the end of the stream"
-)]
-fn consumer_of_an_application_must_not_skip_messages(#[case] start: &str, #[case] finding: &str) {
-    let lifeboat = Lifeboat::new();
-    let config = format!(r#"{{ "durable_name": "worker", "ack_policy": "explicit", {start} }}"#);
-    let consumer =
-        format!(r#"{{ "stream_name": "ORDERS", "name": "worker", "config": {config} }}"#);
-    fs::write(lifeboat.home.path().join("worker.json"), consumer).unwrap();
-    let steps = [
-        WORK,
-        "stop_app = { app = 'shop' }",
-        "publish = { stream = 'ORDERS', messages = 20 }",
-        "exec = { command = 'lifeboat backup stream ORDERS b --no-consumers', backup = 'b' }",
-        "delete_stream = { stream = 'ORDERS' }",
-        "exec = { command = 'lifeboat restore stream b && lifeboat config apply worker.json', restores = 'b' }",
-        "start_app = { app = 'shop' }",
-    ];
-    let rest = format!("{ALONE}\n[expect]\nlost = 'after-backup'\nmin_acknowledged = 1");
-    let text = scenario(&worker("resumes"), "within = '12s'", "", &steps, &rest);
-    let run = run(&lifeboat, &text, 10);
-    let findings = findings(&run);
-    assert!(findings.iter().any(|one| one.contains(finding)), "{run}");
+    scenario(WORKER, "", "", &steps, &rest)
 }
 
 #[test]
 fn corrected_application_passes_and_its_losses_are_reported() {
     let lifeboat = Lifeboat::new();
-    let run = run(&lifeboat, &restore_drill("resumes", ""), 0);
+    let run = run(&lifeboat, &restore_drill(), 0);
     let app = &run["apps"][0];
     assert_eq!(app["reconnected"], true, "{app}");
     assert!(app["consumed_again_seconds"].is_f64(), "{app}");
@@ -164,70 +92,11 @@ fn corrected_application_passes_and_its_losses_are_reported() {
 }
 
 #[test]
-fn application_follows_a_failover_and_loses_its_own_stream() {
-    if let Some(url) = std::env::var_os(rust_app::URL) {
-        return rust_app::run(url.to_str().unwrap());
-    }
-    let command = rust_worker();
-    let steps = [
-        WORK,
-        "backup = { stream = 'ORDERS', as = 'nightly' }",
-        WORK,
-        "kill_all = {}",
-        "fail_over = {}",
-        "restore = { backup = 'nightly' }",
-    ];
-    let rest =
-        "[cluster]\nnodes = 3\n[recovery_cluster]\nnodes = 1\n[expect]\nlost = 'after-backup'";
-    let run = run(
-        &Lifeboat::new(),
-        &scenario(&command, "", "", &steps, rest),
-        10,
-    );
-    let findings = findings(&run);
-    assert_eq!(findings.len(), 1, "{run}");
-    assert!(
-        findings[0].starts_with("app-lost: app shop: stream AUDIT lacks"),
-        "{run}"
-    );
-    let app = &run["apps"][0];
-    assert_eq!(app["is_complete"], true, "{app}");
-    assert!(app["consumed_again_seconds"].is_f64(), "{app}");
-    let ranges = app["lost_ranges"].as_array().unwrap().iter();
-    let ranges: Vec<_> = ranges
-        .map(|one| json!([one["stream"], one["is_allowed"]]))
-        .collect();
-    assert_eq!(ranges, [json!(["AUDIT", false]), json!(["ORDERS", true])]);
-}
-
-#[test]
-fn script_restores_a_stream_that_only_the_application_creates() {
-    let steps = [
-        WORK,
-        "exec = { command = 'lifeboat backup account b', backup = 'b' }",
-        WORK,
-        "stop_app = { app = 'shop' }",
-        "kill = { node = 'n1', wipe = true }",
-        "start = { node = 'n1' }",
-        "exec = { command = 'lifeboat restore account b', restores = 'b' }",
-        "start_app = { app = 'shop' }",
-    ];
-    let rest = format!("{ALONE}\n[expect]\nlost = 'after-backup'");
-    let text = scenario(&rust_worker(), "", "", &steps, &rest);
-    let run = run(&Lifeboat::new(), &text, 0);
-    let ranges = run["apps"][0]["lost_ranges"].as_array().unwrap();
-    assert!(ranges.iter().any(|one| one["stream"] == "AUDIT"), "{run}");
-}
-
-#[test]
 fn lab_stops_and_starts_an_application_and_the_workload() {
     let lifeboat = Lifeboat::new();
     let queue = "external_consumers = ['worker']\nconfig = { retention = 'workqueue' }";
     let rest = "[cluster]\nnodes = 1\n[expect]\nlost = 'nothing'";
-    let file = lifeboat.scenario(
-        "lab.toml",
-        &scenario(&worker("resumes"), "", queue, &[], rest),
-    );
+    let file = lifeboat.scenario("lab.toml", &scenario(WORKER, "", queue, &[], rest));
     let lab = |line: &str| lifeboat.call(&line.split(' ').collect::<Vec<_>>());
     let _up = lifeboat
         .call(&["lab", "up", "--scenario", &file])
@@ -268,51 +137,6 @@ fn lab_stops_and_starts_an_application_and_the_workload() {
     assert!(!stopped.iter().any(is_published) && later.iter().any(is_published));
     let is_started = |event: &&&Value| event["what"].get("started").is_some();
     assert_eq!(later.iter().filter(is_started).count(), 1);
-}
-
-#[test]
-fn application_that_exits_or_is_not_recorded_does_not_pass() {
-    let rest = "[cluster]\nnodes = 1\n[expect]\nlost = 'nothing'";
-    // `waits` ends the app once the steps have begun, and the second step waits for that.
-    let waits = format!(
-        "{} & until [ -e go ]; do sleep 0.1; done; echo broken; exit 0",
-        worker("resumes")
-    );
-    let garbage = format!(
-        "python3 -c \"import os, socket; socket.create_connection(('127.0.0.1', \
-         os.environ['NATS_URL'].split(':')[-1])).sendall(b'GET /\\n')\"; {}",
-        worker("resumes")
-    );
-    let exit = [
-        WORK,
-        "exec = { command = 'touch go' }",
-        "wait_app = { app = 'shop', published = 1000000 }",
-    ];
-    for (command, app, steps, code, expected) in [
-        (
-            &*waits,
-            "",
-            &exit[..],
-            10,
-            "app-exited: app shop: it was not stopped, but ended with exit status: 0",
-        ),
-        ("no-such-program", "", &[WORK], 11, "no-such-program"),
-        (
-            "sleep 600",
-            "within = '1s'",
-            &[WORK],
-            11,
-            "did not connect to $NATS_URL",
-        ),
-        (&garbage, "", &[WORK, WORK], 11, "could not be followed"),
-    ] {
-        let run = run(
-            &Lifeboat::new(),
-            &scenario(command, app, "", steps, rest),
-            code,
-        );
-        assert!(findings(&run).join("\n").contains(expected), "{run}");
-    }
 }
 
 #[test]

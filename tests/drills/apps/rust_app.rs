@@ -8,13 +8,25 @@ use async_nats::{ConnectOptions, ServerAddr};
 use futures_util::StreamExt as _;
 use lifeboat_wait::pause_for;
 
-/// The variable that makes the test run the application.
-pub(super) const URL: &str = "RUST_APP_URL";
+/// Returns the command that runs the application.
+pub(crate) fn command() -> String {
+    let program = std::env::current_exe().unwrap();
+    let test = "drills::apps::rust_app::child_with_application";
+    let words = [
+        program.to_str().unwrap(),
+        "--ignored",
+        "--nocapture",
+        "--exact",
+        test,
+    ];
+    shlex::try_join(words).unwrap()
+}
 
 /// Publishes to ORDERS and to a stream of its own, and receives the orders from a push consumer, until it is stopped.
-#[tokio::main(flavor = "current_thread")]
-pub(super) async fn run(url: &str) {
-    let address: ServerAddr = url.parse().unwrap();
+#[tokio::test]
+#[ignore = "other tests run this in a child process"]
+async fn child_with_application() {
+    let address: ServerAddr = std::env::var("NATS_URL").unwrap().parse().unwrap();
     let login = [address.username(), address.password()];
     let [user, password] = login.map(|part| part.unwrap().to_owned());
     let options = ConnectOptions::with_user_and_password(user, password);

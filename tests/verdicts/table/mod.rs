@@ -1,0 +1,9 @@
+//! The cases, by the kind of runbook.
+
+mod accounts;
+mod applications;
+mod hidden_losses;
+mod outside_changes;
+mod repeated_restores;
+mod runbooks;
+mod stores;
