@@ -9,7 +9,8 @@ import time
 from dataclasses import dataclass, field
 
 from lifeboat_tests.generated.client import Client
-from lifeboat_tests.generated.system import CONFIGS, OTHER, OWN, VERSION, States, System
+from lifeboat_tests.generated.system import CONFIGS, OTHER, OWN, States, System
+from lifeboat_tests.server import VERSION
 
 # The events that remove what no limit and no consumer would remove.
 DISASTERS = (

@@ -5,13 +5,13 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import json
-import os
-import signal
-import socket
-import subprocess
 from collections.abc import Callable
 from functools import partial
+from http import HTTPStatus
+from http.client import HTTPConnection
 from pathlib import Path
+
+from lifeboat_tests.server import Process, Server, reserve_port
 
 NODES = range(5)
 KEYS = {"AWS_ACCESS_KEY_ID": "lifeboat", "AWS_SECRET_ACCESS_KEY": "lifeboat-secret"}
@@ -42,36 +42,17 @@ async def forward(
 
 
 class FaultySystem(contextlib.ExitStack):
-    def __init__(self, directory: Path, server: str) -> None:
+    def __init__(self, directory: Path) -> None:
         super().__init__()
-        self.directory, self.server = directory, server
-        self.clients = [self.reserve_port() for _ in NODES]
-        self.routes = [self.reserve_port() for _ in NODES]
-        self.spare, self.minio, self.nowhere = (self.reserve_port() for _ in range(3))
+        self.directory = directory
+        self.nodes = [Server(self, directory, f"n{node}") for node in NODES]
+        self.routes = [reserve_port(self) for _ in NODES]
+        self.spare = Server(self, directory, "spare")
+        self.minio = Process(self, directory, "minio")
+        self.nowhere = reserve_port(self)
         self.links: list[list[str]] = [[] for _ in NODES]
-        self.processes: dict[int, subprocess.Popen[bytes]] = {}
         self.isolated: set[int] = set()
         self.is_store_cut, self.password, self.store = False, 0, 0
-
-    def reserve_port(self) -> int:
-        """A server can listen on the port, but the system gives it to no other."""
-        held = self.enter_context(socket.socket())
-        held.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        held.bind(("127.0.0.1", 0))
-        return int(held.getsockname()[1])
-
-    def spawn(self, log: str, *words: str, **more: str) -> subprocess.Popen[bytes]:
-        with (self.directory / f"{log}.log").open("ab") as file:
-            process = subprocess.Popen(
-                words,
-                cwd=self.directory,
-                env=os.environ | more,
-                stdout=file,
-                stderr=file,
-            )
-        self.enter_context(process)
-        self.callback(process.kill)
-        return process
 
     async def link(self, port: int, is_cut: Callable[[], bool]) -> int:
         proxy = await asyncio.start_server(partial(forward, port, is_cut), "127.0.0.1")
@@ -88,28 +69,33 @@ class FaultySystem(contextlib.ExitStack):
                 port = await self.link(self.routes[other], is_cut)
                 self.links[node].append(f"nats://127.0.0.1:{port}")
         self.rotate_password()
-        for node in NODES:
-            self.start_node(node)
-        self.spawn(
-            "spare", self.server, *f"-js -sd spare -a 127.0.0.1 -p {self.spare}".split()
+        self.spare.configure(
+            {"jetstream": {"store_dir": str(self.directory / "spare")}}
         )
+        servers = [*self.nodes, self.spare]
+        for server in servers:
+            server.start()
         (self.directory / "minio/backups").mkdir(parents=True)
-        self.spawn(
-            "minio",
+        address = f"127.0.0.1:{self.minio.port}"
+        self.minio.spawn(
             minio,
-            *f"server minio --certs-dir certs --address 127.0.0.1:{self.minio}".split(),
+            *f"server minio --certs-dir certs --address {address}".split(),
             MINIO_ROOT_USER=KEYS["AWS_ACCESS_KEY_ID"],
             MINIO_ROOT_PASSWORD=KEYS["AWS_SECRET_ACCESS_KEY"],
             MINIO_UPDATE="off",
             MINIO_BROWSER="off",
             MINIO_CALLHOME_ENABLE="off",
         )
-        self.store = await self.link(self.minio, lambda: self.is_store_cut)
+        self.store = await self.link(self.minio.port, lambda: self.is_store_cut)
+        for server in servers:
+            await asyncio.to_thread(server.wait_until_ready)
+        await asyncio.to_thread(self.minio.wait_until, "ready", self.is_store_ready)
 
-    def start_node(self, node: int) -> None:
-        self.processes[node] = self.spawn(
-            f"n{node}", self.server, "-c", f"n{node}.conf"
-        )
+    def is_store_ready(self) -> bool:
+        connection = HTTPConnection("127.0.0.1", self.minio.port, timeout=5)
+        with contextlib.closing(connection):
+            connection.request("GET", "/minio/health/cluster")
+            return connection.getresponse().status == HTTPStatus.OK
 
     def rotate_password(self) -> None:
         """Gives the backup another password, in the servers and in its context."""
@@ -118,7 +104,6 @@ class FaultySystem(contextlib.ExitStack):
         for node in NODES:
             config = {
                 "server_name": f"n{node}",
-                "listen": f"127.0.0.1:{self.clients[node]}",
                 "jetstream": {"store_dir": str(self.directory / f"n{node}")},
                 "authorization": {"users": [login, {"user": "app", "password": "app"}]},
                 "cluster": {
@@ -129,8 +114,6 @@ class FaultySystem(contextlib.ExitStack):
                     "routes": self.links[node],
                 },
             }
-            (self.directory / f"n{node}.conf").write_text(json.dumps(config))
-        for process in self.processes.values():
-            process.send_signal(signal.SIGHUP)
-        urls = ",".join(f"nats://127.0.0.1:{port}" for port in self.clients)
+            self.nodes[node].configure(config)
+        urls = ",".join(server.url for server in self.nodes)
         (self.directory / "context.json").write_text(json.dumps({"url": urls, **login}))

@@ -19,8 +19,8 @@ from pathlib import Path
 
 from lifeboat_tests.generated.events import DISASTERS, Events
 from lifeboat_tests.generated.properties import Properties, Violation
-from lifeboat_tests.generated.system import VERSION, System
-from lifeboat_tests.paths import find_lifeboat
+from lifeboat_tests.generated.system import System
+from lifeboat_tests.server import find_server
 
 WEIGHTS = {"publish": 8, "consume": 4, "edit": 1, "create": 1, "back_up": 2}
 WEIGHTS |= {"copy_disk": 2, "add_point": 4, "prune": 1}
@@ -55,13 +55,13 @@ def draw_events(rng: random.Random) -> list[str]:
     ]
 
 
-def run_case(name: str, directory: Path, tools: list[str]) -> tuple[set[str], int]:
+def run_case(name: str, directory: Path, clock: str) -> tuple[set[str], int]:
     """Returns the violated properties, and the number of compared streams."""
     rng = random.Random(name)
     directory.mkdir()
-    system = System(directory, tools[0], tools[1])
+    system = System(directory)
     events = Events(system, rng)
-    properties, violations = Properties(events, tools[2]), []
+    properties, violations = Properties(events, clock), []
     try:
         system.start()
         for event in draw_events(rng):
@@ -75,7 +75,7 @@ def run_case(name: str, directory: Path, tools: list[str]) -> tuple[set[str], in
     except Exception:  # noqa: BLE001
         violations.append(f"error: {traceback.format_exc()}")
     finally:
-        system.stop(kills=True)
+        system.close()
     if violations:
         lines = [f"case {name}: {text}" for text in violations]
         print("\n".join(lines + [f"  {line}" for line in events.log]), flush=True)
@@ -84,17 +84,13 @@ def run_case(name: str, directory: Path, tools: list[str]) -> tuple[set[str], in
     return {text.partition(":")[0] for text in violations}, properties.compared
 
 
-def find_tools(directory: Path) -> list[str]:
-    """Returns the server, Lifeboat, and the library with the wrong clock."""
-    lifeboat = find_lifeboat()
-    fetched = subprocess.check_output(
-        [lifeboat, "servers", "fetch", VERSION], text=True
-    )
+def build_clock(directory: Path) -> str:
+    """Returns the library with the wrong clock."""
     clock = str(directory / "clock.so") if sys.platform == "linux" else ""
     if clock:
         command = ["cc", "-shared", "-fPIC", "-xc", "-", "-o", clock, "-ldl"]
         subprocess.run(command, input=CLOCK, text=True, check=True)
-    return [fetched.strip(), lifeboat, clock]
+    return clock
 
 
 def main() -> int:
@@ -108,11 +104,13 @@ def main() -> int:
     with tempfile.TemporaryDirectory() as scratch:
         out = (arguments.out or Path(scratch)).resolve()
         out.mkdir(parents=True, exist_ok=True)
-        tools = find_tools(Path(scratch))
+        # Otherwise each job would download the server.
+        find_server()
+        clock = build_clock(Path(scratch))
         numbers = arguments.only or range(1, arguments.cases + 1)
         names = [f"{arguments.seed}-{number}" for number in numbers]
         with ThreadPoolExecutor(arguments.jobs) as pool:
-            results = list(pool.map(lambda n: run_case(n, out / n, tools), names))
+            results = list(pool.map(lambda n: run_case(n, out / n, clock), names))
     violated = Counter(name for names, _ in results for name in names)
     failed = sum(bool(names) for names, _ in results)
     compared = sum(count for _, count in results)

@@ -12,7 +12,6 @@ import json
 import os
 import random
 import re
-import signal
 import subprocess
 import sys
 import time
@@ -21,7 +20,6 @@ from pathlib import Path
 
 from lifeboat_tests.generated.client import Client
 from lifeboat_tests.generated.faulty import KEYS, NODES, FaultySystem
-from lifeboat_tests.generated.system import VERSION
 from lifeboat_tests.paths import find_lifeboat
 
 REPLICAS = {"A1": 1, "B1": 1, "A3": 3, "DIRECT3": 3, "DIRECT5": 5}
@@ -63,7 +61,7 @@ class Run:
         self.problems: list[str] = []
 
     def create_streams(self) -> None:
-        client = connect(self.system.clients[0])
+        client = connect(self.system.nodes[0].port)
         for name, replicas in REPLICAS.items():
             config = {"name": name, "num_replicas": replicas, "max_msgs": MAX_MESSAGES}
             config["allow_direct"] = name.startswith("DIRECT")
@@ -79,7 +77,7 @@ class Run:
             others = [one for one in NODES if one not in self.victims]
             node = self.homes.get(stream, random.choice(others))
             with contextlib.suppress(OSError, ValueError, KeyError):
-                client = connect(self.system.clients[node])
+                client = connect(self.system.nodes[node].port)
                 client.inbox += stream
                 client.connect()
                 client.requests = time.time_ns()
@@ -101,21 +99,18 @@ class Run:
         count = {"quorum": 3, "password": 0, "store": 0}.get(fault, rng.randint(1, 2))
         self.victims, seconds = set(rng.sample(NODES, count)), rng.randint(5, 40)
         print(time.strftime("%T"), fault, sorted(self.victims), f"for {seconds} s")
+        servers = [system.nodes[node] for node in self.victims]
         system.is_store_cut = fault == "store"
         if fault == "password":
             system.rotate_password()
         elif fault == "partition":
             system.isolated = self.victims
         else:
-            sent = signal.SIGSTOP if fault == "pause" else signal.SIGKILL
-            for node in self.victims:
-                system.processes[node].send_signal(sent)
+            for server in servers:
+                server.pause() if fault == "pause" else server.kill()
         await asyncio.sleep(seconds)
-        for node in self.victims:
-            if system.processes[node].poll() is None:
-                system.processes[node].send_signal(signal.SIGCONT)
-            else:
-                system.start_node(node)
+        for server in servers:
+            server.resume() if server.is_running else server.start()
         system.is_store_cut, system.isolated, self.victims = False, set(), set()
         await asyncio.sleep(rng.randint(10, 25))
 
@@ -124,14 +119,14 @@ class Run:
         system, ends = self.system, {}
         words = f"restore account {REPOSITORY} --at={number} --replicas=1 --no-context"
         restored = subprocess.run(
-            [find_lifeboat(), *words.split(), f"--server=127.0.0.1:{system.spare}"],
-            env=environment(system.minio),
+            [find_lifeboat(), *words.split(), f"--server={system.spare.address}"],
+            env=environment(system.minio.port),
             capture_output=True,
             check=False,
         )
         if restored.returncode not in (0, 12):
             self.problems.append(f"point {number}: {restored.stderr.decode()}")
-        client = connect(system.spare)
+        client = connect(system.spare.port)
         for stream, payloads in self.payloads.items():
             if not (info := client.request(f"STREAM.INFO.{stream}")):
                 self.problems.append(f"point {number} lacks {stream}")
@@ -214,9 +209,7 @@ async def main() -> int:
     arguments.out.mkdir()
     threads = ThreadPoolExecutor(len(REPLICAS) + 2)
     asyncio.get_running_loop().set_default_executor(threads)
-    fetch = [find_lifeboat(), "servers", "fetch", VERSION]
-    server = (await asyncio.to_thread(subprocess.check_output, fetch)).decode().strip()
-    with FaultySystem(arguments.out.resolve(), server) as system:
+    with FaultySystem(arguments.out.resolve()) as system:
         await system.start(os.path.abspath(os.environ["LIFEBOAT_MINIO"]))
         run = Run(system, arguments.seed)
         await run.execute(arguments.minutes, arguments.faults)

@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
-import socket
 import subprocess
-import time
 from dataclasses import dataclass
 from pathlib import Path
 
 from lifeboat_tests.generated.client import Client, Json
+from lifeboat_tests.paths import find_lifeboat
+from lifeboat_tests.server import Server
 
 # The backups are of the first two. The last one gets what is restored.
 OWN, OTHER, TARGET = "OWN", "OTHER", "TARGET"
@@ -26,7 +27,6 @@ CONFIGS: dict[str, Json] = {
     "COPY": {"mirror": {"name": "RING"}},
 }
 TIME_LIMIT_SECONDS = 120
-VERSION = os.environ.get("LIFEBOAT_SERVER_VERSION", "2.15.1")
 
 
 @dataclass(frozen=True)
@@ -53,51 +53,29 @@ class Result:
     text: str
 
 
-class System:
-    def __init__(self, directory: Path, server: str, lifeboat: str) -> None:
-        self.directory, self.binaries = directory, (server, lifeboat)
-        self.store = directory / "store"
-        self.process: subprocess.Popen[bytes] | None = None
+class System(contextlib.ExitStack):
+    def __init__(self, directory: Path) -> None:
+        super().__init__()
+        self.directory, self.store = directory, directory / "store"
+        self.server = Server(self, directory, "server")
         self.clients: dict[str, Client] = {}
-        self.port = 0
         accounts = {
             name: {"jetstream": True, "users": [{"user": name, "password": name}]}
             for name in (OWN, OTHER, TARGET)
         }
-        config = {
-            "listen": "127.0.0.1:-1",
-            "ports_file_dir": str(directory),
-            "jetstream": {"store_dir": str(self.store)},
-            "accounts": accounts,
-        }
-        (directory / "server.conf").write_text(json.dumps(config, indent=1))
+        jetstream = {"store_dir": str(self.store)}
+        self.server.configure({"jetstream": jetstream, "accounts": accounts})
 
     def start(self) -> None:
-        command = [self.binaries[0], "-c", str(self.directory / "server.conf")]
-        with (self.directory / "server.log").open("ab") as log:
-            self.process = subprocess.Popen(command, stderr=log)
-        deadline = time.monotonic() + 30
-        while True:
-            try:
-                ports = next(self.directory.glob(f"*_{self.process.pid}.ports"))
-                url = json.loads(ports.read_text())["nats"][0]
-                self.port = int(url.rpartition(":")[2])
-                names = (OWN, OTHER, TARGET)
-                self.clients = {name: Client(self.login(name)) for name in names}
-                return
-            except (StopIteration, ValueError, OSError, socket.timeout):
-                if time.monotonic() > deadline:
-                    raise
-                time.sleep(0.01)
+        self.server.start()
+        self.server.wait_until_ready()
+        self.clients = {name: Client(self.login(name)) for name in (OWN, OTHER, TARGET)}
 
     def stop(self, *, kills: bool = False) -> None:
-        if self.process:
-            self.process.kill() if kills else self.process.terminate()
-            self.process.wait(TIME_LIMIT_SECONDS)
-        self.process = None
+        self.server.kill() if kills else self.server.stop()
 
     def login(self, account: str) -> dict[str, str]:
-        url = f"127.0.0.1:{self.port}"
+        url = self.server.address
         return {"NATS_URL": url, "NATS_USER": account, "NATS_PASSWORD": account}
 
     def call(self, line: str, account: str = OWN, preload: str = "") -> Result:
@@ -109,7 +87,7 @@ class System:
             "LD_PRELOAD": preload,
         }
         done = subprocess.run(
-            [self.binaries[1], *line.split(), "--json"],
+            [find_lifeboat(), *line.split(), "--json"],
             cwd=self.directory,
             env=environment,
             capture_output=True,

@@ -6,7 +6,6 @@ import asyncio
 import json
 import shlex
 import shutil
-import signal
 import sys
 import time
 from pathlib import Path
@@ -66,7 +65,7 @@ async def silent_node_is_removed_only_when_declared_lost(path: Path) -> None:
         await shop.publish("AUDIT", 5)
         (await servers.run(f"lifeboat backup system b {servers.logins()}")).expect(0)
         (await servers.run(f"{TRIAGE} --lost n3")).expect(2, "is running")
-        servers.processes["n3"].send_signal(signal.SIGSTOP)
+        servers.processes["n3"].pause()
         result = await wait_triage(servers, "--backups b", 11)
         assert cases_of(result) == {"shop/AUDIT": "unknown", "shop/ORDERS": "unknown"}
         assert [s["action"] for s in result["steps"]] == ["check-node", "triage-again"]
@@ -244,8 +243,7 @@ async def backup_of_a_damaged_leader_is_incomplete(path: Path) -> None:
         for _ in range(20):
             await shop.client.request("ORDERS.x", bytes(5000), timeout=30)
         await wait_triage(servers, "", 0)
-        servers.processes["n3"].send_signal(signal.SIGINT)
-        servers.processes["n3"].wait()
+        servers.processes["n3"].stop()
         for name in ("2.blk", "index.db"):
             (path / "n3/jetstream/shop/streams/ORDERS/msgs" / name).unlink()
         servers.start_node("n3")

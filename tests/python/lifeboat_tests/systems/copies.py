@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import asyncio
 import shutil
-import signal
 from collections.abc import Iterable
 from pathlib import Path
 
+from lifeboat_tests.server import VERSION
 from lifeboat_tests.systems.advice import TRIAGE, cases_of
 from lifeboat_tests.systems.fixtures import follow_triage, read_all
 from lifeboat_tests.systems.jwts import Json
 from lifeboat_tests.systems.plain import Plain, until
-from lifeboat_tests.systems.servers import VERSION, Result, Servers, upstream
+from lifeboat_tests.systems.servers import Result, Servers, upstream
 
 COPIES: dict[str, Json] = {
     "MIRROR": {"mirror": upstream("billing", "shop", "ORDERS")},
@@ -178,7 +178,7 @@ async def mirror_that_takes_no_messages_is_not_healthy(path: Path) -> None:
         # The surveys end before they show that it lasts.
         running = asyncio.create_task(servers.run(TRIAGE))
         await asyncio.sleep(2.5)
-        servers.processes["n1"].send_signal(signal.SIGSTOP)
+        servers.processes["n1"].pause()
         cut = await running
         cases = cases_of(cut.json) if cut.code == 11 else {}
         assert cut.code != 0 and cases.get("shop/FULL") != "healthy", cut

@@ -25,9 +25,10 @@ import nats
 from nats.errors import Error
 
 from lifeboat_tests.paths import find_lifeboat
+from lifeboat_tests.server import VERSION
 from lifeboat_tests.systems.jwts import Json
 from lifeboat_tests.systems.plain import Plain, until
-from lifeboat_tests.systems.servers import VERSION, Result
+from lifeboat_tests.systems.servers import Result
 
 
 class Disaster(NamedTuple):

@@ -13,10 +13,11 @@ from itertools import cycle, islice
 from pathlib import Path
 from random import Random
 
+from lifeboat_tests.server import VERSION
 from lifeboat_tests.systems.copies import ACCOUNTS
 from lifeboat_tests.systems.jwts import Json
 from lifeboat_tests.systems.plain import Plain
-from lifeboat_tests.systems.servers import VERSION, Servers, upstream
+from lifeboat_tests.systems.servers import Servers, upstream
 
 SEED = int(os.environ.get("SEED", "1"))
 UPSTREAMS = 15

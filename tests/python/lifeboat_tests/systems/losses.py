@@ -16,12 +16,13 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from lifeboat_tests.paths import ROOT
+from lifeboat_tests.server import VERSION
 from lifeboat_tests.systems.advice import TRIAGE, cases_of
 from lifeboat_tests.systems.fixtures import fill, follow_triage
 from lifeboat_tests.systems.jwts import Json
 from lifeboat_tests.systems.plain import Plain
 from lifeboat_tests.systems.relay import add_slow_context
-from lifeboat_tests.systems.servers import VERSION, Servers
+from lifeboat_tests.systems.servers import Servers
 
 LOGIN = "--context shop --time-limit 2m"
 HAS_TTLS = not VERSION.startswith("2.10.")
@@ -340,7 +341,8 @@ async def new_history_that_outgrows_the_old_one_is_found(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         configs: dict[str, Json] = {"LOG": {}, "RING": {"max_msgs": 10}}
         for directory, rounds in (("b/1", [20]), ("b/2", [5, 40])):
-            await (servers.rebuild() if servers.processes else servers.start())
+            is_running = servers.processes["n1"].is_running
+            await (servers.rebuild() if is_running else servers.start())
             shop = await servers.login("shop")
             for name, config in configs.items():
                 await shop.create(name, **config)

@@ -6,7 +6,6 @@ import asyncio
 import json
 import os
 import shutil
-import signal
 from collections.abc import Callable
 from pathlib import Path
 
@@ -149,7 +148,7 @@ async def accounts_keep_their_states_and_names_in_later_points(path: Path) -> No
 async def logins_avoid_a_stopped_server(path: Path) -> None:
     async with Servers(path, nodes=3) as servers:
         await fill(servers, has_copies=False)
-        servers.processes["n1"].send_signal(signal.SIGSTOP)
+        servers.processes["n1"].pause()
         for name in servers.accounts:
             context = json.loads((path / f"nats/context/{name}.json").read_text())
             context["url"] = ",".join([servers.urls[0]] * 9 + servers.urls[1:])

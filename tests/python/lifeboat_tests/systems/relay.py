@@ -19,7 +19,8 @@ async def add_slow_context(servers: Servers, prefix: bytes, text: bytes = b"") -
                 sink.write(data.replace(prefix, silent) if text in data else data)
 
     async def relay(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        server = await asyncio.open_connection("127.0.0.1", servers.ports["n1"][0])
+        port = servers.processes["n1"].port
+        server = await asyncio.open_connection("127.0.0.1", port)
         await asyncio.gather(forward(reader, server[1]), forward(server[0], writer))
 
     # Without a subscriber, the server would respond that there is none.

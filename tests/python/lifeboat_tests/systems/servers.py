@@ -7,8 +7,6 @@ import contextlib
 import json
 import os
 import shutil
-import signal
-import socket
 import subprocess
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -17,13 +15,13 @@ from pathlib import Path
 import nats
 
 from lifeboat_tests.paths import find_lifeboat
+from lifeboat_tests.server import VERSION, Server, reserve_port
 from lifeboat_tests.systems.jwts import Json, Key, limits
 from lifeboat_tests.systems.plain import Plain, until
 
 ACCOUNTS = ("shop", "billing", "stats")
 # The first account of each pair can copy the streams of the second.
 LINKS = (("billing", "shop"), ("shop", "billing"), ("stats", "billing"))
-VERSION = os.environ.get("LIFEBOAT_SERVER_VERSION", "2.15.1")
 
 
 def upstream(importer: str, exporter: str, stream: str) -> Json:
@@ -75,16 +73,13 @@ class Servers(contextlib.AsyncExitStack):
         self.keys = {name: Key("account") for name in ("sys", *accounts)}
         self.jwts = {name: self.issue(name, age=60) for name in self.keys}
         self.nodes = [f"n{number + 1}" for number in range(nodes)]
-        self.ports = {n: (self.reserve_port(), self.reserve_port()) for n in self.nodes}
-        self.processes: dict[str, subprocess.Popen[bytes]] = {}
+        self.processes = {n: Server(self, directory, n, version) for n in self.nodes}
+        self.routes = {node: reserve_port(self) for node in self.nodes}
         self.jetstream: Json = {}
         self.has_full_resolver = True
         self.clusters = dict.fromkeys(self.nodes, "c")
-        self.gateways = {node: self.reserve_port() for node in self.nodes}
-        self.urls = [f"nats://127.0.0.1:{port}" for port, _ in self.ports.values()]
-        self.binary = subprocess.check_output(
-            [find_lifeboat(), "servers", "fetch", version], text=True
-        ).strip()
+        self.gateways = {node: reserve_port(self) for node in self.nodes}
+        self.urls = [server.url for server in self.processes.values()]
         for name, key in self.keys.items():
             login = {"user": name, "password": f"secret-{name}"}
             if has_operator:
@@ -98,12 +93,6 @@ class Servers(contextlib.AsyncExitStack):
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(text)
         return path
-
-    def reserve_port(self) -> int:
-        held = self.enter_context(socket.socket())
-        held.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        held.bind(("127.0.0.1", 0))
-        return int(held.getsockname()[1])
 
     def exports(self, name: str) -> list[tuple[str, str]]:
         links = (link for link in self.links if link[1] == name)
@@ -148,18 +137,17 @@ class Servers(contextlib.AsyncExitStack):
         }
 
     def start_node(self, node: str) -> None:
-        (client, route), disk = self.ports[node], self.directory / node
+        server, disk = self.processes[node], self.directory / node
         config: Json = {
             "server_name": node,
             "server_tags": [node],
-            "listen": f"127.0.0.1:{client}",
             "jetstream": {"store_dir": str(disk), **self.jetstream},
             "authorization": {"timeout": 60},
         }
         if len(self.nodes) > 1:
-            name, listen = self.clusters[node], f"127.0.0.1:{route}"
+            name, listen = self.clusters[node], f"127.0.0.1:{self.routes[node]}"
             peers = [one for one in self.nodes if self.clusters[one] == name]
-            routes = [f"nats://127.0.0.1:{self.ports[one][1]}" for one in peers]
+            routes = [f"nats://127.0.0.1:{self.routes[one]}" for one in peers]
             config["cluster"] = {"name": name, "listen": listen, "routes": routes}
         if len(set(self.clusters.values())) > 1:
             config["gateway"] = self.gateway_config(node)
@@ -174,16 +162,15 @@ class Servers(contextlib.AsyncExitStack):
         else:
             config["system_account"] = "sys"
             config["accounts"] = {name: self.account_config(name) for name in self.keys}
-        path = self.write(f"{node}.conf", json.dumps(config, indent=1))
-        with (self.directory / f"{node}.log").open("ab") as log:
-            process = subprocess.Popen([self.binary, "-c", str(path)], stderr=log)
-        self.processes[node] = self.enter_context(process)
-        self.callback(process.kill)
+        server.configure(config)
+        server.start()
 
     async def start(self, pushes: bool = True) -> None:
         """Starts all nodes, and waits until each is a member of the meta group."""
         for node in self.nodes:
             self.start_node(node)
+        for server in self.processes.values():
+            await asyncio.to_thread(server.wait_until_ready)
         system = await self.login("sys")
 
         async def probe() -> None:
@@ -200,14 +187,12 @@ class Servers(contextlib.AsyncExitStack):
         """`wipe` is the part of the disk that is lost: ".", "jwt" or "jetstream"."""
         for node in nodes or self.nodes:
             self.processes[node].kill()
-            self.processes[node].wait()
             if wipe:
                 shutil.rmtree(self.directory / node / wipe)
 
     def stop(self) -> None:
-        for process in self.processes.values():
-            process.send_signal(signal.SIGINT)
-            process.wait()
+        for server in self.processes.values():
+            server.stop()
 
     async def rebuild(self, wipe: str = ".") -> None:
         self.kill(wipe=wipe)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import json
 import shutil
-import signal
 from pathlib import Path
 
 from lifeboat_tests.systems.advice import TRIAGE, cases_of
@@ -223,8 +222,7 @@ async def lost_majority_is_restored_if_the_survivor_is_older(path: Path) -> None
             await shop.create(name, num_replicas=3, retention=retention)
             await shop.publish(name, 10)
         await until(lambda: servers.expect(0, "triage --sys-context sys"))
-        servers.processes["n1"].send_signal(signal.SIGINT)
-        await asyncio.to_thread(servers.processes["n1"].wait)
+        await asyncio.to_thread(servers.processes["n1"].stop)
         shop = await servers.login("shop")
         await shop.api("STREAM.PURGE.JOBS")
         for name in ("LOG", "JOBS"):
