@@ -192,7 +192,8 @@ async def filtered_mirror_of_a_rolled_back_upstream_is_found(path: Path) -> None
             await shop.publish("ORDERS", 1)
 
     async def expect_ends(*ends: int) -> None:
-        for name, last in zip(mirrors, ends, strict=True):
+        assert len(ends) == len(mirrors), ends
+        for name, last in zip(mirrors, ends):
             state = (await billing.api(f"STREAM.INFO.{name}"))["state"]
             assert state["last_seq"] == last, state
 
