@@ -59,6 +59,7 @@ class Run:
         # When each point was printed, and the last sequences that it restores.
         self.points: list[tuple[float, dict[str, int]]] = []
         self.problems: list[str] = []
+        self.fault_ends: list[float] = []
 
     def create_streams(self) -> None:
         client = connect(self.system.nodes[0].port)
@@ -112,6 +113,7 @@ class Run:
         for server in servers:
             server.resume() if server.is_running else server.start()
         system.is_store_cut, system.isolated, self.victims = False, set(), set()
+        self.fault_ends.append(time.time())
         await asyncio.sleep(rng.randint(10, 25))
 
     def restore(self, number: int) -> dict[str, int]:
@@ -169,7 +171,6 @@ class Run:
 
     async def execute(self, minutes: float, faults: list[str]) -> None:
         directory = self.system.directory
-        await asyncio.sleep(5)
         await asyncio.to_thread(self.create_streams)
         words = f"backup account {REPOSITORY} --every=2s --json --verbose"
         with (directory / "writer.log").open("wb") as log:
@@ -187,7 +188,7 @@ class Run:
         try:
             end = time.time() + 60 * minutes
             await asyncio.sleep(10)
-            while time.time() < end:
+            while not self.fault_ends or time.time() < end:
                 await self.inject(self.rng.choice(faults))
                 pages = Path(f"/proc/{writer.pid}/statm").read_text().split()[1]
                 memory = int(pages) * os.sysconf("SC_PAGESIZE") >> 20
@@ -203,7 +204,7 @@ async def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("out", type=Path, help="a new directory for stores and logs")
     parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--minutes", type=float, default=60)
+    parser.add_argument("--minutes", type=float, default=60, help="0 runs one fault")
     parser.add_argument("--faults", nargs="+", choices=FAULTS, default=FAULTS)
     arguments = parser.parse_args()
     arguments.out.mkdir()
@@ -219,8 +220,15 @@ async def main() -> int:
         print(
             f"{stream}: {len(acks)} messages, longest wait {seconds:.1f} s at {start}"
         )
-    print(*run.problems, f"{len(run.points)} points were restored", sep="\n")
-    return int(bool(run.problems) or not run.points or not all(run.acks.values()))
+    later = sum(at > run.fault_ends[0] for at, _ in run.points)
+    if not later:
+        run.problems.append("the backup added no point after the first fault")
+    summary = (
+        f"faults: {len(run.fault_ends)}; {len(run.points)} points were restored,"
+        f" {later} of them from after the first fault"
+    )
+    print(*run.problems, summary, sep="\n")
+    return int(bool(run.problems) or not all(run.acks.values()))
 
 
 if __name__ == "__main__":
