@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import base64
-import contextlib
 import json
 import time
 from collections.abc import Awaitable, Callable
@@ -20,14 +19,15 @@ T = TypeVar("T")
 
 async def until(probe: Callable[[], Awaitable[T]], seconds: int = 60) -> T:
     """Repeats a probe while it fails."""
-    deadline = time.monotonic() + seconds
+    deadline, pause = time.monotonic() + seconds, 0.005
     while True:
         try:
             return await probe()
         except (AssertionError, Error, OSError, asyncio.TimeoutError):
             if time.monotonic() > deadline:
                 raise
-        await asyncio.sleep(0.1)
+        await asyncio.sleep(pause)
+        pause = min(2 * pause, 0.1)
 
 
 class Plain:
@@ -48,16 +48,6 @@ class Plain:
             return {} if "error" in response else response
 
         return await until(probe)
-
-    async def ask_all(self, subject: str, body: Json) -> list[bytes]:
-        inbox, responses = self.client.new_inbox(), []
-        subscription = await self.client.subscribe(inbox)
-        await self.client.publish(subject, json.dumps(body).encode(), reply=inbox)
-        with contextlib.suppress(Error):
-            while True:
-                responses.append((await subscription.next_msg(0.5)).data)
-        await subscription.unsubscribe()
-        return responses
 
     async def create(self, stream: str, **config: object) -> None:
         if "mirror" not in config:

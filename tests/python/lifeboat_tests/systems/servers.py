@@ -174,6 +174,9 @@ class Servers(contextlib.AsyncExitStack):
         system = await self.login("sys")
 
         async def probe() -> None:
+            # Without a leader, the second request would wait for its timeout.
+            anyone = (await system.request("$SYS.REQ.SERVER.PING.JSZ"))["data"]
+            assert len(self.nodes) == 1 or anyone.get("meta_cluster", {}).get("leader")
             body = {"leader_only": True}
             response = await system.request("$SYS.REQ.SERVER.PING.JSZ", body)
             peers = response["data"].get("meta_cluster", {}).get("replicas", [])
