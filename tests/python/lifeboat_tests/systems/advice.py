@@ -203,12 +203,18 @@ async def unusable_jwts_are_not_taken_for_lost_data(path: Path) -> None:
     async with Servers(path, has_operator=True) as servers:
         await fill(servers, has_copies=False)
         (await servers.run(f"lifeboat backup system b {servers.logins()}")).expect(0)
-        system = await servers.login("sys")
-        for name, expires in {"shop": int(time.time()) + 3, "billing": 0}.items():
+        system, shop = await servers.login("sys"), await servers.login("shop")
+        expiry = int(time.time()) + 3
+        for name, expires in {"shop": expiry, "billing": 0}.items():
             key, content = servers.keys[name], {"limits": limits(name == "shop")}
             jwt = servers.operator.issue(key, name, content, expires=expires)
             await system.client.request("$SYS.REQ.CLAIMS.UPDATE", jwt.encode(), 30)
-        await asyncio.sleep(5)
+
+        async def has_expired() -> None:
+            # A JWT is still valid during the second of its expiry.
+            assert int(time.time()) > expiry and shop.client.is_closed
+
+        await until(has_expired)
         result = await servers.run(f"{TRIAGE} --backups b")
         result.expect(10, "shop has an expired JWT", "billing no longer has JetStream")
         assert not any(step["command"] for step in result.json["steps"])

@@ -30,6 +30,19 @@ async def publish(servers: Servers, count: int, copies: Iterable[str] = COPIES) 
         await billing.wait_for(name, payloads[-1:])
 
 
+async def wait_until_connected(servers: Servers, copies: Iterable[str]) -> None:
+    """After a start, `active` is -1 until a copy has reached its upstream."""
+
+    async def probe() -> None:
+        for name in copies:
+            info = await billing.api(f"STREAM.INFO.{name}")
+            links = info.get("sources") or [info["mirror"]]
+            assert all(link["active"] > 0 for link in links), info
+
+    billing = await servers.login("billing")
+    await until(probe)
+
+
 async def begin(servers: Servers) -> tuple[Plain, Plain]:
     await servers.start()
     shop, billing = await servers.login("shop"), await servers.login("billing")
@@ -59,8 +72,9 @@ async def copies_that_have_skipped_messages_are_found(path: Path) -> None:
         shutil.rmtree(disk)
         shutil.copytree(path / "snapshot", disk)
         await servers.start()
-        # That happens when it has connected.
-        await asyncio.sleep(2 * RESETS_MIRRORS)
+        if RESETS_MIRRORS:
+            # That happens when it has connected.
+            await wait_until_connected(servers, COPIES)
         resume = f"restore system b/1 {servers.logins()} --resume"
         await servers.expect(
             12, resume, *(f"billing/{name} is ahead" for name in COPIES)

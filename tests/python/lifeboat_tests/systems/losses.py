@@ -12,6 +12,7 @@ import os
 import random
 import re
 import shutil
+import time
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -249,11 +250,13 @@ async def restored_stream_whose_messages_have_expired_is_healthy(path: Path) -> 
         shop = await servers.login("shop")
         await shop.create("EVENTS", max_age=5 * 10**9)
         await shop.publish("EVENTS", 5)
+        expiry = time.monotonic() + 5
         (await servers.run(f"lifeboat backup system b {servers.logins()}")).expect(0)
         await servers.rebuild()
         dismissed = await servers.run(f"{TRIAGE} --backups b --dismiss shop/EVENTS")
         dismissed.expect(11, "has lost everything")
-        await asyncio.sleep(5)
+        # Only the backup has the messages now, so no server shows their expiry.
+        await asyncio.sleep(expiry - time.monotonic())
         await follow_triage(servers, "--backups b")
         (await servers.run(f"{TRIAGE} --backups b {LOGIN}")).expect(0)
 

@@ -9,7 +9,13 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 
 from lifeboat_tests.systems.advice import TRIAGE, cases_of
-from lifeboat_tests.systems.copies import ACCOUNTS, COPIES, begin, publish
+from lifeboat_tests.systems.copies import (
+    ACCOUNTS,
+    COPIES,
+    begin,
+    publish,
+    wait_until_connected,
+)
 from lifeboat_tests.systems.fixtures import follow_triage
 from lifeboat_tests.systems.jwts import Json
 from lifeboat_tests.systems.plain import until
@@ -185,7 +191,7 @@ async def overtake(path: Path, version: str, rounds: int) -> tuple[Json, set[str
         await flood(13)
         await roll_back(servers, lose)
         # Sources up to 2.11 go back with their upstream when they have connected.
-        await asyncio.sleep(3)
+        await wait_until_connected(servers, copies)
         await (await servers.login("shop")).publish("ORDERS", 2)
         await flood(47)
         servers.stop()
