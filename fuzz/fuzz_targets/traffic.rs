@@ -7,7 +7,7 @@ use libfuzzer_sys::fuzz_target;
 use lifeboat_check::history;
 
 // The reader is private, and needs none of the program's large dependencies.
-#[path = "../../src/traffic/mod.rs"]
+#[path = "../../crates/drill/src/traffic/mod.rs"]
 mod traffic;
 
 use history::AppEvent;
