@@ -34,7 +34,7 @@ pub(crate) fn list(names: &[String], as_json: bool) -> Outcome {
 }
 
 pub(crate) fn show(name: &str) -> Outcome {
-    let catalog = Catalog::built_in()?;
+    let catalog = Catalog::for_arguments(&[name])?;
     let source = catalog.find(name)?;
     report_old_words(&source.path, &source.scenario);
     ui::print(source.text.trim_end())?;
@@ -43,7 +43,7 @@ pub(crate) fn show(name: &str) -> Outcome {
 
 /// Checks scenario files, and describes the valid ones.
 pub(crate) async fn check(names: &[String], server: &ServerArgs) -> Outcome {
-    let catalog = Catalog::built_in()?;
+    let catalog = Catalog::for_arguments(names)?;
     let mut last_error = None;
     for name in names {
         if let Err(error) = check_one(&catalog, name, server).await
@@ -140,7 +140,7 @@ pub(crate) fn select(
     names: &[String],
     is_default: impl Fn(&Source) -> bool,
 ) -> Result<Vec<Source>, Failure> {
-    let catalog = Catalog::built_in()?;
+    let catalog = Catalog::for_arguments(names)?;
     if names.is_empty() {
         let all = catalog.all().iter();
         return Ok(all.filter(|source| is_default(source)).cloned().collect());

@@ -90,7 +90,7 @@ pub(crate) async fn run(options: LabUp) -> Outcome {
 
 fn scenario(options: &LabUp) -> Result<(PathBuf, String), Failure> {
     if let Some(name) = &options.scenario {
-        let catalog = Catalog::built_in()?;
+        let catalog = Catalog::for_arguments(&[name])?;
         if let Ok(source) = catalog.find(name) {
             report_old_words(&source.path, &source.scenario);
         }

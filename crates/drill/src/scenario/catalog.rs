@@ -134,6 +134,22 @@ impl Catalog {
         Ok(Self { sources })
     }
 
+    /// Loads the built-in scenarios that these arguments could select: none, if each argument is a `.toml` file.
+    /// Loading all takes longer than starting a server.
+    ///
+    /// # Errors
+    /// Like [`Self::built_in`].
+    #[doc(hidden)]
+    pub fn for_arguments(arguments: &[impl AsRef<Path>]) -> Result<Self, Diagnostic> {
+        let is_file = |path: &Path| path.extension() == Some(OsStr::new("toml"));
+        if !arguments.is_empty() && arguments.iter().map(AsRef::as_ref).all(is_file) {
+            return Ok(Self {
+                sources: Vec::new(),
+            });
+        }
+        Self::built_in()
+    }
+
     /// Returns the built-in scenario with this text, without loading the others.
     #[doc(hidden)]
     pub fn built_in_with_text(text: &str) -> Option<Source> {
@@ -332,6 +348,14 @@ mod tests {
         assert!(names("consistent-backup").len() > 3);
         let error = catalog.select("nots-*").unwrap_err().to_string();
         assert!(error.contains("drill list"), "{error}");
+    }
+
+    #[test]
+    fn only_files_need_no_built_in_scenario() {
+        let count = |arguments: &[&str]| Catalog::for_arguments(arguments).unwrap().all().len();
+        assert_eq!(count(&["own.toml", "drills/r3-no-spare.toml"]), 0);
+        assert_eq!(count(&["own.toml", "r3-*"]), BUILT_IN.len());
+        assert_eq!(count(&[]), BUILT_IN.len());
     }
 
     #[test]
