@@ -1,29 +1,13 @@
-//! Tests of the commands for all accounts. The cases are in `tests/python/lifeboat_tests/systems/`, where a Python client is their oracle.
+//! Tests of the commands for all accounts. The cases are in `lifeboat_tests.systems`, where a Python client is their oracle.
 
-use std::process::Command;
-
-use age::secrecy::ExposeSecret as _;
-
-use crate::support::{Called, Lifeboat, root};
-
-fn run(module: &str, case: &str) {
-    let (lifeboat, key) = (Lifeboat::new(), age::pq::Identity::generate());
-    let mut python = Command::new(root().join("target/venv/bin/python3"));
-    python.args(["-m", "lifeboat_tests.systems.run", module, case]);
-    python.env("LIFEBOAT", env!("CARGO_BIN_EXE_lifeboat"));
-    python.env(
-        "AGE_KEYS",
-        format!("{} {}", key.to_public(), key.to_string().expose_secret()),
-    );
-    let output = lifeboat.settle(&mut python).output();
-    let _passed = Called::from(output.expect("run tests/venv first")).expect_code(0);
-}
+use crate::support::{Lifeboat, root, run_python};
 
 macro_rules! cases {
-    ($module:ident: $($case:ident,)*) => {
+    ($module:ident: $($(#[$attribute:meta])* $case:ident,)*) => {
         $(#[test]
+        $(#[$attribute])*
         fn $case() {
-            run(stringify!($module), stringify!($case));
+            run_python(concat!("systems.run ", stringify!($module), " ", stringify!($case)));
         })*
     };
 }

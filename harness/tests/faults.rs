@@ -1,6 +1,6 @@
 //! Tests of faults that need a capability: full disks, read-only stores and memory limits.
 //!
-//! They use the runtime in `LIFEBOAT_RUNTIME`. The profiles `root` and `container` of nextest run the ignored ones.
+//! They use the runtime in `LIFEBOAT_RUNTIME`.
 
 use std::time::Duration;
 
@@ -42,36 +42,6 @@ async fn is_jetstream_disabled(cluster: &Cluster, node: &str) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs root or containers"]
-async fn full_disk_disables_jetstream_until_a_restart() {
-    let (cluster, client) = start_with_stream(Capability::FullDisk).await;
-    let node = cluster.node("n2");
-    node.fill_disk().await.unwrap();
-    // The server notices at its next write.
-    until(TIMEOUT, || async {
-        let _response = request(&client, "S.a", &json!({})).await;
-        if is_jetstream_disabled(&cluster, "n2").await {
-            Probe::Ready(())
-        } else {
-            Probe::Pending(String::from("JetStream is still enabled"))
-        }
-    })
-    .await
-    .unwrap();
-    node.free_disk().await.unwrap();
-    assert!(is_jetstream_disabled(&cluster, "n2").await);
-    node.kill().await.unwrap();
-    node.start().await.unwrap();
-    cluster.wait_ready(TIMEOUT).await.unwrap();
-    publish(&client, "S", 1).await;
-    let leader = cluster.stream_members("S").await.unwrap().leader.unwrap();
-    let account = &cluster.credentials().account;
-    let view = cluster.node(&leader).monitor().unwrap().jetstream().await;
-    let state = view.unwrap().stream(account, "S").unwrap();
-    wait_replica(&cluster, "n2", "S", state.messages).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn fill_disk_requires_a_disk_size() {
     let cluster = start(Cluster::builder().nodes(1)).await;
     let filled = cluster.node("n1").fill_disk().await;
@@ -79,31 +49,6 @@ async fn fill_disk_requires_a_disk_size() {
         matches!(&filled, Err(Error::Unsupported { reason, .. }) if reason.contains("no size")),
         "{filled:?}"
     );
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs root or containers"]
-async fn wiped_disk_can_be_filled_again_after_a_restart() {
-    let (cluster, _client) = start_with_stream(Capability::FullDisk).await;
-    let node = cluster.node("n2");
-    node.kill().await.unwrap();
-    node.wipe().await.unwrap();
-    node.start().await.unwrap();
-    wait_replica(&cluster, "n2", "S", 10).await;
-    node.fill_disk().await.unwrap();
-    node.free_disk().await.unwrap();
-}
-
-/// Without its disk, the directory of the node is on the disk of the machine.
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs root or containers"]
-async fn fill_disk_fails_after_a_wipe() {
-    let cluster = start_with(Capability::FullDisk).await;
-    let node = cluster.node("n2");
-    node.kill().await.unwrap();
-    node.wipe().await.unwrap();
-    let error = node.fill_disk().await.unwrap_err();
-    assert!(error.to_string().contains("wiped"), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -159,55 +104,6 @@ async fn cancelled_node_start_leaves_no_server() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs root or containers"]
-async fn server_does_not_start_with_a_read_only_store() {
-    let (cluster, _client) = start_with_stream(Capability::ReadOnlyStore).await;
-    let node = cluster.node("n2");
-    let running = node.set_read_only(true).await;
-    assert!(matches!(running, Err(Error::IllegalTransition { .. })));
-    node.kill().await.unwrap();
-    node.set_read_only(true).await.unwrap();
-    match node.start().await {
-        Err(Error::Exited { log_tail, .. }) => {
-            assert!(log_tail.contains("not writable"), "{log_tail}");
-        }
-        other => panic!("{other:?}"),
-    }
-    assert_eq!(node.state().unwrap(), NodeState::Stopped);
-    node.set_read_only(false).await.unwrap();
-    node.start().await.unwrap();
-    wait_replica(&cluster, "n2", "S", 10).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs containers"]
-async fn server_that_exceeds_its_memory_limit_is_killed() {
-    let cluster = start_with(Capability::MemoryLimit).await;
-    let client = connect(&cluster, "n1").await;
-    let config = json!({
-        "name": "M",
-        "subjects": ["M.>"],
-        "num_replicas": 3,
-        "storage": "memory",
-    });
-    let created = request(&client, "$JS.API.STREAM.CREATE.M", &config).await;
-    created.unwrap();
-    let node = cluster.node("n2");
-    node.limit_memory(Some(48 << 20)).await.unwrap();
-    // The server cannot free memory by writing this stream to disk.
-    let payload = "x".repeat(256 << 10);
-    for _ in 0..256 {
-        let _response = client.request("M.a", payload.clone().into()).await;
-    }
-    let status = node.wait_exit(TIMEOUT).await.unwrap();
-    assert!(status.contains("out of memory"), "{status}");
-    assert_eq!(node.state().unwrap(), NodeState::Stopped);
-    node.limit_memory(None).await.unwrap();
-    node.start().await.unwrap();
-    cluster.wait_ready(TIMEOUT).await.unwrap();
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn wait_exit_times_out_while_the_server_runs() {
     let cluster = start(Cluster::builder().nodes(1)).await;
     let node = cluster.node("n1");
@@ -228,4 +124,116 @@ async fn a_missing_capability_prevents_the_start() {
         matches!(&error, Some(Error::Unsupported { capability: Capability::MemoryLimit, reason }) if reason.contains("container")),
         "{error:?}"
     );
+}
+
+mod needs_root {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "needs root or containers"]
+    async fn full_disk_disables_jetstream_until_a_restart() {
+        let (cluster, client) = start_with_stream(Capability::FullDisk).await;
+        let node = cluster.node("n2");
+        node.fill_disk().await.unwrap();
+        // The server notices at its next write.
+        until(TIMEOUT, || async {
+            let _response = request(&client, "S.a", &json!({})).await;
+            if is_jetstream_disabled(&cluster, "n2").await {
+                Probe::Ready(())
+            } else {
+                Probe::Pending(String::from("JetStream is still enabled"))
+            }
+        })
+        .await
+        .unwrap();
+        node.free_disk().await.unwrap();
+        assert!(is_jetstream_disabled(&cluster, "n2").await);
+        node.kill().await.unwrap();
+        node.start().await.unwrap();
+        cluster.wait_ready(TIMEOUT).await.unwrap();
+        publish(&client, "S", 1).await;
+        let leader = cluster.stream_members("S").await.unwrap().leader.unwrap();
+        let account = &cluster.credentials().account;
+        let view = cluster.node(&leader).monitor().unwrap().jetstream().await;
+        let state = view.unwrap().stream(account, "S").unwrap();
+        wait_replica(&cluster, "n2", "S", state.messages).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "needs root or containers"]
+    async fn wiped_disk_can_be_filled_again_after_a_restart() {
+        let (cluster, _client) = start_with_stream(Capability::FullDisk).await;
+        let node = cluster.node("n2");
+        node.kill().await.unwrap();
+        node.wipe().await.unwrap();
+        node.start().await.unwrap();
+        wait_replica(&cluster, "n2", "S", 10).await;
+        node.fill_disk().await.unwrap();
+        node.free_disk().await.unwrap();
+    }
+
+    /// Without its disk, the directory of the node is on the disk of the machine.
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "needs root or containers"]
+    async fn fill_disk_fails_after_a_wipe() {
+        let cluster = start_with(Capability::FullDisk).await;
+        let node = cluster.node("n2");
+        node.kill().await.unwrap();
+        node.wipe().await.unwrap();
+        let error = node.fill_disk().await.unwrap_err();
+        assert!(error.to_string().contains("wiped"), "{error}");
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "needs root or containers"]
+    async fn server_does_not_start_with_a_read_only_store() {
+        let (cluster, _client) = start_with_stream(Capability::ReadOnlyStore).await;
+        let node = cluster.node("n2");
+        let running = node.set_read_only(true).await;
+        assert!(matches!(running, Err(Error::IllegalTransition { .. })));
+        node.kill().await.unwrap();
+        node.set_read_only(true).await.unwrap();
+        match node.start().await {
+            Err(Error::Exited { log_tail, .. }) => {
+                assert!(log_tail.contains("not writable"), "{log_tail}");
+            }
+            other => panic!("{other:?}"),
+        }
+        assert_eq!(node.state().unwrap(), NodeState::Stopped);
+        node.set_read_only(false).await.unwrap();
+        node.start().await.unwrap();
+        wait_replica(&cluster, "n2", "S", 10).await;
+    }
+}
+
+mod needs_containers {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "needs containers"]
+    async fn server_that_exceeds_its_memory_limit_is_killed() {
+        let cluster = start_with(Capability::MemoryLimit).await;
+        let client = connect(&cluster, "n1").await;
+        let config = json!({
+            "name": "M",
+            "subjects": ["M.>"],
+            "num_replicas": 3,
+            "storage": "memory",
+        });
+        let created = request(&client, "$JS.API.STREAM.CREATE.M", &config).await;
+        created.unwrap();
+        let node = cluster.node("n2");
+        node.limit_memory(Some(48 << 20)).await.unwrap();
+        // The server cannot free memory by writing this stream to disk.
+        let payload = "x".repeat(256 << 10);
+        for _ in 0..256 {
+            let _response = client.request("M.a", payload.clone().into()).await;
+        }
+        let status = node.wait_exit(TIMEOUT).await.unwrap();
+        assert!(status.contains("out of memory"), "{status}");
+        assert_eq!(node.state().unwrap(), NodeState::Stopped);
+        node.limit_memory(None).await.unwrap();
+        node.start().await.unwrap();
+        cluster.wait_ready(TIMEOUT).await.unwrap();
+    }
 }

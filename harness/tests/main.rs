@@ -8,10 +8,10 @@
 mod accounts;
 mod compat;
 // These tests find the watchdog of containers in `/proc`.
-#[cfg(all(feature = "containers", target_os = "linux"))]
-mod containers;
 mod disks;
 mod faults;
+#[cfg(all(feature = "containers", target_os = "linux"))]
+mod needs_containers;
 // These tests read `/proc`. Also, only Linux stops the servers after a SIGKILL of the test process.
 #[cfg(target_os = "linux")]
 mod leaks;

@@ -1,6 +1,6 @@
 //! Tests of power failures, and of disks that fail or are slow.
 //!
-//! They use the runtime in `LIFEBOAT_RUNTIME`. The profiles `root` and `container` of nextest run the ignored ones.
+//! They use the runtime in `LIFEBOAT_RUNTIME`.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -40,58 +40,6 @@ async fn is_acknowledged(client: &Client) -> bool {
     let body = json!({});
     let response = timeout(Duration::from_secs(1), request(client, "S.a", &body)).await;
     matches!(response, Ok(Ok(ack)) if ack["error"].is_null())
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs root"]
-async fn power_failure_loses_what_was_not_synced_and_a_kill_does_not() {
-    let (cluster, client) = start_synced(single_node()).await;
-    let node = cluster.node("n1");
-    publish(&client, "S", 5).await;
-    node.power_off().await.unwrap();
-    assert_eq!(node.state().unwrap(), NodeState::Stopped);
-    node.start().await.unwrap();
-    wait_replica(&cluster, "n1", "S", 10).await;
-
-    publish(&connect(&cluster, "n1").await, "S", 7).await;
-    node.kill().await.unwrap();
-    node.start().await.unwrap();
-    wait_replica(&cluster, "n1", "S", 17).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs root"]
-async fn server_that_always_syncs_loses_nothing() {
-    let (cluster, client) = start_synced(single_node().sync_interval("always")).await;
-    publish(&client, "S", 5).await;
-    cluster.power_off(&["n1"]).await.unwrap();
-    cluster.node("n1").start().await.unwrap();
-    wait_replica(&cluster, "n1", "S", 15).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs root"]
-async fn failed_and_stalled_disks_accept_nothing_until_they_are_repaired() {
-    let (cluster, client) = start_synced(single_node().disk_size(64 << 20)).await;
-    let node = cluster.node("n1");
-    node.slow_disk(0).await.unwrap();
-    assert!(!is_acknowledged(&client).await);
-    assert!(node.fill_disk().await.is_err());
-    assert!(!node.repair_disk().await.unwrap());
-    wait_replica(&cluster, "n1", "S", 11).await;
-    node.slow_disk(1 << 20).await.unwrap();
-    publish(&client, "S", 4).await;
-
-    node.fail_disk().await.unwrap();
-    assert!(!is_acknowledged(&client).await);
-    assert!(node.repair_disk().await.unwrap());
-    wait_replica(&cluster, "n1", "S", 15).await;
-    node.fill_disk().await.unwrap();
-    node.free_disk().await.unwrap();
-
-    node.slow_disk(0).await.unwrap();
-    assert!(!is_acknowledged(&connect(&cluster, "n1").await).await);
-    node.kill().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -150,35 +98,91 @@ fn devices(root: &Path) -> Vec<PathBuf> {
     entries("/sys/block".as_ref()).filter(has_image).collect()
 }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs root"]
-async fn sigkill_leaves_no_device_mount_or_control_group() {
-    let root = tempfile::tempdir().unwrap();
-    let root = root.path();
-    let mut child = Command::new(std::env::current_exe().unwrap())
-        .args(["--exact", "power::child_with_stalled_disk"])
-        .args(["--ignored", "--nocapture"])
-        .env(CHILD_DIRECTORY, root)
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .kill_on_drop(true)
-        .spawn()
+mod needs_root {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "needs root"]
+    async fn power_failure_loses_what_was_not_synced_and_a_kill_does_not() {
+        let (cluster, client) = start_synced(single_node()).await;
+        let node = cluster.node("n1");
+        publish(&client, "S", 5).await;
+        node.power_off().await.unwrap();
+        assert_eq!(node.state().unwrap(), NodeState::Stopped);
+        node.start().await.unwrap();
+        wait_replica(&cluster, "n1", "S", 10).await;
+
+        publish(&connect(&cluster, "n1").await, "S", 7).await;
+        node.kill().await.unwrap();
+        node.start().await.unwrap();
+        wait_replica(&cluster, "n1", "S", 17).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "needs root"]
+    async fn server_that_always_syncs_loses_nothing() {
+        let (cluster, client) = start_synced(single_node().sync_interval("always")).await;
+        publish(&client, "S", 5).await;
+        cluster.power_off(&["n1"]).await.unwrap();
+        cluster.node("n1").start().await.unwrap();
+        wait_replica(&cluster, "n1", "S", 15).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "needs root"]
+    async fn failed_and_stalled_disks_accept_nothing_until_they_are_repaired() {
+        let (cluster, client) = start_synced(single_node().disk_size(64 << 20)).await;
+        let node = cluster.node("n1");
+        node.slow_disk(0).await.unwrap();
+        assert!(!is_acknowledged(&client).await);
+        assert!(node.fill_disk().await.is_err());
+        assert!(!node.repair_disk().await.unwrap());
+        wait_replica(&cluster, "n1", "S", 11).await;
+        node.slow_disk(1 << 20).await.unwrap();
+        publish(&client, "S", 4).await;
+
+        node.fail_disk().await.unwrap();
+        assert!(!is_acknowledged(&client).await);
+        assert!(node.repair_disk().await.unwrap());
+        wait_replica(&cluster, "n1", "S", 15).await;
+        node.fill_disk().await.unwrap();
+        node.free_disk().await.unwrap();
+
+        node.slow_disk(0).await.unwrap();
+        assert!(!is_acknowledged(&connect(&cluster, "n1").await).await);
+        node.kill().await.unwrap();
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "needs root"]
+    async fn sigkill_leaves_no_device_mount_or_control_group() {
+        let root = tempfile::tempdir().unwrap();
+        let root = root.path();
+        let mut child = Command::new(std::env::current_exe().unwrap())
+            .args(["--exact", "power::child_with_stalled_disk"])
+            .args(["--ignored", "--nocapture"])
+            .env(CHILD_DIRECTORY, root)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .kill_on_drop(true)
+            .spawn()
+            .unwrap();
+        let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
+        while !(lines.next_line().await.unwrap().unwrap()).contains(CHILD_READY) {}
+        assert_eq!(devices(root).len(), 1);
+        let mut links = entries(root).flat_map(|cluster| entries(&cluster));
+        let group = links.find_map(|link| fs::read_link(link).ok()).unwrap();
+        assert!(group.exists());
+        child.start_kill().unwrap();
+        until(TIMEOUT, || async {
+            let files: Vec<_> = entries(root).collect();
+            let left = (devices(root), find_processes(root), files, group.exists());
+            match left == Default::default() {
+                true => Probe::Ready(()),
+                false => Probe::Pending(format!("{left:?}")),
+            }
+        })
+        .await
         .unwrap();
-    let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
-    while !(lines.next_line().await.unwrap().unwrap()).contains(CHILD_READY) {}
-    assert_eq!(devices(root).len(), 1);
-    let mut links = entries(root).flat_map(|cluster| entries(&cluster));
-    let group = links.find_map(|link| fs::read_link(link).ok()).unwrap();
-    assert!(group.exists());
-    child.start_kill().unwrap();
-    until(TIMEOUT, || async {
-        let files: Vec<_> = entries(root).collect();
-        let left = (devices(root), find_processes(root), files, group.exists());
-        match left == Default::default() {
-            true => Probe::Ready(()),
-            false => Probe::Pending(format!("{left:?}")),
-        }
-    })
-    .await
-    .unwrap();
+    }
 }

@@ -127,9 +127,13 @@ async fn with_its_requests(#[values("2.12.8", "2.15.1")] version: &str) {
     exchange(Cli::Replayed, version).await;
 }
 
-#[rstest]
-#[tokio::test]
-#[ignore = "needs `nats` 0.5 or later in the path; the job nats-cli of the workflow runs it"]
-async fn with_the_program(#[values("2.12.8", "2.15.1")] version: &str) {
-    exchange(Cli::Real, version).await;
+mod needs_nats_cli {
+    use super::*;
+
+    #[rstest]
+    #[tokio::test]
+    #[ignore = "needs `nats` 0.5 or later in the path"]
+    async fn with_the_program(#[values("2.12.8", "2.15.1")] version: &str) {
+        exchange(Cli::Real, version).await;
+    }
 }

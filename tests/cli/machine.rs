@@ -91,11 +91,28 @@ fn special_files_and_huge_files_are_rejected() {
 }
 
 #[test]
-#[ignore = "needs root"]
-fn full_disk_ends_a_drill_and_is_its_reason() {
+fn error_explains_a_path_that_is_too_long_for_the_socket() {
     let lifeboat = Lifeboat::new();
-    // The drill only ends earlier if the disk is full.
-    let text = r#"
+    let long = lifeboat.home.path().join("x/".repeat(100));
+    let change = format!("export TMPDIR='{}'", long.display());
+    let called = call_after(&lifeboat, &change, &["lab", "up", "--nodes", "1"]);
+    assert_ne!(called.code, Some(0));
+    assert!(
+        called.stderr.contains("XDG_RUNTIME_DIR"),
+        "{}",
+        called.stderr
+    );
+}
+
+mod needs_root {
+    use super::*;
+
+    #[test]
+    #[ignore = "needs root"]
+    fn full_disk_ends_a_drill_and_is_its_reason() {
+        let lifeboat = Lifeboat::new();
+        // The drill only ends earlier if the disk is full.
+        let text = r#"
 name = "long"
 guarantee = "replica-repair"
 about = "The workload runs for a minute."
@@ -115,36 +132,23 @@ run = "60s"
 lost = "nothing"
 replicas = 3
 "#;
-    let scenario = lifeboat.scenario("long.toml", text);
-    // The file system is mounted in its own namespace.
-    let mut command = Command::new("unshare");
-    command.args(["--map-root-user", "--mount", "sh", "-c"]);
-    command.arg(
-        "mount -t tmpfs -o size=100m none \"$TMPDIR\" && \
+        let scenario = lifeboat.scenario("long.toml", text);
+        // The file system is mounted in its own namespace.
+        let mut command = Command::new("unshare");
+        command.args(["--map-root-user", "--mount", "sh", "-c"]);
+        command.arg(
+            "mount -t tmpfs -o size=100m none \"$TMPDIR\" && \
          (sleep 5; cat /dev/zero > \"$TMPDIR/other\") & \
          exec \"$0\" drill run \"$1\" --no-progress",
-    );
-    command.args([env!("CARGO_BIN_EXE_lifeboat"), &scenario]);
-    command.env("LIFEBOAT_RUNTIME", "process");
-    let output = lifeboat.settle(&mut command).output();
-    let called = Called::from(output.unwrap()).expect_code(11);
-    assert!(
-        called.stdout.contains("the disk is full"),
-        "{}",
-        called.stdout
-    );
-}
-
-#[test]
-fn error_explains_a_path_that_is_too_long_for_the_socket() {
-    let lifeboat = Lifeboat::new();
-    let long = lifeboat.home.path().join("x/".repeat(100));
-    let change = format!("export TMPDIR='{}'", long.display());
-    let called = call_after(&lifeboat, &change, &["lab", "up", "--nodes", "1"]);
-    assert_ne!(called.code, Some(0));
-    assert!(
-        called.stderr.contains("XDG_RUNTIME_DIR"),
-        "{}",
-        called.stderr
-    );
+        );
+        command.args([env!("CARGO_BIN_EXE_lifeboat"), &scenario]);
+        command.env("LIFEBOAT_RUNTIME", "process");
+        let output = lifeboat.settle(&mut command).output();
+        let called = Called::from(output.unwrap()).expect_code(11);
+        assert!(
+            called.stdout.contains("the disk is full"),
+            "{}",
+            called.stdout
+        );
+    }
 }

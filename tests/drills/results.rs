@@ -27,6 +27,17 @@ fn kinds(run: &Value) -> Vec<&str> {
 }
 
 #[test]
+fn three_damaged_replicas_are_salvaged_without_loss() {
+    run_without_loss("r3-all-damaged-salvaged", "pass");
+}
+
+#[test]
+fn backup_is_extracted_into_a_stopped_server() {
+    let run = run_passing("r1-extracted-into-stopped-node");
+    assert!(run["lost"].as_u64().unwrap() >= 500, "{run}");
+}
+
+#[test]
 fn flipped_bit_on_a_follower_is_found() {
     let run = run_without_loss("r3-flipped-bit-follower", "fail");
     assert_eq!(run["as_expected"], true, "{run}");

@@ -1,52 +1,10 @@
-//! Drills with power failures, and with other clients than those that append and acknowledge.
-
-use std::process::Command;
+//! Drills with other clients than those that append and acknowledge.
 
 use super::run;
 use crate::support::Lifeboat;
 
-const HEAD: &str = "name = 'own'\nguarantee = 'own'\nabout = 'Own.'\ncluster = { nodes = 1 }\n";
-
-#[test]
-#[ignore = "needs root"]
-fn power_failure_of_a_server_loses_exactly_what_was_not_synced() {
-    let steps = r#"
-        workload = { rate = 0 }
-        stream = [{ name = "S", subjects = ["s"] }]
-        step = [
-            { publish = { stream = "S", messages = 200 } },
-            { sync_disk = {} },
-            { publish = { stream = "S", messages = 30 } },
-            { power_off = {} },
-            { start_all = {} },
-            { publish = { stream = "S", messages = 10 } },
-        ]
-        expect = { lost = "unsynced" }
-    "#;
-    let lifeboat = Lifeboat::new();
-    let run = run(
-        &lifeboat,
-        &lifeboat.scenario("own.toml", &[HEAD, steps].concat()),
-        0,
-    );
-    assert_eq!(run["lost"], 30, "{run}");
-    assert!(run["recovery_point_seconds"].as_f64() > Some(0.0), "{run}");
-}
-
-#[test]
-#[ignore = "needs root"]
-fn without_the_privileges_a_power_failure_is_refused_before_the_start() {
-    let (lifeboat, mut command) = (Lifeboat::new(), Command::new("setpriv"));
-    command.args(["--bounding-set=-sys_admin", env!("CARGO_BIN_EXE_lifeboat")]);
-    command.args(["drill", "run", "r1-power-off", "--json"]);
-    let output = lifeboat.settle(&mut command).output().unwrap();
-    let result = String::from_utf8_lossy(&output.stdout);
-    assert_eq!(output.status.code(), Some(11), "{output:?}");
-    assert!(
-        result.contains("permission to use loop devices"),
-        "{result}"
-    );
-}
+pub(super) const HEAD: &str =
+    "name = 'own'\nguarantee = 'own'\nabout = 'Own.'\ncluster = { nodes = 1 }\n";
 
 #[test]
 fn conditions_batches_and_workers_pass_on_a_stream_and_its_mirror() {

@@ -2,6 +2,7 @@
 
 mod archive;
 mod checker;
+mod generated;
 mod hostile;
 mod html_report;
 mod recorded;

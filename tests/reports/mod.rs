@@ -1,4 +1,4 @@
 //! HTML reports.
 
-mod browser;
 mod html;
+mod needs_browser;

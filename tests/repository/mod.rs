@@ -1,4 +1,4 @@
-//! Tests of repositories, through the command line and with real servers. Those in `s3` use a real S3 server.
+//! Tests of repositories, through the command line and with real servers. Those in `needs_s3` use a real S3 server.
 
 mod background;
 mod batches;
@@ -6,8 +6,8 @@ mod context;
 mod faults;
 mod incidents;
 mod lookalikes;
+mod needs_s3;
 mod outages;
 mod partitions;
 mod points;
 mod recipients;
-mod s3;

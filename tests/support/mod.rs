@@ -8,6 +8,7 @@ use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 
+use age::secrecy::ExposeSecret as _;
 use lifeboat_archive::model::{ConsumerPosition, StoredMessage};
 use lifeboat_archive::{Archive, Consumer, Level};
 use serde_json::Value;
@@ -50,7 +51,7 @@ impl Lifeboat {
         self.home.path().join(".bin")
     }
 
-    /// Returns the path of commands. Its `python3` is that of `tests/venv`, which has nats-py and `lifeboat_tests`.
+    /// Returns the path of commands. Its `python3` is that of `tests/install`, which has nats-py and `lifeboat_tests`.
     fn search_path(&self) -> OsString {
         let inherited = std::env::var_os("PATH").unwrap();
         let first = [self.bin_directory(), root().join("target/venv/bin")];
@@ -167,6 +168,24 @@ pub(crate) fn spawn_until(command: &mut Command, text: &str) -> Child {
     let is_printed = output.lines().any(|line| line.unwrap().contains(text));
     assert!(is_printed, "the program exited before it printed `{text}`");
     child
+}
+
+/// Runs a module of `tests/python/lifeboat_tests` with its arguments, and requires exit code 0.
+#[track_caller]
+pub(crate) fn run_python(command: &str) {
+    let (lifeboat, key) = (Lifeboat::new(), age::pq::Identity::generate());
+    let secret = key.to_string();
+    let mut python = Command::new(root().join("target/venv/bin/python3"));
+    python
+        .arg("-m")
+        .args(format!("lifeboat_tests.{command}").split(' '))
+        .env("LIFEBOAT", env!("CARGO_BIN_EXE_lifeboat"))
+        .env(
+            "AGE_KEYS",
+            format!("{} {}", key.to_public(), secret.expose_secret()),
+        );
+    let output = lifeboat.settle(&mut python).output();
+    let _passed = Called::from(output.expect("run tests/install first")).expect_code(0);
 }
 
 /// Returns the root directory of the project.

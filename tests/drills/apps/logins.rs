@@ -151,10 +151,13 @@ fn a_failed_login_names_its_cause(
     assert!(run["findings"].to_string().contains(cause), "{run}");
 }
 
-#[test]
-#[ignore = "needs root on Linux, to run a client as another user"]
-fn other_users_need_the_password_or_a_permission() {
-    let client = "import os, socket\n\
+mod needs_root {
+    use super::*;
+
+    #[test]
+    #[ignore = "needs root on Linux, to run a client as another user"]
+    fn other_users_need_the_password_or_a_permission() {
+        let client = "import os, socket\n\
         port = int(os.environ['NATS_URL'].split(':')[-1])\n\
         os.setuid(65534)\n\
         server = socket.socket()\n\
@@ -162,18 +165,19 @@ fn other_users_need_the_password_or_a_permission() {
         server.sendall(b'CONNECT {\"verbose\":false}\\r\\nPING\\r\\n')\n\
         lines = server.makefile('rb')\n\
         print([lines.readline(), lines.readline()][1])";
-    for (fields, expected) in [
-        (
-            "",
-            ["Authorization Violation", "set `allow_other_users = true`"],
-        ),
-        ("allow_other_users = true", ["PONG", "app-exited"]),
-    ] {
-        let lifeboat = Lifeboat::new();
-        lifeboat.scenario("client.py", client);
-        let apps = [("shop", String::from("python3 client.py"), fields)];
-        let run = run(&lifeboat, &apps, if fields.is_empty() { 11 } else { 10 });
-        let findings = run["findings"].to_string();
-        assert!(expected.iter().all(|text| findings.contains(text)), "{run}");
+        for (fields, expected) in [
+            (
+                "",
+                ["Authorization Violation", "set `allow_other_users = true`"],
+            ),
+            ("allow_other_users = true", ["PONG", "app-exited"]),
+        ] {
+            let lifeboat = Lifeboat::new();
+            lifeboat.scenario("client.py", client);
+            let apps = [("shop", String::from("python3 client.py"), fields)];
+            let run = run(&lifeboat, &apps, if fields.is_empty() { 11 } else { 10 });
+            let findings = run["findings"].to_string();
+            assert!(expected.iter().all(|text| findings.contains(text)), "{run}");
+        }
     }
 }

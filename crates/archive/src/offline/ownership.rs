@@ -90,7 +90,7 @@ fn flags() -> OFlags {
 }
 
 #[cfg(test)]
-mod tests {
+mod needs_root {
     use super::*;
 
     const OTHER: Owner = Owner {

@@ -253,7 +253,7 @@ fn spawn_child() -> (Child, Pid) {
     let child = Command::new(std::env::current_exe().unwrap())
         .args([
             "--exact",
-            "containers::child_with_containers",
+            "needs_containers::child_with_containers",
             "--ignored",
             "--nocapture",
         ])

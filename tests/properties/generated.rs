@@ -1,0 +1,24 @@
+//! Short runs of the generators in `lifeboat_tests.generated`. `.ci/long` runs them with more cases and other seeds.
+
+use crate::support::run_python;
+
+#[test]
+#[ignore = "slow"]
+fn drills_judge_generated_recoveries() {
+    run_python("generated.recoveries --seed 1 --cases 6 --jobs 1");
+}
+
+#[test]
+#[ignore = "slow"]
+fn generated_lives_are_restored_to_states_that_they_had() {
+    run_python("generated.lives --seed 1 --cases 20 --jobs 1");
+}
+
+mod needs_s3 {
+    use super::run_python;
+
+    #[test]
+    fn points_during_outages_of_five_nodes_restore() {
+        run_python("generated.outages outages --minutes 1");
+    }
+}
