@@ -65,3 +65,23 @@ async fn what_the_server_lists_and_does_not_find_is_missing(
         "{output}"
     );
 }
+
+/// The step `delete_messages` relies on this when a consumer or a limit is faster than the step.
+#[tokio::test]
+async fn deleting_a_message_that_is_gone_finds_no_message() {
+    let context = TestContext::start(1).await;
+    context
+        .create_stream(STREAM, 1, &json!({ "max_msgs": 3 }))
+        .await;
+    context.publish_bulk(STREAM, 4, 10).await;
+    context.connection.delete_message(STREAM, 3).await.unwrap();
+    let (evicted, deleted) = (1, 3);
+    for sequence in [evicted, deleted] {
+        let error = context
+            .connection
+            .delete_message(STREAM, sequence)
+            .await
+            .unwrap_err();
+        assert!(error.is_message_not_found(), "{sequence}: {error}");
+    }
+}

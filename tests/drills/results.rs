@@ -82,43 +82,6 @@ fn evicted_messages_are_not_lost_messages() {
     assert_eq!(run["lost"], 0, "{run}");
 }
 
-/// The consumer removes messages before the drill deletes them.
-#[test]
-fn messages_that_are_gone_count_as_deleted() {
-    let lifeboat = Lifeboat::new();
-    let text = r#"
-name = "consumed-and-deleted"
-guarantee = "replica-repair"
-about = "Messages are deleted while a consumer removes them."
-
-[cluster]
-nodes = 1
-
-[[stream]]
-name = "ORDERS"
-subjects = ["orders.>"]
-replicas = 1
-consumers = ["billing"]
-config = { retention = "interest" }
-
-[[step]]
-publish = { stream = "ORDERS", messages = 2000 }
-
-[[step]]
-delete_messages = { stream = "ORDERS", every = 2 }
-
-[expect]
-lost = "nothing"
-"#;
-    let scenario = lifeboat.scenario("consumed-and-deleted.toml", text);
-    let arguments = ["drill", "run", &scenario, "--json", "--no-progress"];
-    let mut attempts = std::iter::repeat_with(|| lifeboat.call(&arguments)).take(5);
-    // A consumer that has caught up leaves nothing to delete, and the step rightly does not run.
-    let called = attempts.find(|one| !one.stdout.contains("ORDERS has fewer than 2 messages"));
-    let run = &called.unwrap().expect_code(0).json()["runs"][0];
-    assert_eq!(run["lost"], 0, "{run}");
-}
-
 /// Their messages can't be read from disk.
 #[test]
 fn streams_in_memory_and_encrypted_streams_are_checked() {

@@ -1,6 +1,7 @@
 //! Runs the program like a user, but isolated from the settings of the current user.
 
 pub(crate) mod context;
+pub(crate) mod gate;
 
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};

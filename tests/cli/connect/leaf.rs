@@ -1,9 +1,10 @@
 //! Backups through a leaf node never close its connection, which all of its clients share.
 
 use std::fs;
-use std::sync::Arc;
+use std::ops::Range;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use lifeboat_engine::backup::{AccountOptions, BackupOptions};
 use lifeboat_engine::jetstream::{ConnectSettings, Connection};
 use lifeboat_repository::{Recipients, Repository, Writer};
@@ -11,7 +12,8 @@ use lifeboat_wait::{Probe, until};
 use serde_json::{Value, json};
 
 use super::Server;
-use crate::support::read_archive;
+use crate::support::gate::Gate;
+use crate::support::{Called, read_archive};
 
 /// A hub with a stream S, a leaf node, and a client of the hub.
 async fn start(stream: Value) -> (Server, Server, async_nats::Client) {
@@ -173,7 +175,7 @@ async fn long_lists_spare_the_link() {
 #[tokio::test(flavor = "multi_thread")]
 async fn long_lists_of_names_spare_the_link() {
     let (_hub, leaf, client) = start(json!({ "name": "S" })).await;
-    let create = async |numbers: std::ops::Range<usize>| {
+    let create = async |numbers: Range<usize>| {
         for number in numbers {
             let name = format!("{number:0>200}");
             let config = json!({ "durable_name": name, "mem_storage": true });
@@ -200,61 +202,43 @@ async fn long_lists_of_names_spare_the_link() {
     assert_eq!(saved.unwrap().consumers.len(), 340);
 }
 
-/// The list of its keys exceeds `max_payload`.
-#[tokio::test(flavor = "multi_thread")]
-async fn a_busy_bucket_has_all_keys_or_says_what_it_lacks() {
-    const KEYS: usize = 4000;
+/// The list of these keys exceeds `max_payload`.
+const KEYS: usize = 4000;
+
+async fn put(client: &async_nats::Client, key: usize) {
+    let mut value = vec![0; 1000];
+    fastrand::Rng::with_seed(key as u64).fill(&mut value);
+    let subject = format!("k.a-rather-long-name.{key}");
+    client.request(subject, value.into()).await.unwrap();
+}
+
+/// Backs up a bucket, in which clients replace these keys while the server sends the oldest ones. Returns the result,
+/// and the number of saved keys.
+async fn back_up_busy_bucket(replaced: Range<usize>) -> (Called, usize) {
     let stream = json!({ "name": "S", "subjects": ["k.>"], "max_msgs_per_subject": 1, "max_msg_size": 2000 });
     let (_hub, leaf, client) = start(stream).await;
-    let put = move |key: usize| {
-        let (client, mut value) = (client.clone(), vec![0; 1000]);
-        fastrand::Rng::with_seed(key as u64).fill(&mut value);
-        async move {
-            client
-                .request(format!("k.a-rather-long-name.{key}"), value.into())
-                .await
-                .unwrap()
-        }
-    };
     for key in 0..KEYS {
-        put(key).await;
+        put(&client, key).await;
     }
-    let is_running = Arc::new(());
-    let weak = Arc::downgrade(&is_running);
-    let updates = tokio::spawn(async move {
-        // A snapshot reaches the newest keys last.
-        for key in (0..KEYS)
-            .rev()
-            .cycle()
-            .take_while(|_| weak.strong_count() > 0)
-        {
-            put(key).await;
-        }
-    });
-    let backup = [
-        "backup",
-        "stream",
-        "S",
-        "b",
-        "--js-domain=hub",
-        "--window-size=64KiB",
-        "-s",
-        &leaf.url,
-    ];
-    let called = tokio::task::block_in_place(|| leaf.lifeboat.call(&backup));
-    drop(is_running);
-    updates.await.unwrap();
+    let gate = Gate::before(&leaf.url).await;
+    let line = format!(
+        "backup stream S b --js-domain=hub --window-size=64KiB -s {}",
+        gate.address
+    );
+    let command = leaf.lifeboat.command(&shlex::split(&line).unwrap());
+    let backup = tokio::process::Command::from(command).output();
+    let updates = async {
+        join_all(replaced.map(|key| put(&client, key))).await;
+    };
+    let (output, ()) = tokio::join!(backup, gate.hold_during(updates));
     assert_link_stayed_up(&leaf);
-    if called.stderr.contains("could close a leaf connection") {
-        let _incomplete = called.expect_code(12);
-        return;
-    }
+    let archive = read_archive(&leaf.lifeboat.home.path().join("b/stream.arc.s2"));
+    (output.unwrap().into(), archive.unwrap().messages.len())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_busy_bucket_has_all_keys() {
+    let (called, saved_keys) = back_up_busy_bucket(KEYS - 10..KEYS).await;
     let _complete = called.expect_code(0);
-    let archives = leaf.lifeboat.home.path().join("b/*.s2");
-    let archive = glob::glob(archives.to_str().unwrap())
-        .unwrap()
-        .next()
-        .unwrap()
-        .unwrap();
-    assert_eq!(read_archive(&archive).unwrap().messages.len(), KEYS);
+    assert_eq!(saved_keys, KEYS);
 }

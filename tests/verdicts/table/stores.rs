@@ -84,3 +84,20 @@ table! {
         last_server("file", "kill_all = {}")
         => is_inconclusive().loses(0);
 }
+
+/// `billing` removes the orders. `audit` reads nothing, so the returns stay, and the step always has messages to delete.
+const CONSUMED: &str = "
+cluster.nodes = 1
+expect.lost = 'nothing'
+[[stream]]
+name = 'ORDERS'
+subjects = ['orders.*', 'returns.*']
+consumers = ['billing']
+idle_consumers = [{ name = 'audit', filter_subject = 'returns.*' }]
+config.retention = 'interest'";
+
+table! {
+    messages_are_deleted_while_a_consumer_removes_them:
+        Case::new(CONSUMED).publish("ORDERS", 1000).step("delete_messages = { stream = 'ORDERS', every = 2 }")
+        => passes().loses(0);
+}
