@@ -1,6 +1,8 @@
 //! Follows the guides, the README and the examples: runs all their commands in a shell, in order, against real servers.
+//! Each has to print what its page shows.
 
 use std::fs;
+use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
@@ -9,7 +11,9 @@ use async_nats::ConnectOptions;
 use lifeboat_wait::{Probe, until};
 use serde_json::Value;
 
+use super::console::{Example, examples};
 use crate::manual::pages::{code_blocks, documents, shown_files};
+use crate::support::context::log;
 use crate::support::{Called, Lifeboat, root};
 
 /// Text of documented commands that tests replace.
@@ -20,19 +24,15 @@ const REPLACEMENTS: &[(&str, &str)] = &[
     ("/var/tmp/", ""),
     ("/mnt/", ""),
     ("=/", "="),
-    // Selections that take too long: one quick drill, once.
+    // Selections that take too long: quick drills in place of the catalog or the core drills, and one run of each.
+    ("2.15.1 --partition", "2.15.1 r1-without-backup --partition"),
     ("matrix --", "matrix nats-6778-purged-then-killed --"),
     ("run --", "run nats-6778-purged-then-killed --"),
-    ("run drills/*.toml", "run drills/lost-node.toml"),
     (
-        "lost-cluster.toml --server-version 2.12.8,2.14.6,2.15.1",
-        "lost-cluster.toml --server-version 2.15.1",
+        "2.12.8,2.14.6,2.15.1 --repeat 5 --out",
+        "2.15.1 --repeat 5 --out",
     ),
     ("--repeat 5", "--repeat 1"),
-    (
-        "r3-rolling-upgrade r3-upgrade-node-lost",
-        "r3-rolling-upgrade",
-    ),
     // Commands of the nats CLI, in terms of the lab that acts as production system.
     (
         "nats server cluster peer-remove NODE --force --context system",
@@ -72,19 +72,27 @@ impl User {
         Called::from(self.lifeboat.settle(&mut shell).output().unwrap())
     }
 
-    /// Runs a documented command. A comment such as `# exit code 10` states the expected exit code.
     fn follow_command(&self, command: &str) {
+        self.follow_example(&Example {
+            command,
+            output: "",
+        });
+    }
+
+    /// Runs a documented command. A comment such as `# exit code 10` states the expected exit code.
+    fn follow_example(&self, example: &Example<'_>) {
+        let command = example.command;
         let code = command.split_once("# exit code ");
         let code = code.map_or(0, |(_, code)| code.trim().parse().unwrap());
         let replace = |command: String, (from, to): &(&str, &str)| command.replace(from, to);
         let command = REPLACEMENTS.iter().fold(command.to_owned(), replace);
         let called = self.run(&command);
-        assert_eq!(
-            called.code,
-            Some(code),
-            "{command}\nstdout:\n{}\nstderr:\n{}",
-            called.stdout,
-            called.stderr
+        let printed = called.stdout + &called.stderr;
+        assert_eq!(called.code, Some(code), "$ {command}\n{printed}");
+        let missing = example.lines_missing_from(&printed);
+        assert!(
+            missing.is_empty(),
+            "the page shows {missing:#?}, but:\n$ {command}\n{printed}"
         );
     }
 
@@ -93,17 +101,19 @@ impl User {
         for (name, content) in shown_files(text) {
             fs::write(self.path(&name), content).unwrap();
         }
-        // `containers` runs the others.
-        let commands = code_blocks(text).flat_map(console_commands);
-        for command in commands.filter(|command| !needs_containers(command)) {
-            self.follow_command(command);
+        // `drills::needs_containers` runs the others.
+        let shown = code_blocks(text).flat_map(examples);
+        for example in shown.filter(|example| !needs_containers(example.command)) {
+            self.follow_example(&example);
         }
     }
 
     /// Follows pages of the manual, one after the other.
     fn follow_pages(&self, pages: &[&str]) {
         for page in pages {
-            self.follow(&read(&format!("docs/{page}.md")));
+            let document = format!("docs/{page}.md");
+            log(&format!("following {document}"));
+            self.follow(&read(&document));
         }
     }
 
@@ -133,9 +143,13 @@ impl User {
 
     /// Starts a lab that acts as production system, with the contexts `prod` and `system`.
     fn start_production(&self) {
-        self.start_lab(
-            "--nodes 4 --stream ORDERS --stream AUDIT:1 --rate 0 --server-version 2.14.6",
-        );
+        self.start_production_on("2.14.6");
+    }
+
+    fn start_production_on(&self, version: &str) {
+        self.start_lab(&format!(
+            "--nodes 4 --stream ORDERS --stream AUDIT:1 --rate 0 --server-version {version}"
+        ));
         for stream in ["ORDERS", "AUDIT"] {
             self.follow_command(&format!(
                 "lifeboat lab publish {stream} --messages 300 --name production"
@@ -175,24 +189,16 @@ fn read(document: &str) -> String {
     fs::read_to_string(root().join(document)).unwrap()
 }
 
-/// Returns the commands after the prompts. Like in a shell, an open quote, `\` or `&&` continues a line.
-fn console_commands(block: &str) -> impl Iterator<Item = &str> {
-    let prompts = block.match_indices("$ ").map(|(at, _)| at);
-    let prompts = prompts.filter(|&at| at == 0 || block[..at].ends_with('\n'));
-    prompts.map(|at| {
-        let rest = &block[at + 2..];
-        let mut candidates = rest.match_indices('\n').map(|(end, _)| &rest[..end]);
-        let is_complete =
-            |command: &&str| !command.ends_with("&&") && shlex::split(command).is_some();
-        candidates.find(is_complete).expect("a command has no end")
-    })
+fn commands(text: &str) -> impl Iterator<Item = &str> {
+    let shown = code_blocks(text).flat_map(examples);
+    shown.map(|example| example.command)
 }
 
 /// Returns the commands below a heading.
 fn section_commands<'a, const N: usize>(text: &'a str, heading: &str) -> [&'a str; N] {
     let (_, rest) = text.split_once(&format!("\n## {heading}\n")).unwrap();
     let (section, _) = rest.split_once("\n## ").unwrap();
-    let commands: Vec<_> = code_blocks(section).flat_map(console_commands).collect();
+    let commands: Vec<_> = commands(section).collect();
     commands.try_into().expect("the procedure has other steps")
 }
 
@@ -230,8 +236,7 @@ fn operators_guide_works() {
 #[test]
 fn repositories_guide_works() {
     let user = User::new();
-    user.start_lab("--nodes 1 --stream ORDERS:1 --rate 0");
-    user.follow_command("lifeboat lab publish ORDERS --messages 300 --name production");
+    user.start_production();
     user.follow_pages(&["backup/continuous"]);
     user.follow_command("lifeboat lab purge ORDERS --name production");
     user.follow_command("lifeboat backup account --repo /backups/repo --metrics repo.prom");
@@ -291,6 +296,8 @@ fn ci_guide_and_github_example_work() {
     user.follow_pages(&["drill/first-drills", "drill/ci"]);
     let example = read("examples/github-recovery.yml");
     let (_, command) = example.split_once("command: ").unwrap();
+    // The page has just run all drills.
+    let command = command.replace("drills/*.toml", "drills/lost-node.toml");
     user.follow_command(&format!("lifeboat {command}"));
 }
 
@@ -456,15 +463,29 @@ async fn regions_guide_works() {
     assert!(all.as_u64() >= Some(expected + 10), "{all}");
 }
 
+/// Splits the README into the part with the core drills, and the part that needs a production system.
+fn readme_parts() -> [String; 2] {
+    let readme = read("README.md");
+    let parts: [&str; 2] = readme.split_once("For [your own system]").unwrap().into();
+    parts.map(str::to_owned)
+}
+
+#[test]
+fn readme_runs_the_core_drills() {
+    let [core_drills, _] = readme_parts();
+    assert_eq!(
+        Vec::from_iter(commands(&core_drills)),
+        ["lifeboat drill run"]
+    );
+    User::new().follow(&core_drills);
+}
+
 #[test]
 fn readme_and_salvage_guide_work() {
     let user = User::new();
-    user.build_server();
-    user.start_production();
-    // The core drills have tests of their own.
-    let quick = "$ lifeboat drill run nats-6778-purged-then-killed\n";
-    let readme = read("README.md").replace("$ lifeboat drill run\n", quick);
-    user.follow(&readme);
+    user.start_production_on("2.15.1");
+    let [_, own_system] = readme_parts();
+    user.follow(&own_system);
     for (role, node) in [("follower", "n1"), ("leader", "n2")] {
         let kill = format!("lifeboat lab kill '{role} of ORDERS' --as {role}-disk");
         user.follow_command(&format!("{kill} --name production"));
@@ -476,10 +497,23 @@ fn readme_and_salvage_guide_work() {
             "lifeboat lab exec '{copy}' --store {role}-disk --name production"
         ));
     }
+    zero_a_page(&user.path("n1/jetstream/APP/streams/ORDERS/msgs"));
     // The page about salvages uses the backup of the README.
     user.follow(&read("docs/emergency/salvage.md").replace("/backups/nightly", "nightly"));
     let saved = user.run("lifeboat info saved/*/ORDERS --json");
     assert_eq!(saved.expect_code(0).json()["totals"]["messages"], 300);
+}
+
+/// Damages the largest block of a stream.
+fn zero_a_page(directory: &Path) {
+    const PAGE: [u8; 4096] = [0; 4096];
+    let blocks = glob::glob(directory.join("*.blk").to_str().unwrap()).unwrap();
+    let blocks = blocks.map(Result::unwrap);
+    let largest = blocks.max_by_key(|block| block.metadata().unwrap().len());
+    let file = fs::File::options().write(true).open(largest.unwrap());
+    file.unwrap()
+        .write_all_at(&PAGE, PAGE.len() as u64)
+        .unwrap();
 }
 
 /// Runs the documented commands that need a container engine.
@@ -488,8 +522,7 @@ pub(crate) fn follow_with_containers(image: &str) {
     let documents = documents().into_iter().map(fs::read_to_string);
     let mut count = 0;
     for text in documents.map(Result::unwrap) {
-        let commands = code_blocks(&text).flat_map(console_commands);
-        for command in commands.filter(|command| needs_containers(command)) {
+        for command in commands(&text).filter(|command| needs_containers(command)) {
             let (command, _) = command.split_once("--image ").unwrap_or((command, ""));
             user.follow_command(&format!("{command} --image {image}"));
             count += 1;

@@ -1,4 +1,5 @@
 //! The README, the manual and the examples are true.
 
+mod console;
 pub(crate) mod guides;
 pub(crate) mod pages;
