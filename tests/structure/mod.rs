@@ -1,6 +1,7 @@
 //! Rules for the sources that the compiler can't check.
 
 mod module_graph;
+mod unrun_tests;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -51,18 +52,6 @@ fn every_file_has_a_header_and_a_limited_length() {
                 path.display()
             );
         }
-    }
-}
-
-#[test]
-fn every_test_file_is_compiled() {
-    let main = fs::read_to_string(root().join("tests/main.rs")).unwrap();
-    for path in files("tests/*.rs") {
-        let name = path.file_stem().unwrap().to_str().unwrap();
-        assert!(
-            name == "main" || main.contains(&format!("mod {name};")),
-            "tests/{name}.rs is not listed in tests/main.rs"
-        );
     }
 }
 

@@ -1,0 +1,99 @@
+//! Finds tests that no tier would run, and recordings that no test reads.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use super::{files, root};
+
+/// What `tests/run --all` looks for on a machine.
+const NEEDS: [&str; 6] = ["browser", "containers", "helm", "nats_cli", "root", "s3"];
+
+fn test_files() -> impl Iterator<Item = PathBuf> {
+    let directories = ["tests", "harness/tests", "crates/*/tests"].into_iter();
+    directories.flat_map(|directory| files(&format!("{directory}/**/*.rs")))
+}
+
+fn stem(path: &Path) -> &str {
+    let name = path.file_name().unwrap().to_str().unwrap();
+    name.split('.').next().unwrap()
+}
+
+/// Returns the names of the modules that a file declares.
+fn modules(path: &Path) -> Vec<String> {
+    let text = fs::read_to_string(path).unwrap();
+    let lines = text
+        .lines()
+        .map(|line| line.trim_start().trim_start_matches("pub(crate) "));
+    let names = lines.filter_map(|line| line.strip_prefix("mod ")?.split([';', ' ']).next());
+    names.map(str::to_owned).collect()
+}
+
+fn has_line(path: &Path, expected: &str) -> bool {
+    let text = fs::read_to_string(path).unwrap_or_default();
+    text.lines().any(|line| line.trim() == expected)
+}
+
+#[test]
+fn every_test_file_is_compiled() {
+    for path in test_files().filter(|path| !path.ends_with("main.rs")) {
+        let module = match path.ends_with("mod.rs") {
+            true => path.parent().unwrap(),
+            false => &path,
+        };
+        let parents = ["mod.rs", "main.rs"].map(|file| module.with_file_name(file));
+        let parent = parents.iter().find(|file| file.exists()).unwrap();
+        let name = stem(module);
+        assert!(
+            modules(parent).iter().any(|declared| declared == name),
+            "add `mod {name};` to {}",
+            parent.display()
+        );
+    }
+}
+
+#[test]
+fn every_need_of_a_module_is_known() {
+    for name in test_files().flat_map(|path| modules(&path)) {
+        if let Some(need) = name.strip_prefix("needs_") {
+            assert!(
+                NEEDS.contains(&need),
+                "tests/run can't look for `{need}`; it knows {NEEDS:?}"
+            );
+        }
+    }
+}
+
+/// A case is a coroutine whose only parameter is `path`.
+#[test]
+fn every_python_case_is_listed() {
+    let mut count = 0;
+    for path in files("tests/python/lifeboat_tests/systems/*.py") {
+        let text = fs::read_to_string(&path).unwrap();
+        for function in text.split("\nasync def ").skip(1) {
+            let (name, rest) = function.split_once('(').unwrap();
+            let (parameters, rest) = rest.split_once(')').unwrap();
+            let is_case = parameters.trim().trim_end_matches(',') == "path: Path"
+                && rest.starts_with(" -> None");
+            if is_case {
+                count += 1;
+                let is_listed = has_line(&root().join("tests/systems.rs"), &format!("{name},"));
+                assert!(
+                    is_listed,
+                    "add {name} to the cases of `{}` in tests/systems.rs",
+                    stem(&path)
+                );
+            }
+        }
+    }
+    assert!(count > 100, "only {count} cases were found");
+}
+
+#[test]
+fn every_recording_has_a_row() {
+    for path in files("tests/fixtures/verdicts/*/*") {
+        let topic = stem(path.parent().unwrap());
+        let table = root().join(format!("tests/verdicts/table/{topic}.rs"));
+        let row = format!("{}:", stem(&path));
+        assert!(has_line(&table, &row), "delete {}", path.display());
+    }
+}
