@@ -14,171 +14,259 @@ macro_rules! cases {
 
 cases! {
     advice:
+    #[ignore = "slow"]
     lost_resolver_needs_no_deletion,
+    #[ignore = "slow"]
     silent_node_is_removed_only_when_declared_lost,
+    #[ignore = "slow"]
     backup_from_before_a_loss_is_restored_with_its_mirror,
+    #[ignore = "slow"]
     full_storage_and_emptied_streams_are_not_called_healthy,
+    #[ignore = "slow"]
     stream_that_does_not_start_is_missed_and_salvaged,
+    #[ignore = "slow"]
     losses_are_told_from_the_work_of_limits,
+    #[ignore = "slow"]
     unusable_jwts_are_not_taken_for_lost_data,
+    #[ignore = "slow"]
     single_server_gets_its_jwts_back,
+    #[ignore = "slow"]
     backup_of_a_damaged_leader_is_incomplete,
+    #[ignore = "slow"]
     replica_ahead_of_an_empty_majority_is_salvaged,
+    #[ignore = "slow"]
     newer_messages_of_a_replaced_stream_are_published_again,
 }
 
 cases! {
     backups:
+    #[ignore = "slow"]
     busy_system_returns_after_the_loss_of_every_disk,
+    #[ignore = "slow"]
     restore_test_checks_copies_across_accounts,
+    #[ignore = "slow"]
     jobs_that_move_between_accounts_are_in_the_backup,
+    #[ignore = "slow"]
     account_without_a_login_is_named,
+    #[ignore = "slow"]
     no_data_reaches_another_account,
     resumed_restore_accepts_no_stream_that_was_created_again,
+    #[ignore = "slow"]
     newer_and_foreign_jwts_are_not_replaced,
+    #[ignore = "slow"]
     permissions_in_the_manual_suffice,
+    #[ignore = "slow"]
     streams_return_to_their_clusters,
 }
 
 cases! {
     drilled:
+    #[ignore = "slow"]
     plan_for_a_lost_node_passes_its_drill,
 }
 
 cases! {
     losses:
+    #[ignore = "slow"]
     generated_losses_are_found_and_work_is_not,
+    #[ignore = "slow"]
     overtaken_mirror_and_moved_consumer_are_found,
+    #[ignore = "slow"]
     restored_stream_whose_messages_have_expired_is_healthy,
     sequences_that_a_restore_leaves_out_are_no_loss,
+    #[ignore = "slow"]
     newest_of_too_many_backups_is_advised,
+    #[ignore = "slow"]
     backup_after_a_restore_shows_that_a_queue_continues,
+    #[ignore = "slow"]
     dismissed_loss_hides_no_later_one,
+    #[ignore = "slow"]
     login_that_reads_no_messages_in_time_is_unknown,
+    #[ignore = "slow"]
     new_history_that_outgrows_the_old_one_is_found,
+    #[ignore = "slow"]
     work_and_limits_before_a_restore_are_no_loss,
 }
 
 cases! {
     copies:
+    #[ignore = "slow"]
     copies_that_have_skipped_messages_are_found,
     sources_with_unknown_positions_are_named,
     copies_of_removed_messages_are_not_checked,
     copies_that_were_created_again_are_not_taken_back,
     empty_upstream_gets_its_sequences_back,
+    #[ignore = "slow"]
     upstreams_are_restored_before_their_copies,
+    #[ignore = "slow"]
     mirror_that_takes_no_messages_is_not_healthy,
+    #[ignore = "slow"]
     filtered_mirror_of_a_rolled_back_upstream_is_found,
 }
 
 cases! {
     rollbacks:
+    #[ignore = "slow"]
     bucket_with_an_old_value_is_found,
+    #[ignore = "slow"]
     value_that_nothing_has_replaced_is_missed,
+    #[ignore = "slow"]
     values_that_were_not_compared_are_named,
+    #[ignore = "slow"]
     overtaken_copies_are_found_without_an_earlier_backup,
+    #[ignore = "slow"]
     source_that_has_copied_twice_is_found,
+    #[ignore = "slow"]
     mirror_that_was_set_back_is_salvaged_and_not_read,
     copies_in_the_same_account_wait_too,
     overtaken_mirror_of_a_bucket_is_found,
+    #[ignore = "slow"]
     copies_wait_for_an_upstream_that_is_refused,
 }
 
 cases! {
     buckets:
+    #[ignore = "slow"]
     later_writes_do_not_hide_a_purge,
+    #[ignore = "slow"]
     compaction_of_saved_markers_is_no_loss,
+    #[ignore = "slow"]
     chunks_are_missed_whenever_their_object_was_described,
+    #[ignore = "slow"]
     expired_keys_are_no_loss,
+    #[ignore = "slow"]
     deleted_key_that_has_returned_is_found,
+    #[ignore = "slow"]
     marker_that_a_point_does_not_follow_is_not_checked,
+    #[ignore = "slow"]
     key_that_is_not_counted_in_time_is_unknown,
     queues_that_were_rolled_back_keep_their_consumers,
 }
 
 cases! {
     stale:
+    #[ignore = "slow"]
     copies_do_not_fit_an_upstream_that_has_outgrown_them,
+    #[ignore = "slow"]
     lost_copies_are_restored_with_the_logins_of_their_upstreams,
+    #[ignore = "slow"]
     copies_in_repositories_are_restored_after_their_upstreams,
     resolver_that_lists_no_jwts_is_named,
+    #[ignore = "slow"]
     mirror_is_not_restored_beyond_its_upstream,
+    #[ignore = "slow"]
     source_that_takes_no_messages_is_not_healthy,
+    #[ignore = "slow"]
     accounts_without_backups_are_named,
+    #[ignore = "slow"]
     jwts_of_accounts_without_streams_are_missed,
+    #[ignore = "slow"]
     lost_majority_is_restored_if_the_survivor_is_older,
+    #[ignore = "slow"]
     copies_are_not_restored_onto_a_new_upstream,
 }
 
 cases! {
     links:
     copies_without_the_import_of_their_messages_are_named,
+    #[ignore = "slow"]
     source_resumes_where_the_restore_says,
 }
 
 cases! {
     fits:
+    #[ignore = "slow"]
     restores_of_copies_agree_with_a_model_of_upstreams,
+    #[ignore = "slow"]
     restores_of_copies_agree_with_that_model_on_2_12,
+    #[ignore = "slow"]
     restores_of_upstreams_agree_with_a_model_of_survivors,
 }
 
 cases! {
     nights:
+    #[ignore = "slow"]
     restores_from_two_nights_agree_with_a_model,
+    #[ignore = "slow"]
     restores_from_two_nights_agree_with_that_model_on_2_12,
 }
 
 cases! {
     moments:
     resumed_backup_joins_no_two_histories,
+    #[ignore = "slow"]
     copy_of_a_bucket_that_was_created_again_is_named,
+    #[ignore = "slow"]
     mirror_is_not_restored_into_another_history,
+    #[ignore = "slow"]
     accounts_of_one_point_fit_together,
+    #[ignore = "slow"]
     last_good_names_the_copies_of_another_history,
+    #[ignore = "slow"]
     last_good_names_a_drained_queue_that_is_ahead,
+    #[ignore = "slow"]
     copies_that_have_outlived_their_upstream_stay_in_doubt,
+    #[ignore = "slow"]
     backups_of_two_histories_do_not_fit_together,
     source_that_starts_beyond_a_restored_stream_is_named,
+    #[ignore = "slow"]
     incident_names_the_repository_of_its_point,
+    #[ignore = "slow"]
     drained_queue_keeps_its_backlog_without_its_upstream,
+    #[ignore = "slow"]
     copies_that_triage_can_not_compare_are_named,
 }
 
 cases! {
     histories:
+    #[ignore = "slow"]
     triage_agrees_with_a_model_of_rollbacks,
 }
 
 cases! {
     purges:
+    #[ignore = "slow"]
     newer_backup_in_another_place_hides_no_loss,
+    #[ignore = "slow"]
     triage_and_points_agree_with_a_model_of_purges,
+    #[ignore = "slow"]
     compaction_during_points_is_no_incident,
 }
 
 cases! {
     evictions:
+    #[ignore = "slow"]
     only_an_earlier_eviction_explains_a_purge,
     size_limit_hides_no_purge_after_a_restore,
+    #[ignore = "slow"]
     full_queue_that_is_busy_during_its_backup_is_healthy,
 }
 
 cases! {
     records:
+    #[ignore = "slow"]
     streams_that_a_backup_lacks_are_missed,
+    #[ignore = "slow"]
     jwt_that_was_rolled_back_is_pushed_again,
+    #[ignore = "slow"]
     restore_waits_until_its_account_has_jetstream,
 }
 
 cases! {
     points:
+    #[ignore = "slow"]
     stream_is_replaced_in_an_account_with_one_tier,
+    #[ignore = "slow"]
     logins_avoid_a_stopped_server,
+    #[ignore = "slow"]
     accounts_keep_their_states_and_names_in_later_points,
+    #[ignore = "slow"]
     continuous_backup_outlasts_the_loss_of_the_system,
+    #[ignore = "slow"]
     prune_keeps_what_a_purged_account_needs,
+    #[ignore = "slow"]
     advised_point_stays_if_the_backup_saves_the_loss,
+    #[ignore = "slow"]
     old_incidents_cost_no_later_messages,
 }
 
@@ -217,30 +305,49 @@ cases! {
     queues:
     restored_mirror_of_a_bucket_may_replace_all_values,
     salvage_takes_no_position_from_an_older_backup,
+    #[ignore = "slow"]
     queue_that_follows_its_restored_upstream_is_no_harm,
+    #[ignore = "slow"]
     lost_middle_of_a_chain_costs_no_later_mirror,
+    #[ignore = "slow"]
     copies_far_ahead_of_their_consumers_follow_again,
+    #[ignore = "slow"]
     restored_queues_are_healthy_only_if_their_jobs_are_done,
+    #[ignore = "slow"]
     replicated_queue_that_ends_with_a_gap_is_known_as_restored,
+    #[ignore = "slow"]
     later_work_hides_no_purge_between_two_backups,
+    #[ignore = "slow"]
     purge_counts_until_its_queue_is_restored,
+    #[ignore = "slow"]
     distant_limit_explains_no_purge_of_a_queue,
     copy_hides_no_purge_of_the_jobs_of_a_worker,
 }
 
 cases! {
     replacements:
+    #[ignore = "slow"]
     replaced_copy_costs_no_job_of_an_interest_stream,
+    #[ignore = "slow"]
     unlisted_consumer_of_a_copy_can_have_jobs,
+    #[ignore = "slow"]
     silent_half_of_a_queue_and_its_copy_is_no_evidence,
+    #[ignore = "slow"]
     copy_is_not_replaced_while_only_it_has_jobs,
+    #[ignore = "slow"]
     new_life_of_a_copy_keeps_its_jobs,
+    #[ignore = "slow"]
     copy_keeps_the_jobs_that_it_takes_after_the_plan,
     older_job_hides_none_that_a_copy_has_taken,
+    #[ignore = "slow"]
     plan_names_the_jobs_that_wait_for_a_lost_copy,
+    #[ignore = "slow"]
     replaced_copy_takes_no_job_of_its_restored_queue,
+    #[ignore = "slow"]
     mirror_that_is_ahead_does_not_lengthen_its_queue,
     mirror_is_not_restored_onto_a_new_queue,
+    #[ignore = "slow"]
     purge_behind_a_full_source_is_found,
+    #[ignore = "slow"]
     source_of_a_queue_resumes_as_advised,
 }

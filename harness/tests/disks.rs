@@ -104,6 +104,7 @@ async fn node_recovers_a_wiped_meta_group_from_its_peers() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn start_with_changes_the_server_of_later_starts_too() {
     let cluster = start(Cluster::builder().nodes(1)).await;
     let version = other_version(&cluster);

@@ -241,6 +241,7 @@ async fn paused_node_does_not_respond_and_catches_up_after_resume() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn wiped_node_rejoins_under_its_name() {
     let cluster = Cluster::builder().start().await.unwrap();
     let client = connect_any(&cluster).await;
@@ -364,6 +365,7 @@ async fn step_down_elects_another_leader() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn all_nodes_restart_with_their_stores_after_stop_all() {
     let cluster = Cluster::builder().start().await.unwrap();
     let client = connect_any(&cluster).await;

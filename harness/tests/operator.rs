@@ -30,6 +30,7 @@ async fn stream_peer_remove_moves_a_replica_away_from_a_node() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn meta_rescue_elects_a_leader_without_a_quorum_on_supported_versions() {
     let cluster = start(Cluster::builder()).await;
     let client = connect(&cluster, "n1").await;

@@ -26,6 +26,7 @@ async fn wait_mirror(cluster: &Cluster, messages: u64) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn mirror_lacks_what_a_lost_region_could_not_send() {
     let builder = Cluster::builder().region("east", 3).region("west", 3);
     let cluster = start(builder.region("arbiter", 1)).await;
@@ -79,6 +80,7 @@ async fn wait_connected(cluster: &Cluster, (node, region): (&str, &str), expecte
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn regions_can_be_disconnected_and_extended() {
     let builder = Cluster::builder().region("east", 1).region("west", 2);
     let cluster = start(builder).await;

@@ -70,6 +70,7 @@ const STREAMS: [&str; 5] = ["BULK", "EMPTY", "MEMORY", "MIRROR", STREAM];
 #[case("2.14.6", 3)]
 #[case("2.10.26", 1)]
 #[tokio::test]
+#[ignore = "slow"]
 async fn backs_up_every_stream(#[case] version: &str, #[case] nodes: usize) {
     let context = TestContext::start_version(nodes, version).await;
     create_streams(&context, nodes).await;
@@ -121,6 +122,7 @@ async fn backs_up_every_stream(#[case] version: &str, #[case] nodes: usize) {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn reports_an_unavailable_stream_and_saves_it_on_resume() {
     let context = TestContext::start(3).await;
     for (stream, replicas) in [("ONE", 1), ("THREE", 3)] {
@@ -231,6 +233,7 @@ async fn backs_up_an_account_without_streams() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn resumes_a_killed_backup() {
     let context = TestContext::start(3).await;
     for stream in ["A", "B", "C", "D", "E", "F"] {
@@ -286,6 +289,7 @@ async fn resumes_a_killed_backup() {
 /// Snapshots of servers up to 2.14 do not contain consumers whose only replica is on another node than the
 /// stream's leader.
 #[tokio::test]
+#[ignore = "slow"]
 async fn saves_consumers_that_are_missing_from_the_snapshot() {
     let context = TestContext::start_version(3, "2.14.6").await;
     context.create_stream(STREAM, 3, &json!({})).await;

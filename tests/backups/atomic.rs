@@ -48,6 +48,7 @@ fn keys_of(batch: u64, size: usize) -> Vec<u64> {
 #[case::log(json!({ "allow_atomic": true }), 1000, 8)]
 #[case::bucket(json!({ "allow_atomic": true, "max_msgs_per_subject": 1 }), 3, 8000)]
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn no_key_is_older_than_another_one_of_its_batch(
     #[case] fields: serde_json::Value,
     #[case] size: usize,

@@ -58,6 +58,7 @@ pub(crate) async fn start_editing_link(
 #[case::fixed_window("2.11.11")]
 #[case::adjustable_window("2.15.1")]
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn account_is_saved_over_a_slow_link(#[case] version: &str) {
     // The buffer has room for one window, but not for all of them.
     let builder = Cluster::builder().version(parse_version(version).unwrap());
@@ -83,6 +84,7 @@ async fn account_is_saved_over_a_slow_link(#[case] version: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn long_lists_of_deleted_messages_are_not_requested() {
     const UPDATES: u64 = 120_000;
     let context = TestContext::start_version(1, "2.14.6").await;

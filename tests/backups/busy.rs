@@ -1,6 +1,6 @@
 //! Backups of an account in use, checked with the commands of the operator guide. All of them have to succeed.
 //!
-//! `LIFEBOAT_NIGHTS=10 cargo nextest run busy` makes ten backups of each account.
+//! `LIFEBOAT_NIGHTS=10 tests/run --all busy::` makes ten backups of each account.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -277,6 +277,7 @@ fn check_damage(
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn all_commands_agree_about_backups_of_a_busy_server() {
     let account = BusyAccount::start("2.14.6", 1).await;
     let backup = backups_succeed(&account).await;
@@ -312,25 +313,20 @@ async fn all_commands_agree_about_backups_of_a_busy_server() {
     );
 }
 
+#[rstest::rstest]
 #[tokio::test(flavor = "multi_thread")]
-async fn all_commands_agree_about_backups_of_a_busy_cluster() {
-    let account = BusyAccount::start("2.15.1", 3).await;
+#[ignore = "slow"]
+async fn nightly_backups_succeed(
+    #[values("2.10.26", "2.12.8", "2.14.6", "2.15.1")] version: &str,
+    #[values(1, 3)] nodes: usize,
+) {
+    let account = BusyAccount::start(version, nodes).await;
     let _backup = backups_succeed(&account).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "takes minutes; `.ci/long run nights` runs it"]
-async fn nightly_backups_succeed_on_every_server() {
-    for version in ["2.10.26", "2.12.8", "2.14.6", "2.15.1"] {
-        for nodes in [1, 3] {
-            let account = BusyAccount::start(version, nodes).await;
-            let _backup = backups_succeed(&account).await;
-        }
-    }
 }
 
 /// Clients publish as soon as the stream exists again, so its followers are always a few messages behind.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_stream_is_restored_while_clients_publish() {
     let context = TestContext::start(3).await;
     context.create_stream("ORDERS", 3, &json!({})).await;

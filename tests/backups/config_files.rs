@@ -178,8 +178,11 @@ fn check_files(saved: &Path) {
 
 #[rstest]
 #[case("2.15.1", "2.15.1")]
+#[ignore = "slow"]
 #[case("2.10.26", "2.10.26")]
+#[ignore = "slow"]
 #[case("2.10.26", "2.15.1")]
+#[ignore = "slow"]
 #[case("2.15.1", "2.10.26")]
 #[tokio::test]
 async fn applies_saved_configurations_to_a_new_server(#[case] from: &str, #[case] to: &str) {
@@ -260,6 +263,7 @@ async fn applies_saved_configurations_to_a_new_server(#[case] from: &str, #[case
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn reports_settings_that_an_older_server_ignores() {
     let context = TestContext::start_version(1, "2.15.1").await;
     let config = json!({ "allow_msg_ttl": true });
@@ -492,8 +496,11 @@ async fn reports_rejected_changes_and_completed_steps() {
 }
 
 #[rstest]
+#[case::on_2_15("2.15.1")]
+#[ignore = "slow"]
+#[case::on_2_10("2.10.26")]
 #[tokio::test]
-async fn saves_the_messages_of_file_streams(#[values("2.15.1", "2.10.26")] version: &str) {
+async fn saves_the_messages_of_file_streams(#[case] version: &str) {
     let context = TestContext::start_version(1, version).await;
     context.create_sample_stream(1, &json!({})).await;
     context
@@ -650,8 +657,11 @@ fn copy_events(from: &TestContext, to: &TestContext, options: &[&str]) {
 }
 
 #[rstest]
+#[case::on_2_15("2.15.1")]
+#[ignore = "slow"]
+#[case::on_2_10("2.10.26")]
 #[tokio::test]
-async fn creates_consumers_at_their_saved_positions(#[values("2.15.1", "2.10.26")] version: &str) {
+async fn creates_consumers_at_their_saved_positions(#[case] version: &str) {
     let context = TestContext::start_version(1, version).await;
     create_events_and_jobs(&context).await;
     for stream in ["EVENTS", "JOBS"] {

@@ -105,6 +105,7 @@ const DAMAGE: [(&str, Damage, &str); 10] = [
 
 #[rstest]
 #[tokio::test]
+#[ignore = "slow"]
 async fn rejects_damaged_backups_before_the_restore(#[values("2.15.1", "2.12.8")] version: &str) {
     let context = TestContext::start_version(1, version).await;
     context.create_sample_stream(1, &json!({})).await;
@@ -136,10 +137,11 @@ async fn rejects_damaged_backups_before_the_restore(#[values("2.15.1", "2.12.8")
 
 /// Without a manifest, only the checksums in the archive detect damage.
 #[rstest]
+#[case::on_2_15("2.15.1")]
+#[ignore = "slow"]
+#[case::on_2_12("2.12.8")]
 #[tokio::test]
-async fn detects_every_flipped_bit_and_truncation_without_a_manifest(
-    #[values("2.15.1", "2.12.8")] version: &str,
-) {
+async fn detects_every_flipped_bit_and_truncation_without_a_manifest(#[case] version: &str) {
     let context = TestContext::start_version(1, version).await;
     context.create_stream(STREAM, 1, &json!({})).await;
     context.publish_bulk(STREAM, 3, 40).await;

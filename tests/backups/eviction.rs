@@ -57,6 +57,7 @@ async fn back_up_during_eviction(
 #[case::on_2_14("2.14.6", 2)]
 #[case::on_2_15("2.15.1", 1)]
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn backs_up_all_messages_during_eviction(#[case] version: &str, #[case] snapshots: u32) {
     let directory = tempfile::tempdir().unwrap();
     let target = directory.path().join("backup");
@@ -71,6 +72,7 @@ async fn backs_up_all_messages_during_eviction(#[case] version: &str, #[case] sn
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn incomplete_snapshot_leaves_no_backup() {
     let directory = tempfile::tempdir().unwrap();
     let target = directory.path().join("backup");

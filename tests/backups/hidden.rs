@@ -32,10 +32,11 @@ async fn update(context: &TestContext, field: &str, value: Value) {
 }
 
 #[rstest]
+#[case::one_node(1)]
+#[ignore = "slow"]
+#[case::three_nodes(3)]
 #[tokio::test]
-async fn a_replacement_keeps_more_consumers_than_servers_admit_by_default(
-    #[values(1, 3)] nodes: usize,
-) {
+async fn a_replacement_keeps_more_consumers_than_servers_admit_by_default(#[case] nodes: usize) {
     let builder = Cluster::builder()
         .version(parse_version("2.15.1").unwrap())
         .nodes(nodes);
@@ -76,6 +77,7 @@ async fn a_stream_with_more_consumers_than_its_limit_is_not_replaced() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn keys_that_the_index_of_an_old_server_misplaces_can_be_read_after_a_restore() {
     let source = TestContext::start_version(1, "2.12.8").await;
     source
@@ -104,6 +106,7 @@ async fn keys_that_the_index_of_an_old_server_misplaces_can_be_read_after_a_rest
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_replica_without_a_leader_does_not_decide_which_messages_exist() {
     // Without a meta leader, no replica responds.
     let context = TestContext::start_version(5, "2.15.1").await;
@@ -146,6 +149,7 @@ async fn a_replica_without_a_leader_does_not_decide_which_messages_exist() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_stream_with_a_first_sequence_keeps_its_messages_on_2_10() {
     let context = TestContext::start_version(1, "2.10.26").await;
     context

@@ -94,6 +94,7 @@ async fn retry_backup(context: &TestContext) -> PathBuf {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_dropped_backup_removes_its_files() {
     let context = start_with_large_stream().await;
     {
@@ -111,6 +112,7 @@ async fn a_dropped_backup_removes_its_files() {
 
 /// The server sends no error when a stream is deleted during its snapshot.
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_backup_fails_if_its_stream_is_deleted() {
     let context = start_with_large_stream().await;
     let target = context.path("backup");
@@ -127,6 +129,7 @@ async fn a_backup_fails_if_its_stream_is_deleted() {
 
 #[rstest]
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_backup_reports_messages_that_were_purged_meanwhile(
     #[values("2.15.1", "2.14.6", "2.12.8")] version: &str,
 ) {
@@ -159,6 +162,7 @@ async fn a_backup_reports_messages_that_were_purged_meanwhile(
 
 /// The server sends neither the old value, which it has evicted, nor the new one, which is newer than the snapshot.
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_backup_has_the_keys_that_are_updated_meanwhile() {
     let context = TestContext::start_version(1, "2.15.1").await;
     let config = json!({ "max_msgs_per_subject": 1 });
@@ -184,6 +188,7 @@ async fn a_backup_has_the_keys_that_are_updated_meanwhile() {
 
 /// A dropped restore cannot clean up. Its name may be reserved until the stream is deleted.
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_dropped_restore_can_be_repeated_after_a_deletion() {
     let context = start_with_large_stream().await;
     let before = context.connection.stream_info(STREAM).await.unwrap().state;
@@ -216,6 +221,7 @@ async fn a_dropped_restore_can_be_repeated_after_a_deletion() {
 
 #[rstest]
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_stopped_restore_deletes_its_stream(#[values(1, 3)] nodes: usize) {
     let context = TestContext::start(nodes).await;
     context.create_stream(STREAM, nodes, &json!({})).await;
@@ -261,6 +267,7 @@ impl Progress for StalledOnce {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_restore_is_repeated_after_the_server_aborted_it() {
     let context = start_with_large_stream().await;
     let backup = context.back_up(STREAM, "backup").await.directory;

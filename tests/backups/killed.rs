@@ -98,6 +98,7 @@ async fn kill_backups(context: &TestContext, arguments: &[&str], count: usize, s
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_killed_stream_backup_counts_as_damaged() {
     let context = TestContext::start(1).await;
     context.create_sample_stream(1, &json!({})).await;
@@ -108,6 +109,7 @@ async fn a_killed_stream_backup_counts_as_damaged() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_killed_account_backup_counts_as_damaged() {
     let context = TestContext::start_version(1, "2.14.6").await;
     for stream in ["A", "B", "C", "D"] {
@@ -164,6 +166,7 @@ async fn wait_for_cleanup(
 
 #[rstest]
 #[tokio::test]
+#[ignore = "slow"]
 async fn an_interrupted_restore_can_be_repeated(#[values(1, 3)] nodes: usize) {
     let context = TestContext::start(nodes).await;
     context.create_stream(STREAM, nodes, &json!({})).await;

@@ -298,6 +298,7 @@ impl StreamTest<'_> {
 
 #[rstest]
 #[test]
+#[ignore = "slow"]
 fn a_restored_stream_matches_the_model(
     #[values("2.10.26", "2.12.8", "2.14.6", "2.15.1")] version: &str,
 ) {

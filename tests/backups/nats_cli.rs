@@ -122,8 +122,11 @@ async fn exchange(cli: Cli, version: &str) {
 }
 
 #[rstest]
+#[ignore = "slow"]
+#[case::on_2_12("2.12.8")]
+#[case::on_2_15("2.15.1")]
 #[tokio::test]
-async fn with_its_requests(#[values("2.12.8", "2.15.1")] version: &str) {
+async fn with_its_requests(#[case] version: &str) {
     exchange(Cli::Replayed, version).await;
 }
 

@@ -45,6 +45,7 @@ async fn expect_no_overlap(mut advisories: Subscriber) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn jobs_replace_one_stream_at_a_time() {
     let context = TestContext::start(1).await;
     let (backup, advisories) = prepare(&context).await;
@@ -54,6 +55,7 @@ async fn jobs_replace_one_stream_at_a_time() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn jobs_of_two_processes_send_one_stream_at_a_time() {
     let context = TestContext::start(1).await;
     let (backup, advisories) = prepare(&context).await;

@@ -22,6 +22,7 @@ fn count_replaced_backups(context: &TestContext) -> usize {
 /// The messages that were acknowledged during the backup do not count for the limit.
 #[rstest]
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn saves_all_messages_of_a_work_queue_with_a_limit(
     #[values("2.12.8", "2.14.6")] version: &str,
 ) {
@@ -74,6 +75,7 @@ async fn saves_all_messages_of_a_work_queue_with_a_limit(
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn backs_up_a_partial_stream_with_new_messages_before_replacing_it() {
     let context = TestContext::start(1).await;
     context.create_stream(STREAM, 1, &json!({})).await;
@@ -92,10 +94,13 @@ async fn backs_up_a_partial_stream_with_new_messages_before_replacing_it() {
 
 /// Clients expect such consumers to exist, although they are not durable.
 #[rstest]
+#[ignore = "slow"]
+#[case::on_2_12("2.12.8")]
+#[ignore = "slow"]
+#[case::on_2_14("2.14.6")]
+#[case::on_2_15("2.15.1")]
 #[tokio::test]
-async fn restores_named_consumers_with_a_long_inactive_threshold(
-    #[values("2.12.8", "2.14.6", "2.15.1")] version: &str,
-) {
+async fn restores_named_consumers_with_a_long_inactive_threshold(#[case] version: &str) {
     let context = TestContext::start_version(1, version).await;
     context.create_stream(STREAM, 1, &json!({})).await;
     context.publish_bulk(STREAM, 20, 100).await;
@@ -123,6 +128,7 @@ async fn restores_named_consumers_with_a_long_inactive_threshold(
 
 /// The server publishes overdue scheduled messages immediately, and removes them.
 #[tokio::test]
+#[ignore = "slow"]
 async fn overdue_message_schedules_do_not_count_as_missing() {
     let context = TestContext::start_version(1, "2.14.6").await;
     let schedules = json!({ "allow_msg_schedules": true, "allow_msg_ttl": true });
@@ -153,6 +159,7 @@ async fn overdue_message_schedules_do_not_count_as_missing() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn replaces_sealed_streams_and_promoted_mirrors() {
     let context = TestContext::start_version(1, "2.14.6").await;
     context.create_stream("ORIGIN", 1, &json!({})).await;
@@ -218,6 +225,7 @@ async fn an_account_backup_restores_subjects_after_a_killed_replacement() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn restores_file_streams_in_a_cluster_without_memory_storage() {
     let version = lifeboat_harness::parse_version("2.14.6").unwrap();
     let builder = Cluster::builder().nodes(3).version(version);

@@ -52,6 +52,7 @@ async fn printed_command_restores_the_replaced_stream(#[values(false, true)] has
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn verbose_logs_requests_and_responses_without_secrets_and_payloads() {
     let context = TestContext::start_version(1, "2.14.6").await;
     // The messages of this stream are read by requests.

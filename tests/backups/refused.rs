@@ -70,8 +70,11 @@ async fn a_backup_does_not_change_an_existing_target() {
 }
 
 #[rstest]
+#[case::one_node(1)]
+#[ignore = "slow"]
+#[case::three_nodes(3)]
 #[tokio::test]
-async fn suggests_a_similar_name_for_an_unknown_stream(#[values(1, 3)] nodes: usize) {
+async fn suggests_a_similar_name_for_an_unknown_stream(#[case] nodes: usize) {
     let context = TestContext::start(nodes).await;
     context.create_stream("PAYMENTS", 1, &json!({})).await;
     for (name, message) in [
@@ -105,6 +108,7 @@ fn reports_an_unreachable_server() {
 
 #[rstest]
 #[case(1, "3")]
+#[ignore = "slow"]
 #[case(3, "5")]
 #[tokio::test]
 async fn a_rejected_restore_leaves_the_name_free(#[case] nodes: usize, #[case] replicas: &str) {
@@ -131,8 +135,11 @@ async fn a_rejected_restore_leaves_the_name_free(#[case] nodes: usize, #[case] r
 
 /// The server reports success, but keeps only five messages because of the limit in the configuration.
 #[rstest]
+#[case::one_node(1)]
+#[ignore = "slow"]
+#[case::three_nodes(3)]
 #[tokio::test]
-async fn deletes_a_restored_stream_that_differs_from_the_backup(#[values(1, 3)] nodes: usize) {
+async fn deletes_a_restored_stream_that_differs_from_the_backup(#[case] nodes: usize) {
     let context = TestContext::start(nodes).await;
     context.create_sample_stream(1, &json!({})).await;
     let summary = context.back_up(STREAM, "backup").await;
@@ -162,6 +169,7 @@ async fn deletes_a_restored_stream_that_differs_from_the_backup(#[values(1, 3)] 
 
 /// The only node of the stream is down, so the stream exists but does not respond.
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_restore_does_not_delete_an_unavailable_stream() {
     let context = TestContext::start(3).await;
     context.create_sample_stream(1, &json!({})).await;
@@ -205,6 +213,7 @@ async fn a_restore_does_not_delete_an_unavailable_stream() {
 /// of 2.10 lose the data anyway.
 #[rstest]
 #[tokio::test]
+#[ignore = "slow"]
 async fn at_most_one_of_two_concurrent_restores_succeeds(#[values(1, 3)] nodes: usize) {
     let mut context = TestContext::start(nodes).await;
     if nodes > 1 && context.cluster.binary().version < Version::new(2, 12, 0) {
@@ -281,6 +290,7 @@ async fn concurrent_replacements_keep_the_stream_complete() {
 
 /// Standalone servers do not reject concurrent restores, so the clients lock the name.
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_name_is_locked_by_at_most_one_client() {
     let context = TestContext::start(1).await;
     let other = context.connect().await;

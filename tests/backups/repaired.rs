@@ -21,6 +21,7 @@ use crate::support::{Lifeboat, read_archive};
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn every_command_shows_the_notes_of_the_manifest() {
     let context = TestContext::start_version(1, "2.14.6").await;
     let fields = json!({ "storage": "memory" });
@@ -59,6 +60,7 @@ async fn every_command_shows_the_notes_of_the_manifest() {
 /// No list of the queue is complete, because each message is gone before the request for it arrives.
 #[rstest]
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn jobs_that_last_less_than_a_round_trip_are_saved(
     #[values("2.12.8", "2.15.1")] version: &str,
 ) {
@@ -191,9 +193,12 @@ fn one_at_a_time() -> AccountOptions {
 }
 
 #[rstest]
+#[ignore = "slow"]
+#[case::on_2_12("2.12.8")]
+#[case::on_2_15("2.15.1")]
 #[tokio::test(flavor = "multi_thread")]
 async fn order_is_delivered_again_if_its_job_came_after_the_backup_of_the_queue(
-    #[values("2.12.8", "2.15.1")] version: &str,
+    #[case] version: &str,
 ) {
     let context = start_with_orders(version).await;
     let (backup, options) = (context.path("backup"), one_at_a_time());
@@ -310,6 +315,7 @@ impl Progress for FirstBytes {
 
 /// The server reads the large messages over a slow link, and meanwhile evicts the state that follows them.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn subject_keeps_its_state_among_more_subjects_than_a_page_has() {
     const LARGE: u64 = 48;
     const SUBJECTS: u64 = 100_100;

@@ -64,6 +64,7 @@ async fn create_and_back_up(context: &TestContext) -> std::path::PathBuf {
 
 #[rstest]
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn replaces_a_stream_although_a_controller_recreates_it(
     #[values("2.12.8", "2.15.1")] version: &str,
 ) {
@@ -86,6 +87,7 @@ async fn replaces_a_stream_although_a_controller_recreates_it(
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn the_same_command_completes_a_killed_replacement() {
     let context = TestContext::start(1).await;
     let backup = create_and_back_up(&context).await;
@@ -158,10 +160,13 @@ async fn restores_the_other_streams_if_one_is_not_restorable() {
 
 /// Archives of older servers do not contain such consumers, and all versions restore them without their position.
 #[rstest]
+#[ignore = "slow"]
+#[case::on_2_10("2.10.26")]
+#[ignore = "slow"]
+#[case::on_2_14("2.14.6")]
+#[case::on_2_15("2.15.1")]
 #[tokio::test]
-async fn restores_the_position_of_consumers_with_memory_storage(
-    #[values("2.10.26", "2.14.6", "2.15.1")] version: &str,
-) {
+async fn restores_the_position_of_consumers_with_memory_storage(#[case] version: &str) {
     let context = TestContext::start_version(1, version).await;
     context.create_stream(STREAM, 1, &json!({})).await;
     context.publish_bulk(STREAM, 20, 100).await;
@@ -191,6 +196,7 @@ async fn restores_the_position_of_consumers_with_memory_storage(
 #[case::after_a_timeout(false, 14)]
 #[case::soon_after_sigterm(true, 130)]
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_restore_ends_when_its_server_is_gone(#[case] is_terminated: bool, #[case] code: i32) {
     let context = TestContext::start(1).await;
     for stream in ["A", "B", "C", "D"] {

@@ -93,6 +93,7 @@ async fn create_different_streams(context: &TestContext) {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn account_backup_is_tested_on_its_server_version() {
     let builder = Cluster::builder()
         .nodes(3)
@@ -153,6 +154,7 @@ async fn backup_without_a_manifest_is_tested() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn damaged_stream_fails_and_the_others_are_tested() {
     let context = TestContext::start_version(1, "2.12.8").await;
     create_streams(&context, &["A", "B"]).await;
@@ -227,6 +229,7 @@ async fn metrics_name_a_link_as_typed_and_show_that_its_backup_is_missing() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn exceeded_limits_fail_the_test() {
     let context = TestContext::start_version(1, "2.14.6").await;
     create_streams(&context, &["A"]).await;
@@ -239,6 +242,7 @@ async fn exceeded_limits_fail_the_test() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn sample_and_patterns_select_streams() {
     let context = TestContext::start_version(1, "2.14.6").await;
     create_streams(&context, &["A", "B", "C", "D"]).await;
@@ -269,6 +273,7 @@ async fn sample_and_patterns_select_streams() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn store_directory_of_a_stopped_server_is_tested() {
     let context = TestContext::start_version(3, "2.14.6").await;
     let transform = json!({ "subject_transform": { "src": "ORDERS.>", "dest": "stored.>" } });
@@ -300,6 +305,7 @@ async fn store_directory_of_a_stopped_server_is_tested() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn long_work_queues_and_sourced_streams_are_usable() {
     let context = TestContext::start_version(1, "2.12.8").await;
     // Without a wildcard in the subject, the queue delivers these messages before the one of the restore test.
@@ -326,6 +332,7 @@ async fn long_work_queues_and_sourced_streams_are_usable() {
 
 /// It misses the next messages that are published to the restored upstream.
 #[tokio::test]
+#[ignore = "slow"]
 async fn mirror_that_is_ahead_of_its_upstream_is_not_usable() {
     let context = TestContext::start_version(1, "2.14.6").await;
     context.create_stream("UPSTREAM", 1, &json!({})).await;
@@ -348,6 +355,7 @@ async fn mirror_that_is_ahead_of_its_upstream_is_not_usable() {
 
 /// Servers up to 2.14 restore a stream with memory storage without its messages.
 #[tokio::test]
+#[ignore = "slow"]
 async fn memory_stream_is_restored_with_file_storage() {
     let context = TestContext::start_version(1, "2.14.6").await;
     let config = json!({ "storage": "memory", "placement": { "cluster": "elsewhere" } });
@@ -367,6 +375,7 @@ async fn memory_stream_is_restored_with_file_storage() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn live_system_is_tested_without_changes() {
     let context = TestContext::start_version(3, "2.14.6").await;
     context.create_sample_stream(3, &json!({})).await;
@@ -406,6 +415,7 @@ async fn live_system_is_tested_without_changes() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn live_test_that_cannot_start_leaves_no_files() {
     let context = TestContext::start_version(1, "2.15.1").await;
     context.create_stream("A", 1, &json!({})).await;
@@ -429,6 +439,7 @@ async fn live_test_that_cannot_start_leaves_no_files() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn interrupted_test_leaves_no_files() {
     let context = TestContext::start_version(1, "2.15.1").await;
     context.create_stream("A", 1, &json!({})).await;

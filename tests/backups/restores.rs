@@ -17,6 +17,7 @@ fn text(path: &std::path::Path) -> &str {
 /// Servers up to 2.14 restore such streams only with file storage.
 #[rstest]
 #[tokio::test]
+#[ignore = "slow"]
 async fn restores_streams_with_memory_storage(#[values("2.15.1", "2.14.6")] version: &str) {
     let context = TestContext::start_version(1, version).await;
     context
@@ -72,6 +73,7 @@ async fn restores_message_archives_with_the_name_of_block_archives() {
 /// The backup has these consumers in a separate file, because they are missing from the snapshot.
 #[rstest]
 #[tokio::test]
+#[ignore = "slow"]
 async fn restores_consumers_that_are_missing_from_the_snapshot(
     #[values("2.14.6", "2.10.26")] version: &str,
 ) {
@@ -109,6 +111,7 @@ async fn restores_consumers_that_are_missing_from_the_snapshot(
 
 /// Servers of 2.15 cannot create a snapshot with consumers if one of them has no leader.
 #[tokio::test]
+#[ignore = "slow"]
 async fn backs_up_everything_but_a_consumer_without_a_leader() {
     let context = TestContext::start_version(3, "2.15.1").await;
     context.create_stream(STREAM, 3, &json!({})).await;
@@ -153,8 +156,11 @@ async fn backs_up_everything_but_a_consumer_without_a_leader() {
 }
 
 #[rstest]
+#[case::on_2_15("2.15.1")]
+#[ignore = "slow"]
+#[case::on_2_12("2.12.8")]
 #[tokio::test]
-async fn restores_a_stream_with_another_name(#[values("2.15.1", "2.12.8")] version: &str) {
+async fn restores_a_stream_with_another_name(#[case] version: &str) {
     let context = TestContext::start_version(1, version).await;
     context.create_sample_stream(1, &json!({})).await;
     let before = context.content(STREAM).await;
@@ -176,6 +182,7 @@ async fn restores_a_stream_with_another_name(#[values("2.15.1", "2.12.8")] versi
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn skips_or_replaces_an_existing_stream() {
     let context = TestContext::start(3).await;
     context.create_sample_stream(3, &json!({})).await;
@@ -253,6 +260,7 @@ async fn restores_the_old_stream_if_the_replacement_fails() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_dry_run_lists_all_obstacles_and_changes_nothing() {
     let context = TestContext::start_version(1, "2.14.6").await;
     context.create_sample_stream(1, &json!({})).await;
@@ -309,6 +317,7 @@ async fn a_dry_run_lists_all_obstacles_and_changes_nothing() {
 
 #[rstest]
 #[tokio::test]
+#[ignore = "slow"]
 async fn expired_messages_do_not_count_as_missing(#[values("2.15.1", "2.12.8")] version: &str) {
     let context = TestContext::start_version(1, version).await;
     // Longer than the backup takes.
@@ -351,6 +360,7 @@ async fn expired_messages_do_not_count_as_missing(#[values("2.15.1", "2.12.8")] 
 #[case("2.15.1", 3)]
 #[case("2.10.26", 1)]
 #[tokio::test]
+#[ignore = "slow"]
 async fn restores_all_streams_of_an_account(#[case] version: &str, #[case] nodes: usize) {
     let context = TestContext::start_version(nodes, version).await;
     context.create_sample_stream(nodes, &json!({})).await;
@@ -408,6 +418,7 @@ async fn restores_all_streams_of_an_account(#[case] version: &str, #[case] nodes
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn an_interrupted_account_restore_leaves_only_complete_streams() {
     let context = TestContext::start(1).await;
     for stream in ["A", "B", "C", "D"] {
@@ -457,8 +468,11 @@ async fn an_interrupted_account_restore_leaves_only_complete_streams() {
 }
 
 #[rstest]
+#[case::on_2_15("2.15.1")]
+#[ignore = "slow"]
+#[case::on_2_12("2.12.8")]
 #[tokio::test]
-async fn restores_the_data_of_saved_configurations(#[values("2.15.1", "2.12.8")] version: &str) {
+async fn restores_the_data_of_saved_configurations(#[case] version: &str) {
     let context = TestContext::start_version(1, version).await;
     context.create_sample_stream(1, &json!({})).await;
     let before = context.content(STREAM).await;

@@ -35,8 +35,10 @@ async fn round_trip(context: &TestContext) -> String {
 }
 
 #[rstest]
+#[ignore = "slow"]
 #[case::exported("2.12.8", 1, "memory", "workqueue")]
 #[case::interest("2.15.1", 1, "file", "interest")]
+#[ignore = "slow"]
 #[case::cluster("2.15.1", 3, "file", "workqueue")]
 #[tokio::test]
 async fn jobs_that_reached_max_deliver_stay_in_the_stream(
@@ -67,10 +69,11 @@ async fn jobs_that_reached_max_deliver_stay_in_the_stream(
 }
 
 #[rstest]
+#[ignore = "slow"]
+#[case::on_2_14("2.14.6")]
+#[case::on_2_15("2.15.1")]
 #[tokio::test]
-async fn memory_consumers_that_start_at_the_end_keep_their_backlog(
-    #[values("2.14.6", "2.15.1")] version: &str,
-) {
+async fn memory_consumers_that_start_at_the_end_keep_their_backlog(#[case] version: &str) {
     let context = TestContext::start_version(1, version).await;
     context.create_stream(STREAM, 1, &json!({})).await;
     context.publish_bulk(STREAM, 3, 10).await;
@@ -83,6 +86,7 @@ async fn memory_consumers_that_start_at_the_end_keep_their_backlog(
 
 /// The export of a memory stream has only the ack floors, like a snapshot of a 2.15 cluster.
 #[tokio::test]
+#[ignore = "slow"]
 async fn repeats_only_what_is_unknown_and_announces_the_number() {
     let context = TestContext::start_version(1, "2.14.6").await;
     let memory = json!({ "storage": "memory" });
@@ -106,8 +110,10 @@ async fn repeats_only_what_is_unknown_and_announces_the_number() {
 }
 
 #[rstest]
+#[ignore = "slow"]
 #[case::start("2.12.8", 1, "memory", false)]
 #[case::index("2.15.1", 1, "file", false)]
+#[ignore = "slow"]
 #[case::index_on_one_replica("2.15.1", 3, "file", true)]
 #[tokio::test]
 async fn a_queue_does_not_source_finished_jobs_again(
@@ -156,6 +162,7 @@ async fn a_queue_does_not_source_finished_jobs_again(
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn the_consumer_of_a_sourcing_stream_resumes_at_its_ack_floor() {
     let context = TestContext::start_version(1, "2.14.6").await;
     context

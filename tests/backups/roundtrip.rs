@@ -116,7 +116,9 @@ fn above_ack_floor(before: &Expected, (position, ..): &ConsumerStatus) -> BTreeS
 
 #[rstest]
 #[case::standalone(None, 1)]
+#[ignore = "slow"]
 #[case::cluster(None, 3)]
+#[ignore = "slow"]
 #[case::cluster_of_2_12(Some("2.12.8"), 3)]
 #[tokio::test]
 async fn restores_a_stream_unchanged(#[case] version: Option<&str>, #[case] nodes: usize) {
@@ -153,6 +155,7 @@ async fn restores_a_stream_unchanged(#[case] version: Option<&str>, #[case] node
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn restores_a_stream_to_another_cluster_with_more_replicas() {
     let (home, away) = tokio::join!(TestContext::start(1), TestContext::start(3));
     assert_ne!(home.cluster.name(), away.cluster.name());
@@ -167,6 +170,7 @@ async fn restores_a_stream_to_another_cluster_with_more_replicas() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn the_commands_back_up_and_restore_a_stream() {
     let (home, away) = tokio::join!(TestContext::start(1), TestContext::start(3));
     home.create_sample_stream(1, &json!({})).await;
@@ -220,6 +224,7 @@ async fn the_commands_back_up_and_restore_a_stream() {
 
 #[rstest]
 #[tokio::test]
+#[ignore = "slow"]
 async fn older_archives_are_restored_by_old_and_new_servers(
     #[values("2.10.26", "2.12.8")] version: &str,
 ) {
@@ -272,6 +277,7 @@ async fn backs_up_a_stream_without_consumers() {
 
 #[rstest]
 #[tokio::test]
+#[ignore = "slow"]
 async fn an_empty_stream_keeps_its_last_sequence(
     #[values(None, Some("2.12.8"))] version: Option<&str>,
 ) {
@@ -321,8 +327,13 @@ async fn an_empty_stream_keeps_its_last_sequence(
 
 /// Block archives may contain evicted messages, which do not belong to the stream.
 #[rstest]
+#[case::on_2_15("2.15.1")]
+#[ignore = "slow"]
+#[case::on_2_12("2.12.8")]
+#[ignore = "slow"]
+#[case::on_2_10("2.10.26")]
 #[tokio::test]
-async fn does_not_restore_evicted_messages(#[values("2.15.1", "2.12.8", "2.10.26")] version: &str) {
+async fn does_not_restore_evicted_messages(#[case] version: &str) {
     for limits in [
         json!({ "max_msgs": 40 }),
         json!({ "max_msgs_per_subject": 1 }),

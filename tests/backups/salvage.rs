@@ -142,6 +142,7 @@ async fn damaged_disk_loses_one_message_and_says_so() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn backup_and_damaged_disk_give_the_whole_stream() {
     let (context, stream) = damage_a_disk().await;
     let block = context.path(&stream).join("msgs/1.blk");
@@ -182,6 +183,7 @@ async fn backup_and_damaged_disk_give_the_whole_stream() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn what_no_source_shows_is_not_called_complete() {
     let context = TestContext::start(1).await;
     context
@@ -393,6 +395,7 @@ async fn what_is_not_read_is_named_and_costs_only_itself() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn an_older_disk_announces_what_it_brings_back() {
     let context = TestContext::start(1).await;
     context.create_stream(STREAM, 1, &json!({})).await;
@@ -469,6 +472,7 @@ async fn a_disk_from_before_a_rollback_is_not_mixed_with_a_later_backup() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_message_that_a_deleted_one_may_have_evicted_is_counted() {
     let context = TestContext::start_version(1, "2.10.26").await;
     let fields = json!({ "max_msgs": 8 });

@@ -53,6 +53,7 @@ async fn publish_and_copy(context: &TestContext, count: u64, total: u64) {
 }
 
 #[rstest]
+#[ignore = "slow"]
 #[case(
     "2.12.8",
     &[],
@@ -151,8 +152,11 @@ async fn asks_for_a_restart_only_if_a_server_may_have_mqtt_state() {
 }
 
 #[rstest]
+#[case::one_node(1)]
+#[ignore = "slow"]
+#[case::three_nodes(3)]
 #[tokio::test]
-async fn refuses_streams_that_exceed_the_store_limit_of_the_servers(#[values(1, 3)] nodes: usize) {
+async fn refuses_streams_that_exceed_the_store_limit_of_the_servers(#[case] nodes: usize) {
     let source = TestContext::start(1).await;
     for name in ["A", "B"] {
         let fields = json!({ "max_bytes": 3 * MIB });
@@ -183,6 +187,7 @@ async fn refuses_streams_that_exceed_the_store_limit_of_the_servers(#[values(1, 
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn compares_the_largest_message_with_max_payload() {
     let builder = Cluster::builder().version(parse_version("2.15.1").unwrap());
     let source = TestContext::launch(builder.extra_config("max_payload: 4MB")).await;

@@ -26,6 +26,7 @@ fn misdirect_reads(requests: &mut [u8]) {
 #[case::bucket(json!({ "max_msgs_per_subject": 1 }), "subject \"ORDERS.busy\"")]
 #[case::queue(json!({ "retention": "workqueue" }), "from sequence")]
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn what_the_server_lists_and_does_not_find_is_missing(
     #[case] fields: Value,
     #[case] named: &str,

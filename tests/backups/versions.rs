@@ -17,7 +17,9 @@ async fn create_memory_stream(context: &TestContext, replicas: usize) {
 }
 
 #[rstest]
+#[ignore = "slow"]
 #[case::newer_leaf("2.14.6", "2.15.1", "file")]
+#[ignore = "slow"]
 #[case::hub_that_reports_no_version("2.10.26", "2.15.1", "file")]
 #[case::hub_that_restores_memory("2.15.1", "2.15.1", "memory")]
 #[tokio::test(flavor = "multi_thread")]
@@ -56,6 +58,7 @@ async fn memory_stream_is_replaced_through_a_leaf_node(
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn oldest_node_of_a_cluster_decides_the_storage() {
     let old = ServerRequest {
         version: Some(parse_version("2.14.6").unwrap()),
@@ -94,10 +97,11 @@ async fn expect_untouched(context: &TestContext, options: &[&str], reason: &str)
 }
 
 #[rstest]
+#[ignore = "slow"]
+#[case::on_2_10("2.10.26")]
+#[case::on_2_15("2.15.1")]
 #[tokio::test(flavor = "multi_thread")]
-async fn stream_is_kept_if_the_server_rejects_the_backup(
-    #[values("2.10.26", "2.15.1")] version: &str,
-) {
+async fn stream_is_kept_if_the_server_rejects_the_backup(#[case] version: &str) {
     let context = TestContext::start_version(1, version).await;
     context.create_stream(STREAM, 1, &json!({})).await;
     context.publish_bulk(STREAM, 5, 10).await;
@@ -111,6 +115,7 @@ async fn stream_is_kept_if_the_server_rejects_the_backup(
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn stream_is_kept_if_it_could_not_be_put_back() {
     let builder = Cluster::builder().version(parse_version("2.14.6").unwrap());
     let context = TestContext::launch(builder.nodes(1).storage_limits(1 << 20, 64 << 20)).await;

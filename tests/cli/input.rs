@@ -86,6 +86,7 @@ fn expect_applied(context: &TestContext, code: i32, expected: &str) {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn the_dry_run_and_apply_agree_on_the_fields_of_files() {
     let context = TestContext::start_version(1, "2.15.1").await;
     // A valid stream that would be created first.

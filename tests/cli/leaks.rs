@@ -62,12 +62,14 @@ async fn end_with(signal: Signal) -> (ExitStatus, Lifeboat) {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn killed_drill_leaves_no_processes_and_directories() {
     let (status, _lifeboat) = end_with(Signal::KILL).await;
     assert_eq!(status.code(), None);
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn interrupted_drill_leaves_only_artifacts() {
     let (status, lifeboat) = end_with(Signal::INT).await;
     assert_eq!(status.code(), Some(130));
@@ -76,6 +78,7 @@ async fn interrupted_drill_leaves_only_artifacts() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn terminated_drill_leaves_only_artifacts() {
     let (status, lifeboat) = end_with(Signal::TERM).await;
     assert_eq!(status.code(), Some(130));
@@ -87,6 +90,7 @@ async fn terminated_drill_leaves_only_artifacts() {
 
 /// Clients that are not closed reconnect forever after their servers have ended.
 #[test]
+#[ignore = "slow"]
 fn repeated_drills_close_their_connections() {
     let lifeboat = Lifeboat::new();
     let scenario = lifeboat.scenario(

@@ -37,6 +37,7 @@ fn accessible_to_others(directory: &Path) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn artifacts_are_private_and_reports_are_not() {
     let lifeboat = Lifeboat::new();
     let run = [

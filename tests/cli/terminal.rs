@@ -62,6 +62,7 @@ fn lines(parser: &Parser) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn live_status_is_drawn_once_and_replaced_by_the_steps_and_the_result() {
     let lifeboat = Lifeboat::new();
     let (screens, last) = capture(&lifeboat, &["drill", "run", "r3-follower-replaced"]);

@@ -71,6 +71,7 @@ fn the_version_is_printed_with_the_commit() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn results_of_drills_and_matrices_record_the_release() {
     let lifeboat = Lifeboat::new();
     let scenario = root().join("tests/compat/samples/result-3/drill/rolled-back/scenario.toml");

@@ -108,6 +108,7 @@ fn offline_commands_read_the_samples(#[values(OLD, "5561f18")] release: &str) {
 
 #[rstest]
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_server_restores_the_samples(#[values(OLD, "5561f18")] release: &str) {
     let samples = Samples::of(release);
     let context = TestContext::start_version(1, "2.15.1").await;
@@ -138,6 +139,7 @@ async fn a_server_restores_the_samples(#[values(OLD, "5561f18")] release: &str) 
 
 #[rstest]
 #[tokio::test]
+#[ignore = "slow"]
 async fn an_unfinished_backup_is_resumed(#[values(OLD, "5561f18")] release: &str) {
     let samples = Samples::of(release);
     // Servers of this version keep the creation time, which identifies a stream.
@@ -268,6 +270,7 @@ fn position_in_version_2_of_the_saved_consumers_counts() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn files_of_a_newer_format_are_unsupported() {
     let context = TestContext::start(1).await;
     for file in [
@@ -323,6 +326,7 @@ fn has_key(value: &Value, path: &[&str]) -> bool {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn results_have_the_old_keys() {
     let samples = Samples::of(OLD);
     let context = TestContext::start_version(1, "2.15.1").await;

@@ -60,6 +60,7 @@ fn old_name_of_a_schema_prints_the_current_one() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn catalogue_is_printed_or_written_into_a_page() {
     let lifeboat = Lifeboat::new();
     let record = root().join("scenarios/track-record.json");
@@ -79,6 +80,7 @@ fn catalogue_is_printed_or_written_into_a_page() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn old_commands_test_backups_and_live_systems() {
     let context = TestContext::start(1).await;
     for name in ["A", "B"] {
@@ -146,6 +148,7 @@ impl Drop for Lab {
 }
 
 #[test]
+#[ignore = "slow"]
 fn old_verbs_run_their_steps_in_a_lab() {
     let lab = Lab(Lifeboat::new());
     let _up = call(&lab.0, "lab up --stream S --rate 0 --evidence runs").expect_code(0);

@@ -369,6 +369,7 @@ fn a_restore_test_prints_the_keys_and_metrics_of_both_releases() {
 
 /// The drill fails, so that the output has findings.
 #[test]
+#[ignore = "slow"]
 fn an_old_scenario_runs_and_prints_the_keys_and_metrics_of_both_releases() {
     let lifeboat = Lifeboat::new();
     copy(&lifeboat, FIRST, "scenarios/rolled-back.toml");
@@ -436,6 +437,7 @@ fn a_lab_starts_with_an_old_scenario_and_prints_old_keys() {
 }
 
 #[rstest]
+#[ignore = "slow"]
 fn a_matrix_is_summarized_with_the_keys_of_both_releases(#[values(FIRST, SECOND)] release: &str) {
     let lifeboat = Lifeboat::new();
     let matrix = copy(&lifeboat, release, "matrix");

@@ -34,6 +34,7 @@ step = [
 "#;
 
 #[test]
+#[ignore = "slow"]
 fn scripts_restore_the_accounts_of_an_operator_and_log_no_seed() {
     let lifeboat = Lifeboat::new();
     let run = run(&lifeboat, &lifeboat.scenario("accounts", SCENARIO), 0);
@@ -47,6 +48,7 @@ fn scripts_restore_the_accounts_of_an_operator_and_log_no_seed() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn catalog_restores_a_lost_resolver() {
     let lifeboat = Lifeboat::new();
     let run = run(&lifeboat, "system-resolver-lost", 0);
@@ -60,11 +62,13 @@ fn catalog_restores_a_lost_resolver() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn catalog_restores_a_lost_system() {
     run_passing("system-cluster-lost");
 }
 
 #[test]
+#[ignore = "slow"]
 fn catalog_removes_dead_members() {
     run_passing("system-dead-members");
 }

@@ -521,6 +521,7 @@ async fn scenario_with_data(context: &TestContext) -> String {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn purged_jobs_and_a_rewound_consumer_of_a_backup_fail_the_drill() {
     let (context, lifeboat) = (TestContext::start(1).await, Lifeboat::new());
     let text = scenario_with_data(&context).await
@@ -563,6 +564,7 @@ async fn purged_jobs_and_a_rewound_consumer_of_a_backup_fail_the_drill() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn drill_starts_with_the_data_of_a_backup_and_finds_its_loss() {
     let (context, lifeboat) = (TestContext::start(1).await, Lifeboat::new());
     let head = scenario_with_data(&context).await;

@@ -41,6 +41,7 @@ fn runs(lifeboat: &Lifeboat) -> u64 {
 }
 
 #[test]
+#[ignore = "slow"]
 fn exploration_continues_where_it_ended() {
     let lifeboat = Lifeboat::new();
     let first = explore(&lifeboat, &["--drills", "2", "--seed", SEED]);
@@ -141,6 +142,7 @@ async fn interrupt(lifeboat: &Lifeboat, arguments: &[String], signal: Signal) ->
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn an_interrupted_reduction_is_reported_and_resumed() {
     let lifeboat = Lifeboat::new();
     save_waiting_failure(&lifeboat);

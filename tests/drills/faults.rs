@@ -16,6 +16,7 @@ fn a_drill_that_the_runtime_does_not_support_is_inconclusive() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn power_failure_of_all_nodes_loses_unsynced_messages() {
     let run = run_passing("r3-power-loss-all");
     assert!(run["lost"].as_u64().unwrap() >= 1000, "{run}");

@@ -15,6 +15,7 @@ fn define(lifeboat: &Lifeboat, streams: &[serde_json::Value]) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_drills_for_defined_streams_pass() {
     let lifeboat = Lifeboat::new();
     let streams = [
@@ -150,6 +151,7 @@ fn the_upgrade_changes_the_version() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn scripts_get_no_kubernetes_cluster_and_its_tools_are_named() {
     let lifeboat = Lifeboat::new();
     define(

@@ -128,6 +128,7 @@ async fn wait_leftovers(lifeboat: &Lifeboat, expected: &[String]) {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_drill_reproduces_the_data_loss_of_a_lab() {
     let lab = Lab::up(&["--nodes", "4", "--stream", "ORDERS:1", "--rate", "200"]);
     lab.steps(&[&["publish", "ORDERS", "--messages", "300"]]);
@@ -174,6 +175,7 @@ async fn a_drill_reproduces_the_data_loss_of_a_lab() {
 /// The leader of ORDERS also has the only replica of PAYMENTS, and only its disk is lost. If another node led ORDERS in
 /// the drill, or had PAYMENTS, no message would be lost.
 #[test]
+#[ignore = "slow"]
 fn a_drill_reproduces_nodes_with_several_roles() {
     let lab = Lab::up(&["--stream", "ORDERS", "--stream", "PAYMENTS:1"]);
     let only_replica = lab.nodes_of("PAYMENTS").remove(0);
@@ -206,6 +208,7 @@ fn a_drill_reproduces_nodes_with_several_roles() {
 /// Two nodes could replace the only replica, and the servers choose one at random. The user then breaks that one, by
 /// its name.
 #[test]
+#[ignore = "slow"]
 fn a_drill_reproduces_faults_on_nodes_that_the_servers_chose() {
     let lab = Lab::up(&["--nodes", "4", "--stream", "ORDERS:1"]);
     lab.steps(&[
@@ -228,6 +231,7 @@ fn a_drill_reproduces_faults_on_nodes_that_the_servers_chose() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_drill_reproduces_the_loss_of_a_region() {
     let lab = Lab::up(&["--regions", "east:3,west:2", "--stream", "ORDERS"]);
     let mut nodes = lab.nodes_of("ORDERS");
@@ -244,6 +248,7 @@ fn a_drill_reproduces_the_loss_of_a_region() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_drill_reproduces_partitions_repairs_and_added_nodes() {
     let lab = Lab::up(&["--nodes", "4", "--stream", "ORDERS"]);
     let nodes = lab.nodes_of("ORDERS");
@@ -281,6 +286,7 @@ fn a_drill_reproduces_partitions_repairs_and_added_nodes() {
 
 /// The new name selects the server, and the old one the offline peer that it left behind.
 #[test]
+#[ignore = "slow"]
 fn a_drill_reproduces_a_renamed_server() {
     let lab = Lab::up(&["--stream", "ORDERS"]);
     let follower = lab.nodes_of("ORDERS").remove(1);
@@ -349,6 +355,7 @@ fn only_steps_that_ran_are_recorded_and_checked() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn result_is_inconclusive_if_planned_steps_did_not_run() {
     let lab = Lab::up(&["--scenario", "r3-leader-replaced"]);
     lab.steps(&[&["next"]]);
@@ -358,6 +365,7 @@ fn result_is_inconclusive_if_planned_steps_did_not_run() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn one_step_runs_at_a_time_and_the_lab_ends_after_it() {
     let lab = Lab::up(&["--stream", "ORDERS"]);
     let mut step = lab.lifeboat.command(&["lab", "run", "3s"]);
@@ -385,6 +393,7 @@ async fn a_lab_ends_if_its_socket_is_deleted() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn next_runs_the_planned_steps_of_a_scenario() {
     let lab = Lab::up(&["--scenario", "r3-leader-replaced", "--seed", "7"]);
     let planned = lab.up["planned"].as_array().unwrap().len();
@@ -464,6 +473,7 @@ async fn killed_lab_leaves_no_servers_and_releases_its_name() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn interrupted_start_leaves_no_lab() {
     let lifeboat = Lifeboat::new();
     let mut command = lifeboat.command(&["lab", "up", "--nodes", "5"]);

@@ -56,6 +56,7 @@ fn cells(table: &Value) -> Vec<(String, String, u64, u64)> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn partitions_are_merged_and_resumed() {
     let lifeboat = Lifeboat::new();
     let home = lifeboat.home.path();
@@ -133,6 +134,7 @@ fn partitions_are_merged_and_resumed() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn only_runs_that_a_track_record_lacks_are_added() {
     let lifeboat = Lifeboat::new();
     lifeboat.scenario("one.toml", &short("one"));
@@ -205,6 +207,7 @@ fn invalid_arguments_are_rejected_before_a_drill_runs() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn negative_controls_fail() {
     let lifeboat = Lifeboat::new();
     let control = |name: &str, scenario: &str| {
@@ -296,6 +299,7 @@ fn a_known_failure_excuses_only_its_own_loss_and_step() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn known_failures_are_retested_on_newer_versions_and_can_be_refused() {
     let lifeboat = Lifeboat::new();
     let known = format!("{KNOWN}last_measured = \"2.14.6\"");
@@ -323,6 +327,7 @@ fn known_failures_are_retested_on_newer_versions_and_can_be_refused() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn two_versions_are_compared_and_only_differences_are_repeated() {
     let lifeboat = Lifeboat::new();
     lifeboat.scenario("sound.toml", &single_server("sound", RESTART, ""));

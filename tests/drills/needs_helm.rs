@@ -1,4 +1,4 @@
-//! The checks of charts and of scenarios for Kubernetes, with the real Helm and without a cluster. `tests/python/lifeboat_tests/kubernetes/` has
+//! The checks of charts and of scenarios for Kubernetes, with the real Helm and without a cluster. `lifeboat_tests.kubernetes` has
 //! the drills on a cluster.
 
 use std::fs;

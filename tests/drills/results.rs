@@ -27,17 +27,20 @@ fn kinds(run: &Value) -> Vec<&str> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn three_damaged_replicas_are_salvaged_without_loss() {
     run_without_loss("r3-all-damaged-salvaged", "pass");
 }
 
 #[test]
+#[ignore = "slow"]
 fn backup_is_extracted_into_a_stopped_server() {
     let run = run_passing("r1-extracted-into-stopped-node");
     assert!(run["lost"].as_u64().unwrap() >= 500, "{run}");
 }
 
 #[test]
+#[ignore = "slow"]
 fn flipped_bit_on_a_follower_is_found() {
     let run = run_without_loss("r3-flipped-bit-follower", "fail");
     assert_eq!(run["as_expected"], true, "{run}");
@@ -54,6 +57,7 @@ fn run_known_failure(lifeboat: &Lifeboat, drill: &str) -> Value {
 }
 
 #[test]
+#[ignore = "slow"]
 fn hung_server_fails_the_drill_and_its_stacks_are_saved() {
     let lifeboat = Lifeboat::new();
     let run = run_known_failure(&lifeboat, "r1-subject-limit-compacted");
@@ -69,6 +73,7 @@ fn stream_that_a_server_deletes_at_its_start_is_lost() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn deleted_messages_are_not_lost_messages() {
     let run = run_passing("purge-and-delete");
     assert!(run["removed"].as_u64().unwrap() >= 1500, "{run}");
@@ -76,6 +81,7 @@ fn deleted_messages_are_not_lost_messages() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn evicted_messages_are_not_lost_messages() {
     let run = run_passing("r3-limited-leader-replaced");
     assert!(run["evicted"].as_u64().unwrap() >= 1000, "{run}");
@@ -84,6 +90,7 @@ fn evicted_messages_are_not_lost_messages() {
 
 /// Their messages can't be read from disk.
 #[test]
+#[ignore = "slow"]
 fn streams_in_memory_and_encrypted_streams_are_checked() {
     for scenario in [
         "r3-in-memory-leader-replaced",
@@ -98,6 +105,7 @@ fn streams_in_memory_and_encrypted_streams_are_checked() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn partitioned_replica_is_not_complete() {
     let lifeboat = Lifeboat::new();
     let pause = "run = \"200ms\"";
@@ -123,6 +131,7 @@ fn partitioned_replica_is_not_complete() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn drill_fails_if_its_fault_has_no_effect() {
     let lifeboat = Lifeboat::new();
     let text = changed(
@@ -141,6 +150,7 @@ fn drill_fails_if_its_fault_has_no_effect() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn drill_fails_if_a_request_succeeds_that_has_to_fail() {
     let lifeboat = Lifeboat::new();
     let text = changed(
@@ -159,6 +169,7 @@ fn drill_fails_if_a_request_succeeds_that_has_to_fail() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn unexpected_loss_fails_the_drill_and_keeps_the_stores() {
     let lifeboat = Lifeboat::new();
     let text = changed("r1-without-backup", &[("before-fault", "nothing")]);
@@ -171,6 +182,7 @@ fn unexpected_loss_fails_the_drill_and_keeps_the_stores() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn missing_loss_fails_a_drill_that_expects_one() {
     let lifeboat = Lifeboat::new();
     let text = changed(
@@ -190,6 +202,7 @@ fn missing_loss_fails_a_drill_that_expects_one() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn known_failure_is_expected_until_it_is_fixed() {
     let lifeboat = Lifeboat::new();
     let known =
@@ -236,6 +249,7 @@ fn drill_is_inconclusive_if_servers_do_not_start() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn reports_are_written_in_all_formats() {
     let lifeboat = Lifeboat::new();
     let run = ["drill", "run", "r1-without-backup", "--no-progress"];

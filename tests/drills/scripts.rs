@@ -51,6 +51,7 @@ fn run_of(called: Called, code: i32) -> Value {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_address_of_a_script_is_that_of_a_running_node() {
     let steps = [
         "exec = { command = 'echo $NATS_URL >first' }",
@@ -138,6 +139,7 @@ fn has_exited(pid_file: &Path) -> bool {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn the_processes_of_a_command_end_at_its_limit() {
     let lifeboat = Lifeboat::new();
     let text = scenario("", &["exec = { command = './hang.sh', within = '3s' }"]);

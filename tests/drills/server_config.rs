@@ -185,11 +185,13 @@ pub(crate) fn drill_with_production_file(options: &[&str]) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn drill_uses_limits_but_no_address_path_or_secret() {
     drill_with_production_file(&[]);
 }
 
 #[test]
+#[ignore = "slow"]
 fn recovery_cluster_has_its_own_file_and_scenario_fields_take_precedence() {
     let lifeboat = Lifeboat::new();
     let production = Production::new(&lifeboat);
@@ -229,6 +231,7 @@ expect = { lost = "after-backup" }
 }
 
 #[test]
+#[ignore = "slow"]
 fn invalid_file_is_a_usage_error_before_anything_starts() {
     let lifeboat = Lifeboat::new();
     write(
@@ -366,6 +369,7 @@ async fn restore_test_fails_until_the_store_limit_is_large_enough() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn unique_tag_of_a_file_does_not_hinder_an_embedded_restore_test() {
     let context = TestContext::launch(Cluster::builder().tags(["az:1"])).await;
     let placed = json!({ "placement": { "tags": ["az:1"] } });

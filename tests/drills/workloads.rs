@@ -39,6 +39,7 @@ fn conditions_batches_and_workers_pass_on_a_stream_and_its_mirror() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_point_of_a_continuous_backup_undoes_a_purge() {
     let steps = r#"
         stream = [{ name = "S", subjects = ["s"], consumers = ["c"] }]

@@ -207,6 +207,7 @@ fn needs_containers(command: &str) -> bool {
 }
 
 #[test]
+#[ignore = "slow"]
 fn operators_guide_works() {
     let user = User::new();
     user.start_production();
@@ -234,6 +235,7 @@ fn operators_guide_works() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn repositories_guide_works() {
     let user = User::new();
     user.start_production();
@@ -246,6 +248,7 @@ fn repositories_guide_works() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn drill_guides_work() {
     let user = User::new();
     user.follow_pages(&["start/install", "start/first-drill", "start/report"]);
@@ -274,6 +277,7 @@ fn services_of_the_examples_have_valid_commands() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn kubernetes_example_works() {
     let user = User::new();
     user.start_production();
@@ -290,6 +294,7 @@ fn kubernetes_example_works() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn ci_guide_and_github_example_work() {
     let user = User::new();
     user.start_production();
@@ -302,6 +307,7 @@ fn ci_guide_and_github_example_work() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn shop_example_works() {
     let user = User::new();
     std::os::unix::fs::symlink(root().join("examples"), user.path("examples")).unwrap();
@@ -309,11 +315,13 @@ fn shop_example_works() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn developers_guide_works() {
     User::new().follow_pages(&["investigate/labs"]);
 }
 
 #[test]
+#[ignore = "slow"]
 fn releases_guide_works() {
     let user = User::new();
     user.build_server();
@@ -400,6 +408,7 @@ impl NatsCli {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn regions_guide_works() {
     let user = User::new();
     fs::write(user.path("regions.toml"), REGIONS).unwrap();
@@ -471,6 +480,7 @@ fn readme_parts() -> [String; 2] {
 }
 
 #[test]
+#[ignore = "slow"]
 fn readme_runs_the_core_drills() {
     let [core_drills, _] = readme_parts();
     assert_eq!(

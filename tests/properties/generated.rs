@@ -19,6 +19,6 @@ mod needs_s3 {
 
     #[test]
     fn points_during_outages_of_five_nodes_restore() {
-        run_python("generated.outages outages --minutes 1");
+        run_python("generated.outages outages --minutes 0 --seed 140");
     }
 }

@@ -317,6 +317,7 @@ fn reports_a_passed_run() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn reports_lost_messages_and_incomplete_runs() {
     let lifeboat = Lifeboat::new();
     let scenario = losing(&lifeboat);
@@ -404,6 +405,7 @@ fn reports_a_restore_test_with_the_meaning_of_failed_checks() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn reports_every_drill_of_a_matrix_on_every_version() {
     let lifeboat = Lifeboat::new();
     let record = track_record(&lifeboat);

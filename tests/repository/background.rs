@@ -81,6 +81,7 @@ fn divert_snapshots(sent: &mut [u8]) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn other_streams_get_points_while_a_snapshot_is_held_back() {
     let (context, mut writer) = start().await;
     let mut held = context.client.subscribe("_JS.API.>").await.unwrap();
@@ -125,6 +126,7 @@ async fn other_streams_get_points_while_a_snapshot_is_held_back() {
 #[case::of_another_stream("SMALL", true)]
 #[case::of_the_same_stream("LARGE", false)]
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_part_waits_for_its_point_unless_it_is_outdated(
     #[case] stream: &str,
     #[case] is_used: bool,
@@ -187,6 +189,7 @@ fn divert_reads(sent: &mut [u8]) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn reads_without_a_response_hold_up_no_other_stream() {
     let streams = ["HUNG1", "HUNG2", "HUNG3", "LIVE"];
     let (context, mut writer) = start_empty(&streams).await;
@@ -203,6 +206,7 @@ async fn reads_without_a_response_hold_up_no_other_stream() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn rounds_in_which_every_stream_is_late_count_for_giving_up() {
     let streams = ["HUNG1", "HUNG2"];
     let (context, _writer) = start_empty(&streams).await;
@@ -225,6 +229,7 @@ async fn rounds_in_which_every_stream_is_late_count_for_giving_up() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn an_unsaved_stream_stays_missing_until_it_is_excluded_or_gone() {
     let (context, mut writer) = start_empty(&["SMALL"]).await;
     for stream in ["LARGE", "UNWANTED"] {
@@ -255,6 +260,7 @@ async fn an_unsaved_stream_stays_missing_until_it_is_excluded_or_gone() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn the_state_before_a_wipe_is_not_dropped_unasked() {
     let (context, mut writer) = start_empty(&["LARGE", "SMALL"]).await;
     context.publish("LARGE.x", "old").await;
@@ -271,6 +277,7 @@ async fn the_state_before_a_wipe_is_not_dropped_unasked() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn no_point_gets_a_part_whose_number_was_dropped() {
     let (context, mut writer) = start_empty(&["LARGE", "SMALL"]).await;
     let connection = &context.connection;

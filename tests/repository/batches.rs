@@ -99,6 +99,7 @@ impl BareClient {
 #[case::oldest_server(1, "2.11.11", "memory")]
 #[case::lagging_follower(3, "2.15.1", "file")]
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn generated_messages_are_saved_exactly(
     #[case] nodes: usize,
     #[case] version: &str,

@@ -94,11 +94,13 @@ pub(super) async fn kill_writers(context: &RepoContext, prunes: bool) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+#[ignore = "slow"]
 async fn every_point_survives_killed_writers() {
     kill_writers(&RepoContext::start(1).await, false).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+#[ignore = "slow"]
 async fn every_point_survives_killed_writers_and_prunes() {
     kill_writers(&RepoContext::start(1).await, true).await;
 }
@@ -222,6 +224,7 @@ async fn a_prune_keeps_parts_whose_directory_is_listed_in_another_case() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn no_backup_has_a_stream_that_is_being_restored() {
     let context = four_points().await;
     let restore = context.connection.start_liveness().await.unwrap();

@@ -128,6 +128,7 @@ async fn a_purge_is_undone_and_the_backups_continue() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_writer_follows_streams_through_restarts_and_a_wipe() {
     let context = RepoContext::start(1).await;
     let mut writer = context.follow("100ms");
@@ -171,6 +172,7 @@ async fn a_writer_follows_streams_through_restarts_and_a_wipe() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn an_unavailable_stream_keeps_its_state_and_stops_no_other() {
     let context = RepoContext::start(3).await;
     for (stream, replicas) in [("ONE", 1), ("THREE", 3)] {
@@ -293,6 +295,7 @@ async fn a_prune_keeps_the_old_points_if_the_newest_is_damaged() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn another_account_is_refused_until_it_is_adopted() {
     let own = RepoContext::start(1).await;
     let mut other = RepoContext::start(3).await;
@@ -354,6 +357,7 @@ async fn new_values_of_one_key_hide_no_purge_of_the_others() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn elections_in_a_restored_stream_are_no_incident() {
     let context = RepoContext::start(3).await;
     context

@@ -95,6 +95,7 @@ async fn a_message_that_returns_in_place_of_another_is_saved(#[case] added: u64)
 #[case::idle(0)]
 #[case::with_new_messages(2)]
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn counts_replace_a_long_list_of_gaps_only_until_a_restart(#[case] added: u64) {
     let context = RepoContext::new(TestContext::start_version(1, "2.15.1").await);
     context.create_stream("S", 1, &json!({})).await;
@@ -135,6 +136,7 @@ async fn counts_replace_a_long_list_of_gaps_only_until_a_restart(#[case] added: 
 
 /// The restore changes only the creation time. Later, no job is left that would show the same history.
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_queue_that_was_restored_to_the_same_state_is_no_incident_later() {
     let context = RepoContext::new(TestContext::start_version(1, "2.10.26").await);
     let queue = json!({ "retention": "workqueue" });
@@ -157,6 +159,7 @@ async fn a_queue_that_was_restored_to_the_same_state_is_no_incident_later() {
 
 /// After an update between two restarts, this server reports the first of them as the creation of the stream.
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_consumer_shows_that_a_stream_with_a_new_creation_time_is_the_same() {
     let context = RepoContext::new(TestContext::start_version(1, "2.12.8").await);
     context

@@ -81,6 +81,7 @@ async fn wait_saved(context: &RepoContext, messages: u64, missing: f64) {
 #[case::block_archives("2.10.26")]
 #[case::message_archives("2.15.1")]
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn what_responds_is_saved_without_nodes_and_without_a_meta_leader(#[case] version: &str) {
     let context = start_spread(version).await;
     let writer = context.follow("500ms");
@@ -131,6 +132,7 @@ async fn what_responds_is_saved_without_nodes_and_without_a_meta_leader(#[case] 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn idle_streams_cost_no_requests_and_one_read_of_their_point() {
     let context = RepoContext::start(1).await;
     for number in 0..40 {

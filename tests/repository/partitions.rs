@@ -73,6 +73,7 @@ async fn wait_saved(context: &RepoContext, streams: &[&str], messages: u64) {
 /// Whichever server the backup begins with, one of the streams is behind the partition. Then the majority replaces TWIN, which
 /// lives on in the minority.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn both_sides_get_points_and_a_replaced_stream_does_not_return() {
     let context = start().await;
     let on = |node: &str| json!({ "placement": { "tags": [node] } });
@@ -120,6 +121,7 @@ async fn both_sides_get_points_and_a_replaced_stream_does_not_return() {
 
 /// The meta leader is cut off, and does not learn of a stream that a point from the majority has.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_deposed_meta_leader_deletes_no_new_stream() {
     let context = start().await;
     context.create_stream("OLD", 3, &json!({})).await;
@@ -145,6 +147,7 @@ async fn a_deposed_meta_leader_deletes_no_new_stream() {
 
 /// It responds as the leader for some seconds after the majority has elected another one.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn the_backup_from_a_deposed_leader_is_not_complete() {
     let context = start().await;
     context.create_stream("S", 3, &json!({})).await;

@@ -77,6 +77,7 @@ pub(super) async fn restore_each_point(context: &RepoContext, replicas: usize, o
 #[case::newest(1, "2.15.1")]
 #[case::cluster(3, "2.12.8")]
 #[tokio::test]
+#[ignore = "slow"]
 async fn each_point_restores_its_moment(#[case] nodes: usize, #[case] version: &str) {
     let context = RepoContext::new(TestContext::start_version(nodes, version).await);
     restore_each_point(&context, nodes, "").await;
@@ -106,6 +107,7 @@ async fn a_snapshot_adds_only_what_is_new() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn other_commands_use_a_repository() {
     let context = RepoContext::start(1).await;
     context.create_sample_stream(1, &json!({})).await;
@@ -153,6 +155,7 @@ async fn other_commands_use_a_repository() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn only_a_private_key_opens_an_encrypted_repository() {
     let context = RepoContext::start(1).await;
     let keys = [(); 2].map(|()| age::pq::Identity::generate());

@@ -60,6 +60,7 @@ fn expect_output(called: Called, code: i32, text: &str) {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn every_missing_directory_is_noticed() {
     let context = start_with_backup().await;
     for stream in STREAMS {

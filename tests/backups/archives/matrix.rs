@@ -221,6 +221,7 @@ async fn compare_consumers(
 #[case("2.14.6", false)]
 #[case("2.15.1", false)]
 #[tokio::test]
+#[ignore = "slow"]
 async fn restores_archives_on_all_servers(#[case] version: &str, #[case] is_encrypted: bool) {
     let backups = back_up_streams(version, is_encrypted).await;
     convert(&backups);

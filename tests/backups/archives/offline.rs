@@ -79,6 +79,7 @@ async fn back_up_all(version: &str) -> (Server, TempDir, Vec<SourceStream>) {
 
 #[rstest]
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_server_loads_extracted_streams(#[values("2.12.8", "2.15.1")] version: &str) {
     let (source, backups, streams) = back_up_all(version).await;
     let server = Server::start(version, 1).await;
@@ -140,6 +141,7 @@ async fn a_server_loads_extracted_streams(#[values("2.12.8", "2.15.1")] version:
 
 /// The cluster would delete the stream, because it is not in the meta group.
 #[tokio::test]
+#[ignore = "slow"]
 async fn rejects_extraction_to_a_cluster_node() {
     let source = TestContext::start(1).await;
     source.create_sample_stream(1, &json!({})).await;
@@ -164,6 +166,7 @@ async fn rejects_extraction_to_a_cluster_node() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn reads_streams_in_the_store_of_a_stopped_server() {
     let (server, _backups, streams) = back_up_all("2.12.8").await;
     server.context.cluster.nodes()[0].stop().await.unwrap();
@@ -191,8 +194,11 @@ async fn reads_streams_in_the_store_of_a_stopped_server() {
 
 /// The `nats` CLI wrote such archives until 2021. `config save --data` still does.
 #[rstest]
+#[ignore = "slow"]
+#[case::on_2_12("2.12.8")]
+#[case::on_2_15("2.15.1")]
 #[tokio::test]
-async fn reads_gzipped_archives(#[values("2.12.8", "2.15.1")] version: &str) {
+async fn reads_gzipped_archives(#[case] version: &str) {
     let server = Server::start(version, 1).await;
     let context = &server.context;
     context.create_sample_stream(1, &json!({})).await;
@@ -253,8 +259,11 @@ fn cat(backup: &Path, more: &[&str]) -> Vec<Value> {
 }
 
 #[rstest]
+#[ignore = "slow"]
+#[case::on_2_12("2.12.8")]
+#[case::on_2_15("2.15.1")]
 #[tokio::test]
-async fn info_and_cat_show_the_content_of_a_backup(#[values("2.12.8", "2.15.1")] version: &str) {
+async fn info_and_cat_show_the_content_of_a_backup(#[case] version: &str) {
     let server = Server::start(version, 1).await;
     let context = &server.context;
     context.create_sample_stream(1, &json!({})).await;
@@ -333,6 +342,7 @@ fn check_cat(backup: &Path, content: &StreamContent) {
 }
 
 #[rstest]
+#[ignore = "slow"]
 #[case("2.12.8", "block")]
 #[case("2.15.1", "message")]
 #[case("2.15.1", "block")]

@@ -86,6 +86,7 @@ async fn uses_empty_directories_and_recognizes_packed_backups() {
 
 /// Block archives may contain expired messages. They are not part of the backup.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn does_not_count_or_restore_expired_messages() {
     let context = TestContext::start_version(1, "2.14.6").await;
     let second = 1_000_000_000_u64;

@@ -194,6 +194,7 @@ const DAMAGE: [Damage; 16] = [
 ];
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn reports_each_kind_of_damage() {
     let context = TestContext::start_version(1, "2.12.8").await;
     context
@@ -324,6 +325,7 @@ fn call(command: &str, backup: &Path, more: &[&str]) -> (Option<i32>, PathBuf) {
 /// Damaged and incomplete backups stay so when they are converted or extracted, and those without a manifest get
 /// no valid one.
 #[tokio::test]
+#[ignore = "slow"]
 async fn conversions_do_not_hide_defects() {
     let context = TestContext::start_version(1, "2.12.8").await;
     context.create_sample_stream(1, &json!({})).await;
@@ -424,6 +426,7 @@ async fn rejects_stream_names_that_are_paths() {
 
 /// Servers then rebuild the index and apply the limits again. All commands read the same messages as these servers.
 #[tokio::test]
+#[ignore = "slow"]
 async fn applies_limits_like_servers_if_the_index_is_missing_or_old() {
     let context = TestContext::start_version(1, "2.12.8").await;
     let limits = json!({ "subjects": ["kv.>"], "max_msgs_per_subject": 1 });
@@ -480,6 +483,7 @@ async fn applies_limits_like_servers_if_the_index_is_missing_or_old() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn detects_every_missing_block() {
     let context = TestContext::start_version(1, "2.12.8").await;
     context
@@ -518,6 +522,7 @@ async fn detects_every_missing_block() {
 
 /// After a crash, the index may list blocks that were deleted later, for example those of a work queue.
 #[tokio::test]
+#[ignore = "slow"]
 async fn accepts_an_old_index_with_deleted_blocks() {
     let context = TestContext::start_version(1, "2.12.8").await;
     context
@@ -542,6 +547,7 @@ async fn accepts_an_old_index_with_deleted_blocks() {
 
 #[rstest]
 #[tokio::test]
+#[ignore = "slow"]
 async fn extracted_streams_have_one_replica(#[values("2.12.8", "2.15.1")] version: &str) {
     let context = TestContext::start_version(3, version).await;
     context.create_sample_stream(3, &json!({})).await;
@@ -560,6 +566,7 @@ async fn extracted_streams_have_one_replica(#[values("2.12.8", "2.15.1")] versio
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn an_interrupted_conversion_leaves_no_backup() {
     let context = TestContext::start(1).await;
     context.create_stream(STREAM, 1, &json!({})).await;

@@ -20,6 +20,7 @@ fn consumers_ahead(context: &TestContext) -> Vec<(String, String)> {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn reports_a_consumer_beyond_the_end_of_its_stream() {
     let context = TestContext::start_version(1, "2.12.8").await;
     context.create_stream(STREAM, 1, &json!({})).await;

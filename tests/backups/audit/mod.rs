@@ -105,10 +105,11 @@ async fn leader(context: &TestContext, stream: &str) -> String {
 }
 
 #[rstest]
+#[ignore = "slow"]
+#[case::on_2_10("2.10.26")]
+#[case::on_2_15("2.15.1")]
 #[tokio::test]
-async fn reports_streams_and_consumers_with_one_replica(
-    #[values("2.10.26", "2.15.1")] version: &str,
-) {
+async fn reports_streams_and_consumers_with_one_replica(#[case] version: &str) {
     let context = start_with_streams(version).await;
     let node = leader(&context, "ONE").await;
     let called = audit_with_system_account(&context, &["--json"]).expect_code(10);
@@ -191,6 +192,7 @@ fn check_text(context: &TestContext) {
 
 #[rstest]
 #[tokio::test]
+#[ignore = "slow"]
 async fn reports_the_streams_of_a_killed_node(#[values("2.10.26", "2.15.1")] version: &str) {
     let builder = Cluster::builder().version(parse_version(version).unwrap());
     let context = TestContext::launch(builder.tags(["n1"]).tags(["n2"]).tags(["n3"])).await;
@@ -258,6 +260,7 @@ async fn reports_the_streams_of_a_killed_node(#[values("2.10.26", "2.15.1")] ver
 /// The other servers know the replicas of a node that was shut down.
 #[rstest]
 #[tokio::test]
+#[ignore = "slow"]
 async fn reports_the_streams_of_a_stopped_node(#[values("2.10.26", "2.15.1")] version: &str) {
     let context = start_with_streams(version).await;
     let node = leader(&context, "ONE").await;
@@ -284,6 +287,7 @@ async fn reports_the_streams_of_a_stopped_node(#[values("2.10.26", "2.15.1")] ve
 
 /// The servers report their counts at different moments, so these differ although nothing is wrong.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn reports_no_divergence_for_busy_streams() {
     let context = TestContext::start(3).await;
     context
@@ -307,8 +311,11 @@ async fn reports_no_divergence_for_busy_streams() {
 }
 
 #[rstest]
+#[ignore = "slow"]
+#[case::on_2_10("2.10.26")]
+#[case::on_2_15("2.15.1")]
 #[tokio::test]
-async fn a_fresh_backup_lowers_the_severity(#[values("2.10.26", "2.15.1")] version: &str) {
+async fn a_fresh_backup_lowers_the_severity(#[case] version: &str) {
     let context = TestContext::start_version(1, version).await;
     for name in ["ONE", "BARE"] {
         context.create_stream(name, 1, &json!({})).await;
@@ -410,6 +417,7 @@ fn copy(from: &Path, to: &Path) {
 /// After the loss of a block, the replica and its leader report that it is up to date. Only the message counts differ.
 #[rstest]
 #[tokio::test]
+#[ignore = "slow"]
 async fn detects_a_replica_with_missing_messages(#[values("2.10.26", "2.15.1")] version: &str) {
     let mut temp_dir = tempfile::tempdir().unwrap();
     // After a failure, the harness keeps the logs there.
@@ -510,6 +518,7 @@ async fn accepts_a_context_for_the_system_account() {
 #[case::oldest("2.10.26")]
 #[case::newest("2.15.1")]
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn names_the_members_of_the_meta_group_that_are_gone(#[case] version: &str) {
     let context = TestContext::start_version(5, version).await;
     let options = ["--json", "--fail-on", "warning"];

@@ -45,6 +45,7 @@ fn run_all_jobs(lifeboat: &Lifeboat) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_workflow_passes_only_with_the_results_of_all_jobs() {
     let lifeboat = with_drills();
     let home = lifeboat.home.path();
@@ -101,6 +102,7 @@ fn with_change(path: &Path, change: fn(&str) -> Option<String>, check: impl FnOn
 }
 
 #[test]
+#[ignore = "slow"]
 fn missing_repeated_foreign_and_damaged_partitions_are_not_merged() {
     const ALL: &str = "catalog-1 catalog-2 catalog-3";
     type Change = fn(&str) -> Option<String>;

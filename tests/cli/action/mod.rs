@@ -87,6 +87,7 @@ fn values(action: &str, key: &str) -> Vec<String> {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn cluster_serves_the_steps_of_a_job() {
     let mut job = Job::new();
     let main = root().join(&values("action.yml", "main")[0]);
@@ -128,6 +129,7 @@ async fn cluster_serves_the_steps_of_a_job() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn drill_leaves_a_summary_and_reports() {
     let mut job = Job::new();
     let steps = values("run/action.yml", "run");

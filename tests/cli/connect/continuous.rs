@@ -70,6 +70,7 @@ async fn wait_response(address: &str, path: &str, parts: &[&str]) {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn rotated_credentials_are_read_again() {
     let (old, new) = (KeyPair::new_user(), KeyPair::new_user());
     let users = format!(
@@ -105,6 +106,7 @@ async fn rotated_credentials_are_read_again() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn it_prunes_as_it_goes_and_gives_up_without_a_server() {
     let mut server = Server::start(tempfile::tempdir().unwrap(), "").await;
     let client = async_nats::connect(&server.url).await.unwrap();

@@ -173,6 +173,7 @@ async fn long_lists_spare_the_link() {
 
 /// The first names fit into one message, although the longest possible ones would not. All names do not.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn long_lists_of_names_spare_the_link() {
     let (_hub, leaf, client) = start(json!({ "name": "S" })).await;
     let create = async |numbers: Range<usize>| {
@@ -237,6 +238,7 @@ async fn back_up_busy_bucket(replaced: Range<usize>) -> (Called, usize) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_busy_bucket_has_all_keys() {
     let (called, saved_keys) = back_up_busy_bucket(KEYS - 10..KEYS).await;
     let _complete = called.expect_code(0);

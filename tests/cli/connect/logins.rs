@@ -216,6 +216,7 @@ async fn accepts_credentials_as_editors_save_them() {
 
 /// One server requires the JWT and the other one the token, so both are sent if both servers accept the login.
 #[tokio::test]
+#[ignore = "slow"]
 async fn sends_a_token_together_with_credentials() {
     let operator = operator();
     let token = "s3c:r@t%";

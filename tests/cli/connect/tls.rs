@@ -144,6 +144,7 @@ async fn a_certificate_of_version_1_is_rejected_with_a_remedy() {
 
 /// The harness trusts the system's certificates only, so this test starts itself again with other ones.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn the_harness_connects_to_nodes_that_require_tls() {
     const DIRECTORY: &str = "LIFEBOAT_TEST_CERTIFICATES";
     if let Some(directory) = env::var_os(DIRECTORY) {

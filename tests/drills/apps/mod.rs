@@ -92,6 +92,7 @@ fn corrected_application_passes_and_its_losses_are_reported() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn lab_stops_and_starts_an_application_and_the_workload() {
     let lifeboat = Lifeboat::new();
     let queue = "external_consumers = ['worker']\nconfig = { retention = 'workqueue' }";

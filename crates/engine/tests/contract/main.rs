@@ -31,41 +31,49 @@ mod selected_server {
     use crate::search::{search, search_batches, search_points, search_systems};
 
     #[test]
+    #[ignore = "slow"]
     fn generated_cases_on_one_node() {
         search(None, 1, 30, 10);
     }
 
     #[test]
+    #[ignore = "slow"]
     fn generated_points_on_one_node() {
         search_points(None, 1, 20, 12);
     }
 
     #[test]
+    #[ignore = "slow"]
     fn generated_points_on_three_nodes() {
         search_points(None, 3, 3, 13);
     }
 
     #[test]
+    #[ignore = "slow"]
     fn generated_batches_on_one_node() {
         search_batches(1, 4, 14);
     }
 
     #[test]
+    #[ignore = "slow"]
     fn generated_batches_on_three_nodes() {
         search_batches(3, 2, 15);
     }
 
     #[test]
+    #[ignore = "slow"]
     fn generated_cases_on_three_nodes() {
         search(None, 3, 4, 11);
     }
 
     #[test]
+    #[ignore = "slow"]
     fn generated_systems_on_one_node() {
         search_systems(None, 1, 6, 16);
     }
 
     #[test]
+    #[ignore = "slow"]
     fn generated_systems_on_three_nodes() {
         search_systems(None, 3, 2, 17);
     }
@@ -76,6 +84,7 @@ mod selected_server {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn saved_cases_on_three_nodes() {
         replay(None, 3);
     }
@@ -87,36 +96,43 @@ mod older_servers {
     use crate::search::{search, search_points, search_systems};
 
     #[test]
+    #[ignore = "slow"]
     fn generated_cases_on_one_node_of_2_12() {
         search(Some("2.12.8"), 1, 30, 20);
     }
 
     #[test]
+    #[ignore = "slow"]
     fn generated_points_on_one_node_of_2_12() {
         search_points(Some("2.12.8"), 1, 20, 22);
     }
 
     #[test]
+    #[ignore = "slow"]
     fn generated_cases_on_three_nodes_of_2_12() {
         search(Some("2.12.8"), 3, 4, 21);
     }
 
     #[test]
+    #[ignore = "slow"]
     fn generated_systems_on_one_node_of_2_12() {
         search_systems(Some("2.12.8"), 1, 12, 23);
     }
 
     #[test]
+    #[ignore = "slow"]
     fn saved_cases_on_one_node_of_2_10() {
         replay(Some("2.10.26"), 1);
     }
 
     #[test]
+    #[ignore = "slow"]
     fn saved_cases_on_one_node_of_2_12() {
         replay(Some("2.12.8"), 1);
     }
 
     #[test]
+    #[ignore = "slow"]
     fn saved_cases_on_one_node_of_2_14() {
         replay(Some("2.14.6"), 1);
     }

@@ -165,11 +165,13 @@ async fn check_version(version: &str, kinds: &[Kind], shape: Shape) {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn small_streams_of_2_10() {
     check_version("2.10.26", &[Kind::Plain, Kind::Aes], Shape::Small).await;
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn small_streams_of_2_12() {
     check_version("2.12.8", &[Kind::Compressed, Kind::ChaCha], Shape::Small).await;
 }
@@ -180,6 +182,7 @@ async fn small_streams_of_2_15() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn streams_of_several_frames() {
     check_version("2.14.6", &[Kind::Plain], Shape::Large).await;
 }
@@ -188,7 +191,7 @@ mod long {
     use super::*;
 
     #[tokio::test]
-    #[ignore = "a long run, for `.ci/long`"]
+    #[ignore = "slow"]
     async fn nightly_all_kinds_on_all_versions() {
         for version in ["2.10.26", "2.11.11", "2.12.8", "2.14.6", "2.15.1"] {
             check_version(
