@@ -1,4 +1,4 @@
-# The same commands as on a laptop: everything is in `.ci/run`.
+# The same commands as on a laptop: `.ci/run` and `tests/run --all`.
 name: ci
 on:
   push:
@@ -20,6 +20,9 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      - uses: taiki-e/install-action@v2
+        with:
+          tool: cargo-nextest
       - name: Install actionlint
         run: |
           go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
@@ -29,6 +32,29 @@ jobs:
         if: failure()
         with:
           name: nextest
+          path: target/nextest/*/junit.xml
+
+  all-tests:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2
+      - uses: taiki-e/install-action@v2
+        with:
+          tool: cargo-nextest
+      - name: Install the nats CLI
+        run: |
+          go install github.com/nats-io/natscli/nats@v0.5.0
+          echo "$(go env GOPATH)/bin" >>"$GITHUB_PATH"
+      # Power failures and full disks need root.
+      - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" tests/run --all
+      - uses: actions/upload-artifact@v7
+        if: failure()
+        with:
+          name: nextest-all
           path: target/nextest/*/junit.xml
 
   versions:
@@ -49,19 +75,6 @@ jobs:
         with:
           name: runs-${{ matrix.server }}-${{ matrix.runtime }}
           path: lifeboat-runs
-
-  nats-cli:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 45
-    steps:
-      - uses: actions/checkout@v5
-        with:
-          persist-credentials: false
-      - name: Install the nats CLI
-        run: |
-          go install github.com/nats-io/natscli/nats@v0.5.0
-          echo "$(go env GOPATH)/bin" >>"$GITHUB_PATH"
-      - run: cargo test --locked --test lifeboat backup::nats_cli::with_the_program -- --ignored
 
   macos:
     runs-on: macos-15

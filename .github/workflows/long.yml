@@ -121,6 +121,8 @@ jobs:
         uses: taiki-e/install-action@v2
         with:
           tool: ${{ startsWith(matrix.job, 'fuzz-') && 'cargo-fuzz' || 'cargo-nextest' }}
+      - if: matrix.job == 'outages'
+        uses: mamba-org/setup-micromamba@v2
       # This step ends before the job, so that its results so far are uploaded.
       - timeout-minutes: 165
         env:
