@@ -133,7 +133,12 @@ fn anchors(text: &str) -> Vec<String> {
 
 #[test]
 fn links_between_documents_are_valid() {
-    let others = ["ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md"];
+    let others = [
+        "ARCHITECTURE.md",
+        "CHANGELOG.md",
+        "CONTRIBUTING.md",
+        "tests/README.md",
+    ];
     for document in [documents(), others.map(|name| root().join(name)).into()].concat() {
         let text = fs::read_to_string(&document).unwrap();
         let name = document.display();
