@@ -159,6 +159,7 @@ async fn the_harness_connects_to_nodes_that_require_tls() {
     write_certificates(directory.path());
     let output = Command::new(env::current_exe().unwrap())
         .arg("the_harness_connects_to_nodes_that_require_tls")
+        .arg("--include-ignored")
         .env(DIRECTORY, directory.path())
         .envs(trusting(directory.path().join("ca.pem").to_str().unwrap()))
         .output();
