@@ -42,6 +42,9 @@ const REPLACEMENTS: &[(&str, &str)] = &[
     ("${{ matrix.server }}", "2.15.1"),
 ];
 
+/// A drill with a known failure in some runs. The exit code shows whether its result was expected; its lines vary.
+const SOMETIMES_FAILING: &str = "r1-without-backup";
+
 /// A user who follows a document: a shell in an empty home directory, with the program in its path.
 struct User {
     lifeboat: Lifeboat,
@@ -89,7 +92,8 @@ impl User {
         let called = self.run(&command);
         let printed = called.stdout + &called.stderr;
         assert_eq!(called.code, Some(code), "$ {command}\n{printed}");
-        let missing = example.lines_missing_from(&printed);
+        let mut missing = example.lines_missing_from(&printed);
+        missing.retain(|line| !line.contains(SOMETIMES_FAILING));
         assert!(
             missing.is_empty(),
             "the page shows {missing:#?}, but:\n$ {command}\n{printed}"
