@@ -16,7 +16,6 @@ cases! {
     advice:
     #[ignore = "slow"]
     lost_resolver_needs_no_deletion,
-    #[ignore = "slow"]
     silent_node_is_removed_only_when_declared_lost,
     #[ignore = "slow"]
     backup_from_before_a_loss_is_restored_with_its_mirror,

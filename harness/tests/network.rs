@@ -44,7 +44,6 @@ async fn publish_isolated(client: &Client, subject: &str) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow"]
 async fn isolated_leader_is_replaced_acknowledges_nothing_and_catches_up() {
     let cluster = start(Cluster::builder().nodes(3)).await;
     let old = create_stream_with_messages(&cluster).await;

@@ -229,9 +229,8 @@ async fn metrics_name_a_link_as_typed_and_show_that_its_backup_is_missing() {
 }
 
 #[tokio::test]
-#[ignore = "slow"]
 async fn exceeded_limits_fail_the_test() {
-    let context = TestContext::start_version(1, "2.14.6").await;
+    let context = TestContext::start(1).await;
     create_streams(&context, &["A"]).await;
     let backup = back_up_account(&context);
     let limits = ["--max-age", "1ms", "--max-recovery-time", "1ms"];

@@ -4,6 +4,9 @@ use crate::verdicts::case::{BACK_UP, Case, RESTORE};
 
 const PACK: &str = r#"exec = { command = 'tar -C "$LIFEBOAT_STORE_DIR" -cf "$LIFEBOAT_WORK/b.tar" .', store = 'n1', backup = 'b' }"#;
 
+const LOSSLESS: &str = "cluster.nodes = 1\nworkload.rate = 0\nexpect.lost = 'nothing'\n\
+                        stream = [{ name = 'ORDERS', subjects = ['orders.>'] }]";
+
 /// One node with 200 messages, and no workload.
 fn orders() -> Case {
     let setup = "cluster.nodes = 1\nworkload.rate = 0\nexpect.lost = 'after-backup'\n\
@@ -57,6 +60,13 @@ table! {
             .step("exec = { command = 'rm -r $LIFEBOAT_STORE_DIR && mv $LIFEBOAT_WORK/b $LIFEBOAT_STORE_DIR', store = 'n1', restores = 'b' }")
             .step("start_all = {}")
         => passes().loses(20);
+    flipped_bit_is_found_on_the_disk:
+        Case::new(LOSSLESS)
+            .publish("ORDERS", 200)
+            .step("stop = { node = 'n1' }")
+            .step("corrupt = { node = 'n1', stream = 'ORDERS', what = 'first block', how = 'flip' }")
+            .step("start_all = {}")
+        => fails().because("damaged: stream ORDERS: the replica on n1 is damaged");
     script_gets_no_store_of_a_running_node:
         orders().step(PACK)
         => is_inconclusive().because("n1 is running; add `stop`");
