@@ -18,42 +18,22 @@ const ATTEMPTS: u32 = 3;
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// The marker of one restore. The restore responds to requests until this value is dropped.
-pub(super) struct RestoreMarker(Option<Liveness>);
+pub(super) struct RestoreMarker(Liveness);
 
 impl RestoreMarker {
-    /// Creates a marker. A sealed stream gets none, because it could not be removed again.
-    pub(super) async fn prepare(
-        connection: &Connection,
-        config: &Map<String, Value>,
-    ) -> Result<Self> {
-        if config.get("sealed") == Some(&Value::Bool(true)) {
-            return Ok(Self(None));
-        }
+    pub(super) async fn prepare(connection: &Connection) -> Result<Self> {
         let liveness = connection.start_liveness().await;
         let liveness = liveness.map_err(BackupError::request("preparing the restore"))?;
-        Ok(Self(Some(liveness)))
+        Ok(Self(liveness))
     }
 
-    pub(super) fn add_to(&self, config: &Map<String, Value>) -> Map<String, Value> {
-        let mut marked = config.clone();
-        if let Some(liveness) = &self.0 {
-            set_metadata(&mut marked, KEY, liveness.subject());
-        }
-        marked
+    pub(super) fn add_to(&self, config: &mut Map<String, Value>) {
+        set_metadata(config, KEY, self.0.subject());
     }
 
-    /// Whether the stream gets a marker.
-    pub(super) fn is_set(&self) -> bool {
-        self.0.is_some()
-    }
-
-    /// Whether a stream was created by this restore. Without a marker the answer is always yes, because the
-    /// name was free before.
+    /// Whether a stream was created by this restore.
     pub(super) fn matches(&self, config: &Value) -> bool {
-        self.0.as_ref().is_none_or(|liveness| {
-            let value = config["metadata"].get(KEY).and_then(Value::as_str);
-            value == Some(liveness.subject())
-        })
+        config["metadata"].get(KEY).and_then(Value::as_str) == Some(self.0.subject())
     }
 }
 

@@ -40,8 +40,7 @@ pub(super) struct SubjectGuard<'a> {
 }
 
 impl<'a> SubjectGuard<'a> {
-    /// Withdraws the subjects of a stream. Streams without subjects are not changed, and neither are sealed
-    /// streams, which accept no messages and no updates.
+    /// Withdraws the subjects of a stream. Streams without subjects are not changed.
     ///
     /// # Errors
     /// When clients could still publish. The stream then has its subjects.
@@ -59,7 +58,7 @@ impl<'a> SubjectGuard<'a> {
             has_placeholder: false,
             has_subjects: subjects.as_array().is_some_and(|all| !all.is_empty()),
         };
-        if !guard.has_subjects || guard.config.get("sealed") == Some(&Value::Bool(true)) {
+        if !guard.has_subjects {
             return Ok(guard);
         }
         let mut config = guard.config.clone();

@@ -54,9 +54,7 @@ pub(super) fn plan_homes(
         placement.cluster = home.cloned();
         let has_servers =
             placement.spares(call, &BTreeSet::new(), None).len() >= placement.replicas;
-        // A sealed stream would keep the temporary placement.
-        let is_sealed = stream.config.get("sealed") == Some(&Value::Bool(true));
-        stream.cluster = placement.cluster.filter(|_| has_servers && !is_sealed);
+        stream.cluster = placement.cluster.filter(|_| has_servers);
         if stream.cluster.is_none() {
             let earlier = home.map_or("an unknown cluster", String::as_str);
             moved.push(format!("{} (from {earlier})", stream.stream));

@@ -139,16 +139,9 @@ impl RestorePlan {
         {
             return;
         }
-        // A sealed stream accepts no update afterwards.
-        let is_sealed = self.config.get("sealed") == Some(&Value::Bool(true));
         let count = self.consumers.len();
-        self.lifts_consumer_limit = !is_sealed && count > 1;
-        if count > DEFAULT_MAX_CONSUMERS && is_sealed {
-            self.obstacles.push(format!(
-                "it is sealed and has {count} consumers, but servers admit {DEFAULT_MAX_CONSUMERS} by default; use --set \
-                 max_consumers={count}"
-            ));
-        } else if count >= DEFAULT_MAX_CONSUMERS {
+        self.lifts_consumer_limit = count > 1;
+        if count >= DEFAULT_MAX_CONSUMERS {
             self.notes.push(format!(
                 "its {count} consumers are restored, but servers reject new ones from {DEFAULT_MAX_CONSUMERS} on, unless \
                  default_max_consumers or the max_consumers of the stream is higher"

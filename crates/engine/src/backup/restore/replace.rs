@@ -49,8 +49,7 @@ impl RestoreJob<'_> {
             "replacing {stream}; if this process is killed, restore the existing stream with {command}"
         ));
         // A stream that another client creates in the meantime is only deleted if clients cannot publish to it.
-        let is_sealed = self.plan.config.get("sealed") == Some(&Value::Bool(true));
-        let retries = !guard.lets_clients_publish() && !is_sealed;
+        let retries = !guard.lets_clients_publish();
         let mut attempts = 0;
         let failure = loop {
             attempts += 1;

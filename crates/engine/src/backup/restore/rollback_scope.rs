@@ -39,8 +39,7 @@ pub(super) enum RollbackScope {
 /// Decides what a restore may delete after an error.
 ///
 /// The match lists every variant, so that a new one does not compile without a decision. The restore marker is an
-/// additional protection: a rollback keeps streams with another marker or none. Only sealed streams, which cannot
-/// have a marker, are deleted without that check.
+/// additional protection: a rollback keeps streams with another marker or none.
 pub(super) fn rollback_scope(error: &BackupError, stage: Stage) -> RollbackScope {
     match error {
         // Another client has the name. A server may accept two concurrent restores and reject one of them only at

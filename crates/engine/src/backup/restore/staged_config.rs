@@ -26,16 +26,13 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Unlike -1, it overrides the `default_max_consumers` of the servers.
 const NO_CONSUMER_LIMIT: i32 = i32::MAX;
 
-/// Returns the configuration to restore with. A sealed stream accepts no updates, so it gets the planned one.
+/// Returns the configuration to restore with.
 pub(super) fn staged_config(
     plan: &RestorePlan,
     marker: &RestoreMarker,
     guard: Option<&SubjectGuard<'_>>,
 ) -> Map<String, Value> {
     let mut config = plan.named_config();
-    if !marker.is_set() {
-        return config;
-    }
     // An interest stream without consumers keeps its retention: servers would remove all of its messages when the
     // retention changes to interest.
     if plan.text("retention") == Some("interest") && !plan.consumers.is_empty() {
@@ -62,7 +59,8 @@ pub(super) fn staged_config(
     if guard.is_some_and(SubjectGuard::has_placeholder) && !plan.subjects().is_empty() {
         withdraw_subjects(&mut config, &plan.stream);
     }
-    marker.add_to(&config)
+    marker.add_to(&mut config);
+    config
 }
 
 /// Waits until the sources with a temporary start have used it. Returns the keys of those that have not.

@@ -46,13 +46,7 @@ impl RestoreJob<'_> {
         mut source: UploadSource,
         guard: Option<&SubjectGuard<'_>>,
     ) -> Result<Comparison> {
-        let marker = RestoreMarker::prepare(self.connection, &self.plan.config).await?;
-        if let Some(guard) = guard
-            && !marker.is_set()
-        {
-            // A sealed stream cannot get its subjects later.
-            guard.release().await?;
-        }
+        let marker = RestoreMarker::prepare(self.connection).await?;
         let config = json!(staged_config(self.plan, &marker, guard));
         let mut attempt = 1;
         loop {
@@ -162,8 +156,7 @@ impl RestoreJob<'_> {
             if is_rolled_back && self.stop.clone().now_or_never().is_some() {
                 return Err(BackupError::Interrupted);
             }
-            // Without a marker, a stream of this restore cannot be distinguished from others next time.
-            if !self.is_retryable(&failure) || !marker.is_set() {
+            if !self.is_retryable(&failure) {
                 return Err(failure);
             }
             if attempt == MAX_ATTEMPTS {
