@@ -88,13 +88,29 @@ pub fn write_tar<W: Write + Send + 'static>(
     output: W,
     on_message: &mut dyn FnMut(&Message<'_>),
 ) -> Result<W> {
+    write_tar_with(stream, IndexFile::Written, output, on_message)
+}
+
+/// Whether a block archive gets an `index.db`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum IndexFile {
+    Written,
+    Omitted,
+}
+
+pub(crate) fn write_tar_with<W: Write + Send + 'static>(
+    stream: Stream<'_>,
+    index: IndexFile,
+    output: W,
+    on_message: &mut dyn FnMut(&Message<'_>),
+) -> Result<W> {
     let failed = || ArchiveError::io("writing the block archive");
     let mut tar = Builder::new(FrameWriter::start(output).map_err(failed())?);
     let seconds = u64::try_from(stream.made_at_ns / 1_000_000_000).unwrap_or(0);
     let mut sink = |path: &str, content: &[u8]| {
         append_file(&mut tar, seconds, path, content).map_err(failed())
     };
-    write_blocks(stream, &mut sink, on_message)?;
+    write_blocks(stream, index, &mut sink, on_message)?;
     let frames = tar.into_inner().map_err(failed())?;
     frames.finish().map_err(failed())
 }
@@ -109,15 +125,20 @@ pub fn write_directory(
     directory: &Path,
     on_message: &mut dyn FnMut(&Message<'_>),
 ) -> Result<()> {
-    write_blocks(stream, &mut directory_sink(directory), on_message)
+    let mut sink = directory_sink(directory);
+    write_blocks(stream, IndexFile::Written, &mut sink, on_message)
 }
 
 fn write_blocks(
     stream: Stream<'_>,
+    index: IndexFile,
     sink: &mut FileSink<'_>,
     on_message: &mut dyn FnMut(&Message<'_>),
 ) -> Result<()> {
     let mut writer = BlockWriter::begin(sink, stream.meta)?;
+    if index == IndexFile::Omitted {
+        writer.omit_index();
+    }
     stream.write_messages(on_message, &mut |message| writer.message(message))?;
     writer.finish_blocks(stream.state.last_seq, stream.last_time_ns)?;
     writer.consumers(stream.consumers)

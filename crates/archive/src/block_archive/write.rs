@@ -73,6 +73,11 @@ impl<'a> BlockWriter<'a> {
         })
     }
 
+    /// Leaves it to the server to build the index from the blocks.
+    pub(crate) fn omit_index(&mut self) {
+        self.index.omit();
+    }
+
     /// Adds a message. Its sequence must be higher than those of the previous messages.
     pub(crate) fn message(&mut self, message: &Message<'_>) -> Result<()> {
         let length = message.stored_bytes();

@@ -12,6 +12,7 @@ use super::backup_files::BackupFiles;
 use super::digest::{DigestWriter, MessageDigest};
 use super::error::{OfflineError, Result};
 use super::info::deleted;
+use crate::write::{IndexFile, write_tar_with};
 use crate::{
     Archive, ArchiveFormat, Consumer, Level, Message, MessageTotals, ReadCallback, Scan, Sequences,
     Stream, StreamMeta, StreamState, is_valid_name, time_text, write_message_archive, write_tar,
@@ -123,6 +124,13 @@ impl RewriteSource {
             ArchiveFormat::Block => write_tar(self.stream(), output, on_message)?,
             ArchiveFormat::Message => write_message_archive(self.stream(), output, on_message)?,
         })
+    }
+
+    /// Writes the smallest block archive: the messages, the consumers and the configuration, without an index.
+    #[doc(hidden)]
+    pub fn write_compact<W: Write + Send + 'static>(&self, output: W) -> Result<W> {
+        let written = write_tar_with(self.stream(), IndexFile::Omitted, output, &mut |_| {});
+        Ok(written?)
     }
 
     /// Writes an archive to a new file, syncs it, and compares it with this backup. Returns its scan, its SHA-256 and its

@@ -117,11 +117,14 @@ async fn restore_backup(
         return;
     }
     let connection = cluster.connection_of(stream);
+    let missing_in_backup = plan.missing.clone();
     let restored = restore_as_planned(connection, backup, plan, &options, timer, pending()).await;
     match restored {
         Ok(summary) => {
             restore_test.restored = true;
-            restore_test.checks.extend(checks_of_success(&summary));
+            restore_test
+                .checks
+                .extend(checks_of_success(&summary, &missing_in_backup));
             restore_test.notes.extend(summary.notes);
         }
         Err(error) => restore_test.checks.extend(checks_of_error(&error)),
@@ -212,8 +215,8 @@ async fn check_unreadable(stream: &StreamInput, error: &BackupError) -> Check {
     Check::fail(name, damage.unwrap_or_else(|| error.to_string()))
 }
 
-/// Returns the checks that a successful restore has passed.
-fn checks_of_success(summary: &RestoreSummary) -> [Check; 3] {
+/// Returns the checks that a successful restore has passed. `missing_in_backup` is what the check `complete` reports.
+fn checks_of_success(summary: &RestoreSummary, missing_in_backup: &[String]) -> [Check; 3] {
     let replicas: Vec<&str> = summary
         .replicas
         .iter()
@@ -245,7 +248,16 @@ fn checks_of_success(summary: &RestoreSummary) -> [Check; 3] {
         };
         Check::pass(CheckName::Consumers, detail)
     };
-    [restored(), Check::pass(CheckName::Equal, equal), consumers]
+    let mut differences = summary.missing.clone();
+    differences.retain(|text| {
+        !missing_in_backup.contains(text) && !summary.misplaced_consumers.contains(text)
+    });
+    let restored = if differences.is_empty() {
+        restored()
+    } else {
+        Check::fail(CheckName::Restored, differences.join("; "))
+    };
+    [restored, Check::pass(CheckName::Equal, equal), consumers]
 }
 
 fn restored() -> Check {

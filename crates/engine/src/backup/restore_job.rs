@@ -1,5 +1,6 @@
 //! The restore of one stream: its inputs, and the signal that stops it.
 
+use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, Shared};
 use tokio::sync::Mutex;
 
@@ -8,6 +9,7 @@ use super::error::{BackupError, Result};
 use super::options::RestoreOptions;
 use super::plan::restore_plan::RestorePlan;
 use super::plan::stream_backup::StreamBackup;
+use super::reservations::Reservations;
 use crate::jetstream::{Connection, Turn};
 
 /// Is ready when the user stops a restore.
@@ -22,6 +24,8 @@ pub(super) struct RestoreJob<'a> {
     pub(super) progress: &'a dyn Progress,
     pub(super) stop: Stop<'a>,
     pub(super) turn: &'a JobTurn,
+    /// The size limits of the streams that the same restore has created.
+    pub(super) reservations: &'a Reservations,
     /// What its comparison could not check.
     pub(super) unchecked: &'a std::sync::OnceLock<String>,
 }
@@ -52,6 +56,15 @@ impl JobTurn {
 }
 
 impl RestoreJob<'_> {
+    /// Returns the same job with another plan.
+    pub(super) fn with_plan<'a>(&'a self, plan: &'a RestorePlan) -> RestoreJob<'a> {
+        RestoreJob {
+            plan,
+            stop: self.stop.clone().boxed().shared(),
+            ..*self
+        }
+    }
+
     /// Waits until this job may add and delete streams. It does nothing if the job has the turn.
     pub(super) async fn take_turn(&self) -> Result<()> {
         let mut held = self.turn.held.lock().await;

@@ -37,6 +37,11 @@ impl RestoreMarker {
     }
 }
 
+/// Marks a stream that this process has finished once. Nothing responds for it, so the next restore can take over.
+pub(super) fn add_abandoned_marker(config: &mut Map<String, Value>) {
+    set_metadata(config, KEY, "_lifeboat.unfinished");
+}
+
 pub(super) fn set_metadata(config: &mut Map<String, Value>, key: &str, value: &str) {
     let metadata = config.entry("metadata").or_insert_with(|| json!({}));
     if !metadata.is_object() {

@@ -3,7 +3,8 @@
 //! Without a guard, messages published after the old stream was saved would be acknowledged and then deleted with
 //! it, and a controller that recreates missing streams could take the name before the backup is restored. So the
 //! subjects are withdrawn from the old stream before it is saved, and a placeholder stream has them until the new
-//! stream is ready. The placeholder rejects every message, so publishers learn that nothing was stored.
+//! stream is ready. The placeholder rejects every message, so publishers learn that nothing was stored. An account
+//! at its limits has no room for a placeholder. Its publishers get "no responders" instead.
 
 use std::time::Duration;
 
@@ -21,6 +22,9 @@ const KEY: &str = "lifeboat-replacing";
 
 /// JetStream's error number for an account whose limits have no tier for this number of replicas.
 const NO_TIER: u32 = 10120;
+
+/// JetStream's error number for an account that has as many streams as it may have.
+const TOO_MANY_STREAMS: u32 = 10027;
 
 /// How long it may take to restore the subjects of a stream.
 const UPDATE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -94,6 +98,10 @@ impl<'a> SubjectGuard<'a> {
             Ok(_) => return Ok(guard),
             // A killed restore may have left its placeholder, which has the same subjects.
             Err(_) if connection.stream_info(&name).await.is_ok() => return Ok(guard),
+            Err(error) if error.lacks_storage() || error.err_code() == Some(TOO_MANY_STREAMS) => {
+                guard.has_placeholder = false;
+                return Ok(guard);
+            }
             Err(error) => error,
         };
         guard.undo().await?;
@@ -110,11 +118,6 @@ impl<'a> SubjectGuard<'a> {
             has_placeholder: true,
             has_subjects: true,
         }
-    }
-
-    /// Whether a placeholder has the subjects, so that the new stream cannot have them yet.
-    pub(super) fn has_placeholder(&self) -> bool {
-        self.has_placeholder
     }
 
     /// Whether clients can publish to a stream with the old name in the meantime.

@@ -203,6 +203,17 @@ impl RequestError {
             )
     }
 
+    /// Whether the account or the servers have too little storage for the request.
+    pub(crate) fn lacks_storage(&self) -> bool {
+        // Of the account, of the server, of memory, and of files.
+        const EXHAUSTED: [u32; 4] = [10002, 10023, 10028, 10047];
+        const NO_SUITABLE_PEERS: u32 = 10005;
+        match self.err_code() {
+            Some(NO_SUITABLE_PEERS) => self.to_string().contains("insufficient storage"),
+            code => code.is_some_and(|code| EXHAUSTED.contains(&code)),
+        }
+    }
+
     /// Whether a retry may succeed.
     pub fn is_transient(&self) -> bool {
         self.is_interrupted() || matches!(self, Self::NoResponders { .. })

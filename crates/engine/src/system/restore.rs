@@ -12,8 +12,8 @@ use super::options::SystemRestoreOptions;
 use super::plan::SystemPlan;
 use super::progress::SystemProgress;
 use crate::backup::{
-    AccountProgress, AccountRestoreSummary, BackupError, Result, Stop, path_next_to,
-    restore_account, run_until,
+    AccountProgress, AccountRestoreSummary, BackupError, Reservations, RestoreTarget, Result, Stop,
+    path_next_to, restore_streams_of, run_until,
 };
 use crate::copies::{StreamKey, UpstreamName};
 use crate::survey::SystemConnection;
@@ -121,8 +121,27 @@ fn order(plan: &SystemPlan) -> Vec<(String, BTreeSet<String>)> {
 }
 
 async fn restore_streams(
+    plan: SystemPlan,
+    options: &SystemRestoreOptions,
+    all: &dyn AccountProgress,
+    stop: Stop<'_>,
+) -> Result<SystemRestoreSummary> {
+    // The accounts share their servers, so a stream can need the room that one of another account reserves.
+    let reservations = Reservations::default();
+    let restored = restore_batches(plan, options, &reservations, all, stop).await;
+    let missing_limits = reservations.finish().await;
+    let mut summary = restored?;
+    for limit in missing_limits {
+        let account = summary.accounts.entry(limit.account).or_default();
+        account.add_missing(&limit.stream, limit.description);
+    }
+    Ok(summary)
+}
+
+async fn restore_batches(
     mut plan: SystemPlan,
     options: &SystemRestoreOptions,
+    reservations: &Reservations,
     all: &dyn AccountProgress,
     stop: Stop<'_>,
 ) -> Result<SystemRestoreSummary> {
@@ -153,8 +172,12 @@ async fn restore_streams(
                 all,
             },
         );
-        let restored =
-            restore_account(&account.connection, batch, &own, &progress, stop.clone()).await?;
+        let target = RestoreTarget {
+            connection: &account.connection,
+            reservations: &reservations.of_account(&account.name),
+        };
+        let stop = stop.clone().boxed();
+        let restored = restore_streams_of(target, batch, &own, &progress, stop).await?;
         let total = summary.accounts.entry(account.name.clone()).or_default();
         total.restored.extend(restored.restored);
         total.failed.extend(restored.failed);

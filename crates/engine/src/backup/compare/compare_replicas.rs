@@ -45,6 +45,8 @@ pub(crate) struct Comparison {
     pub(crate) missing_messages: MissingMessages,
     /// Durable consumers that lost their position, in sentences.
     pub(crate) misplaced_consumers: Vec<String>,
+    /// Why the stream lacks its `max_bytes`, in a sentence.
+    pub(crate) missing_limit: Option<String>,
 }
 
 impl RestoreJob<'_> {

@@ -27,6 +27,12 @@ fn tier_name(replicas: u64) -> String {
     format!("R{replicas}")
 }
 
+/// Returns the usage and the limits that apply to streams with this number of replicas.
+pub(super) fn tier_of(totals: &AccountTotals, replicas: u64) -> &Usage {
+    let tier = totals.tiers.get(&tier_name(replicas));
+    tier.unwrap_or(&totals.usage)
+}
+
 /// Corrects a reported reservation. 2.10 counts -1 for each stream without `max_bytes`, and reports the sum unsigned.
 fn reserved(reported: u64) -> u64 {
     i64::try_from(reported).map_or(0, |_| reported)
@@ -131,7 +137,7 @@ impl RestorePlan {
     /// Lets the stream keep more consumers than the servers admit by default, as it does in an upgrade. A limit of its own
     /// overrides that default while it is restored.
     pub(super) fn plan_consumer_limit(&mut self, totals: &AccountTotals) {
-        let usage = (totals.tiers.get(&tier_name(self.replicas()))).unwrap_or(&totals.usage);
+        let usage = tier_of(totals, self.replicas());
         let own = self.config.get("max_consumers").and_then(Value::as_i64);
         if totals.api.level < LIMITS_CONSUMERS_SINCE
             || own > Some(0)

@@ -2,10 +2,12 @@
 
 mod account_limits;
 pub(super) mod backup_span;
+mod free_room;
 mod message_size;
 mod mqtt_state;
 pub(super) mod permissions;
 pub(super) mod placement;
+mod placement_order;
 pub(super) mod plan_account;
 pub(super) mod plan_archive;
 pub(super) mod plan_stream;
@@ -17,10 +19,12 @@ pub(super) mod search_budget;
 pub(super) mod source_position;
 pub(super) mod sourcing_consumers;
 mod store_limits;
-pub(super) mod store_probe;
+mod store_probe;
 pub(super) mod stream_backup;
 pub(super) mod surroundings;
 pub(super) mod surviving_copies;
 pub(super) mod surviving_upstreams;
 pub(super) mod target_account;
+pub(super) mod upload_form;
+mod upload_room;
 pub(super) mod upstream_history;

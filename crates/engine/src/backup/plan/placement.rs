@@ -24,9 +24,11 @@ const PEER_OFFLINE: &str = "peer offline";
 /// How long to wait for servers that are offline.
 const OFFLINE_TIMEOUT: Duration = Duration::from_secs(20);
 /// Part of the error description if a server has less room than the stream reserves.
-pub(super) const INSUFFICIENT_STORAGE: &str = "insufficient storage";
+const INSUFFICIENT_STORAGE: &str = "insufficient storage";
 /// How long the meta leader may still count the reservation of a deleted stream. Servers report once per second.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long the meta leader takes to learn of a new reservation.
+pub(crate) const USAGE_REPORT_DELAY: Duration = Duration::from_millis(1500);
 const PAUSE: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

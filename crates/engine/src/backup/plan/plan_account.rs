@@ -8,11 +8,14 @@ use futures_util::{FutureExt as _, StreamExt as _};
 
 use super::backup_span::BackupSpan;
 use super::permissions::check_permissions;
-use super::plan_stream::{describe_accounts, detect_publisher, plan_offline, plan_restore_into};
+use super::plan_stream::{
+    begin_stream_plan, describe_accounts, detect_publisher, finish_stream_plan, plan_offline,
+};
 use super::restore_plan::RestorePlan;
 use super::stream_backup::StreamBackup;
 use super::surroundings::check_surroundings;
 use super::target_account::TargetAccount;
+use super::upload_room::plan_uploads;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::options::{AccountRestoreOptions, RestoreOptions};
 use crate::copies::UpstreamName;
@@ -132,6 +135,25 @@ impl AccountPlan {
         }
     }
 
+    /// Awaits the plans of several streams, by their names. Moves those that fail to `not_restorable`.
+    async fn collect_plans(
+        &mut self,
+        plannings: Vec<(String, BoxFuture<'_, Result<PlannedStream>>)>,
+    ) -> Result<Vec<PlannedStream>> {
+        let (names, plannings): (Vec<_>, Vec<_>) = plannings.into_iter().unzip();
+        let mut results = futures_util::stream::iter(plannings).buffered(PARALLEL_READS);
+        let mut streams = Vec::new();
+        for name in names {
+            match results.next().await {
+                Some(Ok(planned)) => streams.push(planned),
+                Some(Err(error @ BackupError::Request { .. })) => return Err(error),
+                Some(Err(error)) => drop(self.not_restorable.insert(name, error)),
+                None => break,
+            }
+        }
+        Ok(streams)
+    }
+
     /// Moves streams with obstacles to `not_restorable`. Returns the others.
     fn exclude_impossible(&mut self, streams: Vec<PlannedStream>) -> Vec<PlannedStream> {
         let mut possible = Vec::new();
@@ -167,21 +189,7 @@ fn plan_account_boxed<'a>(
     Box::pin(async move {
         let (mut account, paths) = begin_plan(directory, &options.names)?;
         let target = TargetAccount::fetch(connection).await?;
-        let planning = paths.into_iter().map(|(name, path)| {
-            let planned = plan_stream(&target, path, &options.stream);
-            planned.map(|planned| (name, planned))
-        });
-        let mut planning = futures_util::stream::iter(planning).buffered(PARALLEL_READS);
-        let mut streams = Vec::new();
-        while let Some((name, planned)) = planning.next().await {
-            match planned {
-                Ok(planned) => streams.push(planned),
-                Err(error @ BackupError::Request { .. }) => return Err(error),
-                Err(error) => {
-                    account.not_restorable.insert(name, error);
-                }
-            }
-        }
+        let mut streams = plan_streams(&target, paths, &options.stream, &mut account).await?;
         let accounts = streams
             .iter()
             .filter_map(|one| describe_accounts(&one.backup, &target));
@@ -281,12 +289,34 @@ fn begin_plan(
     ))
 }
 
-async fn plan_stream(
+/// Plans the streams in these directories. Adds those that can't be planned to `account`.
+async fn plan_streams(
     target: &TargetAccount,
-    path: PathBuf,
+    paths: BTreeMap<String, PathBuf>,
     options: &RestoreOptions,
-) -> Result<PlannedStream> {
-    let backup = StreamBackup::open(&path).await?;
-    let plan = plan_restore_into(target, &backup, options).await?;
-    Ok(PlannedStream { backup, plan })
+    account: &mut AccountPlan,
+) -> Result<Vec<PlannedStream>> {
+    let beginnings = paths.into_iter().map(|(name, path)| {
+        let beginning = async move {
+            let backup = StreamBackup::open(&path).await?;
+            let plan = begin_stream_plan(target, &backup, options).await?;
+            Ok(PlannedStream { backup, plan })
+        };
+        (name, beginning.boxed())
+    });
+    let mut streams = account.collect_plans(beginnings.collect()).await?;
+    let uploads = streams.iter_mut();
+    let uploads = uploads.map(|stream| (&stream.backup, &mut stream.plan));
+    let notes = plan_uploads(target, uploads.collect(), options.if_exists).await;
+    account.notes.extend(notes);
+    streams.sort_by_key(|stream| stream.plan.upload.order);
+    let endings = streams.into_iter().map(|PlannedStream { backup, plan }| {
+        let name = plan.stream.clone();
+        let ending = async move {
+            let plan = finish_stream_plan(target, &backup, options, plan).await?;
+            Ok(PlannedStream { backup, plan })
+        };
+        (name, ending.boxed())
+    });
+    account.collect_plans(endings.collect()).await
 }

@@ -5,6 +5,7 @@ use serde_json::Value;
 
 use super::restore_plan::RestorePlan;
 use super::stream_backup::StreamBackup;
+use super::upload_form::{ArchiveChoice, SizeLimit, reservation_of};
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::Result;
 use crate::backup::overrides::Overrides;
@@ -23,6 +24,7 @@ const RESETS_CONSUMERS_SINCE: Version = Version::new(2, 14, 0);
 const KEEPS_DEAD_LETTERS_SINCE: Version = Version::new(2, 15, 0);
 
 const CONSUMERS_CHANGE: &str = "its consumers change";
+const NEEDS_LESS_ROOM: &str = "the target lacks room for the usual archive";
 
 impl RestorePlan {
     /// Whether the choices below differ between server versions. If the version is unknown, they suit every version.
@@ -194,13 +196,30 @@ impl RestorePlan {
     }
 
     /// Lets the archive be rewritten, because a consumer has changed after the choice of the format.
-    pub(super) fn rewrite_for_consumers(&mut self) {
+    pub(crate) fn rewrite_for_consumers(&mut self) {
+        self.rewrite_because(CONSUMERS_CHANGE);
+    }
+
+    /// Returns a plan whose upload needs as little room as possible without another format.
+    pub(crate) fn with_smallest_upload(&self) -> Self {
+        let mut plan = self.clone();
+        if reservation_of(plan.config.get("max_bytes")) > 0 {
+            plan.upload.form.limit = SizeLimit::Lifted;
+        }
+        if plan.format == ArchiveFormat::Block {
+            plan.upload.form.archive = ArchiveChoice::Compact;
+            plan.rewrite_because(NEEDS_LESS_ROOM);
+        }
+        plan
+    }
+
+    pub(super) fn rewrite_because(&mut self, reason: &'static str) {
         if self.rewrite_reason.is_none() && self.replicas() == 1 {
             let known = self.sources.notes().len();
             self.sources.keep_start_time(&mut self.config);
             (self.notes).extend_from_slice(&self.sources.notes()[known..]);
         }
-        self.rewrite_reason.get_or_insert(CONSUMERS_CHANGE);
+        self.rewrite_reason.get_or_insert(reason);
     }
 
     /// Whether only the replica that receives the archive knows where the sources continue.
@@ -227,7 +246,13 @@ impl RestorePlan {
         let lacks_state = |consumer: &Consumer| {
             consumer.starts_at_end() && consumer.state == ConsumerState::default()
         };
+        let archive = self.upload.form.archive;
         let reasons = [
+            (
+                archive == ArchiveChoice::Compact && self.format == ArchiveFormat::Block
+                    || archive == ArchiveChoice::Messages && self.format != scan.format,
+                NEEDS_LESS_ROOM,
+            ),
             (
                 self.format != scan.format && self.format == ArchiveFormat::Message,
                 "only a message archive restores a stream or a consumer with memory storage",

@@ -5,19 +5,24 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use semver::Version;
+use serde_json::Value;
 use tracing::debug;
 
+use super::account_limits::tier_of;
 use super::backup_span::BackupSpan;
 use super::permissions::check_permissions;
 use super::restore_plan::{Action, RestorePlan, subjects_of};
 use super::stream_backup::StreamBackup;
 use super::surroundings::check_surroundings;
 use super::target_account::TargetAccount;
+use super::upload_form::ArchiveChoice;
+use super::upload_room::plan_uploads;
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::{Result, check_name};
 use crate::backup::options::RestoreOptions;
 use crate::backup::overrides::{StoredAmount, eviction_obstacles};
 use crate::jetstream::Connection;
+use lifeboat_archive::ArchiveFormat;
 use lifeboat_archive::model::{Identity, SubjectPattern};
 use lifeboat_archive::offline::{BackupFiles, Resumption, raise_size_limit};
 
@@ -100,8 +105,42 @@ pub async fn plan_restore_into(
     backup: &StreamBackup,
     options: &RestoreOptions,
 ) -> Result<RestorePlan> {
-    let (original, overrides) = (backup.config()?, &options.overrides);
+    let mut plan = begin_stream_plan(target, backup, options).await?;
+    plan_uploads(target, vec![(backup, &mut plan)], options.if_exists).await;
+    finish_stream_plan(target, backup, options, plan).await
+}
+
+/// Plans the configuration of a stream, which decides how much room the stream needs.
+pub(super) async fn begin_stream_plan(
+    target: &TargetAccount,
+    backup: &StreamBackup,
+    options: &RestoreOptions,
+) -> Result<RestorePlan> {
     let mut plan = plan_offline(backup, options)?;
+    if plan.text("storage") == Some("memory") {
+        let version = target.version(&plan.config).await;
+        plan.choose_storage(version.as_ref(), &options.overrides);
+    }
+    let was_in_memory = backup.config()?.get("storage") == Some(&Value::from("memory"));
+    if was_in_memory && plan.text("storage") != Some("memory") {
+        raise_size_limit(&mut plan.config, plan.bytes);
+    }
+    let limits = tier_of(&target.totals, plan.replicas()).limits;
+    plan.upload.requires_max_bytes = limits.max_bytes_required;
+    Ok(plan)
+}
+
+/// Plans the archive of a stream whose upload is planned, and checks the stream against the target.
+pub(super) async fn finish_stream_plan(
+    target: &TargetAccount,
+    backup: &StreamBackup,
+    options: &RestoreOptions,
+    mut plan: RestorePlan,
+) -> Result<RestorePlan> {
+    let overrides = &options.overrides;
+    if plan.upload.form.archive == ArchiveChoice::Messages {
+        plan.format = ArchiveFormat::Message;
+    }
     let has_first_sequence =
         plan.messages > 0 && plan.config.get("first_seq").is_some_and(|first| first != 0);
     let version = match has_first_sequence || plan.depends_on_version(backup) {
@@ -109,13 +148,6 @@ pub async fn plan_restore_into(
         false => None,
     };
     plan.delays_first_sequence = has_first_sequence && version < Some(Version::new(2, 11, 0));
-    plan.choose_storage(version.as_ref(), overrides);
-    let was_in_memory = original
-        .get("storage")
-        .is_some_and(|storage| storage == "memory");
-    if was_in_memory && plan.text("storage") != Some("memory") {
-        raise_size_limit(&mut plan.config, plan.bytes);
-    }
     plan.choose_consumers(backup, version.as_ref()).await?;
     plan.choose_sources(backup, version.as_ref()).await?;
     plan.choose_format(backup, version.as_ref(), overrides);
@@ -136,6 +168,7 @@ pub async fn plan_restore_into(
         stream = plan.stream,
         action = ?plan.action,
         format = ?plan.format,
+        upload = ?plan.upload,
         rewritten = plan.rewrite_reason,
         oldest_server = version.map(|version| version.to_string()),
         "planned the restore"

@@ -5,9 +5,10 @@ use std::collections::BTreeSet;
 
 use serde_json::{Map, Value, json};
 
-use super::account_limits::exceeded_limits;
+use super::account_limits::{exceeded_limits, tier_of};
 use super::restore_plan::{Action, ExistingStream, RestorePlan};
 use super::target_account::TargetAccount;
+use super::upload_room::{describe_shortage, find_shortage_of_way_back};
 use crate::backup::overrides::Overrides;
 use crate::backup::subject_guard::restore_subjects;
 use crate::jetstream::{Connection, RequestError, RestoreTuning, StreamInfo};
@@ -17,8 +18,6 @@ use lifeboat_archive::{Consumer, ConsumerState};
 /// JetStream's error numbers that the existing stream or a placeholder causes: name in use (two numbers), too many
 /// streams, and overlapping subjects.
 const CAUSED_BY_EXISTING: [u32; 4] = [10130, 10058, 10027, 10065];
-/// JetStream's error numbers for exhausted storage. The existing stream's reservation counts for them.
-const NO_STORAGE: [u32; 4] = [10002, 10023, 10028, 10047];
 /// JetStream's error numbers for a consumer above a limit: of pending acknowledgements, of batches, and of inactivity.
 const ABOVE_LIMIT: [u32; 3] = [10121, 10125, 10153];
 /// The settings of consumers that these limits concern.
@@ -76,6 +75,13 @@ impl RestorePlan {
         plan.check_servers(target).await;
         let limits = exceeded_limits(&[&plan], &target.totals);
         plan.obstacles.extend(limits);
+        let limits = tier_of(&target.totals, plan.replicas()).limits;
+        plan.upload.requires_max_bytes = limits.max_bytes_required;
+        if plan.obstacles.is_empty()
+            && let Some(bytes) = find_shortage_of_way_back(target, &mut plan).await
+        {
+            plan.obstacles.push(describe_shortage(&plan, bytes));
+        }
         // Limits can be lowered below what a stream and its consumers have, and accounts can't read those of servers.
         if plan.obstacles.is_empty() {
             let rejection = plan.ask_server(&target.connection).await;
@@ -169,7 +175,8 @@ impl RestorePlan {
         };
         match error.err_code() {
             Some(code) if CAUSED_BY_EXISTING.contains(&code) => None,
-            Some(code) if NO_STORAGE.contains(&code) && !changes_storage => None,
+            // The reservation of the existing stream counts too.
+            _ if error.lacks_storage() && !changes_storage => None,
             _ if error.is_rejection() => Some(format!("the server rejects it: {error}")),
             _ => Some(format!(
                 "it is unknown whether the server accepts it: {error}"

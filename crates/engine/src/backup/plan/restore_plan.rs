@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use serde_json::{Map, Value};
 
+use super::upload_form::UploadPlan;
 use crate::backup::error::{BackupError, Result};
 use lifeboat_archive::model::{Retention, RetentionPolicy};
 use lifeboat_archive::offline::SourceResumption;
@@ -25,6 +26,8 @@ pub struct RestorePlan {
     pub(crate) lifts_consumer_limit: bool,
     /// Whether `first_seq` is set only after the restore, because servers 2.10 purge a stream that they load with it.
     pub(crate) delays_first_sequence: bool,
+    /// How the stream gets past the storage limits of the target.
+    pub(crate) upload: UploadPlan,
     /// The cluster in which a stream without a placement is created.
     pub(crate) cluster: Option<String>,
     /// Configuration of the restored stream.
@@ -107,6 +110,7 @@ impl RestorePlan {
             has_placeholder: false,
             lifts_consumer_limit: false,
             delays_first_sequence: false,
+            upload: UploadPlan::default(),
             cluster: None,
             format: ArchiveFormat::Block,
             rewrite_reason: None,

@@ -6,19 +6,13 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use bytesize::ByteSize;
-use lifeboat_archive::ArchiveFormat;
-use serde_json::Value;
 
 use super::placement::Placement;
 use super::restore_plan::RestorePlan;
-use super::store_probe::{all_have_room, have_room};
+use super::store_probe::{NEGLIGIBLE_BYTES, all_have_room, have_room};
 use super::target_account::TargetAccount;
+use super::upload_form::{FILE_OVERHEAD, reservation_of};
 use crate::jetstream::{RequestError, StreamInfo};
-
-/// Less than this is not worth a request to a cluster, or a note if a request fails.
-const NEGLIGIBLE_BYTES: u64 = 1 << 20;
-/// How much less a message counts in memory than in a file, at most.
-const FILE_OVERHEAD: u64 = 18;
 
 /// What servers compare with their limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -117,22 +111,18 @@ fn fullest_server(demands: &[Demand], servers: usize) -> u64 {
     added.saturating_sub(sum(demands.iter().map(|demand| demand.freed)))
 }
 
-fn max_bytes(value: Option<&Value>) -> u64 {
-    value.and_then(Value::as_u64).unwrap_or(0)
-}
-
 impl StoreCheck<'_> {
     fn has_same_storage(&self, info: &StreamInfo) -> bool {
         info.config["storage"] == self.placement.storage()
     }
 
     fn demand(&self, index: usize, plan: &RestorePlan) -> Demand {
-        let reserved = max_bytes(plan.config.get("max_bytes"));
+        let reserved = reservation_of(plan.config.get("max_bytes"));
         let in_memory = (plan.bytes).saturating_sub(plan.messages.saturating_mul(FILE_OVERHEAD));
-        let is_in_memory = plan.format == ArchiveFormat::Message;
+        let is_in_memory = self.placement.storage() == "memory";
         let existing = self.target.stream(&plan.stream);
         let existing = existing.filter(|info| self.has_same_storage(info));
-        let was_reserved = existing.map_or(0, |info| max_bytes(info.config.get("max_bytes")));
+        let was_reserved = existing.map_or(0, |info| reservation_of(info.config.get("max_bytes")));
         let was_stored = existing.map_or(0, |info| info.state.bytes);
         let (new, old) = match (self.measure, is_in_memory) {
             (Measure::Reservation, false) => (reserved, was_reserved),
@@ -161,7 +151,7 @@ impl StoreCheck<'_> {
         }
         let streams = self.target.streams.infos.iter();
         let streams = streams.filter(|info| self.has_same_storage(info));
-        let reserved = (streams.clone()).map(|info| max_bytes(info.config.get("max_bytes")));
+        let reserved = (streams.clone()).map(|info| reservation_of(info.config.get("max_bytes")));
         let stored = match self.target.connection.is_standalone() {
             true => sum(streams.map(|info| info.state.bytes)),
             false => 0,
@@ -248,8 +238,8 @@ impl StoreCheck<'_> {
             && !self.fits(demand.replicas, demand.whole).await?
         {
             plan.notes.push(format!(
-                "it only fits if the servers of the existing stream have {}, which some servers lack; otherwise the \
-                 restore fails and puts the existing stream back",
+                "it only fits if the servers of the existing stream have {}, which some servers lack; otherwise it \
+                 is restored without max_bytes",
                 self.amount(demand.added)
             ));
         }

@@ -4,17 +4,16 @@
 use serde_json::json;
 
 use super::placement::{
-    INSUFFICIENT_STORAGE, NO_SUITABLE_PEERS, NOT_CLUSTERED, Placement, create_and_delete,
-    retry_while_offline,
+    NO_SUITABLE_PEERS, NOT_CLUSTERED, Placement, create_and_delete, retry_while_offline,
 };
 use super::target_account::TargetAccount;
 use crate::jetstream::RequestError;
 
-/// JetStream's error numbers for exhausted memory and file storage, of the server or of the account.
-pub(crate) const NO_STORAGE: [u32; 2] = [10028, 10047];
 /// JetStream's error number for an invalid stream configuration.
 const INVALID_CONFIG: u32 = 10052;
-const MAX_REPLICAS: u64 = 5;
+pub(super) const MAX_REPLICAS: u64 = 5;
+/// Less than this is not worth a request to a cluster, or a note if a request fails.
+pub(super) const NEGLIGIBLE_BYTES: u64 = 1 << 20;
 
 /// Whether every server has room, without creating a stream if there are fewer than five: the request has more
 /// replicas than that, and the rejection also says whether a server lacks storage.
@@ -31,7 +30,7 @@ pub(super) async fn all_have_room(
         Ok(()) => Ok(true),
         Err(error) => match error.err_code() {
             Some(NOT_CLUSTERED) => Ok(true),
-            Some(NO_SUITABLE_PEERS) => Ok(!error.to_string().contains(INSUFFICIENT_STORAGE)),
+            Some(NO_SUITABLE_PEERS) => Ok(!error.lacks_storage()),
             // The account may not allow that many replicas.
             Some(_) => Ok(false),
             None => Err(error),
@@ -60,8 +59,8 @@ pub(super) async fn have_room(
     let is_decisive = is_standalone || target.totals.tiers.is_empty();
     match error.err_code() {
         Some(INVALID_CONFIG) if is_standalone => Ok(true),
-        Some(NO_SUITABLE_PEERS) if error.to_string().contains(INSUFFICIENT_STORAGE) => Ok(false),
-        Some(code) if NO_STORAGE.contains(&code) && is_decisive => Ok(false),
+        Some(NO_SUITABLE_PEERS) if error.lacks_storage() => Ok(false),
+        Some(_) if error.lacks_storage() && is_decisive => Ok(false),
         Some(_) | None => Err(error),
     }
 }

@@ -12,6 +12,7 @@ use super::stream_backup::StreamBackup;
 use super::surviving_copies::check_copies;
 use super::surviving_upstreams::check_upstreams;
 use super::target_account::TargetAccount;
+use super::upload_room::describe_shortage;
 use crate::backup::error::Result;
 
 /// What concerns the streams of a restore together.
@@ -47,6 +48,14 @@ pub(crate) async fn check_surroundings(
     if surroundings.exceeded_limits.is_empty() {
         (surroundings.exceeded_limits, surroundings.notes) =
             check_store_limits(target, &mut plans).await;
+    }
+    // A stream that does not fit at all has a better explanation already.
+    for plan in plans.into_iter().filter(|plan| plan.obstacles.is_empty()) {
+        if let Some(bytes) = plan.upload.shortage
+            && surroundings.exceeded_limits.is_empty()
+        {
+            plan.obstacles.push(describe_shortage(plan, bytes));
+        }
     }
     // In an account, the others are restored without such a stream, so its existing one survives.
     streams.retain(|(_, plan)| is_alone || plan.obstacles.is_empty());

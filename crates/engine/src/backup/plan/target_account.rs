@@ -23,6 +23,8 @@ pub struct TargetAccount {
     subjects: SubjectIndex,
     /// The placements that were checked, with the reason if the cluster rejects them.
     placements: Mutex<BTreeMap<Placement, Option<String>>>,
+    /// The most bytes for which all servers of a placement were found to have room.
+    pub(super) confirmed_room: Mutex<BTreeMap<Placement, u64>>,
     /// The servers that can get a stream. They are only asked if a plan depends on their versions or their number.
     servers: OnceCell<Vec<Server>>,
 }
@@ -43,6 +45,7 @@ impl TargetAccount {
             streams,
             totals,
             placements: Mutex::default(),
+            confirmed_room: Mutex::default(),
             servers: OnceCell::new(),
         })
     }
@@ -75,11 +78,6 @@ impl TargetAccount {
             _ => true,
         };
         servers.await.iter().filter(is_suitable).collect()
-    }
-
-    /// Makes plans use only what every version accepts.
-    pub(crate) fn ignore_versions(&mut self) {
-        self.servers = OnceCell::from(Vec::new());
     }
 
     /// Describes the streams whose subjects overlap with those of `stream`.

@@ -9,3 +9,4 @@ mod staged_config;
 mod upload;
 mod upload_source;
 mod verify;
+mod way_back;

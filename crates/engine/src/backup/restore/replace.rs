@@ -1,11 +1,9 @@
 //! Replaces a stream. The old stream is backed up before it is deleted, and restored if the new one fails.
 
 use std::fs;
-use std::future::pending;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use futures_util::FutureExt as _;
 use serde_json::Value;
 use time::OffsetDateTime;
 use time::macros::format_description;
@@ -14,10 +12,7 @@ use super::upload_source::UploadSource;
 use crate::backup::compare::compare_replicas::Comparison;
 use crate::backup::delete_stream::{DELETE_TIMEOUT, delete_stream};
 use crate::backup::error::{BackupError, Result};
-use crate::backup::options::{BackupOptions, IfExists, RestoreOptions};
-use crate::backup::plan::plan_stream::plan_restore_into;
-use crate::backup::plan::stream_backup::StreamBackup;
-use crate::backup::plan::target_account::TargetAccount;
+use crate::backup::options::BackupOptions;
 use crate::backup::restore_job::RestoreJob;
 use crate::backup::restore_marker::has_marker;
 use crate::backup::save::backup_stream::back_up_stream;
@@ -133,16 +128,30 @@ impl RestoreJob<'_> {
                     // Clients could not publish to this stream.
                     delete_stream(self.connection, &self.plan.stream, DELETE_TIMEOUT).await?;
                 }
-                if is_marked || has_subjects {
-                    self.upload_old(&directory, guard).await?;
+                let differences = if is_marked || has_subjects {
+                    self.put_back(&directory, guard).await?
                 } else {
                     // The old stream still exists, because it could not be deleted.
                     guard.undo().await?;
-                }
-                Ok::<_, BackupError>(mark_replaced(&directory, false)?)
+                    Vec::new()
+                };
+                mark_replaced(&directory, false)?;
+                Ok::<_, BackupError>(differences)
             };
             match restored.await {
-                Ok(()) => String::from("the old stream is back in service"),
+                Ok(differences) if differences.is_empty() => {
+                    String::from("the old stream is back in service")
+                }
+                Ok(differences) => format!(
+                    "the old stream is back in service with all its messages, but {}; it is saved as it was in {}",
+                    differences.join(", and "),
+                    directory.display()
+                ),
+                // The stream is there, and its next step is in the error.
+                Err(error) if error.is_comparison_incomplete() => format!(
+                    "the old stream was sent back ({error}); it is saved in {}",
+                    directory.display()
+                ),
                 Err(error) => format!(
                     "the old stream could not be restored either ({error}); restore it with {}",
                     self.connection.restore_command(&directory)
@@ -158,47 +167,6 @@ impl RestoreJob<'_> {
             failure: Box::new(failure),
             outcome,
         }
-    }
-
-    /// Restores the old stream. A memory stream that the target does not take is restored with file storage.
-    async fn upload_old(&self, directory: &Path, guard: &SubjectGuard<'_>) -> Result<()> {
-        let backup = StreamBackup::open(directory).await?;
-        let mut target = TargetAccount::fetch(self.connection).await?;
-        let Err(error) = self.upload_backup(&target, &backup, guard).await else {
-            return Ok(());
-        };
-        let is_in_memory = backup.config()?.get("storage") == Some(&Value::from("memory"));
-        if !is_in_memory || !matches!(error, BackupError::Request { .. }) {
-            return Err(error);
-        }
-        (self.progress).note(&format!("{error}; restoring it with file storage"));
-        target.ignore_versions();
-        self.upload_backup(&target, &backup, guard).await
-    }
-
-    async fn upload_backup(
-        &self,
-        target: &TargetAccount,
-        backup: &StreamBackup,
-        guard: &SubjectGuard<'_>,
-    ) -> Result<()> {
-        let options = RestoreOptions {
-            if_exists: IfExists::Fail,
-            tuning: self.options.tuning,
-            every_replica: self.options.every_replica,
-            ..RestoreOptions::default()
-        };
-        let plan = plan_restore_into(target, backup, &options).await?;
-        plan.check()?;
-        let job = RestoreJob {
-            backup,
-            plan: &plan,
-            options: &options,
-            stop: pending().boxed().shared(),
-            ..*self
-        };
-        let source = UploadSource::prepare(&job).await?;
-        job.upload(source, Some(guard)).await.map(drop)
     }
 }
 

@@ -8,16 +8,17 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, StreamExt as _};
-use serde_json::Value;
+use lifeboat_wait::pause_for;
 
 use super::replace::path_next_to;
-use super::restore_stream::restore_as_planned;
+use super::restore_stream::{RestoreTarget, restore_into};
 use crate::backup::account_progress::AccountProgress;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::options::{AccountRestoreOptions, RestoreOptions};
+use crate::backup::plan::placement::USAGE_REPORT_DELAY;
 use crate::backup::plan::plan_account::{AccountPlan, PlannedStream};
-use crate::backup::plan::restore_plan::{Action, RestorePlan};
-use crate::backup::plan::store_probe::NO_STORAGE;
+use crate::backup::plan::upload_form::UploadOrder;
+use crate::backup::reservations::Reservations;
 use crate::backup::restore_job::Stop;
 use crate::backup::summary::RestoreSummary;
 use crate::jetstream::Connection;
@@ -37,6 +38,15 @@ pub struct AccountRestoreSummary {
     pub elapsed: Duration,
 }
 
+impl AccountRestoreSummary {
+    /// Records what a restored stream lacks.
+    pub(crate) fn add_missing(&mut self, stream: &str, description: String) {
+        if let Some(restored) = self.restored.get_mut(stream) {
+            restored.missing.push(description);
+        }
+    }
+}
+
 /// Executes a plan from [`plan_account`](crate::backup::plan_account). When `stop` is ready, the partial streams are deleted. Streams that were
 /// already restored are kept.
 ///
@@ -49,15 +59,27 @@ pub async fn restore_account(
     progress: &dyn AccountProgress,
     stop: impl Future<Output = ()> + Send,
 ) -> Result<AccountRestoreSummary> {
-    restore_account_boxed(connection, plan, options, progress, stop.boxed().shared()).await
+    let reservations = Reservations::default();
+    let target = RestoreTarget {
+        connection,
+        reservations: &reservations,
+    };
+    let restored = restore_streams_of(target, plan, options, progress, stop.boxed()).await;
+    let missing_limits = reservations.finish().boxed().await;
+    let mut summary = restored?;
+    for limit in missing_limits {
+        summary.add_missing(&limit.stream, limit.description);
+    }
+    Ok(summary)
 }
 
-fn restore_account_boxed<'a>(
-    connection: &'a Connection,
+/// Like [`restore_account`], for one of several accounts.
+pub(crate) fn restore_streams_of<'a>(
+    target: RestoreTarget<'a>,
     plan: AccountPlan,
     options: &'a AccountRestoreOptions,
     progress: &'a dyn AccountProgress,
-    stop: Stop<'a>,
+    stop: BoxFuture<'a, ()>,
 ) -> BoxFuture<'a, Result<AccountRestoreSummary>> {
     Box::pin(async move {
         let mut options = options.clone();
@@ -67,7 +89,7 @@ fn restore_account_boxed<'a>(
         });
         let keep_old = keep_old.clone();
         let existed = keep_old.exists();
-        let restored = execute(connection, plan, &options, progress, stop).await;
+        let restored = execute(target, plan, &options, progress, stop.shared()).await;
         if !existed {
             // This only removes an empty directory. If streams were replaced, it contains their backups.
             let _removed = fs::remove_dir(&keep_old);
@@ -77,7 +99,7 @@ fn restore_account_boxed<'a>(
 }
 
 async fn execute(
-    connection: &Connection,
+    target: RestoreTarget<'_>,
     plan: AccountPlan,
     options: &AccountRestoreOptions,
     progress: &dyn AccountProgress,
@@ -94,17 +116,18 @@ async fn execute(
         summary.not_restorable.insert(name, error);
     }
     for group in plan.groups {
+        let mut orders = group.iter().map(|planned| planned.plan.upload.order);
+        let is_unordered = orders.all(|order| order == UploadOrder::Any);
+        let jobs = if is_unordered { options.jobs.max(1) } else { 1 };
         let restores = group.into_iter().map(|planned| {
             let stop = stop.clone();
             async move {
                 let name = planned.plan.stream.clone();
-                let restored =
-                    restore_planned(connection, planned, &options.stream, progress, stop);
+                let restored = restore_planned(target, planned, &options.stream, progress, stop);
                 (name, restored.await)
             }
         });
-        let mut restores =
-            futures_util::stream::iter(restores).buffer_unordered(options.jobs.max(1));
+        let mut restores = futures_util::stream::iter(restores).buffer_unordered(jobs);
         while let Some((name, restored)) = restores.next().await {
             match restored {
                 Ok(restored) => {
@@ -127,7 +150,7 @@ async fn execute(
 }
 
 async fn restore_planned(
-    connection: &Connection,
+    target: RestoreTarget<'_>,
     PlannedStream { backup, plan }: PlannedStream,
     options: &RestoreOptions,
     progress: &dyn AccountProgress,
@@ -143,24 +166,13 @@ async fn restore_planned(
         keep_old: keep_old.map(|directory| directory.join(&plan.stream)),
         ..options.clone()
     };
-    let restore = || {
-        let (plan, stop) = (plan.clone(), stop.clone());
-        restore_as_planned(connection, &backup, plan, &options, &*stream_progress, stop)
-    };
-    match restore().await {
-        Err(error) if !connection.is_standalone() && is_misplaced(&plan, &error) => {
-            stream_progress.note(&format!("{error}; trying again"));
-            restore().await
-        }
-        result => result,
+    let has_choice_of_servers = matches!(plan.upload.order, UploadOrder::ByPlacement(_));
+    let stop = stop.boxed();
+    let restored = restore_into(target, &backup, plan, &options, &*stream_progress, stop).await;
+    if has_choice_of_servers {
+        // The cluster places the next stream by the reservations that it knows.
+        target.reservations.set_all().await;
+        pause_for(USAGE_REPORT_DELAY).await;
     }
-}
-
-/// Whether a cluster chose a server without room for the stream's `max_bytes`. It learns of the reservation of the
-/// previous stream up to a second late, and may choose another server now.
-fn is_misplaced(plan: &RestorePlan, error: &BackupError) -> bool {
-    let reserves = plan.config.get("max_bytes").and_then(Value::as_u64) > Some(0);
-    let lacks_storage = matches!(error, BackupError::Request { source, .. }
-        if source.err_code().is_some_and(|code| NO_STORAGE.contains(&code)));
-    plan.action == Action::Create && reserves && lacks_storage
+    restored
 }

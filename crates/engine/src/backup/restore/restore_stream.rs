@@ -17,6 +17,7 @@ use crate::backup::options::RestoreOptions;
 use crate::backup::plan::plan_stream::plan_restore;
 use crate::backup::plan::restore_plan::{Action, RestorePlan};
 use crate::backup::plan::stream_backup::StreamBackup;
+use crate::backup::reservations::Reservations;
 use crate::backup::restore_job::{JobTurn, RestoreJob, run_until};
 use crate::backup::restore_marker::{has_marker, is_abandoned};
 use crate::backup::subject_guard::SubjectGuard;
@@ -67,11 +68,30 @@ pub async fn restore_as_planned(
     progress: &dyn Progress,
     stop: impl Future<Output = ()> + Send,
 ) -> Result<RestoreSummary> {
-    restore_as_planned_boxed(connection, backup, plan, options, progress, stop.boxed()).await
+    let reservations = Reservations::default();
+    let target = RestoreTarget {
+        connection,
+        reservations: &reservations,
+    };
+    let restored = restore_into(target, backup, plan, options, progress, stop.boxed()).await;
+    let missing_limits = reservations.finish().boxed().await;
+    let mut summary = restored?;
+    let descriptions = missing_limits.into_iter().map(|limit| limit.description);
+    summary.missing.extend(descriptions);
+    Ok(summary)
 }
 
-fn restore_as_planned_boxed<'a>(
-    connection: &'a Connection,
+/// Where streams are restored.
+#[derive(Clone, Copy)]
+pub(crate) struct RestoreTarget<'a> {
+    pub(crate) connection: &'a Connection,
+    /// The caller finishes them after the last stream, also after a failure.
+    pub(crate) reservations: &'a Reservations,
+}
+
+/// Like [`restore_as_planned`], for one of several streams.
+pub(super) fn restore_into<'a>(
+    target: RestoreTarget<'a>,
     backup: &'a StreamBackup,
     plan: RestorePlan,
     options: &'a RestoreOptions,
@@ -79,6 +99,7 @@ fn restore_as_planned_boxed<'a>(
     stop: BoxFuture<'a, ()>,
 ) -> BoxFuture<'a, Result<RestoreSummary>> {
     Box::pin(async move {
+        let connection = target.connection;
         let mut summary = RestoreSummary {
             stream: plan.stream.clone(),
             skipped: plan.action == Action::Skip,
@@ -115,6 +136,7 @@ fn restore_as_planned_boxed<'a>(
             options,
             progress,
             stop: stop.shared(),
+            reservations: target.reservations,
             unchecked: &std::sync::OnceLock::new(),
         };
         let result = execute(&job).await;
@@ -128,6 +150,7 @@ fn restore_as_planned_boxed<'a>(
         summary.missing_messages = comparison.missing_messages;
         (summary.missing).extend_from_slice(&comparison.misplaced_consumers);
         summary.misplaced_consumers = comparison.misplaced_consumers;
+        summary.missing.extend(comparison.missing_limit);
         summary.elapsed = began.elapsed();
         Ok(summary)
     })

@@ -15,6 +15,7 @@ use tokio::sync::Mutex;
 use crate::backup::Progress;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::plan::restore_plan::RestorePlan;
+use crate::backup::plan::upload_form::{SizeLimit, lift_size_limit};
 use crate::backup::restore_marker::{self, RestoreMarker, has_marker, remove_marker};
 use crate::backup::subject_guard::{SubjectGuard, restore_subjects, withdraw_subjects};
 use crate::jetstream::Connection;
@@ -44,6 +45,9 @@ pub(super) fn staged_config(
             Value::from(NO_CONSUMER_LIMIT),
         );
     }
+    if plan.upload.form.limit == SizeLimit::Lifted {
+        lift_size_limit(&mut config, plan.bytes, plan.upload.requires_max_bytes);
+    }
     if plan.delays_first_sequence {
         config.remove("first_seq");
     }
@@ -56,7 +60,7 @@ pub(super) fn staged_config(
         config.insert(String::from("max_msg_size"), Value::from(1));
     }
     // Mirrors have no subjects.
-    if guard.is_some_and(SubjectGuard::has_placeholder) && !plan.subjects().is_empty() {
+    if guard.is_some() && !plan.subjects().is_empty() {
         withdraw_subjects(&mut config, &plan.stream);
     }
     marker.add_to(&mut config);
@@ -106,10 +110,20 @@ fn release_sources(config: &mut Map<String, Value>, plan: &RestorePlan, waiting:
     }
 }
 
-/// Sets the planned configuration of a compared stream. Changes that another client has made since then are kept.
+/// What an activation does with the restore marker.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Marker {
+    Remove,
+    /// The stream gets its `max_bytes` later.
+    Keep,
+}
+
+/// Sets the planned configuration of a compared stream, except for its size limit. Changes that another client has made
+/// since then are kept.
 pub(super) async fn activate(
     connection: &Connection,
     plan: &RestorePlan,
+    marker: Marker,
     progress: &dyn Progress,
 ) -> Result<()> {
     let stream = &plan.stream;
@@ -128,7 +142,9 @@ pub(super) async fn activate(
             Err(error) => return Probe::Pending(error.to_string()),
         };
         if let Some(config) = config.as_object_mut() {
-            remove_marker(config);
+            if marker == Marker::Remove {
+                remove_marker(config);
+            }
             restore_subjects(config);
             release_sources(config, plan, &waiting);
             if config.get("max_consumers") == Some(&Value::from(NO_CONSUMER_LIMIT)) {
@@ -149,7 +165,7 @@ pub(super) async fn activate(
             }
         }
         match connection.update_stream(stream, &config).await {
-            Ok(info) if !has_marker(&info.config) => Probe::Ready(()),
+            Ok(info) if marker == Marker::Keep || !has_marker(&info.config) => Probe::Ready(()),
             Ok(_) => Probe::Pending(String::from("the restore marker is still set")),
             Err(error) => Probe::Pending(error.to_string()),
         }

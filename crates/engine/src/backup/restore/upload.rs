@@ -22,7 +22,7 @@ use super::staged_config::staged_config;
 use super::upload_source::UploadSource;
 use crate::backup::compare::compare_replicas::Comparison;
 use crate::backup::error::{BackupError, Result};
-use crate::backup::plan::placement::retry_while_offline;
+use crate::backup::plan::placement::{USAGE_REPORT_DELAY, retry_while_offline};
 use crate::backup::restore_job::RestoreJob;
 use crate::backup::restore_marker::RestoreMarker;
 use crate::backup::subject_guard::SubjectGuard;
@@ -40,8 +40,45 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(15);
 
 impl RestoreJob<'_> {
     /// Restores the stream to a free name and compares it with the backup. With a guard, the stream gets its
-    /// subjects after the comparison.
+    /// subjects after the comparison. If the target has less room than the plan expected, makes room and tries again.
     pub(super) async fn upload(
+        &self,
+        source: UploadSource,
+        guard: Option<&SubjectGuard<'_>>,
+    ) -> Result<Comparison> {
+        let mut failure = match self.upload_as_planned(source, guard).await {
+            Err(failure) if lacks_room(&failure) => failure,
+            result => return result,
+        };
+        if !self.connection.is_standalone() {
+            // The cluster may have chosen a full server, because it did not know its latest reservations yet.
+            pause_for(USAGE_REPORT_DELAY).await;
+            failure = match self.upload_again(&failure, guard).await {
+                Err(failure) if lacks_room(&failure) => failure,
+                result => return result,
+            };
+        }
+        let smallest = self.plan.with_smallest_upload();
+        let has_lifted_others = self.reservations.lift_all().await;
+        if smallest.upload.form == self.plan.upload.form && !has_lifted_others {
+            return Err(failure);
+        }
+        self.with_plan(&smallest)
+            .upload_again(&failure, guard)
+            .await
+    }
+
+    async fn upload_again(
+        &self,
+        failure: &BackupError,
+        guard: Option<&SubjectGuard<'_>>,
+    ) -> Result<Comparison> {
+        self.progress.note(&format!("{failure}; trying again"));
+        let source = self.run(UploadSource::prepare(self)).await?;
+        self.upload_as_planned(source, guard).await
+    }
+
+    async fn upload_as_planned(
         &self,
         mut source: UploadSource,
         guard: Option<&SubjectGuard<'_>>,
@@ -101,9 +138,9 @@ impl RestoreJob<'_> {
         // If this fails, the server receives nothing more either and ends the restore.
         let _aborted = transfer.abort().await;
         self.take_turn_to_roll_back().await;
-        // With a placeholder, clients cannot publish. New messages come only from sources and schedules.
-        let has_placeholder = guard.is_some_and(SubjectGuard::has_placeholder);
-        let last_sequence = match has_placeholder {
+        // With a guard, clients cannot publish. New messages come only from sources and schedules.
+        let is_guarded = guard.is_some();
+        let last_sequence = match is_guarded {
             true => u64::MAX,
             false => self.backup.last_sequence(),
         };
@@ -112,7 +149,7 @@ impl RestoreJob<'_> {
             marker,
             last_sequence,
             // The messages of a copy are not lost with it.
-            began_at: Some(began_at).filter(|_| !has_placeholder && !self.is_copy()),
+            began_at: Some(began_at).filter(|_| !is_guarded && !self.is_copy()),
             owns_name: true,
         };
         Err(partial.roll_back(failure).await)
@@ -259,6 +296,11 @@ impl RestoreJob<'_> {
             ),
         })
     }
+}
+
+/// Whether a restore was rejected for lack of storage, and has left nothing.
+fn lacks_room(failure: &BackupError) -> bool {
+    matches!(failure, BackupError::Request { source, .. } if source.lacks_storage())
 }
 
 /// Converts the error of a restore request. Distinguishes a name in use from all other failures.

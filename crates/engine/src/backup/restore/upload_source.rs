@@ -11,6 +11,7 @@ use tokio::sync::mpsc::{self, Receiver, Sender};
 
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
+use crate::backup::plan::upload_form::ArchiveChoice;
 use crate::backup::restore_job::RestoreJob;
 use lifeboat_archive::ArchiveFormat;
 use lifeboat_archive::offline::{RewriteOptions, RewriteSource};
@@ -29,6 +30,7 @@ pub(super) struct UploadSource {
 enum Data {
     File(File),
     Rewritten(Box<RewriteSource>, ArchiveFormat),
+    Compact(Box<RewriteSource>),
 }
 
 impl UploadSource {
@@ -61,10 +63,14 @@ impl UploadSource {
             what: String::from("encoding the state of the stream"),
             source: error.into(),
         })?;
+        let data = match (plan.upload.form.archive, plan.format) {
+            (ArchiveChoice::Compact, ArchiveFormat::Block) => Data::Compact(Box::new(source)),
+            (_, format) => Data::Rewritten(Box::new(source), format),
+        };
         Ok(Self {
             state,
             total: None,
-            data: Data::Rewritten(Box::new(source), plan.format),
+            data,
         })
     }
 
@@ -81,6 +87,10 @@ impl UploadSource {
                 Data::File(mut file) => output.copy(&mut file).and_then(|()| output.send_chunk()),
                 Data::Rewritten(source, format) => source
                     .write(format, output, &mut |_| {})
+                    .map_err(io::Error::other)
+                    .and_then(|mut output| output.send_chunk()),
+                Data::Compact(source) => source
+                    .write_compact(output)
                     .map_err(io::Error::other)
                     .and_then(|mut output| output.send_chunk()),
             };

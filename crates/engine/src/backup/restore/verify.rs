@@ -2,9 +2,12 @@
 
 use std::time::Instant;
 
-use super::staged_config::activate;
+use super::staged_config::{Marker, activate};
 use crate::backup::compare::compare_replicas::Comparison;
 use crate::backup::error::Result;
+use crate::backup::plan::restore_plan::Action;
+use crate::backup::plan::upload_form::SizeLimit;
+use crate::backup::reservations::Reservation;
 use crate::backup::restore_job::RestoreJob;
 use crate::backup::subject_guard::SubjectGuard;
 
@@ -26,15 +29,20 @@ impl RestoreJob<'_> {
             Ok(_) => true,
             Err(error) => error.is_comparison_incomplete() && !is_interest,
         };
-        if is_usable {
-            if let Some(guard) = guard {
-                guard.release().await?;
-            }
-            activate(self.connection, self.plan, self.progress).await?;
+        let mut missing_limit = None;
+        if let Some(guard) = guard.filter(|_| is_usable) {
+            guard.release().await?;
+        }
+        let is_new = self.plan.action == Action::Create && guard.is_none();
+        if is_new && comparison.is_ok() && misplaced.is_ok() {
+            self.activate_new().await?;
+        } else if is_usable {
+            missing_limit = self.activate_with_limit().await?;
         }
         let compared = misplaced.and_then(|misplaced_consumers| {
             Ok(Comparison {
                 misplaced_consumers,
+                missing_limit,
                 ..comparison?
             })
         });
@@ -42,5 +50,39 @@ impl RestoreJob<'_> {
             true => error.with_active_stream(),
             false => error,
         })
+    }
+
+    /// Activates a new stream. A lifted size limit stays lifted, because later streams can need the room.
+    async fn activate_new(&self) -> Result<()> {
+        let is_lifted = self.plan.upload.form.limit == SizeLimit::Lifted;
+        let marker = if is_lifted {
+            Marker::Keep
+        } else {
+            Marker::Remove
+        };
+        activate(self.connection, self.plan, marker, self.progress).await?;
+        match Reservation::of(self.connection, self.plan) {
+            Some(reservation) if is_lifted => self.reservations.add_lifted(reservation).await,
+            Some(reservation) => self.reservations.add_finished(reservation).await,
+            None => {}
+        }
+        Ok(())
+    }
+
+    /// Activates a stream for good. Returns why it lacks its size limit.
+    async fn activate_with_limit(&self) -> Result<Option<String>> {
+        // A killed restore can have lifted the limit too.
+        let can_be_lifted = self.plan.upload.form.limit == SizeLimit::Lifted
+            || self.plan.action == Action::VerifyExisting;
+        let missing_limit = match Reservation::of(self.connection, self.plan) {
+            Some(reservation) if can_be_lifted => reservation.set_or_describe().await,
+            Some(_) | None => None,
+        };
+        if let Some(description) = &missing_limit {
+            let stream = &self.plan.stream;
+            self.progress.note(&format!("{stream}: {description}"));
+        }
+        activate(self.connection, self.plan, Marker::Remove, self.progress).await?;
+        Ok(missing_limit)
     }
 }
