@@ -136,21 +136,7 @@ async fn check_stored(
     if sequences.is_empty() {
         return Ok(());
     }
-    let (connection, stream, config) = (
-        &job.guarded().await?,
-        job.plan.stream.as_str(),
-        &job.plan.config,
-    );
-    let has_ttls = config
-        .get("allow_msg_ttl")
-        .is_some_and(|allows| allows == true);
-    let hint = match has_ttls && Retention::from_config(config).age_ns.is_some() {
-        true => {
-            "; a server that loads a block older than max_age also removes its messages with `Nats-TTL: never`, so \
-                 restore with --set max_age=0"
-        }
-        false => "",
-    };
+    let (connection, stream) = (&job.guarded().await?, job.plan.stream.as_str());
     let total = sequences.len();
     let mut stored = std::pin::pin!(read_messages(connection, stream, sequences.clone()));
     let mut index = 0;
@@ -159,8 +145,7 @@ async fn check_stored(
             Ok(_) => index += 1,
             Err(error) if error.is_message_not_found() => {
                 let first = sequences.get(index).copied().unwrap_or_default();
-                let difference =
-                    format!("message {first} is missing, and up to {total} in total{hint}");
+                let difference = format!("message {first} is missing, and up to {total} in total");
                 if may_be_deleted {
                     let reason = format!("{difference}; clients may have deleted them");
                     return Err(BackupError::comparison_incomplete(stream, &reason));

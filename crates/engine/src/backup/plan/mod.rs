@@ -4,6 +4,7 @@ mod account_limits;
 pub(super) mod backup_span;
 mod free_room;
 mod message_size;
+mod message_ttls;
 mod mqtt_state;
 pub(super) mod permissions;
 pub(super) mod placement;

@@ -121,6 +121,7 @@ pub(super) async fn begin_stream_plan(
         let version = target.version(&plan.config).await;
         plan.choose_storage(version.as_ref(), &options.overrides);
     }
+    plan.keep_ignored_ttls(backup, &options.overrides).await?;
     let was_in_memory = backup.config()?.get("storage") == Some(&Value::from("memory"));
     if was_in_memory && plan.text("storage") != Some("memory") {
         raise_size_limit(&mut plan.config, plan.bytes);
@@ -151,6 +152,7 @@ pub(super) async fn finish_stream_plan(
     plan.choose_consumers(backup, version.as_ref()).await?;
     plan.choose_sources(backup, version.as_ref()).await?;
     plan.choose_format(backup, version.as_ref(), overrides);
+    plan.keep_lasting_messages(backup).await?;
     plan.plan_consumer_limit(&target.totals);
     plan.check_name(target, options.if_exists).await?;
     if plan.action == Action::Skip {

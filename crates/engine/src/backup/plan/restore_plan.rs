@@ -26,6 +26,8 @@ pub struct RestorePlan {
     pub(crate) lifts_consumer_limit: bool,
     /// Whether `first_seq` is set only after the restore, because servers 2.10 purge a stream that they load with it.
     pub(crate) delays_first_sequence: bool,
+    /// Whether `max_age` is set only after the restore, because servers would remove messages that never expire.
+    pub(crate) delays_max_age: bool,
     /// How the stream gets past the storage limits of the target.
     pub(crate) upload: UploadPlan,
     /// The cluster in which a stream without a placement is created.
@@ -110,6 +112,7 @@ impl RestorePlan {
             has_placeholder: false,
             lifts_consumer_limit: false,
             delays_first_sequence: false,
+            delays_max_age: false,
             upload: UploadPlan::default(),
             cluster: None,
             format: ArchiveFormat::Block,

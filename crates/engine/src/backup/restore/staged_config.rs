@@ -48,6 +48,9 @@ pub(super) fn staged_config(
     if plan.upload.form.limit == SizeLimit::Lifted {
         lift_size_limit(&mut config, plan.bytes, plan.upload.requires_max_bytes);
     }
+    if plan.delays_max_age {
+        config.insert(String::from("max_age"), Value::from(0));
+    }
     if plan.delays_first_sequence {
         config.remove("first_seq");
     }
@@ -158,7 +161,7 @@ pub(super) async fn activate(
             if plan.config.get("placement").is_none_or(Value::is_null) {
                 config.remove("placement");
             }
-            for field in ["retention", "first_seq"] {
+            for field in ["retention", "first_seq", "max_age"] {
                 config.extend(
                     (plan.config.get(field)).map(|value| (field.to_owned(), value.clone())),
                 );
