@@ -267,6 +267,12 @@ async fn find_change(
         && change.continuity != Continuity::Replaced
         && !previous.live().is_subset(change.baseline.live())
     {
+        // The stream can have been edited before its snapshot.
+        if change.is_snapshot
+            && let Some(config) = BackupFiles::open(&change.directory)?.config()
+        {
+            info.config = config.clone().into();
+        }
         // The messages that arrived during the backup explain evictions, even if the leader no longer responds.
         info.state.last_seq = info.state.last_seq.max(change.baseline.cursor());
         let removal = previous.removal(previous.live() - change.baseline.live());

@@ -169,7 +169,15 @@ async fn attempt(
     let removed_meanwhile = check_completeness(connection, stream, &received).await?;
     drop(link);
     let snapshot = (&mut received, removed_meanwhile);
-    let remarks = repair(connection, &before, snapshot, staging.path()).await?;
+    let mut remarks = repair(connection, &before, snapshot, staging.path()).await?;
+    if before.is_edited(connection).await {
+        if retry.repeats_after_edit() {
+            return Ok(None);
+        }
+        remarks.missing.push(String::from(
+            "it was edited during each attempt, so its messages may not fit the saved configuration",
+        ));
+    }
     let snapshot = (received, removed_meanwhile, remarks);
     let has_consumers = !retry.options.snapshot.no_consumers;
     let finished = finish(connection, &mut before, snapshot, has_consumers, staging);

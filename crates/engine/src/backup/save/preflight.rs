@@ -1,10 +1,12 @@
 //! Reads the state of a stream before its backup, and finds out afterwards what the archive lacks.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use semver::Version;
 use serde::Deserialize as _;
 use serde_json::Value;
+use tokio::time::timeout;
 
 use super::receive::ReceivedArchive;
 use crate::backup::error::{BackupError, Result};
@@ -16,6 +18,8 @@ use lifeboat_archive::{Consumer, Scan, Sequences};
 
 /// The number of lost messages after which the search for more may stop.
 const MAX_COUNTED: u64 = 1000;
+/// How long a backup that has all its messages waits for the configuration. A leader that has just died must not hold it up.
+const EDIT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The state of a stream before its backup.
 pub(super) struct SourceState {
@@ -105,6 +109,19 @@ impl SourceState {
                 self.consumers_set_back.insert(info.name.clone());
             }
         }
+    }
+
+    /// Whether the stream has another configuration by now. Its messages can then exceed the limits that were read, or be
+    /// gone for other ones. Without a response, nothing shows that.
+    pub(super) async fn is_edited(&self, connection: &Connection) -> bool {
+        let settings = |config: &Value| {
+            let mut settings = config.as_object().cloned().unwrap_or_default();
+            // Servers and controllers keep their own records there.
+            settings.remove("metadata");
+            settings
+        };
+        let current = timeout(EDIT_TIMEOUT, fetch_info(connection, self.info.name())).await;
+        matches!(current, Ok(Ok(current)) if settings(&current.config) != settings(&self.info.config))
     }
 
     /// Returns the names of the consumers.

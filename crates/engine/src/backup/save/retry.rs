@@ -15,6 +15,8 @@ const FIRST_PAUSE: Duration = Duration::from_millis(500);
 const MAX_PAUSE: Duration = Duration::from_secs(10);
 /// A consumer without a leader for this long is not waiting for an election: a node that restarts is back by then.
 const UNAVAILABLE_FOR: Duration = Duration::from_secs(30);
+/// A stream that is edited during this many attempts is saved as the last one has read it.
+const MAX_EDITS: u32 = 3;
 
 pub(super) struct RetryState {
     /// The current options. Chunks become smaller after failed transfers.
@@ -28,6 +30,8 @@ pub(super) struct RetryState {
     pub(super) has_existed: bool,
     /// Whether a snapshot was repeated because it had the names of consumers.
     pub(super) has_found_consumers: bool,
+    /// How often the stream was read again because it was edited meanwhile.
+    edits: u32,
     retries_left: u32,
     pause: Duration,
     /// When the server first failed because of a consumer, without another failure since then.
@@ -42,6 +46,7 @@ impl RetryState {
             attempts: 0,
             has_existed: false,
             has_found_consumers: false,
+            edits: 0,
             retries_left: options.retries,
             pause: FIRST_PAUSE,
             unavailable_since: None,
@@ -89,6 +94,12 @@ impl RetryState {
         debug!(stream, %error, ?pause, options = ?self.options.snapshot, "retrying the snapshot");
         self.pause = (pause * 2).min(MAX_PAUSE);
         Ok(pause)
+    }
+
+    /// Records that the stream was edited while it was read. Returns whether to read it again.
+    pub(super) fn repeats_after_edit(&mut self) -> bool {
+        self.edits += 1;
+        self.edits <= MAX_EDITS
     }
 
     fn is_permanently_unavailable(&mut self) -> bool {

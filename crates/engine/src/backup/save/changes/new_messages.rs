@@ -68,6 +68,9 @@ pub(super) async fn save_increment(
             });
             continue;
         }
+        if source.before.is_edited(connection).await {
+            return Ok(None);
+        }
         learn_from_reads(connection, info, &listing.sequences);
         let increment = (additions, added, listing.last_sequence);
         let mut summary = seal_increment(connection, source, increment, staging, target).await?;
