@@ -62,7 +62,8 @@ pub(super) async fn has_sequences(
 }
 
 /// Records the first message of a mirror, and requests a full backup if the mirror may have copied its upstream again. If that
-/// was replaced, the copy has other messages under the old sequences, and still the same last one.
+/// was replaced, the copy has other messages under the old sequences, and still the same last one. A mirror that was created
+/// again has even the same times, but can have other subjects.
 ///
 /// # Errors
 /// If the message can't be read. Only a snapshot can then show that the mirror is the same.
@@ -77,6 +78,9 @@ pub(super) async fn check_mirror(
     else {
         return Ok(());
     };
+    if previous.precedes(info.created.as_deref()) {
+        baseline.request_full_backup();
+    }
     let mut removed = previous.live().clone();
     removed.remove_range(first..);
     if !removed.is_empty() {
