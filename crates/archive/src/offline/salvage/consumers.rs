@@ -2,7 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use serde_json::{Map, Value};
+
 use super::super::consumers::{SaveReason, SavedConsumer};
+use super::retired::{Candidate, find_retired};
 use super::survey::Survey;
 use crate::model::{Retention, RetentionPolicy, SequencePair, count, filter_subjects};
 use crate::{Consumer, ConsumerState};
@@ -40,7 +43,7 @@ struct Copies {
 
 impl Consumers {
     /// `surveys` has the newest source first.
-    pub(super) fn of(surveys: &[&Survey]) -> Self {
+    pub(super) fn of(surveys: &[&Survey], stream: &Map<String, Value>) -> Self {
         let mut copies: BTreeMap<String, Copies> = BTreeMap::new();
         for (number, survey) in surveys.iter().enumerate() {
             add_source((number, survey), &mut copies);
@@ -64,9 +67,24 @@ impl Consumers {
             }));
         }
         let last = surveys.first().map_or(0, |newest| newest.last);
-        for (name, copies) in copies {
-            consumers.notes.extend(copies.describe_absence(surveys));
-            consumers.add(&name, &copies, last);
+        let candidates = copies.values().filter_map(|copies| {
+            Some(Candidate {
+                consumer: copies.config.as_ref()?,
+                holders: &copies.holders,
+            })
+        });
+        let retired = find_retired(candidates.collect(), surveys, stream);
+        for (name, copies) in &copies {
+            let Some(retirement) = retired.get(name.as_str()) else {
+                consumers.notes.extend(copies.describe_absence(surveys));
+                consumers.add(name, copies, last);
+                continue;
+            };
+            let is_lasting = !copies.config.as_ref().is_some_and(Consumer::is_short_lived);
+            if let Some(holder) = copies.holders.first().filter(|_| is_lasting) {
+                let holder = &surveys[*holder].source.path;
+                consumers.notes.push(retirement.describe(name, holder));
+            }
         }
         consumers
     }

@@ -15,6 +15,7 @@ mod plan;
 mod ranges;
 mod reading;
 mod report;
+mod retired;
 mod search;
 mod set_back;
 mod source;

@@ -58,7 +58,8 @@ pub(super) fn salvage_stream(
         report.error = Some(explain_missing_config(&newest).to_owned());
         return Ok(None);
     };
-    let (meta, mut consumers) = (&config.meta, Consumers::of(&newest));
+    let meta = &config.meta;
+    let mut consumers = Consumers::of(&newest, &meta.config);
     let consumed = Consumed {
         reached: consumers.reached,
         completed: consumers.completed(&Retention::from_config(&meta.config)),
