@@ -26,14 +26,20 @@ pub(crate) struct Resolver<'a> {
     within: Duration,
     /// The keys that may sign accounts.
     trusted: BTreeSet<String>,
-    /// The number of servers with a resolver of the type `full`. Only they list and store JWTs.
+    /// The number of servers with a resolver of the type `full` or `cache`. Both respond to lists and updates.
+    listeners: usize,
+    /// The number of those with the type `full`. Only they keep every JWT, and respond to lookups.
     stores: usize,
-    /// The accounts that any of them has.
+    /// The accounts that any store has.
     pub(crate) accounts: BTreeSet<String>,
 }
 
 fn as_json(payload: &[u8]) -> Option<Value> {
     serde_json::from_slice(payload).ok()
+}
+
+fn lookup_subject(id: &str) -> String {
+    format!("$SYS.REQ.ACCOUNT.{id}.CLAIMS.LOOKUP")
 }
 
 impl<'a> Resolver<'a> {
@@ -68,13 +74,40 @@ impl<'a> Resolver<'a> {
             lists => lists?,
         };
         let accounts = lists.iter().flat_map(|list| texts(&list["data"])).collect();
-        Ok(Some(Self {
+        let mut resolver = Self {
             system,
             within,
             trusted,
+            listeners: lists.len(),
             stores: lists.len(),
             accounts,
-        }))
+        };
+        resolver.leave_out_caches().await?;
+        Ok(Some(resolver))
+    }
+
+    /// No response names the type of its resolver, so this counts the responses to a lookup.
+    async fn leave_out_caches(&mut self) -> Result<()> {
+        let Some(id) = self.accounts.first() else {
+            return Ok(());
+        };
+        let subject = lookup_subject(id);
+        let request = Broadcast::new(&subject, "", self.within);
+        let is_complete = |responses: &[()]| responses.len() >= self.listeners;
+        let connection = &self.system.connection;
+        self.stores = match connection.gather(request, |_| Some(()), is_complete).await {
+            Err(RequestError::NoResponders(_)) => 0,
+            Ok(responses) if !responses.is_empty() => responses.len(),
+            // The lookups that need a result report the cause.
+            Ok(_) | Err(_) => return Ok(()),
+        };
+        if self.stores == 0 {
+            self.accounts.clear();
+        } else if self.stores < self.listeners {
+            // A cache can still have a JWT that the stores have lost.
+            self.accounts = self.select(self.accounts.iter(), &|_| true).await?;
+        }
+        Ok(())
     }
 
     /// Returns those of the `expected` accounts that are not listed because their JWT has expired.
@@ -137,14 +170,16 @@ impl<'a> Resolver<'a> {
         }
         let parse = |payload: &[u8]| Some(Jwt::of_account(id, &String::from_utf8_lossy(payload)));
         let copies = self
-            .ask_all(&format!("$SYS.REQ.ACCOUNT.{id}.CLAIMS.LOOKUP"), "", parse)
+            .ask_all(&lookup_subject(id), "", self.stores, parse)
             .await?;
         Ok(copies.into_iter().flatten().max_by_key(|jwt| jwt.issued_at))
     }
 
     /// Stores a JWT on all servers. They replace any other, also a newer one.
     pub(crate) async fn push(&self, jwt: &Jwt) -> Result<()> {
-        let responses = self.ask_all(UPDATE, &jwt.text, as_json).await?;
+        let responses = self
+            .ask_all(UPDATE, &jwt.text, self.listeners, as_json)
+            .await?;
         match responses
             .iter()
             .find_map(|one| one["error"]["description"].as_str())
@@ -163,9 +198,10 @@ impl<'a> Resolver<'a> {
         &self,
         subject: &str,
         body: &str,
+        servers: usize,
         parse: impl Fn(&[u8]) -> Option<T>,
     ) -> Result<Vec<T>> {
-        let is_complete = |responses: &[T]| responses.len() >= self.stores;
+        let is_complete = |responses: &[T]| responses.len() >= servers;
         let request = Broadcast::new(subject, body, self.within);
         let responses = self
             .system
