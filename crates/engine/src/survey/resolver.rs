@@ -58,7 +58,9 @@ impl<'a> Resolver<'a> {
         let texts = |list: &Value| Vec::<String>::deserialize(list).unwrap_or_default();
         let mut trusted = BTreeSet::new();
         for operator in operators {
-            trusted.extend(operator["sub"].as_str().map(str::to_owned));
+            if operator["nats"]["strict_signing_key_usage"] != true {
+                trusted.extend(operator["sub"].as_str().map(str::to_owned));
+            }
             trusted.extend(texts(&operator["nats"]["signing_keys"]));
         }
         let is_complete = |lists: &[Value]| {
