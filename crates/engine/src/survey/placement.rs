@@ -92,6 +92,7 @@ impl Placement {
             .as_ref()
             .is_none_or(|name| *name == server.cluster)
             && !has(NO_STREAMS)
+            && !server.has_too_many_assets()
             && self.tags.iter().all(meets)
             && limit.saturating_sub(used.max(reserved)) >= self.bytes
     }

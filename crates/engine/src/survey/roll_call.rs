@@ -115,6 +115,13 @@ impl Server {
         self.report["config"][name].as_str().unwrap_or_default()
     }
 
+    /// Whether it has more replicated streams and consumers than `max_ha_assets`, and so gets no further stream. The meta
+    /// group counts as one more.
+    pub(super) fn has_too_many_assets(&self) -> bool {
+        let limit = self.report["limits"]["max_ha_assets"].as_u64();
+        limit.is_some_and(|limit| limit > 0 && self.report["ha_assets"].as_u64() > Some(limit))
+    }
+
     /// Returns the used bytes, the reserved ones and the limit of its `storage` or its `memory`.
     pub(crate) fn usage(&self, kind: &str) -> [u64; 3] {
         let report = &self.report;
