@@ -16,7 +16,7 @@ pub(crate) struct Jwt {
     pub(crate) is_expired: bool,
     /// The public key of the account, or of the user's account.
     pub(crate) account: String,
-    /// Whether a user may not use all subjects.
+    /// Whether a user may not use all subjects, or has the permissions of a scoped signing key.
     pub(crate) is_restricted: bool,
 }
 
@@ -46,6 +46,11 @@ impl Jwt {
                 .as_object()
                 .is_some_and(|rules| !rules.is_empty())
         };
+        // Servers require that the JWT of a scoped user has no limits of its own. Any other user needs them to connect.
+        let has_limits = ["subs", "data", "payload"]
+            .iter()
+            .any(|limit| content[limit].as_i64().is_some_and(|limit| limit != 0));
+        let is_scoped = signed_for.is_some() && !has_limits;
         Some(Self {
             text: text.trim().to_owned(),
             name: claims["name"].as_str().unwrap_or(subject).to_owned(),
@@ -60,7 +65,7 @@ impl Jwt {
                 signed_for.unwrap_or(issuer)
             }
             .to_owned(),
-            is_restricted: has_rules("pub") || has_rules("sub"),
+            is_restricted: has_rules("pub") || has_rules("sub") || is_scoped,
         })
     }
 }

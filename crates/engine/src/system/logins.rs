@@ -9,7 +9,7 @@ use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
 
 use crate::backup::{BackupError, Result, for_each_account};
-use crate::jetstream::{ConnectSettings, Connection, KeyFile, Login, RequestError, absolute};
+use crate::jetstream::{ConnectSettings, Connection, Jwt, KeyFile, Login, RequestError, absolute};
 use crate::survey::SystemConnection;
 use lifeboat_archive::offline::LoginSource;
 
@@ -35,8 +35,32 @@ struct Candidate {
     settings: ConnectSettings,
     /// The account that its JWT names.
     claimed: Option<String>,
-    /// Of the users of an account, those with the lowest rank are tried first.
-    rank: u8,
+    rank: Rank,
+}
+
+/// The order in which the users of an account are tried.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Rank {
+    Context,
+    /// The name of its file says that it is for backups.
+    Named,
+    Unrestricted,
+    Restricted,
+    Expired,
+}
+
+impl Rank {
+    fn of_file(user: &str, jwt: &Jwt) -> Self {
+        if jwt.is_expired {
+            Self::Expired
+        } else if user.contains("backup") || user.contains("lifeboat") {
+            Self::Named
+        } else if jwt.is_restricted {
+            Self::Restricted
+        } else {
+            Self::Unrestricted
+        }
+    }
 }
 
 /// A connection whose account is known.
@@ -92,7 +116,7 @@ impl Logins {
             source,
             settings,
             claimed,
-            rank: 0,
+            rank: Rank::Context,
         });
         Ok(())
     }
@@ -115,17 +139,12 @@ impl Logins {
                 ));
                 continue;
             };
-            let is_meant = user.contains("backup") || user.contains("lifeboat");
             self.candidates.push(Candidate {
                 label,
                 source: LoginSource::CredsDir(absolute(directory).into()),
                 settings,
+                rank: Rank::of_file(&user, &jwt),
                 claimed: Some(jwt.account),
-                rank: if is_meant {
-                    1
-                } else {
-                    2 + u8::from(jwt.is_restricted)
-                },
             });
         }
         if self.candidates.len() == known {
@@ -211,7 +230,7 @@ impl Logins {
                 .open()
                 .remove(&user.label)
                 .filter(Connection::is_connected);
-            let is_chosen = known.is_some() || users.len() == 1 || user.rank == 0;
+            let is_chosen = known.is_some() || users.len() == 1 || user.rank == Rank::Context;
             match user.log_in(system, known).await {
                 Ok((id, session)) => {
                     let access = match is_chosen {
