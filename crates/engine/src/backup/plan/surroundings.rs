@@ -9,7 +9,7 @@ use super::replaced_copies::refuse_replaced_readers;
 use super::restore_plan::{Action, RestorePlan};
 use super::store_limits::check_store_limits;
 use super::stream_backup::StreamBackup;
-use super::surviving_copies::check_copies;
+use super::surviving_copies::{check_copies, describe_other_domains};
 use super::surviving_upstreams::check_upstreams;
 use super::target_account::TargetAccount;
 use super::upload_room::describe_shortage;
@@ -67,6 +67,9 @@ pub(crate) async fn check_surroundings(
     streams.retain(|(_, plan)| is_alone || plan.obstacles.is_empty());
     let unknown = check_copies(target, &mut streams).await;
     surroundings.notes.extend(unknown);
+    let plans = streams.iter().map(|(_, plan)| &**plan);
+    let unchecked = describe_other_domains(target, plans);
+    surroundings.notes.extend(unchecked);
     check_mqtt_state(target, streams.into_iter().map(|(_, plan)| plan)).await;
     Ok(surroundings)
 }

@@ -90,6 +90,24 @@ pub(super) async fn check_copies(
     })
 }
 
+/// Describes the harm to sources in other domains, which no request of this restore can find.
+pub(super) fn describe_other_domains<'a>(
+    target: &TargetAccount,
+    mut plans: impl Iterator<Item = &'a RestorePlan>,
+) -> Option<String> {
+    let domain = target.origin.domain.as_deref();
+    let domain = domain.filter(|domain| !domain.is_empty())?;
+    let can_repeat = target.totals.api.level >= IDENTITIES_SINCE_LEVEL
+        && plans.any(|plan| plan.sends_messages() && plan.messages > 0);
+    can_repeat.then(|| {
+        format!(
+            "streams outside of domain {domain} are not checked: one that sources a restored stream copies its messages a \
+             second time. Before the restore, set opt_start_seq of that source to the first sequence that it lacks. If it \
+             is too late for that, back up that stream, delete it and create it again"
+        )
+    })
+}
+
 /// Like [`check_copies`], for one copy in another account.
 pub(crate) async fn check_foreign_copy(
     target: &TargetAccount,
