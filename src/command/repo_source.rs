@@ -20,6 +20,8 @@ use lifeboat_archive::model::{NameFilter, SystemFilter};
 
 /// A backup that keeps running adds a point at least twice in this time.
 const MAX_PAUSE: Duration = Duration::from_secs(600);
+/// The label of an incident from before which a stream is taken. Nothing is restored yet when it is printed.
+const TO_UNDO: &str = "to undo";
 
 /// An ordinary backup. An exported one is removed when this is dropped.
 pub(super) struct Source {
@@ -215,7 +217,7 @@ pub(super) async fn export_system(
         .await?;
     ui::status(&system_point_text(&export.point));
     let label = if from.at == Some(Moment::LastGood) {
-        "undone"
+        TO_UNDO
     } else {
         "warning"
     };
@@ -249,13 +251,13 @@ async fn announce_choice(
     }
     let mut incidents = catalog.incidents().await?;
     incidents.retain(|one| names.matches(&one.stream));
-    let undone = match moment {
+    let to_undo = match moment {
         Some(Moment::LastGood) => catalog.incidents_to_undo(names).await?,
         _ => Vec::new(),
     };
     for incident in incidents.iter().filter(|one| one.point <= point.number) {
-        let label = if undone.contains(incident) {
-            "undone"
+        let label = if to_undo.contains(incident) {
+            TO_UNDO
         } else {
             "warning"
         };
