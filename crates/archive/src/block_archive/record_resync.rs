@@ -49,6 +49,13 @@ impl Head {
         (RECORD_BYTES..=MAX_RECORD_BYTES).contains(&self.length)
     }
 
+    /// Whether it is likely the head of the next record, although no hash confirms that. Damage in an encrypted block
+    /// gives random bytes, which can have a valid length and a plausible time.
+    fn likely_follows(self, last: Stamp) -> bool {
+        let sequence = self.stamp.sequence & !(ERASED | TOMBSTONE);
+        self.can_follow(last) && sequence.saturating_sub(last.sequence) < USUAL_SEQUENCES
+    }
+
     /// Whether a server can have written it after the message `last`.
     fn can_follow(self, last: Stamp) -> bool {
         let Stamp { sequence, time_ns } = self.stamp;
@@ -202,8 +209,8 @@ impl<'a, 'p> IntactRecords<'a, 'p> {
         let declared = head.map(|head| start + head.length);
         let is_boundary =
             declared.is_some_and(|end| end == self.block.len() || self.intact_at(end).is_some());
-        let covered =
-            declared.filter(|_| is_boundary || head.is_some_and(|head| head.can_follow(self.last)));
+        let is_likely = head.is_some_and(|head| head.likely_follows(self.last));
+        let covered = declared.filter(|_| is_boundary || is_likely);
         let mut next = self.next_run(start + 1);
         while let Some((at, run)) = next {
             self.length = self.repaired_length(start, at);
@@ -411,6 +418,15 @@ mod tests {
         }
         starts.push(block.len());
         (block, starts)
+    }
+
+    #[test]
+    fn random_bytes_that_look_like_a_long_record_do_not_hide_the_rest() {
+        let (mut block, _) = block(0, 0);
+        block[..4].copy_from_slice(&0x0123_4567_u32.to_le_bytes());
+        block[4..12].copy_from_slice(&0x2b7e_1516_28ae_d2a6_u64.to_le_bytes());
+        let sequences = read(&block).into_iter().map(|(sequence, ..)| sequence);
+        assert_eq!(Vec::from_iter(sequences), [2, 3, 4, 5]);
     }
 
     #[test]
