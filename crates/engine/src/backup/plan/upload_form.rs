@@ -74,6 +74,16 @@ pub(crate) struct UploadPlan {
     pub(crate) shortage: Option<u64>,
 }
 
+/// What a message archive is to a stream that lacks room for its usual form.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum MessageArchive {
+    Unsupported,
+    /// Servers load a block archive several times faster.
+    LastResort,
+    /// The stream should keep its `max_bytes`: its account requires one, or the cluster chooses its servers by it.
+    Preferred,
+}
+
 /// Returns the `max_bytes` of a configuration, or 0 without one.
 pub(crate) fn reservation_of(max_bytes: Option<&Value>) -> u64 {
     max_bytes.and_then(Value::as_u64).unwrap_or(0)
@@ -173,7 +183,11 @@ impl StreamSize {
 
     /// Returns the forms to try if the usual one lacks room, best first. `limit` is [`SizeLimit::Lifted`] if other streams
     /// need the room that this one would reserve.
-    pub(super) fn smaller_forms(&self, limit: SizeLimit, takes_messages: bool) -> Vec<UploadForm> {
+    pub(super) fn smaller_forms(
+        &self,
+        limit: SizeLimit,
+        messages: MessageArchive,
+    ) -> Vec<UploadForm> {
         use ArchiveChoice::{Compact, Messages, Usual};
         use SizeLimit::{Lifted, Planned};
         // If every stream has a reservation, a message archive needs no more than that.
@@ -186,11 +200,11 @@ impl StreamSize {
             return vec![UploadForm::new(Usual, limit)];
         }
         let blocks = [Usual, Compact].map(|archive| UploadForm::new(archive, Lifted));
-        let messages = takes_messages.then_some(UploadForm::new(Messages, limit));
-        if self.requires_max_bytes {
-            messages.into_iter().chain(blocks).collect()
-        } else {
-            blocks.into_iter().chain(messages).collect()
+        let message_form = [UploadForm::new(Messages, limit)];
+        match messages {
+            MessageArchive::Unsupported => blocks.to_vec(),
+            MessageArchive::LastResort => [&blocks[..], &message_form].concat(),
+            MessageArchive::Preferred => [&message_form[..], &blocks].concat(),
         }
     }
 }
@@ -204,9 +218,10 @@ fn file_size(config: &Map<String, Value>) -> u64 {
 mod tests {
     use serde_json::json;
 
+    use super::MessageArchive::{LastResort, Preferred, Unsupported};
     use super::*;
 
-    fn rooms(requires_max_bytes: bool, takes_messages: bool) -> Vec<u64> {
+    fn rooms(requires_max_bytes: bool, messages: MessageArchive) -> Vec<u64> {
         let size = StreamSize {
             reserved: 1200,
             stored: 1000,
@@ -215,17 +230,17 @@ mod tests {
             is_in_memory: false,
             requires_max_bytes,
         };
-        let smaller = size.smaller_forms(SizeLimit::Planned, takes_messages);
+        let smaller = size.smaller_forms(SizeLimit::Planned, messages);
         let forms = [UploadForm::default()].into_iter().chain(smaller);
         forms.map(|form| size.room(form)).collect()
     }
 
     #[test]
     fn a_block_archive_needs_room_beside_the_reservation() {
-        assert_eq!(rooms(false, false), [2300, 1101, 1011]);
-        assert_eq!(rooms(false, true), [2300, 1101, 1011, 1200]);
-        assert_eq!(rooms(true, false), [2300, 2100, 2010]);
-        assert_eq!(rooms(true, true), [2300, 1200, 2100, 2010]);
+        assert_eq!(rooms(false, Unsupported), [2300, 1101, 1011]);
+        assert_eq!(rooms(false, LastResort), [2300, 1101, 1011, 1200]);
+        assert_eq!(rooms(true, Unsupported), [2300, 2100, 2010]);
+        assert_eq!(rooms(true, Preferred), [2300, 1200, 2100, 2010]);
     }
 
     #[test]

@@ -18,7 +18,7 @@ use super::restore_plan::RestorePlan;
 use super::store_probe::NEGLIGIBLE_BYTES;
 use super::stream_backup::StreamBackup;
 use super::target_account::TargetAccount;
-use super::upload_form::{SizeLimit, StreamSize, UploadForm, UploadOrder};
+use super::upload_form::{MessageArchive, SizeLimit, StreamSize, UploadForm, UploadOrder};
 use crate::backup::options::IfExists;
 use crate::jetstream::StreamInfo;
 
@@ -132,6 +132,18 @@ async fn plan_group(store: Store<'_>, mut uploads: Vec<Upload<'_>>) -> Option<St
         };
         let fit = upload.fit(store, limit, &reserved).await;
         upload.record(&fit);
+        if limit == SizeLimit::Planned
+            && upload.plan.upload.form.limit == SizeLimit::Lifted
+            && store
+                .choice_of_servers(upload.plan.replicas())
+                .await
+                .is_some()
+        {
+            upload.plan.notes.push(String::from(
+                "it gets its max_bytes after the upload, and it is unknown whether the cluster accepts that: its meta \
+                 leader may need as much room itself",
+            ));
+        }
         // With a choice of servers, it is unknown which of them the reservation concerns.
         if choice.is_none() {
             let total = reserved.entry(upload.plan.replicas()).or_default();
@@ -289,9 +301,19 @@ impl Upload<'_> {
         {
             return Fit::Confirmed(UploadForm::default());
         }
-        let takes_messages = version >= Some(MESSAGE_ARCHIVES_SINCE);
+        let has_choice = store
+            .choice_of_servers(self.plan.replicas())
+            .await
+            .is_some();
+        let messages = if version < Some(MESSAGE_ARCHIVES_SINCE) {
+            MessageArchive::Unsupported
+        } else if self.requires_max_bytes() || (has_choice && limit == SizeLimit::Planned) {
+            MessageArchive::Preferred
+        } else {
+            MessageArchive::LastResort
+        };
         let mut least = u64::MAX;
-        for form in self.size.smaller_forms(limit, takes_messages) {
+        for form in self.size.smaller_forms(limit, messages) {
             let bytes = self.size.room(form);
             if bytes >= least {
                 continue;

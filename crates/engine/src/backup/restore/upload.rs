@@ -23,6 +23,7 @@ use super::upload_source::UploadSource;
 use crate::backup::compare::compare_replicas::Comparison;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::plan::placement::{USAGE_REPORT_DELAY, retry_while_offline};
+use crate::backup::plan::upload_form::SizeLimit;
 use crate::backup::restore_job::RestoreJob;
 use crate::backup::restore_marker::RestoreMarker;
 use crate::backup::subject_guard::SubjectGuard;
@@ -83,6 +84,11 @@ impl RestoreJob<'_> {
         mut source: UploadSource,
         guard: Option<&SubjectGuard<'_>>,
     ) -> Result<Comparison> {
+        let is_lifted = self.plan.upload.form.limit == SizeLimit::Lifted;
+        if is_lifted && guard.is_some() && !self.connection.is_standalone() {
+            // The stream goes to the emptiest servers, so the meta leader has to know of the room that the old one has left.
+            pause_for(USAGE_REPORT_DELAY).await;
+        }
         let marker = RestoreMarker::prepare(self.connection).await?;
         let config = json!(staged_config(self.plan, &marker, guard));
         let mut attempt = 1;
