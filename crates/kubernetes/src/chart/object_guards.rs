@@ -222,3 +222,33 @@ impl Check<'_> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn refused_places(pod: &Value) -> Vec<String> {
+        let object =
+            json!({ "apiVersion": "v1", "kind": "Pod", "metadata": { "name": "p" }, "spec": pod });
+        let refusals = check_objects(&Objects(vec![object]), "drill", &Storage::default());
+        refusals.into_iter().map(|refusal| refusal.place).collect()
+    }
+
+    #[test]
+    fn refuses_pods_that_reach_their_node() {
+        let container = |privileged| json!([{ "securityContext": { "privileged": privileged } }]);
+        let confined = json!({ "containers": container(false) });
+        assert_eq!(refused_places(&confined), [""; 0]);
+        for (pod, field) in [
+            (json!({ "containers": container(true) }), "privileged"),
+            (json!({ "initContainers": container(true) }), "privileged"),
+            (json!({ "hostNetwork": true }), "hostNetwork"),
+            (json!({ "volumes": [{ "hostPath": {} }] }), "hostPath"),
+        ] {
+            let places = refused_places(&pod);
+            assert!(places.concat().contains(field), "{pod}: {places:?}");
+        }
+    }
+}
