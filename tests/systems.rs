@@ -350,3 +350,34 @@ cases! {
     #[ignore = "slow"]
     source_of_a_queue_resumes_as_advised,
 }
+
+cases! {
+    deployments:
+    #[ignore = "slow"]
+    cache_resolver_does_not_hide_the_jwts,
+    scoped_and_expired_users_do_not_use_up_the_attempts,
+    jwt_of_an_operator_with_strict_keys_is_not_pushed,
+    #[ignore = "slow"]
+    server_at_its_limit_of_assets_is_no_spare,
+    restore_in_a_domain_warns_of_sources_in_others,
+}
+
+cases! {
+    room:
+    stream_that_reserves_most_of_its_store_returns,
+    stream_that_does_not_get_its_limit_is_reported,
+    #[ignore = "slow"]
+    next_restore_sets_the_limit_that_a_killed_one_has_lifted,
+    stream_that_could_not_be_put_back_is_not_replaced,
+    rejected_stream_is_put_back_in_a_simpler_form,
+    #[ignore = "slow"]
+    accounts_that_share_a_full_store_return,
+    #[ignore = "slow"]
+    streams_that_fit_a_cluster_in_few_orders_return,
+}
+
+cases! {
+    interference:
+    point_has_the_limits_that_were_set_during_its_round,
+    restore_fails_if_a_message_vanishes_before_the_comparison,
+}

@@ -12,6 +12,7 @@ mod eviction;
 mod hidden;
 mod interrupted;
 mod killed;
+mod lifetimes;
 mod model;
 mod nats_cli;
 mod parallel;

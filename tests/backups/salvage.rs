@@ -4,6 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use lifeboat_harness::{Cluster, StoreArea};
+use rstest::rstest;
 use serde_json::{Value, json};
 
 use crate::support::context::{STREAM, TIMEOUT, TestContext};
@@ -431,6 +432,39 @@ async fn an_older_disk_announces_what_it_brings_back() {
             .unwrap()
             .contains("added")
     );
+}
+
+#[rstest]
+#[case::with_new_jobs(20)]
+#[case::without_new_jobs(0)]
+#[tokio::test]
+async fn a_work_queue_gets_only_the_worker_that_has_replaced_the_saved_one(#[case] new_jobs: u64) {
+    let context = TestContext::start(1).await;
+    let queue = json!({ "retention": "workqueue" });
+    context.create_stream(STREAM, 1, &queue).await;
+    let add_worker = async |name: &str| {
+        let config = json!({ "durable_name": name, "ack_policy": "explicit" });
+        let created = context.connection.create_consumer(STREAM, &config).await;
+        created.unwrap();
+    };
+    add_worker("worker-v1").await;
+    context.publish_bulk(STREAM, 20, 10).await;
+    context.back_up(STREAM, "nightly").await;
+    let deletion = format!("CONSUMER.DELETE.{STREAM}.worker-v1");
+    context.api(&deletion, &json!({})).await.unwrap();
+    add_worker("worker-v2").await;
+    context.publish_bulk(STREAM, new_jobs, 10).await;
+    copy_disk(&context, "disk").await;
+
+    let saved = salvage(&context, "disk nightly --out saved", 0);
+    let notes = saved["notes"].to_string();
+    assert!(notes.contains("worker-v1 is from nightly"), "{notes}");
+    let target = TestContext::start(1).await;
+    let backup = context.path(saved["directory"].as_str().unwrap());
+    assert_eq!(target.restore(&backup, None).await.messages, 20 + new_jobs);
+    let listing = format!("CONSUMER.NAMES.{STREAM}");
+    let names = target.api(&listing, &json!({})).await.unwrap();
+    assert_eq!(names["consumers"], json!(["worker-v2"]));
 }
 
 #[tokio::test]

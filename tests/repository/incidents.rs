@@ -115,6 +115,9 @@ async fn a_purge_is_undone_and_the_backups_continue() {
     context.add_point();
     context.connection.purge_stream("S", 2).await.unwrap();
     assert_eq!(context.add_point()["incidents"][0]["lost_messages"], 3);
+    let dry_run = "restore stream S --at last-good --if-exists replace --dry-run";
+    let plan = context.run(dry_run, 0).stderr;
+    assert!(plan.contains("to undo: stream S has lost 3"), "{plan}");
     context.run("restore stream S --at 1 --if-exists replace", 0);
     let result = context.add_point();
     assert_eq!(result["point"]["added_messages"], 5);

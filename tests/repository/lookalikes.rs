@@ -189,3 +189,22 @@ async fn a_consumer_shows_that_a_stream_with_a_new_creation_time_is_the_same() {
     assert!(!findings.contains("messages-gone"), "{findings}");
     assert_eq!(context.add_point()["incidents"], json!([]));
 }
+
+#[tokio::test]
+async fn a_mirror_that_was_created_again_is_saved_with_its_new_subjects() {
+    let context = RepoContext::start(1).await;
+    context.create_stream("S", 1, &json!({})).await;
+    context.publish_bulk("S", 5, 10).await;
+    let mut saved = None;
+    for transforms in [json!([]), json!([{ "src": "S.>", "dest": "eu.>" }])] {
+        let mirror = json!({ "name": "S", "subject_transforms": transforms });
+        let config = json!({ "subjects": [], "mirror": mirror });
+        context.create_stream("COPY", 1, &config).await;
+        context.wait_messages("COPY", 5).await;
+        assert_eq!(context.add_point()["incidents"], json!([]));
+        saved = Some(context.content("COPY").await.messages);
+        context.delete_stream("COPY").await;
+    }
+    context.run("restore stream COPY --at latest", 0);
+    assert_eq!(Some(context.content("COPY").await.messages), saved);
+}

@@ -50,11 +50,15 @@ class Key:
         """Returns the file of a new user of this account."""
         user = Key("user")
         jwt = self.issue(user, "backup", UNLIMITED | (permissions or {}))
-        blocks = {"NATS USER JWT": jwt, "USER NKEY SEED": user.seed}
-        return "".join(
-            f"-----BEGIN {name}-----\n{text}\n------END {name}------\n\n"
-            for name, text in blocks.items()
-        )
+        return credentials_file(jwt, user)
+
+
+def credentials_file(jwt: str, user: Key) -> str:
+    blocks = {"NATS USER JWT": jwt, "USER NKEY SEED": user.seed}
+    return "".join(
+        f"-----BEGIN {name}-----\n{text}\n------END {name}------\n\n"
+        for name, text in blocks.items()
+    )
 
 
 def limits(has_jetstream: bool) -> Json:

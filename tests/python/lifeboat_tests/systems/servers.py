@@ -76,6 +76,7 @@ class Servers(contextlib.AsyncExitStack):
         self.processes = {n: Server(self, directory, n, version) for n in self.nodes}
         self.routes = {node: reserve_port(self) for node in self.nodes}
         self.jetstream: Json = {}
+        self.extra_config: Json = {}
         self.has_full_resolver = True
         self.clusters = dict.fromkeys(self.nodes, "c")
         self.gateways = {node: reserve_port(self) for node in self.nodes}
@@ -102,7 +103,7 @@ class Servers(contextlib.AsyncExitStack):
         links = (link for link in self.links if link[0] == name)
         return [(link[1], *one) for link in links for one in sharing(*link)]
 
-    def issue(self, name: str, age: int = 0) -> str:
+    def issue(self, name: str, age: int = 0, extra: Json | None = None) -> str:
         exports = [{"type": kind, "subject": s} for kind, s in self.exports(name)]
         imports = [
             {"type": k, "account": self.keys[a].public, "subject": s}
@@ -110,7 +111,7 @@ class Servers(contextlib.AsyncExitStack):
             for a, k, s, local in self.imports(name)
         ]
         content: Json = {"exports": exports, "imports": imports}
-        content |= {"limits": limits(name != "sys")}
+        content |= {"limits": limits(name != "sys")} | (extra or {})
         return self.operator.issue(self.keys[name], name, content, age)
 
     def account_config(self, name: str) -> Json:
@@ -162,7 +163,7 @@ class Servers(contextlib.AsyncExitStack):
         else:
             config["system_account"] = "sys"
             config["accounts"] = {name: self.account_config(name) for name in self.keys}
-        server.configure(config)
+        server.configure(config | self.extra_config)
         server.start()
 
     async def start(self, pushes: bool = True) -> None:
