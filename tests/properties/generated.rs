@@ -14,6 +14,23 @@ fn generated_lives_are_restored_to_states_that_they_had() {
     run_python("generated.lives --seed 1 --cases 20 --jobs 1");
 }
 
+#[test]
+fn a_few_full_accounts_are_restored_and_replaced() {
+    run_python("generated.full_accounts --seed 1 --cases 3 --jobs 1 --rejections 0");
+}
+
+#[test]
+#[ignore = "slow"]
+fn generated_full_accounts_are_restored_and_replaced() {
+    run_python("generated.full_accounts --seed 2 --cases 12 --jobs 2 --rejections 0");
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_replacement_leaves_a_whole_stream_whichever_request_is_rejected() {
+    run_python("generated.full_accounts --seed 1 --only 1 --rejections 1000");
+}
+
 mod needs_s3 {
     use super::run_python;
 
