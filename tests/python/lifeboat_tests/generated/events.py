@@ -20,9 +20,13 @@ DISASTERS = (
     "delete",
     "wipe",
     "forget",
+    "replace_worker",
+    "transform_copy",
     "roll_back",
     "boot_old_disk",
 )
+# The limit that an edit changes, and its values.
+LIMITS = {"RING": ("max_msgs", [4, 8, 12]), "KEYS": ("max_msgs_per_subject", [1, 2])}
 
 
 @dataclass
@@ -69,10 +73,14 @@ class Events:
         if name != "COPY":
             self._add_consumer(account, name)
 
-    def _add_consumer(self, account: str, name: str) -> None:
-        config = {"durable_name": "pull", "ack_policy": "explicit"}
+    def _add_consumer(self, account: str, name: str, consumer: str = "pull") -> None:
+        config = {"durable_name": consumer, "ack_policy": "explicit"}
         body = {"stream_name": name, "config": config}
-        self.system.clients[account].request(f"CONSUMER.CREATE.{name}.pull", body)
+        self.system.clients[account].request(f"CONSUMER.CREATE.{name}.{consumer}", body)
+
+    def _consumer_of(self, name: str) -> str:
+        """A stream has at most one."""
+        return next(iter(self.system.clients[OWN].read_consumers(name)), "pull")
 
     def _publish(self, account: str, name: str) -> None:
         client = self.system.clients[account]
@@ -120,9 +128,10 @@ class Events:
 
     def consume(self) -> None:
         client, name = self._choose(OWN, "COPY")
-        pending = client.request(f"CONSUMER.INFO.{name}.pull").get("num_pending", 0)
+        consumer = f"{name}.{self._consumer_of(name)}"
+        pending = client.request(f"CONSUMER.INFO.{consumer}").get("num_pending", 0)
         for _ in range(min(pending, self.rng.choice([2, 4, 100]))):
-            client.send(f"$JS.API.CONSUMER.MSG.NEXT.{name}.pull", b"1", {})
+            client.send(f"$JS.API.CONSUMER.MSG.NEXT.{consumer}", b"1", {})
             client.send(client.receive()[1], b"+ACK", {})
             client.receive()
         # Servers remove a job, and write a position, after the confirmation.
@@ -132,6 +141,10 @@ class Events:
         client, name = self._choose(OWN)
         config = client.request(f"STREAM.INFO.{name}")["config"]
         config["description"] = self._unique(OWN)
+        if name in LIMITS:
+            limit, values = LIMITS[name]
+            config[limit] = self.rng.choice(values)
+            self.log[-1] += f", {limit} {config[limit]}"
         client.request(f"STREAM.UPDATE.{name}", config)
 
     def create(self) -> None:
@@ -165,9 +178,26 @@ class Events:
     def forget(self) -> None:
         """Deletes a consumer, and often creates it again."""
         client, name = self._choose(OWN, "COPY")
-        client.request(f"CONSUMER.DELETE.{name}.pull")
+        client.request(f"CONSUMER.DELETE.{name}.{self._consumer_of(name)}")
         if self.rng.random() < 0.5:
             self._add_consumer(OWN, name)
+
+    def replace_worker(self) -> None:
+        """Gives the work queue a consumer with a new name."""
+        if "JOBS" in self.system.names(OWN):
+            client = self.system.clients[OWN]
+            client.request(f"CONSUMER.DELETE.JOBS.{self._consumer_of('JOBS')}")
+            self._add_consumer(OWN, "JOBS", self._unique("pull"))
+
+    def transform_copy(self) -> None:
+        """Creates the mirror again. It has the same messages, with other subjects."""
+        client, prefix = self.system.clients[OWN], self._unique(OWN)
+        client.request("STREAM.DELETE.COPY")
+        transforms = [{"src": "RING.>", "dest": f"{prefix}.>"}]
+        mirror = {"name": "RING", "subject_transforms": transforms}
+        config = {"name": "COPY", "description": prefix, "mirror": mirror}
+        client.request("STREAM.CREATE.COPY", config)
+        self._wait_for_copy(OWN)
 
     def wipe(self) -> None:
         """As in a cluster, the stream returns empty, with its creation time."""

@@ -52,12 +52,12 @@ class Properties:
     last_good: set[int] = field(default_factory=set)
     compared: int = 0
 
-    def restore(self, source: str) -> tuple[Json, States] | None:
+    def restore(self, source: str, *refusals: int) -> tuple[Json, States] | None:
         system = self.events.system
         system.clear_target()
         result = system.call(f"restore account {source}", TARGET)
         self.events.log[-1] += f"; restore {source}: {result.code}"
-        require(result.code in (0, 2, 12, REFUSED), f"restorable: {result.text}")
+        require(result.code in (0, 2, 12, *refusals), f"restorable: {result.text}")
         return (result.output, system.read(TARGET)) if result.code == 0 else None
 
     def add_point(self) -> None:
@@ -100,7 +100,9 @@ class Properties:
         rng, listed = self.events.rng, self.listed()
         point = rng.choice([one for one in self.points if one.number in listed])
         moment = rng.choice([str(point.number), point.true_time, "last-good"])
-        if not (restored := self.restore(f"--repo repo --at {moment}")):
+        # After a prune, or with a clock that went back, only a number is sure to name a point.
+        refusals = [] if moment == str(point.number) else [REFUSED]
+        if not (restored := self.restore(f"--repo repo --at {moment}", *refusals)):
             return
         number, states = restored[0]["point"]["number"], restored[1]
         if moment == "last-good":
@@ -113,7 +115,9 @@ class Properties:
             known = [p.before[name] for p in points if name in p.before]
             # A restored mirror continues to copy.
             if name == "COPY":
-                known = [k for k in known if k.payloads <= state.payloads]
+                known = [
+                    k for k in known if k.subjects.items() <= state.subjects.items()
+                ]
             require(
                 known and name == "COPY" or state in known, f"state: {name} {state}"
             )
@@ -184,18 +188,22 @@ class Properties:
             <= report["possibly_revived"]
         ]
         require(had, f"revived: {detail}")
-        repeats = re.search(r"pull receives up to (\d+)", notes)
-        announced = int(repeats[1]) if repeats else 0
 
-        def has_consumers(own: State) -> bool:
-            if "pull" not in own.backlogs:
-                return not state.backlogs or "consumer pull" in notes
-            if "pull" not in state.backlogs:
+        def has_consumer(own: State, consumer: str) -> bool:
+            if consumer not in own.backlogs:
+                return f"consumer {consumer} " in notes
+            if consumer not in state.backlogs:
                 return False
-            due, backlog = own.backlogs["pull"], state.backlogs["pull"]
+            repeats = re.search(rf"{consumer} receives up to (\d+)", notes)
+            due, backlog = own.backlogs[consumer], state.backlogs[consumer]
             extra = len((backlog - due) & own.payloads)
+            announced = int(repeats[1]) if repeats else 0
             is_announced = extra <= announced or "no stored position" in notes
             return due & state.payloads <= backlog and is_announced
+
+        def has_consumers(own: State) -> bool:
+            names = own.backlogs.keys() | state.backlogs.keys()
+            return all(has_consumer(own, consumer) for consumer in names)
 
         had = [own for own in had if has_consumers(own)]
         require(had, f"consumers: {detail}")

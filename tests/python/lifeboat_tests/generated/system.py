@@ -35,6 +35,7 @@ class State:
 
     description: str
     messages: dict[int, bytes]
+    subjects: dict[bytes, str]
     # The payloads that each consumer still has to process.
     backlogs: dict[str, frozenset[bytes]]
 
@@ -105,7 +106,9 @@ class System(contextlib.ExitStack):
         client, states = self.clients[account], {}
         for name in self.names(account):
             info = client.request(f"STREAM.INFO.{name}")
-            messages = {m.sequence: m.payload for m in client.read_messages(info)}
+            stored = client.read_messages(info)
+            messages = {m.sequence: m.payload for m in stored}
+            subjects = {m.payload: m.subject for m in stored}
             backlogs = {
                 consumer: frozenset(
                     payload
@@ -114,7 +117,8 @@ class System(contextlib.ExitStack):
                 )
                 for consumer, own in client.read_consumers(name).items()
             }
-            states[name] = State(info["config"]["description"], messages, backlogs)
+            description = info["config"]["description"]
+            states[name] = State(description, messages, subjects, backlogs)
         return states
 
     def clear_target(self) -> None:
