@@ -31,6 +31,12 @@ fn a_replacement_leaves_a_whole_stream_whichever_request_is_rejected() {
     run_python("generated.full_accounts --seed 1 --only 1 --rejections 1000");
 }
 
+#[test]
+#[ignore = "slow"]
+fn a_cluster_without_a_stream_left_for_a_probe_keeps_its_streams() {
+    run_python("generated.full_accounts --seed 3 --only 76");
+}
+
 mod needs_s3 {
     use super::run_python;
 

@@ -96,6 +96,14 @@ impl Store<'_> {
         reservations.fold(limit, u64::saturating_sub)
     }
 
+    /// Whether streams reserve room, and the account has no stream left for a probe of what remains.
+    pub(super) fn hides_reserved_room(&self, replicas: u64) -> bool {
+        let usage = tier_of(&self.target.totals, replicas);
+        let max_streams = u64::try_from(usage.limits.max_streams).unwrap_or(0);
+        (1..=usage.streams).contains(&max_streams)
+            && self.streams().any(|stream| self.freed_by(Some(stream)) > 0)
+    }
+
     /// Returns the number of servers, if there are more than this stream needs.
     pub(super) async fn choice_of_servers(&self, replicas: u64) -> Option<usize> {
         if self.target.connection.is_standalone() {

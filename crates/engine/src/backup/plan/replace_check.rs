@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 use super::account_limits::{exceeded_limits, tier_of};
 use super::restore_plan::{Action, ExistingStream, RestorePlan};
 use super::target_account::TargetAccount;
-use super::upload_room::{describe_shortage, find_shortage_of_way_back};
+use super::upload_room::find_shortage_of_way_back;
 use crate::backup::overrides::Overrides;
 use crate::backup::subject_guard::restore_subjects;
 use crate::jetstream::{Connection, RequestError, RestoreTuning, StreamInfo};
@@ -77,10 +77,9 @@ impl RestorePlan {
         plan.obstacles.extend(limits);
         let limits = tier_of(&target.totals, plan.replicas()).limits;
         plan.upload.requires_max_bytes = limits.max_bytes_required;
-        if plan.obstacles.is_empty()
-            && let Some(bytes) = find_shortage_of_way_back(target, &mut plan).await
-        {
-            plan.obstacles.push(describe_shortage(&plan, bytes));
+        if plan.obstacles.is_empty() {
+            let shortage = find_shortage_of_way_back(target, &mut plan).await;
+            plan.obstacles.extend(shortage);
         }
         // Limits can be lowered below what a stream and its consumers have, and accounts can't read those of servers.
         if plan.obstacles.is_empty() {

@@ -76,11 +76,11 @@ pub(super) async fn plan_uploads(
     notes
 }
 
-/// Returns the room that is missing to put an existing stream back after its deletion. `plan` is that of its restore.
+/// Describes the room that is missing to put an existing stream back after its deletion. `plan` is that of its restore.
 pub(super) async fn find_shortage_of_way_back(
     target: &TargetAccount,
     plan: &mut RestorePlan,
-) -> Option<u64> {
+) -> Option<String> {
     let placement = Placement::servers_of(&plan.config, target.connection.is_standalone());
     let store = Store {
         target,
@@ -102,8 +102,14 @@ pub(super) async fn find_shortage_of_way_back(
         .fit_smaller(store, SizeLimit::Planned, &reserved)
         .await
     {
+        Fit::Unconfirmed(_) if store.hides_reserved_room(upload.plan.replicas()) => {
+            Some(String::from(
+                "it is unknown whether the reservations leave room to load it, because the account has no stream left \
+                 for that check; raise its max_streams by one",
+            ))
+        }
         Fit::Confirmed(_) | Fit::Unconfirmed(_) => None,
-        Fit::Short(bytes) => Some(bytes),
+        Fit::Short(bytes) => Some(describe_shortage(upload.plan, bytes)),
     }
 }
 
