@@ -4,14 +4,15 @@ use std::io::{self, BufReader, Write};
 use std::path::Path;
 
 use highway::{HighwayHash as _, HighwayHasher, Key};
-use sha2::{Digest as _, Sha256};
+// On processors without instructions for SHA-256, `ring` is twice as fast as `sha2`.
+use ring::digest::{Context, SHA256, digest};
 
 use crate::Message;
 use crate::files;
 
 /// Computes the SHA-256 of a byte string, in hexadecimal.
 pub fn sha256(content: &[u8]) -> String {
-    hex::encode(Sha256::digest(content))
+    hex::encode(digest(&SHA256, content))
 }
 
 /// Computes the SHA-256 of a file, in hexadecimal.
@@ -41,7 +42,7 @@ pub(super) fn sha256_of_file_while(
 /// Computes the SHA-256 of everything that is written through it, and counts the bytes.
 pub struct DigestWriter<W> {
     output: W,
-    hasher: Sha256,
+    hasher: Context,
     bytes: u64,
 }
 
@@ -50,14 +51,14 @@ impl<W: Write> DigestWriter<W> {
     pub fn new(output: W) -> Self {
         Self {
             output,
-            hasher: Sha256::new(),
+            hasher: Context::new(&SHA256),
             bytes: 0,
         }
     }
 
     /// Returns the output, the SHA-256 in hexadecimal and the number of bytes written.
     pub fn finish(self) -> (W, String, u64) {
-        (self.output, hex::encode(self.hasher.finalize()), self.bytes)
+        (self.output, hex::encode(self.hasher.finish()), self.bytes)
     }
 }
 
