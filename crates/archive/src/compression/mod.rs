@@ -1,32 +1,29 @@
 //! Decompression and compression of archives: S2 frames, gzip, or none. The first bytes identify the compression.
-//!
-//! Decoding runs on its own thread, a few chunks ahead of the reader. This way one core decodes while another one
-//! computes hashes, and memory use does not depend on the size of the archive.
 
 mod frames;
 mod gzip;
+mod read_ahead;
 mod resync;
 mod write;
 
 use std::io::{self, BufReader, Read};
-use std::sync::mpsc::{Receiver, sync_channel};
-use std::thread::{self, JoinHandle};
 
 use serde::Serialize;
 
 use super::defect::{Defect, Defects, Level};
 use super::error::{ArchiveError, Result};
 use super::read_callback::ReadCallback;
+use read_ahead::ReadAhead;
 
 pub(super) use frames::decode_all;
 pub(super) use resync::decode_intact;
 pub(super) use write::FrameWriter;
 
-/// Number of chunks that are decoded in advance. Most chunks have 1 MiB, the largest 4 MiB.
-const CHUNKS_AHEAD: usize = 4;
+/// Starting a thread would take longer than decoding an archive that is smaller than this.
+const SMALL_ARCHIVE_BYTES: u64 = 128 << 10;
 const READ_BUFFER_BYTES: usize = 256 << 10;
 /// The bytes that identify a file, up to the end of `ustar` in a tar.
-const HEAD_BYTES: u64 = 262;
+const HEAD_BYTES: usize = 262;
 
 /// The compression of an archive.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
@@ -67,14 +64,15 @@ struct Chunk {
     is_damaged: bool,
 }
 
+type Chunks = Box<dyn Iterator<Item = io::Result<Chunk>> + Send>;
+
 /// Reads the decoded content of an archive.
 ///
 /// Decoding continues after damage if the content that follows can still be located. Callers must call
 /// [`Decoder::take_defects`] before they rely on the content.
 pub(super) struct Decoder {
-    /// `None` after the last chunk.
-    chunks: Option<Receiver<io::Result<Chunk>>>,
-    thread: Option<JoinHandle<()>>,
+    /// `None` after the last chunk, or an error.
+    chunks: Option<Chunks>,
     buffer: Vec<u8>,
     /// Number of bytes of the buffer that were consumed.
     consumed: usize,
@@ -103,41 +101,29 @@ impl Decoder {
         resyncs: bool,
     ) -> Result<Self> {
         let mut input = BufReader::with_capacity(READ_BUFFER_BYTES, input);
-        let mut head = Vec::new();
-        input
-            .by_ref()
-            .take(HEAD_BYTES)
-            .read_to_end(&mut head)
-            .map_err(failed())?;
-        let compression = match Compression::detect(&head) {
-            Compression::None if resyncs && !is_uncompressed(&head) => Compression::S2,
+        let mut start = Vec::new();
+        let mut limited = input.by_ref().take(SMALL_ARCHIVE_BYTES);
+        limited.read_to_end(&mut start).map_err(failed())?;
+        let is_small = limited.limit() > 0;
+        let head = &start[..start.len().min(HEAD_BYTES)];
+        let compression = match Compression::detect(head) {
+            Compression::None if resyncs && !is_uncompressed(head) => Compression::S2,
             detected @ (Compression::S2 | Compression::Gzip | Compression::None) => detected,
         };
-        let input = io::Cursor::new(head).chain(input);
-        let (sender, chunks) = sync_channel(CHUNKS_AHEAD);
-        let decode = move || {
-            let verify = level >= Level::Checksums;
-            let decoded: Box<dyn Iterator<Item = io::Result<Chunk>>> = match compression {
-                Compression::S2 if resyncs => Box::new(resync::IntactFrames::new(input)),
-                Compression::S2 => Box::new(frames::Frames::new(input, verify)),
-                Compression::Gzip => Box::new(gzip::gzip_chunks(input)),
-                Compression::None => Box::new(gzip::plain_chunks(input)),
-            };
-            for chunk in decoded {
-                let has_failed = chunk.is_err();
-                // Sending fails if the reader was dropped.
-                if sender.send(chunk).is_err() || has_failed {
-                    break;
-                }
-            }
+        let input = io::Cursor::new(start).chain(input);
+        let verify = level >= Level::Checksums;
+        let mut chunks: Chunks = match compression {
+            Compression::S2 if resyncs => Box::new(resync::IntactFrames::new(input)),
+            Compression::S2 => Box::new(frames::Frames::new(input, verify)),
+            Compression::Gzip => Box::new(gzip::gzip_chunks(input)),
+            Compression::None => Box::new(gzip::plain_chunks(input)),
         };
-        let thread = thread::Builder::new()
-            .name(String::from("decode"))
-            .spawn(decode)
-            .map_err(ArchiveError::io("starting a thread"))?;
+        if !is_small {
+            let started = ReadAhead::start(chunks);
+            chunks = Box::new(started.map_err(ArchiveError::io("starting a thread"))?);
+        }
         Ok(Self {
             chunks: Some(chunks),
-            thread: Some(thread),
             buffer: Vec::new(),
             consumed: 0,
             defects: Vec::new(),
@@ -194,15 +180,6 @@ impl Decoder {
         self.consumed = 0;
     }
 
-    fn stop(&mut self) -> io::Result<()> {
-        self.chunks = None;
-        match self.thread.take().map(JoinHandle::join) {
-            // A panic must not be mistaken for the end of the archive.
-            Some(Err(_)) => Err(io::Error::other("the decoder panicked")),
-            Some(Ok(())) | None => Ok(()),
-        }
-    }
-
     /// Returns the buffered bytes, and waits for the next chunk if there are none. The result is empty only at the
     /// end of the archive.
     pub(super) fn fill(&mut self) -> Result<&[u8]> {
@@ -232,10 +209,13 @@ impl Decoder {
     }
 
     fn next_chunk(&mut self) -> io::Result<Option<Chunk>> {
-        let Some(Ok(next)) = self.chunks.as_ref().map(Receiver::recv) else {
-            return self.stop().map(|()| None);
+        let next = match self.chunks.as_mut().and_then(Iterator::next) {
+            Some(Ok(next)) => next,
+            end => {
+                self.chunks = None;
+                return end.transpose();
+            }
         };
-        let next = next?;
         if let Some(on_decoded) = &self.on_decoded {
             on_decoded(next.bytes.len() as u64)?;
         }
@@ -283,13 +263,6 @@ impl Decoder {
             read += length as u64;
         }
         Ok(read)
-    }
-}
-
-impl Drop for Decoder {
-    fn drop(&mut self) {
-        // Waiting for the thread ensures that the file is closed. A panic was already printed.
-        let _result = self.stop();
     }
 }
 
