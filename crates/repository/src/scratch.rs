@@ -17,7 +17,7 @@ impl Scratch {
     /// # Errors
     /// If the directory can't be written.
     pub fn create_in(directory: &Path) -> Result<Self> {
-        let staging = Staging::create(&directory.join(".lifeboat-scratch"))?;
+        let staging = Staging::create_scratch(directory)?;
         let restricted = fs::set_permissions(staging.path(), Permissions::from_mode(0o700));
         restricted.map_err(RepositoryError::io("creating", staging.path()))?;
         Ok(Self(staging))

@@ -11,7 +11,7 @@ use crate::compat::backup_output::BACKUP_ACCOUNT;
 use crate::report::{account_backup_json, account_backup_text};
 use crate::ui::{self, AccountBars};
 use lifeboat_archive::offline::{read_notes, resumable_path};
-use lifeboat_engine::backup::{AccountOptions, BackupError, back_up_account};
+use lifeboat_engine::backup::{AccountOptions, AccountSummary, BackupError, back_up_account};
 
 pub(crate) async fn run(options: BackupAccount) -> Outcome {
     let account = AccountOptions {
@@ -48,7 +48,7 @@ pub(crate) async fn run(options: BackupAccount) -> Outcome {
     };
     bars.clear();
     let summary = summary?;
-    let notes = read_notes(directory);
+    let notes = notes_of(&summary);
     print_result(
         options.output.json,
         || BACKUP_ACCOUNT.add_to(with_notes(account_backup_json(&summary), &notes)),
@@ -59,4 +59,17 @@ pub(crate) async fn run(options: BackupAccount) -> Outcome {
     }
     report_notes(&notes);
     Ok(report_missing(&summary.record.missing()))
+}
+
+/// Returns the notes of all saved streams. Only those of an earlier run have to be read from their files.
+fn notes_of(summary: &AccountSummary) -> Vec<String> {
+    let mut all = Vec::new();
+    for name in summary.record.saved() {
+        let notes = match summary.streams.get(name) {
+            Some(saved) => saved.notes.clone(),
+            None => read_notes(&summary.directory.join(name)),
+        };
+        all.extend(notes.iter().map(|note| format!("{name}: {note}")));
+    }
+    all
 }

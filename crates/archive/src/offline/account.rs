@@ -11,9 +11,10 @@ use serde::{Deserialize, Serialize};
 
 use super::account_part::AccountPart;
 use super::document::read_document;
+use super::durability::{PARTIAL_PREFIX, write_together};
 use super::error::{OfflineError, Result};
 use super::manifest::Manifest;
-use super::staging::{PARTIAL_PREFIX, replace_json};
+use super::staging::replace_json;
 use crate::files::{self, LOST_AND_FOUND};
 use crate::{ACCOUNT_FILE, BackupLayout, compat, is_valid_name};
 
@@ -152,9 +153,8 @@ impl AccountRecord {
             Some(first) => {
                 let part = AccountPart::new(self.saved().count(), first);
                 let directories = self.saved().map(|name| directory.join(name));
-                for stream in directories.filter(|stream| stream.is_dir()) {
-                    part.write(&stream)?;
-                }
+                let directories = Vec::from_iter(directories.filter(|stream| stream.is_dir()));
+                write_together(&directories, |stream| part.write(stream))?;
                 directory.join(first)
             }
             None => directory.to_owned(),

@@ -10,11 +10,11 @@ use serde_json::{Map, Value};
 use super::account::AccountFiles;
 use super::consumers::{self, SavedConsumer, describe_missing};
 use super::digest::sha256;
+use super::durability::PARTIAL_PREFIX;
 use super::error::{OfflineError, Result};
 use super::manifest::Manifest;
 use super::packed::check_unpacked;
 use super::source_positions;
-use super::staging::PARTIAL_PREFIX;
 use crate::block_archive::check_keys;
 use crate::files;
 use crate::{

@@ -9,12 +9,13 @@ use std::path::{Path, PathBuf};
 use super::assessment::assess;
 use super::backup_files::BackupFiles;
 use super::digest::MessageDigest;
+use super::durability::sync_directory;
 use super::error::Result;
 use super::ownership::Owner;
 use super::resumption::Resumption;
 use super::rewrite_source::{RewriteOptions, RewriteSource};
 use super::source_resumption::SourceResumption;
-use super::staging::{Staging, sync};
+use super::staging::Staging;
 use super::{store_check, store_in_use};
 use crate::{Archive, ArchiveFormat, Level, ReadCallback, copy_blocks, write_directory};
 
@@ -147,7 +148,7 @@ fn write_store(
 /// Syncs the entries of a directory and of all directories below it.
 fn sync_tree(directory: &Path) -> Result<()> {
     store_check::subdirectories(directory).try_for_each(|inner| sync_tree(&inner))?;
-    sync(directory)
+    sync_directory(directory)
 }
 
 /// Parent directories that were created for the stream. They are removed when dropped, unless they are kept.
@@ -170,7 +171,7 @@ impl CreatedDirectories {
             .iter()
             .map(PathBuf::as_path)
             .chain(existing)
-            .try_for_each(sync)
+            .try_for_each(sync_directory)
     }
 
     fn keep(&mut self) {

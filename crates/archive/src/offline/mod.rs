@@ -10,6 +10,7 @@ mod consumers;
 mod convert;
 mod digest;
 mod document;
+mod durability;
 mod error;
 mod extract;
 mod info;
@@ -39,6 +40,7 @@ pub use backup_files::{BackupFiles, Metadata};
 pub use consumers::{SaveReason, SavedConsumer};
 pub use convert::convert;
 pub use digest::{DigestWriter, message_digest, sha256};
+pub use durability::{PARTIAL_PREFIX, is_scratch};
 pub use error::{OfflineError, Result};
 pub use extract::{ExtractOptions, ExtractSummary, extract};
 pub use info::{BackupInfo, inspect};
@@ -56,8 +58,8 @@ pub use salvage::{
 pub use source_positions::{SourcePositions, short_hash};
 pub use source_resumption::SourceResumption;
 pub use staging::{
-    PARTIAL_PREFIX, RenamedStaging, Staging, SyncedStaging, commit_directory, lock_directory,
-    remove_abandoned, remove_unfinished, resumable_path,
+    RenamedStaging, Staging, SyncedStaging, commit_directory, lock_directory, remove_abandoned,
+    remove_unfinished, resumable_path,
 };
 pub use system::{AccountEntry, ImportedStream, LoginSource, SystemRecord};
 pub use system_files::{SystemFiles, SystemReport, verify_system};

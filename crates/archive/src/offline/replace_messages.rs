@@ -46,7 +46,8 @@ pub fn replace_messages(
     source.state = new_state(backup, &source.scan, totals);
     let (output, sha256, bytes) = output.finish();
     let file = output.into_inner().map_err(|error| error.into_error());
-    (file.and_then(|file| file.sync_all())).map_err(OfflineError::io("writing", &path))?;
+    let file = file.map_err(OfflineError::io("writing", &path))?;
+    staging.sync_at_commit(file, path);
     backup.source_positions()?.write(&staging)?;
 
     let (mut notes, saved) = (backup.notes(), &backup.saved_consumers);

@@ -10,6 +10,7 @@ use time::OffsetDateTime;
 
 use super::backup_files::BackupFiles;
 use super::digest::{DigestWriter, MessageDigest};
+use super::durability::sync_file;
 use super::error::{OfflineError, Result};
 use super::info::deleted;
 use crate::write::{IndexFile, write_tar_with};
@@ -153,7 +154,7 @@ impl RewriteSource {
         let file = file.map_err(OfflineError::io("writing", path))?;
         let written = Archive::open(path)?.with_read_callback(on_read);
         let (synced, scan) = thread::scope(|scope| {
-            let syncing = scope.spawn(|| file.sync_all());
+            let syncing = scope.spawn(|| sync_file(&file, path));
             let scan = self.compare_written(digest.finish(), &written);
             (syncing.join(), scan)
         });

@@ -16,12 +16,10 @@ use serde_json::json;
 use tempfile::TempDir;
 
 use super::digest::sha256;
+use super::durability::{PARTIAL_PREFIX, SCRATCH_SUFFIX, sync_directory, sync_file};
 use super::error::{OfflineError, Result};
 use crate::files;
 use crate::{ACCOUNT_FILE, MANIFEST_FILE, METADATA_FILE, ReadCallback};
-
-/// Prefix of the names of unfinished directories.
-pub const PARTIAL_PREFIX: &str = ".lifeboat-partial";
 
 /// Prefix of unfinished directories that can't be resumed.
 const TEMPORARY_PREFIX: &str = ".lifeboat-partial.";
@@ -37,6 +35,8 @@ static UNFINISHED: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
 pub struct Staging {
     directory: TempDir,
     target: PathBuf,
+    /// The written files, which the commit syncs.
+    unsynced: Mutex<Vec<(File, PathBuf)>>,
     /// Shows that the process is alive. Absent on file systems without locks.
     _lock: Option<File>,
     _entry: UnfinishedEntry,
@@ -73,8 +73,25 @@ impl Staging {
         Self::create_in(&parent, target)
     }
 
+    /// Creates an unfinished directory for a `target` that the caller moves away before the commit.
+    #[doc(hidden)]
+    pub fn create_successor(target: &Path) -> Result<Self> {
+        Self::create_in(target.parent().unwrap_or(Path::new(".")), target)
+    }
+
+    /// Creates a directory inside `parent` that is never committed. Nothing in it is synced.
+    #[doc(hidden)]
+    pub fn create_scratch(parent: &Path) -> Result<Self> {
+        fs::create_dir_all(parent).map_err(OfflineError::io("creating", parent))?;
+        Self::create_with_suffix(parent, parent, SCRATCH_SUFFIX)
+    }
+
     /// Creates an unfinished directory for `target` inside `parent`, which must be on the same file system.
     pub(super) fn create_in(parent: &Path, target: &Path) -> Result<Self> {
+        Self::create_with_suffix(parent, target, "")
+    }
+
+    fn create_with_suffix(parent: &Path, target: &Path, suffix: &str) -> Result<Self> {
         // The owner of an unfinished parent has done that. Each of an account's streams would list all others.
         let name = parent.file_name().unwrap_or_default();
         if !name.to_string_lossy().starts_with(PARTIAL_PREFIX) {
@@ -83,6 +100,7 @@ impl Staging {
         loop {
             let directory = tempfile::Builder::new()
                 .prefix(&format!("{TEMPORARY_PREFIX}{}.", boot_id()))
+                .suffix(suffix)
                 .tempdir_in(parent)
                 .map_err(OfflineError::io("creating a directory in", parent))?;
             let lock = lock_directory(directory.path());
@@ -95,6 +113,7 @@ impl Staging {
                     _entry: UnfinishedEntry(directory.path().to_owned()),
                     directory,
                     target: target.to_owned(),
+                    unsynced: Mutex::default(),
                     _lock: lock.ok(),
                 });
             }
@@ -106,14 +125,22 @@ impl Staging {
         self.directory.path()
     }
 
-    /// Writes a new JSON file, syncs it and returns its SHA-256.
+    /// Writes a new JSON file and returns its SHA-256. The commit syncs it.
     pub fn write_json(&self, name: &str, value: &impl Serialize) -> Result<String> {
         let path = self.path().join(name);
         let text = to_json(&path, value)?;
-        File::create_new(&path)
-            .and_then(|mut file| file.write_all(&text).and_then(|()| file.sync_all()))
+        let file = File::create_new(&path)
+            .and_then(|mut file| file.write_all(&text).map(|()| file))
             .map_err(OfflineError::io("writing", &path))?;
+        self.sync_at_commit(file, path);
         Ok(sha256(&text))
+    }
+
+    /// Takes a written file, so that the caller does not wait for the disk now.
+    #[doc(hidden)]
+    pub fn sync_at_commit(&self, file: File, path: PathBuf) {
+        let mut unsynced = self.unsynced.lock().unwrap_or_else(PoisonError::into_inner);
+        unsynced.push((file, path));
     }
 
     /// Writes `backup.json`, from which the `nats` CLI reads the stream's configuration and state.
@@ -136,12 +163,16 @@ impl Staging {
 
     /// Begins a commit in steps, for callers that wait for the disk in other threads.
     #[doc(hidden)]
-    pub fn sync(self) -> Result<SyncedStaging> {
-        sync(self.path()).map(|()| SyncedStaging(self))
+    pub fn sync(mut self) -> Result<SyncedStaging> {
+        let unsynced = std::mem::take(&mut self.unsynced).into_inner();
+        for (file, path) in unsynced.unwrap_or_else(PoisonError::into_inner) {
+            sync_file(&file, &path).map_err(OfflineError::io("writing", &path))?;
+        }
+        sync_directory(self.path()).map(|()| SyncedStaging(self))
     }
 }
 
-/// An unfinished directory whose entries are on the disk.
+/// An unfinished directory whose files and entries are on the disk.
 #[derive(Debug)]
 #[doc(hidden)]
 pub struct SyncedStaging(Staging);
@@ -170,7 +201,7 @@ pub struct RenamedStaging {
 
 impl RenamedStaging {
     pub fn sync(self) -> Result<()> {
-        sync(&self.parent)
+        sync_directory(&self.parent)
     }
 }
 
@@ -208,11 +239,11 @@ pub(super) fn replace_json(path: &Path, value: &impl Serialize) -> Result<String
         .tempfile_in(directory)
         .map_err(OfflineError::io("creating a file in", directory))?;
     file.write_all(&text)
-        .and_then(|()| file.as_file().sync_all())
+        .and_then(|()| sync_file(file.as_file(), path))
         .map_err(OfflineError::io("writing", path))?;
     file.persist(path)
         .map_err(|error| OfflineError::io("replacing", path)(error.error))?;
-    sync(directory)?;
+    sync_directory(directory)?;
     Ok(sha256(&text))
 }
 
@@ -252,8 +283,8 @@ fn is_empty_directory(path: &Path) -> bool {
 /// already. The directory's entries are synced before the rename and the parent after it, so that a power loss
 /// leaves a complete backup or none.
 pub fn commit_directory(unfinished: &Path, target: &Path) -> Result<()> {
-    sync(unfinished)?;
-    sync(&rename_directory(unfinished, target)?)
+    sync_directory(unfinished)?;
+    sync_directory(&rename_directory(unfinished, target)?)
 }
 
 /// Returns the directory that has to be synced afterwards.
@@ -265,7 +296,7 @@ fn rename_directory(unfinished: &Path, target: &Path) -> Result<PathBuf> {
         rename_new(unfinished, target)?;
     } else if files::list(target).is_ok_and(|ignored| !ignored.is_empty()) {
         move_entries(unfinished, target)?;
-        sync(target)?;
+        sync_directory(target)?;
     } else {
         // Replaces the empty directory. Fails if another process has created files in it.
         fs::rename(unfinished, target).map_err(OfflineError::io("creating", target))?;
@@ -362,13 +393,6 @@ fn rename_new(from: &Path, to: &Path) -> Result<()> {
         }
     }
     fs::rename(from, to).map_err(OfflineError::io("creating", to))
-}
-
-/// Syncs the entries of a directory to disk.
-pub(super) fn sync(path: &Path) -> Result<()> {
-    File::open(path)
-        .and_then(|directory| directory.sync_all())
-        .map_err(OfflineError::io("syncing", path))
 }
 
 #[cfg(test)]

@@ -13,6 +13,8 @@ use crate::jetstream::{Connection, Liveness};
 
 /// The metadata key of the marker. Its value is a subject on which the running restore responds.
 pub(super) const KEY: &str = "lifeboat-restoring";
+/// What a stream with the marker of an ended restore can lack, and the remedy.
+pub(super) const UNFINISHED: &str = "its restore was interrupted, so it can lack messages and settings such as max_bytes; repeat that restore with --if-exists skip";
 /// Number of attempts to reach a restore, because its connection may be interrupted for a moment.
 const ATTEMPTS: u32 = 3;
 const PAUSE: Duration = Duration::from_secs(1);

@@ -16,6 +16,10 @@ async fn evictions_during_a_point_are_explained_without_the_leader() {
     let config = json!({ "name": "S", "max_msgs": 10 });
     let created = servers.client.api("STREAM.CREATE.S", &config).await;
     created.unwrap();
+    // The last request about a stream is that for the names of its consumers.
+    let consumer = json!({ "stream_name": "S", "config": { "durable_name": "C" } });
+    let created = servers.client.api("CONSUMER.CREATE.S.C", &consumer).await;
+    created.unwrap();
     let publish = async |ids: std::ops::Range<u32>| {
         for id in ids {
             let message = Message::new(id, String::from("S"), Body::Short);

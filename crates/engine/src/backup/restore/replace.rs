@@ -14,7 +14,7 @@ use crate::backup::delete_stream::{DELETE_TIMEOUT, delete_stream};
 use crate::backup::error::{BackupError, Result};
 use crate::backup::options::BackupOptions;
 use crate::backup::restore_job::RestoreJob;
-use crate::backup::restore_marker::has_marker;
+use crate::backup::restore_marker::{UNFINISHED, has_marker};
 use crate::backup::save::backup_stream::back_up_stream;
 use crate::backup::subject_guard::{SubjectGuard, withdrawn_subjects};
 use lifeboat_archive::offline::{AccountFiles, Staging, mark_replaced, set_saved_config};
@@ -81,12 +81,15 @@ impl RestoreJob<'_> {
         ));
         let options = BackupOptions::default();
         let progress = Arc::new(());
-        let saved = back_up_stream(self.connection, stream, &directory, options, progress).await?;
-        let obstacle = match saved.missing.is_empty() {
+        let saved = back_up_stream(self.connection, stream, &directory, options, progress);
+        let mut missing = saved.await?.missing;
+        // Such a stream is saved as it is, and a replacement is one way to finish its restore.
+        missing.retain(|part| part != UNFINISHED);
+        let obstacle = match missing.is_empty() {
             true => self.plan.find_jobs_taken_since(self.connection).await,
             false => Some(format!(
                 "it cannot be backed up completely: {}",
-                saved.missing.join("; ")
+                missing.join("; ")
             )),
         };
         if let Some(obstacle) = obstacle {

@@ -10,17 +10,19 @@ use lifeboat_wait::pause_for;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
+use super::commit::{Effort, PendingBackup};
 use super::message_export::export_messages;
 use super::preflight::{ConsumerGaps, SourceState, check_completeness, find_consumer_gaps};
 use super::receive::{ReceivedArchive, receive};
 use super::repair::{Remarks, repair, repair_consumers};
 use super::retry::RetryState;
-use super::seal::{NamedBackup, seal};
+use super::seal::seal;
 use super::source_positions::fetch_source_positions;
 use crate::backup::Progress;
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result, check_name};
 use crate::backup::options::BackupOptions;
+use crate::backup::restore_marker::{UNFINISHED, has_marker};
 use crate::backup::sizes::learn_from_archive;
 use crate::backup::summary::BackupSummary;
 use crate::jetstream::{Connection, ConsumerInfo, SnapshotOptions};
@@ -56,41 +58,22 @@ fn back_up_stream_boxed<'a>(
 ) -> BoxFuture<'a, Result<BackupSummary>> {
     Box::pin(async move {
         let connection = &connection.for_backup();
-        let began = Instant::now();
-        let (named, attempts) =
-            name_backup(connection, (stream, &[]), target, options, progress).await?;
-        // Without another await, a caller that cancels it finds no backup.
-        Ok(with_effort(named.conclude(target)?, attempts, began))
+        let pending = prepare_backup(connection, (stream, &[]), target, options, progress).await?;
+        // Without another await after the rename, a caller that cancels it finds no backup.
+        pending.rename().await?.conclude(target)
     })
 }
 
-/// Like [`back_up_stream`]. The `earlier` consumers are restored at these positions, if they have advanced since.
-pub(super) async fn back_up_from(
-    connection: &Connection,
-    stream: (&str, &[ConsumerInfo]),
-    target: &Path,
-    options: BackupOptions,
-    progress: Arc<dyn Progress>,
-) -> Result<BackupSummary> {
-    let began = Instant::now();
-    let (named, attempts) = name_backup(connection, stream, target, options, progress).await?;
-    let summary = named.conclude_in_thread(target).await?;
-    Ok(with_effort(summary, attempts, began))
-}
-
-fn with_effort(mut summary: BackupSummary, attempts: u32, began: Instant) -> BackupSummary {
-    (summary.attempts, summary.elapsed) = (attempts, began.elapsed());
-    summary
-}
-
-/// Repeats the attempts until one has given the backup its name. Also returns their number.
-async fn name_backup(
+/// Like [`back_up_stream`], without the commit. The `earlier` consumers are restored at these positions, if they have
+/// advanced since.
+pub(super) async fn prepare_backup(
     connection: &Connection,
     (stream, earlier): (&str, &[ConsumerInfo]),
     target: &Path,
     options: BackupOptions,
     progress: Arc<dyn Progress>,
-) -> Result<(NamedBackup, u32)> {
+) -> Result<PendingBackup> {
+    let began = Instant::now();
     check_name(stream)?;
     Staging::check_target(target)?;
     let mut retry = RetryState::new(options);
@@ -107,7 +90,10 @@ async fn name_backup(
         .await
         {
             Ok(None) => {}
-            Ok(Some(named)) => return Ok((named, retry.attempts)),
+            Ok(Some(pending)) => {
+                let attempts = retry.attempts;
+                return Ok(pending.with_effort(Effort { attempts, began }));
+            }
             // A repair found another stream of the same name.
             Err(error @ BackupError::StreamDeleted(_)) => {
                 pause_for(retry.pause_after(error, connection, stream, &*progress)?).await;
@@ -125,22 +111,22 @@ async fn name_backup(
     }
 }
 
-/// Makes one attempt, and renames the backup to its target if it is complete. Returns nothing if it has to be repeated at once.
+/// Makes one attempt. Returns nothing if it has to be repeated at once.
 async fn attempt(
     connection: &Connection,
     (stream, earlier): (&str, &[ConsumerInfo]),
     staging: Staging,
     retry: &mut RetryState,
     progress: &Arc<dyn Progress>,
-) -> Result<Option<NamedBackup>> {
+) -> Result<Option<PendingBackup>> {
     // A cluster does not respond to snapshot requests for streams that do not exist or have no leader, so this is
     // checked first.
-    let mut before = SourceState::fetch(connection, stream).await?;
+    let mut before = SourceState::fetch_for_snapshot(connection, stream).await?;
     retry.has_existed = true;
     let mut options = retry.options.snapshot;
     let link = connection.reserve_snapshot(&before.info, options).await;
     if link.has_waited {
-        before = SourceState::fetch(connection, stream).await?;
+        before = SourceState::fetch_for_snapshot(connection, stream).await?;
     }
     before.use_positions(earlier);
     let positions = fetch_source_positions(connection, &before.info).await?;
@@ -184,28 +170,34 @@ async fn attempt(
     finished.await.map(Some)
 }
 
-/// Completes the consumers of an archive, seals the backup, and renames it to its target.
+/// Completes the consumers of an archive, and seals the backup.
 pub(super) async fn finish(
     connection: &Connection,
     before: &mut SourceState,
     (mut received, removed_meanwhile, mut remarks): (ReceivedArchive, u64, Remarks),
     has_consumers: bool,
     staging: Staging,
-) -> Result<NamedBackup> {
+) -> Result<PendingBackup> {
     let stream = &before.info.name().to_owned();
     if connection.may_be_deposed(&before.info).await {
         remarks.missing.push(String::from(
             "its leader had lost most of its followers, so another one may have acknowledged later messages",
         ));
     }
+    if has_marker(&before.info.config) {
+        remarks.missing.push(String::from(UNFINISHED));
+    }
     let gaps = if !has_consumers {
         ConsumerGaps::default()
     } else {
         let saved = (&mut *before, &mut received);
         repair_consumers(connection, saved, staging.path(), &mut remarks).await?;
-        let names = connection.reach_consumer_names(stream).await;
-        let names = names.map_err(BackupError::request("listing the consumers"))?;
-        let names = names.unwrap_or_else(|| before.consumer_names());
+        let mut names = before.consumer_names();
+        if !names.is_empty() {
+            let current = connection.reach_consumer_names(stream).await;
+            let current = current.map_err(BackupError::request("listing the consumers"))?;
+            names = current.unwrap_or(names);
+        }
         if before.unnamed_consumers > 0 {
             remarks.missing.push(format!(
                 "it has {} that could not be listed, because the cluster has no meta leader, or a leaf connection is too small for their names",
@@ -229,7 +221,6 @@ pub(super) async fn finish(
     };
     let notes = [manifest.describe(), remarks.notes].concat();
     let (origin, start) = (before.origin.clone(), before.info.state.last_seq);
-    // The syncs of parallel streams then overlap.
     let sealing = run_blocking(move || {
         seal(
             &staging,
@@ -237,12 +228,9 @@ pub(super) async fn finish(
             (&gaps.saved, Some(start)),
             (manifest, &origin, notes),
         )?;
-        Ok::<_, BackupError>((staging.sync()?, received.scan))
+        Ok(PendingBackup::new(staging, received.scan))
     });
-    let (staging, scan) = sealing.await??;
-    // In a thread, it could give a backup its name after the caller has cancelled it.
-    let renamed = staging.rename()?;
-    Ok(NamedBackup { renamed, scan })
+    sealing.await?
 }
 
 /// Returns the current time in RFC 3339.
@@ -260,11 +248,10 @@ async fn receive_archive(
     options: SnapshotOptions,
     progress: &Arc<dyn Progress>,
 ) -> Result<ReceivedArchive> {
-    let directory = staging.path();
     match connection.snapshot(stream, options).await {
         Ok(snapshot) => {
             let chunk = options.chunk(connection);
-            receive(snapshot, stream, directory, chunk, progress).await
+            receive(snapshot, stream, staging, chunk, progress).await
         }
         Err(error) if before.is_in_memory() && error.is_snapshot_error() => {
             let with_consumers = !options.no_consumers;
@@ -273,7 +260,7 @@ async fn receive_archive(
                 stream,
                 before,
                 with_consumers,
-                directory,
+                staging,
                 progress,
             );
             exporting.await

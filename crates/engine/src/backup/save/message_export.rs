@@ -2,7 +2,6 @@
 //! message archive, the format of 2.15.
 
 use std::fs::File;
-use std::path::Path;
 use std::sync::Arc;
 
 use futures_util::StreamExt as _;
@@ -17,7 +16,7 @@ use crate::backup::blocking::{join, run_blocking};
 use crate::backup::error::{BackupError, Result};
 use crate::jetstream::{Connection, read_messages};
 use lifeboat_archive::model::StoredMessage;
-use lifeboat_archive::offline::{BackupMethod, DigestWriter, SaveReason};
+use lifeboat_archive::offline::{BackupMethod, DigestWriter, SaveReason, Staging};
 use lifeboat_archive::{
     Archive, ArchiveError, Consumer, Level, MessageArchiveWriter, Sequences, StreamState,
 };
@@ -25,13 +24,13 @@ use lifeboat_archive::{
 /// Number of messages that are read in advance.
 const MESSAGES_AHEAD: usize = 256;
 
-/// Reads every message of a stream and writes them to an archive in `directory`.
+/// Reads every message of a stream and writes them to the archive of an unfinished backup.
 pub(super) async fn export_messages(
     connection: &Connection,
     stream: &str,
     before: &SourceState,
     with_consumers: bool,
-    directory: &Path,
+    staging: &Staging,
     progress: &Arc<dyn Progress>,
 ) -> Result<ReceivedArchive> {
     let invalid = |error: serde_json::Error| BackupError::Io {
@@ -52,7 +51,7 @@ pub(super) async fn export_messages(
     } else {
         Vec::new()
     };
-    let path = directory.join(lifeboat_archive::RECEIVED_FILE);
+    let path = staging.path().join(lifeboat_archive::RECEIVED_FILE);
     let file = File::create_new(&path).map_err(BackupError::io("creating", &path))?;
     let (send, messages) = mpsc::channel(MESSAGES_AHEAD);
     let writing =
@@ -61,7 +60,8 @@ pub(super) async fn export_messages(
     drop(send);
     let written = join(writing).await?;
     read?;
-    let (sha256, bytes) = written?;
+    let (file, sha256, bytes) = written?.finish();
+    staging.sync_at_commit(file, path.clone());
     let archive = Archive::open(&path)?;
     let scan = run_blocking(move || archive.scan(Level::Content)).await??;
     Ok(ReceivedArchive {
@@ -114,13 +114,12 @@ async fn send_messages(
     Ok(())
 }
 
-/// Writes the archive. Returns its SHA-256 and size.
 fn write_archive(
     file: File,
     state: &StreamState,
     consumers: &[Consumer],
     mut messages: mpsc::Receiver<StoredMessage>,
-) -> Result<(String, u64), ArchiveError> {
+) -> Result<DigestWriter<File>, ArchiveError> {
     let now = OffsetDateTime::now_utc().unix_timestamp_nanos();
     let now = i64::try_from(now).unwrap_or(0);
     let output = DigestWriter::new(file);
@@ -128,8 +127,5 @@ fn write_archive(
     while let Some(message) = messages.blocking_recv() {
         writer.message(&(&message).into())?;
     }
-    let (file, sha256, bytes) = writer.finish()?.finish();
-    file.sync_all()
-        .map_err(ArchiveError::io("syncing the archive"))?;
-    Ok((sha256, bytes))
+    writer.finish()
 }

@@ -5,6 +5,7 @@ pub(super) mod backup_account;
 pub(super) mod backup_changes;
 pub(super) mod backup_stream;
 pub(super) mod changes;
+mod commit;
 mod message_export;
 mod preflight;
 mod receive;

@@ -40,6 +40,19 @@ pub(super) struct SourceState {
 
 impl SourceState {
     pub(crate) async fn fetch(connection: &Connection, stream: &str) -> Result<Self> {
+        Self::fetch_with(connection, stream, None).await
+    }
+
+    /// Like [`SourceState::fetch`], without a request for consumers if the stream counts none.
+    pub(super) async fn fetch_for_snapshot(connection: &Connection, stream: &str) -> Result<Self> {
+        Self::fetch_with(connection, stream, Some(&[])).await
+    }
+
+    async fn fetch_with(
+        connection: &Connection,
+        stream: &str,
+        consumers: Option<&[ConsumerInfo]>,
+    ) -> Result<Self> {
         let failed = || BackupError::request(format!("reading the state of stream {stream}"));
         let response = match connection.stream_info_json(stream).await {
             Err(error) if error.is_stream_not_found() => {
@@ -52,7 +65,7 @@ impl SourceState {
             }
             response => response.map_err(failed())?,
         };
-        let mut state = Self::of(connection, (stream, &response), None).await?;
+        let mut state = Self::of(connection, (stream, &response), consumers).await?;
         state.server = connection.leader_version(&state.info).await;
         Ok(state)
     }

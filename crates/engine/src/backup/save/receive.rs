@@ -3,7 +3,7 @@
 
 use std::fs::File;
 use std::io::{self, Write as _};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
@@ -16,7 +16,7 @@ use crate::backup::Progress;
 use crate::backup::blocking::{ChunkReader, join, run_blocking};
 use crate::backup::error::{BackupError, Result};
 use crate::jetstream::{Snapshot, StreamState};
-use lifeboat_archive::offline::{BackupMethod, DigestWriter};
+use lifeboat_archive::offline::{BackupMethod, DigestWriter, Staging, is_scratch};
 use lifeboat_archive::{Archive, ReadCallback, Scan};
 
 /// Maximum number of bytes that wait for the disk or the decoder. It is more than the default window of any
@@ -51,19 +51,20 @@ impl ReceivedArchive {
     }
 }
 
-/// Receives a snapshot into a new file in `directory`, and scans it at the same time.
+/// Receives a snapshot into a new file of an unfinished backup, and scans it at the same time.
 pub(super) async fn receive(
     mut snapshot: Snapshot,
     stream: &str,
-    directory: &Path,
+    staging: &Staging,
     chunk_bytes: usize,
     progress: &Arc<dyn Progress>,
 ) -> Result<ReceivedArchive> {
-    let path = directory.join(lifeboat_archive::RECEIVED_FILE);
+    let path = staging.path().join(lifeboat_archive::RECEIVED_FILE);
     let file = File::create_new(&path).map_err(BackupError::io("creating", &path))?;
     let capacity = (MAX_BUFFERED_BYTES / chunk_bytes.max(1)).clamp(4, 4096);
     let (to_disk, chunks) = mpsc::channel(capacity);
-    let writing = tokio::task::spawn_blocking(move || write_chunks(&file, chunks));
+    let syncs_ahead = !is_scratch(&path);
+    let writing = tokio::task::spawn_blocking(move || write_chunks(&file, chunks, syncs_ahead));
     let (to_scan, chunks) = mpsc::channel(capacity);
     let on_decoded = report_decoded(Arc::clone(progress));
     let scanning = tokio::task::spawn_blocking(move || {
@@ -85,7 +86,10 @@ pub(super) async fn receive(
     let written = join(writing).await;
     let scan = join(scanning).await;
     received.map_err(BackupError::request(format!("receiving {stream}")))?;
-    let (sha256, bytes) = written?.map_err(BackupError::io("writing", &path))?;
+    let (file, sha256, bytes) = written?
+        .map_err(BackupError::io("writing", &path))?
+        .finish();
+    staging.sync_at_commit(file, path.clone());
     let mut scan = scan?.map_err(|defect| BackupError::DamagedSnapshot {
         stream: stream.to_owned(),
         defect,
@@ -108,25 +112,29 @@ pub(super) async fn receive(
     })
 }
 
-/// Writes chunks to a file and syncs it. A separate thread syncs the file repeatedly while more chunks arrive, so
-/// the last sync is short. Returns the SHA-256 and the size.
-fn write_chunks(file: &File, mut chunks: Receiver<Bytes>) -> io::Result<(String, u64)> {
+/// Writes chunks to a file. If it `syncs_ahead`, a separate thread syncs the file repeatedly while more chunks arrive, so
+/// the sync of the commit is short.
+fn write_chunks(
+    file: &File,
+    mut chunks: Receiver<Bytes>,
+    syncs_ahead: bool,
+) -> io::Result<DigestWriter<File>> {
+    let mut output = DigestWriter::new(file.try_clone()?);
     thread::scope(|scope| {
-        let (mut output, mut unsynced, mut syncing) = (DigestWriter::new(file), 0, None);
+        let (mut unsynced, mut syncing) = (0, None);
         while let Some(chunk) = chunks.blocking_recv() {
             output.write_all(&chunk)?;
             unsynced += chunk.len();
             // If the previous sync is still running, the next one covers more.
-            if unsynced >= SYNC_INTERVAL && syncing.as_ref().is_none_or(Syncing::is_finished) {
+            let is_idle = syncing.as_ref().is_none_or(Syncing::is_finished);
+            if syncs_ahead && is_idle && unsynced >= SYNC_INTERVAL {
                 end_sync(syncing.take())?;
                 (syncing, unsynced) = (Some(scope.spawn(|| file.sync_data())), 0);
             }
         }
-        end_sync(syncing)?;
-        let (_, sha256, bytes) = output.finish();
-        file.sync_all()?;
-        Ok((sha256, bytes))
-    })
+        end_sync(syncing)
+    })?;
+    Ok(output)
 }
 
 type Syncing<'a> = thread::ScopedJoinHandle<'a, io::Result<()>>;

@@ -15,13 +15,13 @@ use crate::backup::summary::BackupSummary;
 use crate::jetstream::{StreamState, is_lasting};
 use lifeboat_archive::model::Origin;
 use lifeboat_archive::offline::{
-    ArchiveFacts, BackupFiles, Manifest, RenamedStaging, Resumption, SavedConsumer, Staging,
-    assess_scan, commit_directory, describe_repeated_deliveries,
+    ArchiveFacts, BackupFiles, Manifest, Resumption, SavedConsumer, Staging, assess_scan,
+    describe_repeated_deliveries,
 };
 use lifeboat_archive::{Archive, BackupLayout, Level, MANIFEST_FILE, Scan};
 
 /// Gives the archive its name, and writes the consumers beside it, `backup.json` and the manifest. The fields and notes of
-/// the manifest that describe these files are set here. It waits for the disk.
+/// the manifest that describe these files are set here.
 pub(super) fn seal(
     staging: &Staging,
     received: &ReceivedArchive,
@@ -64,28 +64,8 @@ pub(super) fn seal(
     Ok(manifest.write_with_facts(origin, staging, notes, facts)?)
 }
 
-/// A backup that has just got its name.
-pub(super) struct NamedBackup {
-    pub(super) renamed: RenamedStaging,
-    pub(super) scan: Scan,
-}
-
-impl NamedBackup {
-    /// Makes the name durable. It waits for the disk.
-    pub(super) fn conclude(self, directory: &Path) -> Result<BackupSummary> {
-        self.renamed.sync()?;
-        summarize(directory, self.scan)
-    }
-
-    /// Like [`NamedBackup::conclude`], so that other streams continue. If it is cancelled, the backup keeps its name.
-    pub(super) async fn conclude_in_thread(self, directory: &Path) -> Result<BackupSummary> {
-        let directory = directory.to_owned();
-        run_blocking(move || self.conclude(&directory)).await?
-    }
-}
-
 /// Summarizes a sealed backup with the same assessment that all other commands use.
-fn summarize(directory: &Path, scan: Scan) -> Result<BackupSummary> {
+pub(super) fn summarize(directory: &Path, scan: Scan) -> Result<BackupSummary> {
     let files = BackupFiles::open(directory)?;
     let assessment = assess_scan(&files, Some(scan), Level::Content);
     assessment.defects.check()?;
@@ -148,7 +128,7 @@ impl SealedBackup {
     /// Replaces the backup by the result of a repair, unless that is the same. If the process is killed in between, the stream
     /// has no backup, and a resumed run saves it again.
     pub(super) async fn replace(&self, repair: Repair<'_>) -> Result<Option<BackupSummary>> {
-        let staging = create_staging(&self.files.path)?;
+        let staging = Staging::create_successor(&self.files.path)?;
         let (Some(repaired), remarks) = repair.write(staging.path()).await? else {
             return Ok(None);
         };
@@ -173,20 +153,14 @@ impl SealedBackup {
                 &repaired,
                 (&saved, start),
                 (manifest, &origin, notes),
-            )
-            .map(|()| (staging, repaired))
+            )?;
+            Ok::<_, BackupError>((staging.sync()?, repaired))
         });
         let (staging, repaired) = sealing.await??;
-        let removed = create_staging(directory)?;
+        let removed = Staging::create_successor(directory)?;
         let moved = fs::rename(directory, removed.path().join("replaced"));
         moved.map_err(BackupError::io("replacing", directory))?;
-        commit_directory(staging.path(), directory)?;
+        staging.rename()?.sync()?;
         summarize(directory, repaired.scan).map(Some)
     }
-}
-
-/// Creates a hidden directory next to a backup.
-fn create_staging(backup: &Path) -> Result<Staging> {
-    // Names of streams have no dots, so this target never exists.
-    Ok(Staging::create(&backup.with_extension("new"))?)
 }

@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, StreamExt as _, stream};
-use tokio::sync::Semaphore;
 
 use super::run::AccountRun;
+use super::stream_saver::SharedSlots;
 use crate::copies::{StreamKey, UpstreamName};
 use crate::jetstream::StreamInfo;
 use lifeboat_archive::model::group_by_upstreams;
@@ -83,7 +83,7 @@ impl<'r, 'a> JointRun<'r, 'a> {
 
     pub(super) async fn save(&mut self, streams: Vec<Selected>) {
         let jobs = self.runs.first().map_or(1, |run| run.options.jobs);
-        let snapshots = Semaphore::new(jobs.clamp(1, Semaphore::MAX_PERMITS));
+        let slots = SharedSlots::new(jobs);
         let mut names = vec![Vec::new(); self.runs.len()];
         for (index, name) in streams {
             names[index].push(name);
@@ -93,7 +93,7 @@ impl<'r, 'a> JointRun<'r, 'a> {
             .iter_mut()
             .zip(names)
             .filter(|(_, names)| !names.is_empty());
-        for_each_account(runs.map(|(run, names)| run.save(names, &snapshots))).await;
+        for_each_account(runs.map(|(run, names)| run.save(names, &slots))).await;
     }
 
     /// Returns the state of a stream at the start of the backup.

@@ -7,3 +7,4 @@ mod queues;
 pub(super) mod resume;
 pub(crate) mod run;
 pub(super) mod staging;
+mod stream_saver;

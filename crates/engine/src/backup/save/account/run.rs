@@ -1,24 +1,22 @@
 //! One run of an account backup: saves streams, keeps those of an earlier run, and records the outcomes.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
-use futures_util::future::OptionFuture;
 use tokio::sync::Semaphore;
 
 use super::order::StreamSelection;
+use super::stream_saver::{Outcome, PARALLEL_COMMITS, SharedSlots, StreamSaver};
 use crate::backup::account_progress::AccountProgress;
-use crate::backup::error::{BackupError, Result, check_name};
+use crate::backup::error::{BackupError, Result};
 use crate::backup::options::AccountOptions;
-use crate::backup::save::backup_stream::back_up_from;
-use crate::backup::save::changes::increments::{Attempt, Increments};
+use crate::backup::save::changes::increments::Increments;
 use crate::backup::save::repair::{Additions, Repair, Tail};
 use crate::backup::save::seal::SealedBackup;
 use crate::backup::summary::BackupSummary;
-use crate::jetstream::{Connection, ConsumerInfo, StreamInfo};
+use crate::jetstream::Connection;
 use lifeboat_archive::offline::{AccountRecord, BackupFiles, Manifest, StreamRecord};
 
 /// The number of streams whose changes a continuous backup reads at the same time, so that slow ones leave room.
@@ -80,63 +78,36 @@ pub(crate) struct AccountRun<'a> {
 
 impl AccountRun<'_> {
     /// Backs up streams in parallel.
-    pub(crate) async fn save(&mut self, mut names: Vec<String>, snapshots: &Semaphore) {
-        let (connection, options, progress) = (self.connection, self.options, self.progress);
-        let (directory, is_new, infos) = (&self.directory, self.is_new, &self.selection.infos);
-        let (consumers, increments) = (&self.selection.consumers, self.increments);
-        let (silent, jobs) = (
-            &self.selection.silent,
-            options.jobs.clamp(1, Semaphore::MAX_PERMITS),
-        );
+    pub(super) async fn save(&mut self, mut names: Vec<String>, shared: &SharedSlots) {
+        let (connection, progress) = (self.connection, self.progress);
+        let (directory, silent) = (&self.directory, &self.selection.silent);
         names.sort_by_key(|name| !silent.contains(name));
         let (waits, answering) =
             names.split_at(names.partition_point(|name| silent.contains(name)));
-        if let Some(increments) = increments {
+        if let Some(increments) = self.increments {
             let account = (self.selection.all.len(), !silent.is_empty());
             Box::pin(increments.list(connection, answering, account)).await;
         }
+        let jobs = self.options.jobs.clamp(1, Semaphore::MAX_PERMITS);
         let reads = if connection.is_continuous() {
             jobs.max(PARALLEL_CHANGES)
         } else {
             jobs
         };
-        let parallel = reads + waits.len().min(PARALLEL_WAITS);
-        let reads = &Semaphore::new(reads);
+        let parallel = reads + PARALLEL_COMMITS + waits.len().min(PARALLEL_WAITS);
+        let saver = &StreamSaver {
+            connection,
+            options: self.options,
+            progress,
+            selection: self.selection,
+            directory,
+            is_new: self.is_new,
+            increments: self.increments,
+            reads: Semaphore::new(reads),
+            shared,
+        };
         let backups = names.into_iter().map(|name| async move {
-            // A silent stream waits for its leader without a slot, or for the next round.
-            let (mut _slot, mut snapshots) = (None, Some(snapshots));
-            match silent.contains(&name) {
-                true if connection.is_continuous() => {
-                    return (name.clone(), Err(BackupError::NoLeader(name)));
-                }
-                true => snapshots = None,
-                false => _slot = Some(reads.acquire().await),
-            }
-            let path = directory.join(&name);
-            let earlier = consumers.get(&name).map_or(&[][..], Vec::as_slice);
-            let outcome = back_up_or_keep(
-                connection,
-                (&name, earlier),
-                (&path, is_new),
-                (options, increments, snapshots),
-                progress,
-            );
-            let outcome = match increments.and_then(|own| own.limits) {
-                Some(limits) => {
-                    limits
-                        .run(
-                            &name,
-                            infos.get(&name).is_some_and(StreamInfo::is_losing_quorum),
-                            Box::pin(outcome),
-                        )
-                        .await
-                }
-                None => outcome.await,
-            };
-            let limits = increments.and_then(|own| own.limits);
-            if outcome.is_err() && limits.is_some_and(|limits| limits.is_late(&name)) {
-                connection.suspect(&name);
-            }
+            let outcome = saver.save(&name).await;
             (name, outcome)
         });
         let mut backups = futures_util::stream::iter(backups).buffer_unordered(parallel);
@@ -272,81 +243,4 @@ fn record_outcome(
         }
     }
     Ok(())
-}
-
-enum Outcome {
-    Saved(Box<BackupSummary>),
-    /// An earlier run had backed up the stream. Contains the manifest and what the backup lacks.
-    Kept(Box<Manifest>, Vec<String>),
-    /// The stream equals its baseline.
-    Unchanged,
-}
-
-/// Backs up a stream, unless an earlier run did.
-async fn back_up_or_keep(
-    connection: &Connection,
-    (name, earlier): (&str, &[ConsumerInfo]),
-    (path, is_new): (&Path, bool),
-    (options, increments, slots): (&AccountOptions, Option<&Increments<'_>>, Option<&Semaphore>),
-    progress: &dyn AccountProgress,
-) -> Result<Outcome> {
-    // The name comes from the server and becomes part of a path.
-    check_name(name)?;
-    if path.exists() {
-        // Backups get their name when they are complete.
-        let files = BackupFiles::open(path)?;
-        match &files.manifest {
-            Some(manifest) if is_current(connection, name, manifest, options).await? => {
-                let missing = files.missing();
-                return Ok(Outcome::Kept(Box::new(manifest.clone()), missing));
-            }
-            // The backup is of a deleted stream with the same name, or lacks the consumers. It may be removed,
-            // because the backup of the account is not finished, so it is not in use yet.
-            Some(_) if is_new => {
-                fs::remove_dir_all(path).map_err(BackupError::io("removing", path))?;
-            }
-            Some(_) | None => {
-                let path = path.to_owned();
-                return Err(BackupError::TargetExists(path));
-            }
-        }
-    }
-    let stream_progress = progress.stream(name);
-    if let Some(increments) = increments {
-        let target = (path, options.stream);
-        let saving = increments.save(connection, (name, earlier), target, &*stream_progress);
-        match Box::pin(saving).await? {
-            Attempt::Unchanged => return Ok(Outcome::Unchanged),
-            Attempt::Saved(saved) => return Ok(Outcome::Saved(saved)),
-            Attempt::NeedsSnapshot => Box::pin(increments.begin_snapshot(connection, name)).await?,
-        }
-    }
-    let _slot = OptionFuture::from(slots.map(Semaphore::acquire)).await;
-    let saved = back_up_from(
-        connection,
-        (name, earlier),
-        path,
-        options.stream,
-        stream_progress,
-    )
-    .await?;
-    Ok(Outcome::Saved(Box::new(saved)))
-}
-
-/// Whether an existing backup is of the current stream, and contains its consumers if they are requested.
-async fn is_current(
-    connection: &Connection,
-    name: &str,
-    manifest: &Manifest,
-    options: &AccountOptions,
-) -> Result<bool> {
-    let failed = BackupError::request(format!("reading the state of stream {name}"));
-    let created = match connection.stream_info(name).await {
-        Ok(info) => info.created,
-        Err(error) if error.is_stream_not_found() => return Err(failed(error)),
-        // The stream is not available, so it cannot be backed up again either.
-        Err(_) => return Ok(true),
-    };
-    let has_consumers = !manifest.without_consumers || options.stream.snapshot.no_consumers;
-    Ok(has_consumers && created.is_some() && created == manifest.stream_created)
 }

@@ -20,7 +20,7 @@ use super::witnesses::{check_mirror, has_sequences};
 use crate::backup::Progress;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::options::BackupOptions;
-use crate::backup::restore_marker::{KEY, has_marker};
+use crate::backup::restore_marker::{KEY, UNFINISHED, has_marker};
 use crate::backup::save::backup_stream::now;
 use crate::backup::save::preflight::SourceState;
 use crate::backup::save::repair::Additions;
@@ -360,7 +360,7 @@ async fn fetch_state(
     prepare_consumers(&mut before, earlier, has_consumers);
     if has_marker(&before.info.config) {
         return Err(BackupError::InvalidInput(format!(
-            "the restore of stream {stream} was interrupted; repeat it, or remove `{KEY}` from the stream's metadata"
+            "stream {stream} is not saved: {UNFINISHED}, or check the stream and remove `{KEY}` from its metadata"
         )));
     }
     Ok(before)

@@ -107,5 +107,5 @@ pub(super) async fn seal_increment(
         source.has_consumers,
         staging,
     );
-    Box::pin(finished).await?.conclude_in_thread(target).await
+    Box::pin(finished).await?.commit(target).await
 }
