@@ -134,7 +134,7 @@ impl Reservation {
             settings.push_str(" and discard old");
         }
         format!(
-            "it has all its messages, but not its size limit ({cause}); when {condition}, give it {settings} with \
+            "it lacks its size limit ({cause}); when {condition}, give it {settings} with \
              `nats stream edit`"
         )
     }

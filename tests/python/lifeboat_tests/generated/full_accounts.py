@@ -41,7 +41,7 @@ MESSAGE_BYTES = 24 * KIB
 # The messages of an account take at most this share of its room.
 FILLING = 0.95
 REFUSED = (12, 15)
-LACKS_LIMIT = "but not its size limit"
+LACKS_LIMIT = "it lacks its size limit"
 HAS_MESSAGE_ARCHIVES = int(VERSION.split(".")[1]) >= 15
 Account = dict[str, Stream]
 

@@ -18,8 +18,17 @@ const NAME_IN_USE: u32 = 10130;
 pub(super) enum Room {
     Enough,
     Short,
+    Unknown(Doubt),
+}
+
+/// Why the room is unknown.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Doubt {
     /// The user may not create the probe, the account has no stream left for it, or no server responds.
-    Unknown,
+    NoProbe,
+    /// The room is taken either by messages without a reservation, or by the reservations of other accounts. An upload
+    /// can use only the former.
+    OtherAccounts,
 }
 
 impl From<Result<bool, RequestError>> for Room {
@@ -27,7 +36,7 @@ impl From<Result<bool, RequestError>> for Room {
         match probe {
             Ok(true) => Self::Enough,
             Ok(false) => Self::Short,
-            Err(_) => Self::Unknown,
+            Err(_) => Self::Unknown(Doubt::NoProbe),
         }
     }
 }
@@ -42,6 +51,10 @@ pub(super) struct Request<'a> {
     pub(super) replaced: Option<&'a StreamInfo>,
 }
 
+pub(super) fn sum(sizes: impl Iterator<Item = u64>) -> u64 {
+    sizes.fold(0, u64::saturating_add)
+}
+
 /// One type of storage, on the servers that a placement allows.
 #[derive(Clone, Copy)]
 pub(super) struct Store<'a> {
@@ -50,11 +63,11 @@ pub(super) struct Store<'a> {
 }
 
 impl Store<'_> {
-    fn holds(&self, stream: &StreamInfo) -> bool {
+    pub(super) fn holds(&self, stream: &StreamInfo) -> bool {
         stream.config["storage"] == self.placement.storage()
     }
 
-    fn streams(&self) -> impl Iterator<Item = &StreamInfo> {
+    pub(super) fn streams(&self) -> impl Iterator<Item = &StreamInfo> {
         let streams = self.target.streams.infos.iter();
         streams.filter(|stream| self.holds(stream))
     }
@@ -96,12 +109,9 @@ impl Store<'_> {
         reservations.fold(limit, u64::saturating_sub)
     }
 
-    /// Whether streams reserve room, and the account has no stream left for a probe of what remains.
-    pub(super) fn hides_reserved_room(&self, replicas: u64) -> bool {
-        let usage = tier_of(&self.target.totals, replicas);
-        let max_streams = u64::try_from(usage.limits.max_streams).unwrap_or(0);
-        (1..=usage.streams).contains(&max_streams)
-            && self.streams().any(|stream| self.freed_by(Some(stream)) > 0)
+    /// Whether any stream of the account reserves room.
+    pub(super) fn has_reservations(&self) -> bool {
+        self.streams().any(|stream| self.freed_by(Some(stream)) > 0)
     }
 
     /// Returns the number of servers, if there are more than this stream needs.
@@ -145,10 +155,7 @@ impl Store<'_> {
             Some(replaced) if self.target.connection.is_standalone() => {
                 self.beside(replaced, added).await
             }
-            Some(replaced) => {
-                let added = added.saturating_sub(self.unreserved_messages_near(replaced));
-                self.on_every_server(request.replicas, added).await
-            }
+            Some(replaced) => self.near(replaced, request.replicas, added).await,
             None => self.on_every_server(request.replicas, added).await,
         };
         if room == Room::Enough || self.choice_of_servers(request.replicas).await.is_none() {
@@ -156,11 +163,28 @@ impl Store<'_> {
         }
         // Other servers get nothing back from the replaced stream.
         let probe = have_room(self.target, self.placement, request.replicas, request.bytes);
-        probe.await.into()
+        match Room::from(probe.await) {
+            Room::Short => room,
+            elsewhere @ (Room::Enough | Room::Unknown(_)) => elsewhere,
+        }
     }
 
-    /// Returns by how much the messages on the leader of a stream exceed the reservations there. A cluster counts the
-    /// excess against a probe, but not against an upload.
+    /// Whether a cluster has room for the successor of a stream. It counts messages without a reservation against a probe,
+    /// but not against an upload.
+    async fn near(&self, replaced: &StreamInfo, replicas: u64, bytes: u64) -> Room {
+        let room = self.on_every_server(replicas, bytes).await;
+        let unreserved = self.unreserved_messages_near(replaced);
+        if room != Room::Short || unreserved == 0 {
+            return room;
+        }
+        let least = bytes.saturating_sub(unreserved);
+        match self.on_every_server(replicas, least).await {
+            Room::Enough => Room::Unknown(Doubt::OtherAccounts),
+            room @ (Room::Short | Room::Unknown(_)) => room,
+        }
+    }
+
+    /// Returns by how much the account's messages on the leader of a stream exceed its reservations there.
     fn unreserved_messages_near(&self, stream: &StreamInfo) -> u64 {
         let Some(server) = stream.leader() else {
             return 0;
@@ -188,11 +212,11 @@ impl Store<'_> {
             Ok(mut transfer) => {
                 // The stream was deleted meanwhile. Without data, the server ends the restore in any case.
                 let _aborted = transfer.abort().await;
-                Room::Unknown
+                Room::Unknown(Doubt::NoProbe)
             }
             Err(error) if error.err_code() == Some(NAME_IN_USE) => Room::Enough,
             Err(error) if error.lacks_storage() => Room::Short,
-            Err(_) => Room::Unknown,
+            Err(_) => Room::Unknown(Doubt::NoProbe),
         }
     }
 }

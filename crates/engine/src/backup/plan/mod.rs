@@ -16,6 +16,7 @@ mod plan_target;
 mod replace_check;
 pub(super) mod replaced_copies;
 pub(super) mod restore_plan;
+mod room_text;
 pub(super) mod search_budget;
 pub(super) mod source_position;
 pub(super) mod sourcing_consumers;

@@ -7,12 +7,13 @@ use std::collections::BTreeMap;
 
 use bytesize::ByteSize;
 
+use super::free_room::{Store, sum};
 use super::placement::Placement;
 use super::restore_plan::RestorePlan;
 use super::store_probe::{NEGLIGIBLE_BYTES, all_have_room, have_room};
 use super::target_account::TargetAccount;
 use super::upload_form::{FILE_OVERHEAD, reservation_of};
-use crate::jetstream::{RequestError, StreamInfo};
+use crate::jetstream::RequestError;
 
 /// What servers compare with their limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -37,8 +38,7 @@ struct Demand {
 
 /// The check of one measure, for the streams that have the same servers.
 struct StoreCheck<'a> {
-    target: &'a TargetAccount,
-    placement: &'a Placement,
+    store: Store<'a>,
     measure: Measure,
 }
 
@@ -57,8 +57,7 @@ pub(super) async fn check_store_limits(
     for (placement, group) in &groups {
         for measure in [Measure::Reservation, Measure::Messages] {
             let check = StoreCheck {
-                target,
-                placement,
+                store: Store { target, placement },
                 measure,
             };
             let possible = group
@@ -81,10 +80,6 @@ pub(super) async fn check_store_limits(
         }
     }
     (exceeded, notes)
-}
-
-fn sum(sizes: impl Iterator<Item = u64>) -> u64 {
-    sizes.fold(0, u64::saturating_add)
 }
 
 /// Returns what a server needs if it gets all streams.
@@ -112,17 +107,13 @@ fn fullest_server(demands: &[Demand], servers: usize) -> u64 {
 }
 
 impl StoreCheck<'_> {
-    fn has_same_storage(&self, info: &StreamInfo) -> bool {
-        info.config["storage"] == self.placement.storage()
-    }
-
     fn demand(&self, index: usize, plan: &RestorePlan) -> Demand {
         let reserved = reservation_of(plan.config.get("max_bytes"));
         let in_memory = (plan.bytes).saturating_sub(plan.messages.saturating_mul(FILE_OVERHEAD));
-        let is_in_memory = self.placement.storage() == "memory";
-        let existing = self.target.stream(&plan.stream);
-        let existing = existing.filter(|info| self.has_same_storage(info));
-        let was_reserved = existing.map_or(0, |info| reservation_of(info.config.get("max_bytes")));
+        let is_in_memory = self.store.placement.storage() == "memory";
+        let existing = self.store.target.stream(&plan.stream);
+        let existing = existing.filter(|info| self.store.holds(info));
+        let was_reserved = self.store.freed_by(existing);
         let was_stored = existing.map_or(0, |info| info.state.bytes);
         let (new, old) = match (self.measure, is_in_memory) {
             (Measure::Reservation, false) => (reserved, was_reserved),
@@ -149,11 +140,10 @@ impl StoreCheck<'_> {
         if self.measure == Measure::Reservation || bytes == 0 {
             return bytes;
         }
-        let streams = self.target.streams.infos.iter();
-        let streams = streams.filter(|info| self.has_same_storage(info));
-        let reserved = (streams.clone()).map(|info| reservation_of(info.config.get("max_bytes")));
-        let stored = match self.target.connection.is_standalone() {
-            true => sum(streams.map(|info| info.state.bytes)),
+        let store = self.store;
+        let reserved = store.streams().map(|info| store.freed_by(Some(info)));
+        let stored = match self.store.target.connection.is_standalone() {
+            true => sum(store.streams().map(|info| info.state.bytes)),
             false => 0,
         };
         bytes.saturating_add(stored).saturating_sub(sum(reserved))
@@ -162,7 +152,7 @@ impl StoreCheck<'_> {
     async fn fits(&self, servers: u64, bytes: u64) -> Result<bool, RequestError> {
         match self.as_reservation(bytes) {
             0 => Ok(true),
-            bytes => have_room(self.target, self.placement, servers, bytes).await,
+            bytes => have_room(self.store.target, self.store.placement, servers, bytes).await,
         }
     }
 
@@ -172,7 +162,7 @@ impl StoreCheck<'_> {
         mut demands: Vec<Demand>,
         plans: &mut [&mut RestorePlan],
     ) -> Result<Option<String>, RequestError> {
-        let is_standalone = self.target.connection.is_standalone();
+        let is_standalone = self.store.target.connection.is_standalone();
         if !is_standalone && self.measure == Measure::Reservation {
             for demand in demands.iter().filter(|demand| demand.added < demand.whole) {
                 self.check_replacement(demand, plans[demand.plan]).await?;
@@ -181,7 +171,7 @@ impl StoreCheck<'_> {
         }
         let all = self.as_reservation(total(&demands));
         let is_negligible = all == 0 || (all < NEGLIGIBLE_BYTES && !is_standalone);
-        if is_negligible || all_have_room(self.target, self.placement, all).await? {
+        if is_negligible || all_have_room(self.store.target, self.store.placement, all).await? {
             return Ok(None);
         }
         demands.sort_by_key(|demand| (demand.replicas, demand.added));
@@ -200,7 +190,11 @@ impl StoreCheck<'_> {
         }
         // If the servers are unknown, no more of them than replicas can be needed.
         let replicas = sum(possible.iter().map(|demand| demand.replicas));
-        let servers = self.target.server_count(self.placement.cluster()).await;
+        let servers = self
+            .store
+            .target
+            .server_count(self.store.placement.cluster())
+            .await;
         let servers = servers.unwrap_or(usize::try_from(replicas).unwrap_or(usize::MAX));
         let mut everywhere = possible.clone();
         everywhere.retain(|demand| demand.replicas >= servers as u64 || demand.added == 0);
@@ -221,7 +215,7 @@ impl StoreCheck<'_> {
         demand: &Demand,
         plan: &mut RestorePlan,
     ) -> Result<(), RequestError> {
-        let (target, placement) = (self.target, self.placement);
+        let Store { target, placement } = self.store;
         let holders = plan.existing.as_ref().map_or(0, |old| old.replicas);
         let others = demand.replicas.saturating_sub(holders);
         if (others == 0 && demand.added == 0)
@@ -264,19 +258,19 @@ impl StoreCheck<'_> {
     }
 
     fn amount(&self, bytes: u64) -> String {
-        let purpose = match (self.measure, self.placement.storage()) {
+        let purpose = match (self.measure, self.store.placement.storage()) {
             (Measure::Reservation, "memory") => "max_bytes or messages",
             (Measure::Reservation, _) => "max_bytes",
             (Measure::Messages, _) => "messages",
         };
-        let (size, storage) = (ByteSize(bytes), self.placement.storage());
+        let (size, storage) = (ByteSize(bytes), self.store.placement.storage());
         format!("{size} more {storage} storage for {purpose}")
     }
 
     /// Describes what is missing, and the remedy.
     fn shortage(&self, servers: u64, bytes: u64) -> String {
         let lack = match servers {
-            _ if self.target.connection.is_standalone() => {
+            _ if self.store.target.connection.is_standalone() => {
                 String::from(", and the server has less left")
             }
             1 => String::from(" on one server, and every server has less left"),
@@ -286,7 +280,7 @@ impl StoreCheck<'_> {
             Measure::Reservation => "use a smaller --set max_bytes=SIZE",
             Measure::Messages => "delete other streams",
         };
-        let (amount, storage) = (self.amount(bytes), self.placement.storage());
+        let (amount, storage) = (self.amount(bytes), self.store.placement.storage());
         format!("{amount}{lack}; raise max_{storage}_store in the server configuration, or {other}")
     }
 }

@@ -7,12 +7,12 @@ use super::message_size::check_message_size;
 use super::mqtt_state::check_mqtt_state;
 use super::replaced_copies::refuse_replaced_readers;
 use super::restore_plan::{Action, RestorePlan};
+use super::room_text::describe_shortage;
 use super::store_limits::check_store_limits;
 use super::stream_backup::StreamBackup;
 use super::surviving_copies::{check_copies, describe_other_domains};
 use super::surviving_upstreams::check_upstreams;
 use super::target_account::TargetAccount;
-use super::upload_room::describe_shortage;
 use crate::backup::error::Result;
 
 /// What concerns the streams of a restore together.

@@ -10,11 +10,14 @@ use bytesize::ByteSize;
 use lifeboat_archive::model::group_upstreams_first;
 use semver::Version;
 
-use super::free_room::{Request, Room, Store};
+use super::free_room::{Doubt, Request, Room, Store, sum};
 use super::placement::Placement;
 use super::placement_order::{Load, placement_order};
 use super::plan_archive::MESSAGE_ARCHIVES_SINCE;
 use super::restore_plan::RestorePlan;
+use super::room_text::{
+    UNCERTAIN_LIMIT, describe_doubt, describe_shortage, describe_uncertain_placement,
+};
 use super::store_probe::NEGLIGIBLE_BYTES;
 use super::stream_backup::StreamBackup;
 use super::target_account::TargetAccount;
@@ -39,7 +42,7 @@ type Reserved = BTreeMap<u64, u64>;
 enum Fit {
     Confirmed(UploadForm),
     /// The account has room for this form, and the servers did not say whether they have.
-    Unconfirmed(UploadForm),
+    Unconfirmed(UploadForm, Doubt),
     /// The room that the smallest form needs.
     Short(u64),
 }
@@ -102,13 +105,9 @@ pub(super) async fn find_shortage_of_way_back(
         .fit_smaller(store, SizeLimit::Planned, &reserved)
         .await
     {
-        Fit::Unconfirmed(_) if store.hides_reserved_room(upload.plan.replicas()) => {
-            Some(String::from(
-                "it is unknown whether the reservations leave room to load it, because the account has no stream left \
-                 for that check; raise its max_streams by one",
-            ))
-        }
-        Fit::Confirmed(_) | Fit::Unconfirmed(_) => None,
+        // Without reservations, the deletion frees all the room that the stream needs.
+        Fit::Unconfirmed(_, doubt) if store.has_reservations() => Some(describe_doubt(doubt)),
+        Fit::Confirmed(_) | Fit::Unconfirmed(..) => None,
         Fit::Short(bytes) => Some(describe_shortage(upload.plan, bytes)),
     }
 }
@@ -138,17 +137,8 @@ async fn plan_group(store: Store<'_>, mut uploads: Vec<Upload<'_>>) -> Option<St
         };
         let fit = upload.fit(store, limit, &reserved).await;
         upload.record(&fit);
-        if limit == SizeLimit::Planned
-            && upload.plan.upload.form.limit == SizeLimit::Lifted
-            && store
-                .choice_of_servers(upload.plan.replicas())
-                .await
-                .is_some()
-        {
-            upload.plan.notes.push(String::from(
-                "it gets its max_bytes after the upload, and it is unknown whether the cluster accepts that: its meta \
-                 leader may need as much room itself",
-            ));
+        if limit == SizeLimit::Planned && upload.may_lose_limit(store, &fit).await {
+            upload.plan.notes.push(String::from(UNCERTAIN_LIMIT));
         }
         // With a choice of servers, it is unknown which of them the reservation concerns.
         if choice.is_none() {
@@ -156,22 +146,12 @@ async fn plan_group(store: Store<'_>, mut uploads: Vec<Upload<'_>>) -> Option<St
             *total = total.saturating_add(upload.kept_reservation(store));
         }
     }
-    (is_shared && choice.is_some()).then(|| {
-        format!(
-            "the streams nearly fill the {} storage of the cluster, so they are restored one at a time; the cluster \
-             chooses their servers, so it is unknown whether each gets room for its max_bytes",
-            store.placement.storage()
-        )
-    })
+    (is_shared && choice.is_some()).then(|| describe_uncertain_placement(store.placement))
 }
 
 fn fewest_replicas(uploads: &[Upload<'_>]) -> u64 {
     let replicas = uploads.iter().map(|upload| upload.plan.replicas());
     replicas.min().unwrap_or(1)
-}
-
-fn sum(sizes: impl Iterator<Item = u64>) -> u64 {
-    sizes.fold(0, u64::saturating_add)
 }
 
 /// Whether all streams fit as they are, in any order. A single stream is left to [`Upload::fit`], which is exact.
@@ -203,7 +183,7 @@ async fn has_room_to_spare(store: Store<'_>, uploads: &[Upload<'_>]) -> bool {
     match store.on_every_server(replicas, total).await {
         Room::Enough => return true,
         // A new stream that the servers reject is sent again in a smaller form.
-        Room::Unknown => return !replaces,
+        Room::Unknown(_) => return !replaces,
         Room::Short => {}
     }
     let Some(servers) = store.choice_of_servers(replicas).await else {
@@ -250,6 +230,19 @@ impl Upload<'_> {
         self.replaced.is_none() && self.size.reserved > 0
     }
 
+    /// Whether the stream may need a smaller form, and can then end on servers that have no room for its `max_bytes`.
+    async fn may_lose_limit(&self, store: Store<'_>, fit: &Fit) -> bool {
+        let may_be_smaller = match fit {
+            Fit::Confirmed(form) => *form != UploadForm::default(),
+            Fit::Unconfirmed(..) => true,
+            Fit::Short(_) => false,
+        };
+        let replicas = self.plan.replicas();
+        may_be_smaller
+            && self.size.reserved > 0
+            && store.choice_of_servers(replicas).await.is_some()
+    }
+
     /// Returns what the usual form needs beside the reservation, until it is loaded.
     fn usual_archive(&self) -> u64 {
         let room = self.size.room(UploadForm::default());
@@ -292,7 +285,7 @@ impl Upload<'_> {
         if limit == SizeLimit::Planned {
             match self.room_for(store, self.size.room(usual), reserved).await {
                 Room::Enough => return Fit::Confirmed(usual),
-                Room::Unknown => return Fit::Unconfirmed(usual),
+                Room::Unknown(doubt) => return Fit::Unconfirmed(usual, doubt),
                 Room::Short => {}
             }
         }
@@ -318,7 +311,7 @@ impl Upload<'_> {
         } else {
             MessageArchive::LastResort
         };
-        let mut least = u64::MAX;
+        let (mut least, mut doubtful) = (u64::MAX, None);
         for form in self.size.smaller_forms(limit, messages) {
             let bytes = self.size.room(form);
             if bytes >= least {
@@ -326,16 +319,17 @@ impl Upload<'_> {
             }
             match self.room_for(store, bytes, reserved).await {
                 Room::Enough => return Fit::Confirmed(form),
-                Room::Unknown => return Fit::Unconfirmed(form),
-                Room::Short => least = bytes,
+                Room::Unknown(doubt) => doubtful = Some(Fit::Unconfirmed(form, doubt)),
+                Room::Short => {}
             }
+            least = bytes;
         }
-        Fit::Short(least)
+        doubtful.unwrap_or(Fit::Short(least))
     }
 
     fn record(&mut self, fit: &Fit) {
         let mut form = match *fit {
-            Fit::Confirmed(form) | Fit::Unconfirmed(form) => form,
+            Fit::Confirmed(form) | Fit::Unconfirmed(form, _) => form,
             Fit::Short(bytes) => {
                 self.plan.upload.shortage = Some(bytes);
                 return;
@@ -346,7 +340,7 @@ impl Upload<'_> {
         }
         self.plan.upload.form = form;
         // The check of the store limits has its own note for new streams.
-        let is_doubtful = matches!(fit, Fit::Unconfirmed(_)) && self.replaced.is_some();
+        let is_doubtful = matches!(fit, Fit::Unconfirmed(..)) && self.replaced.is_some();
         if is_doubtful && self.size.stored >= NEGLIGIBLE_BYTES {
             self.plan.notes.push(format!(
                 "it is unknown whether the servers have room to load its {}",
@@ -354,14 +348,4 @@ impl Upload<'_> {
             ));
         }
     }
-}
-
-/// Describes the room that a stream lacks even in its smallest form.
-pub(super) fn describe_shortage(plan: &RestorePlan, bytes: u64) -> String {
-    let storage = plan.text("storage").unwrap_or("file");
-    format!(
-        "to load it, servers need {} of {storage} storage that no other stream has reserved, and less is left; until \
-         it is restored, lower the max_bytes of another stream, or raise the limit of the account or max_{storage}_store",
-        ByteSize(bytes)
-    )
 }
