@@ -12,7 +12,7 @@ use super::settings::RestoreTestSettings;
 use crate::environment::connect;
 use crate::model::ConfigUsage;
 use lifeboat_archive::offline::is_mirror;
-use lifeboat_engine::backup::StreamBackup;
+use lifeboat_engine::backup::{RestoreSeries, StreamBackup};
 use lifeboat_engine::jetstream::{ConnectSettings, Connection, Login};
 
 /// The storage limits of the servers. Streams with large limits reserve storage that a production cluster has and
@@ -33,6 +33,7 @@ pub(super) struct TestCluster {
     /// The tags that all servers have.
     pub(super) tags: Vec<String>,
     pub(super) config_usage: Option<ConfigUsage>,
+    pub(super) restores: RestoreSeries,
 }
 
 /// Returns the number of replicas that a restored stream will have. The result is limited to what servers support;
@@ -222,6 +223,7 @@ impl TestCluster {
             connection,
             tags,
             config_usage,
+            restores: RestoreSeries::default(),
         })
     }
 }

@@ -183,6 +183,12 @@ async fn restore_all(
             attempts.push(attempt);
         }
     }
+    let mut missing_limits = cluster.restores.finish().await;
+    for attempt in &mut attempts {
+        if let Some(description) = missing_limits.remove(&attempt.restore_test.stream) {
+            attempt.add_missing_limit(description);
+        }
+    }
     attempts.sort_by(|a, b| a.restore_test.stream.cmp(&b.restore_test.stream));
     attempts
 }

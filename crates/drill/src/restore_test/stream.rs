@@ -1,6 +1,5 @@
 //! Restores one stream of the backup, and assigns errors to the checks that they violate.
 
-use std::future::pending;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -19,7 +18,7 @@ use lifeboat_archive::model::count;
 use lifeboat_archive::offline::{BackupFiles, OfflineError, Resumption, verify};
 use lifeboat_engine::backup::{
     BackupError, IfExists, Overrides, Progress, RestoreOptions, RestoreSummary, StreamBackup,
-    TargetAccount, plan_restore_into, restore_as_planned,
+    TargetAccount, plan_restore_into,
 };
 
 pub(super) struct Attempt {
@@ -28,6 +27,15 @@ pub(super) struct Attempt {
     pub(super) config: Option<Map<String, Value>>,
     /// Absent if it could not be read.
     pub(super) backup: Option<Arc<StreamBackup>>,
+}
+
+impl Attempt {
+    /// Records that the stream did not get its size limit in the end.
+    pub(super) fn add_missing_limit(&mut self, description: String) {
+        let checks = &mut self.restore_test.checks;
+        checks.retain(|check| *check != restored());
+        checks.push(Check::fail(CheckName::Restored, description));
+    }
 }
 
 /// Restores a stream and compares it with its backup. Whether it works is checked after all streams were restored.
@@ -116,10 +124,9 @@ async fn restore_backup(
         restore_test.checks.extend(checks_of_error(&error));
         return;
     }
-    let connection = cluster.connection_of(stream);
+    let member = (cluster.restores).add(&stream.name, cluster.connection_of(stream));
     let missing_in_backup = plan.missing.clone();
-    let restored = restore_as_planned(connection, backup, plan, &options, timer, pending()).await;
-    match restored {
+    match member.restore(backup, plan, &options, timer).await {
         Ok(summary) => {
             restore_test.restored = true;
             restore_test

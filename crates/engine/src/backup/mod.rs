@@ -61,6 +61,8 @@ pub(crate) use restore::restore_account::restore_streams_of;
 pub use restore::restore_account::{AccountRestoreSummary, restore_account};
 pub(crate) use restore::restore_stream::RestoreTarget;
 pub use restore::restore_stream::{restore_as_planned, restore_stream};
+#[doc(hidden)]
+pub use restore::series::{RestoreSeries, SeriesMember};
 pub(crate) use restore_job::{Stop, run_until};
 pub(crate) use restore_marker::has_marker;
 #[doc(hidden)]
@@ -87,4 +89,5 @@ pub use save::changes::limits::{Excess, RoundLimits};
 pub use save::changes::losses::Loss;
 pub(crate) use save::changes::losses::{Observation, own_time_ns};
 pub(crate) use save::changes::unreplaced::Unreplaced;
+pub(crate) use subject_guard::withdrawn_subjects;
 pub use summary::{BackupSummary, RestoreSummary};

@@ -81,7 +81,7 @@ pub enum IfExists {
 pub struct AccountRestoreOptions {
     /// Which streams to restore.
     pub names: NameFilter,
-    /// Number of streams that are restored in parallel.
+    /// Number of streams that are restored in parallel. Unless it is 1, two small streams count as one.
     pub jobs: usize,
     /// Whether a single stream that cannot be restored prevents the whole restore.
     pub all_or_nothing: bool,

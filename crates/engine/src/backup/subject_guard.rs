@@ -156,7 +156,7 @@ impl<'a> SubjectGuard<'a> {
 }
 
 /// Returns the subjects that were withdrawn from a stream, or that a restored stream gets later.
-pub(super) fn withdrawn_subjects(config: &Value) -> Option<Value> {
+pub(crate) fn withdrawn_subjects(config: &Value) -> Option<Value> {
     let subjects = config["metadata"].get(KEY)?.as_str()?;
     serde_json::from_str(subjects).ok()
 }

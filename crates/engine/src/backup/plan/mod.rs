@@ -13,6 +13,7 @@ pub(super) mod plan_account;
 pub(super) mod plan_archive;
 pub(super) mod plan_stream;
 mod plan_target;
+mod publishers;
 mod replace_check;
 pub(super) mod replaced_copies;
 pub(super) mod restore_plan;

@@ -8,9 +8,8 @@ use futures_util::{FutureExt as _, StreamExt as _};
 
 use super::backup_span::BackupSpan;
 use super::permissions::check_permissions;
-use super::plan_stream::{
-    begin_stream_plan, describe_accounts, detect_publisher, finish_stream_plan, plan_offline,
-};
+use super::plan_stream::{begin_stream_plan, describe_accounts, finish_stream_plan, plan_offline};
+use super::publishers::detect_publisher_of_account;
 use super::restore_plan::RestorePlan;
 use super::stream_backup::StreamBackup;
 use super::surroundings::check_surroundings;
@@ -21,7 +20,7 @@ use crate::backup::options::{AccountRestoreOptions, RestoreOptions};
 use crate::copies::UpstreamName;
 use crate::jetstream::Connection;
 use lifeboat_archive::model::{NameFilter, group_upstreams_first};
-use lifeboat_archive::offline::{AccountFiles, AccountStreams};
+use lifeboat_archive::offline::{AccountFiles, AccountStreams, BackupFiles};
 use lifeboat_archive::{DefectKind, Severity};
 
 /// Number of archives that are read in parallel.
@@ -187,9 +186,13 @@ fn plan_account_boxed<'a>(
     options: &'a AccountRestoreOptions,
 ) -> BoxFuture<'a, Result<AccountPlan>> {
     Box::pin(async move {
-        let (mut account, paths) = begin_plan(directory, &options.names)?;
+        let (mut account, backups) = begin_plan(directory, &options.names)?;
         let target = TargetAccount::fetch(connection).await?;
-        let mut streams = plan_streams(&target, paths, &options.stream, &mut account).await?;
+        let (published, streams) = tokio::join!(
+            detect_publisher_of_account(&target, &backups, &options.stream),
+            read_streams(&target, &backups, &options.stream, &mut account)
+        );
+        let mut streams = plan_streams(&target, streams?, &options.stream, &mut account).await?;
         let accounts = streams
             .iter()
             .filter_map(|one| describe_accounts(&one.backup, &target));
@@ -203,10 +206,6 @@ fn plan_account_boxed<'a>(
         account.exceeded_limits = surroundings.exceeded_limits;
         account.notes.extend(surroundings.notes);
         let mut streams = account.exclude_impossible(streams);
-        let plans = streams.iter().map(|stream| &stream.plan);
-        let plans: Vec<&RestorePlan> = plans.filter(|plan| plan.sends_messages()).collect();
-        let subjects = plans.iter().flat_map(|plan| plan.subjects());
-        let published = detect_publisher(connection, subjects).await;
         let plans = streams.iter_mut().map(|stream| &mut stream.plan);
         for plan in plans.filter(|plan| plan.sends_messages()) {
             plan.warn_about_publisher(published.as_deref());
@@ -225,9 +224,10 @@ pub(crate) async fn plan_account_offline(
     directory: &Path,
     options: &AccountRestoreOptions,
 ) -> Result<AccountPlan> {
-    let ((mut account, paths), mut streams) = (begin_plan(directory, &options.names)?, Vec::new());
-    for (name, path) in paths {
-        let opened = StreamBackup::open(&path).await;
+    let (mut account, backups) = begin_plan(directory, &options.names)?;
+    let mut streams = Vec::new();
+    for (name, files) in backups {
+        let opened = StreamBackup::open(&files.path).await;
         match opened.and_then(|backup| Ok((plan_offline(&backup, &options.stream)?, backup))) {
             Ok((mut plan, backup)) => {
                 plan.consumers.clone_from(&backup.consumers);
@@ -244,11 +244,11 @@ pub(crate) async fn plan_account_offline(
     Ok(account)
 }
 
-/// Creates a plan without streams. Also returns the directories of the streams to plan, by name.
+/// Creates a plan without streams. Also returns the backups of the streams to plan, by name.
 fn begin_plan(
     directory: &Path,
     selected: &NameFilter,
-) -> Result<(AccountPlan, BTreeMap<String, PathBuf>)> {
+) -> Result<(AccountPlan, BTreeMap<String, BackupFiles>)> {
     let files = AccountFiles::open(directory)?;
     let streams = AccountStreams::open(&files, selected)?;
     if streams.backups.is_empty() && streams.unusable.is_empty() {
@@ -282,29 +282,34 @@ fn begin_plan(
     }
     let unusable = streams.unusable.into_iter();
     account.not_restorable = unusable.map(|(name, error)| (name, error.into())).collect();
-    let backups = streams.backups.into_iter();
-    Ok((
-        account,
-        backups.map(|(name, backup)| (name, backup.path)).collect(),
-    ))
+    Ok((account, streams.backups))
 }
 
-/// Plans the streams in these directories. Adds those that can't be planned to `account`.
-async fn plan_streams(
+/// Reads the archives, and begins their plans. Adds the streams that can't be planned to `account`.
+async fn read_streams(
     target: &TargetAccount,
-    paths: BTreeMap<String, PathBuf>,
+    backups: &BTreeMap<String, BackupFiles>,
     options: &RestoreOptions,
     account: &mut AccountPlan,
 ) -> Result<Vec<PlannedStream>> {
-    let beginnings = paths.into_iter().map(|(name, path)| {
+    let beginnings = backups.iter().map(|(name, files)| {
         let beginning = async move {
-            let backup = StreamBackup::open(&path).await?;
+            let backup = StreamBackup::open(&files.path).await?;
             let plan = begin_stream_plan(target, &backup, options).await?;
             Ok(PlannedStream { backup, plan })
         };
-        (name, beginning.boxed())
+        (name.clone(), beginning.boxed())
     });
-    let mut streams = account.collect_plans(beginnings.collect()).await?;
+    account.collect_plans(beginnings.collect()).await
+}
+
+/// Finishes the plans of the streams. Adds those that can't be planned to `account`.
+async fn plan_streams(
+    target: &TargetAccount,
+    mut streams: Vec<PlannedStream>,
+    options: &RestoreOptions,
+    account: &mut AccountPlan,
+) -> Result<Vec<PlannedStream>> {
     let uploads = streams.iter_mut();
     let uploads = uploads.map(|stream| (&stream.backup, &mut stream.plan));
     let notes = plan_uploads(target, uploads.collect(), options.if_exists).await;

@@ -1,7 +1,6 @@
 //! Plans a restore before anything is changed, and collects all of its obstacles instead of stopping at the first.
 
 use std::path::Path;
-use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use semver::Version;
@@ -11,25 +10,20 @@ use tracing::debug;
 use super::account_limits::tier_of;
 use super::backup_span::BackupSpan;
 use super::permissions::check_permissions;
-use super::restore_plan::{Action, RestorePlan, subjects_of};
+use super::publishers::detect_publisher_of_backup;
+use super::restore_plan::{Action, RestorePlan};
 use super::stream_backup::StreamBackup;
 use super::surroundings::check_surroundings;
 use super::target_account::TargetAccount;
 use super::upload_form::ArchiveChoice;
 use super::upload_room::plan_uploads;
-use crate::backup::blocking::run_blocking;
 use crate::backup::error::{Result, check_name};
 use crate::backup::options::RestoreOptions;
 use crate::backup::overrides::{StoredAmount, eviction_obstacles};
 use crate::jetstream::Connection;
 use lifeboat_archive::ArchiveFormat;
-use lifeboat_archive::model::{Identity, SubjectPattern};
-use lifeboat_archive::offline::{BackupFiles, Resumption, raise_size_limit};
-
-/// How long to listen for publishers.
-const LISTEN_FOR: Duration = Duration::from_millis(250);
-/// Maximum number of subjects to listen on.
-const MAX_SUBJECTS: usize = 100;
+use lifeboat_archive::model::Identity;
+use lifeboat_archive::offline::{Resumption, raise_size_limit};
 
 /// Opens a backup and plans its restore. The plan contains what prevents the restore: see [`RestorePlan::check`].
 ///
@@ -75,24 +69,6 @@ pub(crate) fn describe_accounts(backup: &StreamBackup, target: &TargetAccount) -
     let (saved, own) = (backup.files.origin(), &target.origin);
     (saved.compare(own) != Identity::Same)
         .then(|| format!("the backup is of {saved}; the target is {own}"))
-}
-
-/// Returns the first subject of the backed up stream on which a message arrives.
-async fn detect_publisher_of_backup(connection: &Connection, directory: &Path) -> Option<String> {
-    let directory = directory.to_owned();
-    let files = run_blocking(move || BackupFiles::open(&directory)).await;
-    let files = files.ok()?.ok()?;
-    detect_publisher(connection, subjects_of(files.config()?)).await
-}
-
-/// Listens on subjects for a moment, and returns the first on which a message arrives.
-pub(crate) async fn detect_publisher(
-    connection: &Connection,
-    subjects: impl IntoIterator<Item = &str>,
-) -> Option<String> {
-    let subjects = subjects.into_iter().take(MAX_SUBJECTS);
-    let subjects: Vec<String> = subjects.map(str::to_owned).collect();
-    connection.detect_publisher(&subjects, LISTEN_FOR).await
 }
 
 /// Plans the restore of one of several streams. Like [`plan_restore`], but the caller has to check the
@@ -216,28 +192,4 @@ fn notes_of(backup: &StreamBackup) -> Vec<String> {
         ));
     }
     notes
-}
-
-impl RestorePlan {
-    /// Adds a warning if a message was published to one of the stream's subjects.
-    pub(crate) fn warn_about_publisher(&mut self, published: Option<&str>) {
-        let Some(published) = published else {
-            return;
-        };
-        let matches = |subject: &&str| {
-            let pattern = subject.parse::<SubjectPattern>();
-            pattern.is_ok_and(|pattern| pattern.matches(published.as_bytes()))
-        };
-        if !self.subjects().iter().any(matches) {
-            return;
-        }
-        self.warning = Some(if self.action == Action::Replace {
-            format!("clients publish to {published}: they get errors until the stream is replaced")
-        } else {
-            format!(
-                "clients publish to {published}: messages published during the restore are lost or mixed with \
-                 the restored ones; stop the publishers"
-            )
-        });
-    }
 }

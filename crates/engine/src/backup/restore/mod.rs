@@ -5,6 +5,8 @@ pub(super) mod restore_account;
 pub(super) mod restore_stream;
 mod rollback;
 mod rollback_scope;
+pub(super) mod series;
+mod slots;
 mod staged_config;
 mod upload;
 mod upload_source;

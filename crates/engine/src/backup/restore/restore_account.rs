@@ -12,6 +12,7 @@ use lifeboat_wait::pause_for;
 
 use super::replace::path_next_to;
 use super::restore_stream::{RestoreTarget, restore_into};
+use super::slots::Slots;
 use crate::backup::account_progress::AccountProgress;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::options::{AccountRestoreOptions, RestoreOptions};
@@ -119,15 +120,17 @@ async fn execute(
         let mut orders = group.iter().map(|planned| planned.plan.upload.order);
         let is_unordered = orders.all(|order| order == UploadOrder::Any);
         let jobs = if is_unordered { options.jobs.max(1) } else { 1 };
+        let slots = &Slots::new(jobs);
         let restores = group.into_iter().map(|planned| {
             let stop = stop.clone();
             async move {
+                let _slots = slots.take(planned.plan.bytes).await;
                 let name = planned.plan.stream.clone();
                 let restored = restore_planned(target, planned, &options.stream, progress, stop);
                 (name, restored.await)
             }
         });
-        let mut restores = futures_util::stream::iter(restores).buffer_unordered(jobs);
+        let mut restores = futures_util::stream::iter(restores).buffer_unordered(slots.count());
         while let Some((name, restored)) = restores.next().await {
             match restored {
                 Ok(restored) => {
