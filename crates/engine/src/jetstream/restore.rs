@@ -10,10 +10,11 @@ use std::time::Duration;
 
 use async_nats::{Message, StatusCode, Subscriber};
 use bytes::Bytes;
+use futures_util::StreamExt as _;
 use lifeboat_wait::pause_for;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout_at};
 use tracing::debug;
 
 use super::connection::Connection;
@@ -40,6 +41,8 @@ impl RestoreTuning {
     }
 }
 
+/// How long the reason for an aborted restore may take to arrive.
+const REASON_TIMEOUT: Duration = Duration::from_secs(1);
 /// The initial chunk size. On a slow link, a large chunk would take longer than the server waits.
 const INITIAL_CHUNK_BYTES: usize = 64 << 10;
 const MIN_CHUNK_BYTES: usize = 8 << 10;
@@ -140,7 +143,10 @@ impl RestoreTransfer {
     /// When the server responds to any chunk with an error, or not in time. [`RequestError::RestoreAborted`] when it
     /// has aborted the restore.
     pub async fn send(&mut self, chunk: Bytes) -> Result<()> {
-        self.send_chunk(chunk).await.map_err(aborted)
+        match self.send_chunk(chunk).await {
+            Ok(()) => Ok(()),
+            Err(error) => Err(self.explain(error).await),
+        }
     }
 
     async fn send_chunk(&mut self, chunk: Bytes) -> Result<()> {
@@ -160,8 +166,15 @@ impl RestoreTransfer {
     /// # Errors
     /// When the server rejects the archive.
     pub async fn finish(&mut self) -> Result<StreamInfo> {
+        match self.wait_until_loaded().await {
+            Ok(loaded) => Ok(loaded),
+            Err(error) => Err(self.explain(error).await),
+        }
+    }
+
+    async fn wait_until_loaded(&mut self) -> Result<StreamInfo> {
         while !self.in_flight.is_empty() {
-            self.receive_response().await.map_err(aborted)?;
+            self.receive_response().await?;
         }
         self.publish(Bytes::new()).await?;
         debug!(
@@ -172,8 +185,7 @@ impl RestoreTransfer {
         self.is_loading = true;
         let response = self.next_response(LOAD_TIMEOUT).await;
         self.is_loading = false;
-        let response = response.map_err(aborted)?;
-        let loaded = decode::<StreamInfo>(&self.subject, &response.payload);
+        let loaded = decode::<StreamInfo>(&self.subject, &response?.payload);
         match &loaded {
             Ok(info) => debug!(state = ?info.state, "restore loaded"),
             Err(error) => debug!(%error, "restore failed"),
@@ -272,12 +284,21 @@ impl RestoreTransfer {
             Some(status) => Err(RequestError::unreadable(subject)(status)),
         }
     }
-}
 
-/// A server that accepted a restore and no longer receives its chunks has aborted it.
-fn aborted(error: RequestError) -> RequestError {
-    if let RequestError::NoResponders(subject) = error {
-        return RequestError::RestoreAborted(subject);
+    /// A server that accepted a restore and no longer receives its chunks has aborted it. If it lacks room, it says so
+    /// in the response to one chunk, which the "no responders" for later chunks can overtake.
+    async fn explain(&mut self, error: RequestError) -> RequestError {
+        let RequestError::NoResponders(subject) = error else {
+            return error;
+        };
+        let deadline = Instant::now() + REASON_TIMEOUT;
+        while let Ok(Some(response)) = timeout_at(deadline, self.responses.next()).await {
+            if let Err(reason) = decode::<Value>(&subject, &response.payload)
+                && reason.lacks_storage()
+            {
+                return reason;
+            }
+        }
+        RequestError::RestoreAborted(subject)
     }
-    error
 }
