@@ -54,6 +54,7 @@ pub(super) async fn run(
     }
     let mut absences = match backups {
         Some(mut saved) => {
+            facts.skip_storage_limits();
             saved.dismiss(None, &options.dismiss);
             saved.compare(&connection, &mut facts).await
         }

@@ -117,6 +117,11 @@ pub fn remarks(restore_test: &RestoreTest) -> Vec<String> {
             remarks.push(format!("{}: {}", check.name, check.detail));
         }
     }
+    if restore_test.server_config.is_none() && !restore_test.streams.is_empty() {
+        remarks.push(String::from(
+            "not checked: the storage limits of your servers and accounts; add --server-config",
+        ));
+    }
     for stream in &restore_test.streams {
         let notes = stream.notes.iter();
         remarks.extend(notes.map(|note| format!("note: {}: {note}", stream.stream)));

@@ -204,6 +204,9 @@ fn system_facts(survey: &Survey, health: &Health, backups: Option<&SystemBackups
         .describe_other_domains()
         .for_each(|what| facts.skip_check(what));
     facts.skip_check(backups.map_or("backups; use --backups to check them", |_| UNREAD));
+    if backups.is_some() {
+        facts.skip_storage_limits();
+    }
     backups
         .iter()
         .flat_map(|one| &one.ignored)

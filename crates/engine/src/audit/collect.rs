@@ -12,7 +12,8 @@ use super::collect_upstreams;
 use super::facts::{Facts, StreamFacts};
 use super::replica_counts::Agreement;
 use super::text::names;
-use crate::jetstream::{Connection, ConsumerInfo, RequestError, StreamListing};
+use crate::backup::{has_marker, withdrawn_subjects};
+use crate::jetstream::{Connection, ConsumerInfo, RequestError, StreamInfo, StreamListing};
 use lifeboat_archive::model::{NameFilter, PLACEHOLDER_PREFIX};
 
 /// The number of streams whose consumers are listed concurrently.
@@ -42,7 +43,8 @@ fn observe_boxed<'a>(
 ) -> BoxFuture<'a, Result<Facts, RequestError>> {
     Box::pin(async move {
         let totals_before = connection.account_totals().await?;
-        let listing = connection.list_streams(|name| filter.matches(name)).await?;
+        let is_selected = |name: &str| filter.matches(placeholder_for(name).unwrap_or(name));
+        let listing = connection.list_streams(is_selected).await?;
         let totals_after = connection.account_totals().await?;
         let mut facts = convert_listing(listing);
         // Without a cluster, a stream's state does not contain the server's name.
@@ -59,8 +61,8 @@ fn observe_boxed<'a>(
                 "the account has {after} streams, but only {listed} are listed"
             ));
         }
-        let is_placeholder = |stream: &StreamFacts| stream.name.starts_with(PLACEHOLDER_PREFIX);
-        facts.streams.retain(|stream| !is_placeholder(stream));
+        report_unfinished_restores(&mut facts);
+        (facts.streams).retain(|stream| placeholder_for(&stream.name).is_none());
         collect_consumers(connection, &mut facts).await;
         refresh_overtaken(connection, &mut facts).await;
         collect_upstreams::collect(connection, &mut facts).await;
@@ -83,6 +85,31 @@ fn observe_boxed<'a>(
         facts.skip_lagging_sources();
         Ok(facts)
     })
+}
+
+/// Returns the stream whose subjects a placeholder of this name holds during a replacement.
+fn placeholder_for(name: &str) -> Option<&str> {
+    name.strip_prefix(PLACEHOLDER_PREFIX)
+}
+
+/// Names the streams that a restore has not finished. They can lack their subjects, limits or messages.
+fn report_unfinished_restores(facts: &mut Facts) {
+    let is_staged =
+        |info: &StreamInfo| has_marker(&info.config) || withdrawn_subjects(&info.config).is_some();
+    let mut unfinished = BTreeSet::new();
+    for stream in &facts.streams {
+        unfinished.extend(placeholder_for(&stream.name));
+        if stream.info.as_ref().is_some_and(is_staged) {
+            unfinished.insert(stream.name.as_str());
+        }
+    }
+    let unfinished = names(unfinished, "");
+    if !unfinished.is_empty() {
+        facts.check_unanswered(format!(
+            "the restore of these streams is running, or was interrupted: {unfinished}; wait for it, or repeat it. A \
+             stream that it has replaced is saved in a directory named *-replaced-*"
+        ));
+    }
 }
 
 /// Names the streams whose replicas changed between all requests.

@@ -67,6 +67,14 @@ impl Facts {
         });
     }
 
+    /// Records that the backups were not compared with the limits of a target.
+    #[doc(hidden)]
+    pub fn skip_storage_limits(&mut self) {
+        self.skip_check(
+            "whether the backups fit into the storage limits; a restore with --dry-run checks that",
+        );
+    }
+
     /// Records a check that got no response.
     pub fn check_unanswered(&mut self, what: impl Into<String>) {
         self.unchecked.push(Unchecked {
