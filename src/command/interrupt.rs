@@ -6,16 +6,46 @@ use lifeboat_wait::pause_for;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::ui;
-use lifeboat_engine::backup::BackupError;
+use lifeboat_engine::backup::{BackupError, IfExists};
 use lifeboat_engine::jetstream::Connection;
 
 /// How long a command may clean up after SIGTERM. Service managers send SIGKILL soon after.
 const CLEANUP_TIMEOUT: Duration = Duration::from_millis(1600);
 
+/// What an interrupted command still has to do.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Cleanup {
+    /// The next run can do it just as well.
+    Removal,
+    /// It puts a replaced stream back, which is worth all the time until SIGKILL.
+    WayBack,
+}
+
 /// Runs work that cleans up after an interruption. Ends it if the cleanup takes too long, or the server stays
 /// unreachable.
 pub(super) async fn supervise<T>(
     connection: &Connection,
+    work: impl Future<Output = Result<T, BackupError>>,
+) -> Result<T, BackupError> {
+    run_with_cleanup(connection, Cleanup::Removal, work).await
+}
+
+/// Like [`supervise`]. The cleanup of a replacement ends only at a second signal.
+pub(super) async fn supervise_restore<T>(
+    connection: &Connection,
+    if_exists: IfExists,
+    work: impl Future<Output = Result<T, BackupError>>,
+) -> Result<T, BackupError> {
+    let cleanup = match if_exists {
+        IfExists::Replace => Cleanup::WayBack,
+        IfExists::Fail | IfExists::Skip => Cleanup::Removal,
+    };
+    run_with_cleanup(connection, cleanup, work).await
+}
+
+async fn run_with_cleanup<T>(
+    connection: &Connection,
+    cleanup: Cleanup,
     work: impl Future<Output = Result<T, BackupError>>,
 ) -> Result<T, BackupError> {
     tokio::select! {
@@ -25,8 +55,12 @@ pub(super) async fn supervise<T>(
             doing: String::from("connection lost"),
             source,
         }),
-        () = cleanup_timeout() => {
-            ui::status("exiting before the cleanup is complete; the next restore completes it");
+        () = cleanup_timeout(cleanup) => {
+            let next_step = match cleanup {
+                Cleanup::Removal => "the next restore completes it",
+                Cleanup::WayBack => "to get a replaced stream back, run the command that was printed for it",
+            };
+            ui::status(&format!("exiting before the cleanup is complete; {next_step}"));
             Err(BackupError::Interrupted)
         }
     }
@@ -36,26 +70,19 @@ pub(super) async fn supervise<T>(
 pub(super) fn interruption() -> impl Future<Output = ()> {
     let signals = Signals::new();
     async move {
-        let mut signals = signals.await;
-        tokio::select! {
-            _ = signals.interrupt.recv() => {}
-            _ = signals.terminate.recv() => {}
-        }
+        signals.await.next().await;
     }
 }
 
-/// Waits until an interrupted command has to exit: shortly after SIGTERM, or at the second Ctrl-C.
-fn cleanup_timeout() -> impl Future<Output = ()> {
+/// Waits until an interrupted command has to exit: at the second signal, or shortly after SIGTERM.
+fn cleanup_timeout(cleanup: Cleanup) -> impl Future<Output = ()> {
     let signals = Signals::new();
     async move {
         let mut signals = signals.await;
-        let twice = async {
-            signals.interrupt.recv().await;
-            signals.interrupt.recv().await;
-        };
+        let is_urgent = signals.next().await == SignalKind::terminate();
         tokio::select! {
-            () = twice => {}
-            _ = signals.terminate.recv() => pause_for(CLEANUP_TIMEOUT).await,
+            _ = signals.next() => {}
+            () = pause_for(CLEANUP_TIMEOUT), if is_urgent && cleanup == Cleanup::Removal => {}
         }
     }
 }
@@ -66,6 +93,13 @@ struct Signals {
 }
 
 impl Signals {
+    async fn next(&mut self) -> SignalKind {
+        tokio::select! {
+            _ = self.interrupt.recv() => SignalKind::interrupt(),
+            _ = self.terminate.recv() => SignalKind::terminate(),
+        }
+    }
+
     /// Installs the handlers immediately. If that fails, the future never completes, and signals kill the program.
     fn new() -> impl Future<Output = Self> {
         let handlers = (

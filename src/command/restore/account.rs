@@ -6,7 +6,7 @@ use futures_util::FutureExt as _;
 
 use super::stream;
 use crate::cli::{Output, RestoreAccount};
-use crate::command::interrupt::supervise;
+use crate::command::interrupt::supervise_restore;
 use crate::command::output::{print_result, report_missing, start_output};
 use crate::command::repo_source::Source;
 use crate::command::{Failure, Outcome, connect, exit_of_backup, interruption, worst_exit};
@@ -52,7 +52,7 @@ pub(crate) async fn run(options: RestoreAccount) -> Outcome {
     }
     let bars = AccountBars::new(can_draw);
     let restore = restore_account(&connection, plan, &account, &bars, stop);
-    let summary = supervise(&connection, restore).await;
+    let summary = supervise_restore(&connection, account.stream.if_exists, restore).await;
     bars.clear();
     let summary = summary?;
     print_result(

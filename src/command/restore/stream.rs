@@ -3,7 +3,7 @@
 use futures_util::FutureExt as _;
 
 use crate::cli::{OverrideArgs, RestoreArgs, RestoreStream};
-use crate::command::interrupt::supervise;
+use crate::command::interrupt::supervise_restore;
 use crate::command::offline::read_stream_config;
 use crate::command::output::{print_result, report_missing, start_output};
 use crate::command::repo_source::Source;
@@ -48,7 +48,7 @@ pub(crate) async fn run(options: RestoreStream) -> Outcome {
     }
     let progress = TransferProgress::new(can_draw);
     let restore = restore_stream(&connection, directory, &restore_options, &progress, stop);
-    let summary = supervise(&connection, restore).await;
+    let summary = supervise_restore(&connection, restore_options.if_exists, restore).await;
     progress.clear();
     let summary = summary?;
     print_result(

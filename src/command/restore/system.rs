@@ -6,7 +6,7 @@ use glob::Pattern;
 use super::account::{exit_of_not_restorable, exit_of_plan, report_summary};
 use super::stream::restore_options;
 use crate::cli::RestoreSystem;
-use crate::command::interrupt::supervise;
+use crate::command::interrupt::supervise_restore;
 use crate::command::output::{print_result, report_missing, report_notes, start_output};
 use crate::command::repo_source::Source;
 use crate::command::{Failure, Outcome, interruption, worst_exit};
@@ -54,8 +54,9 @@ pub(crate) async fn run(arguments: RestoreSystem) -> Outcome {
         return Ok(source.exit(worst_exit([expected, report_missing(&record.missing)])));
     }
     let bars = AccountBars::new(can_draw);
-    let summary = supervise(
+    let summary = supervise_restore(
         system.connection(),
+        options.stream.if_exists,
         restore_system(&system, &logins, plan, &options, &bars, stop),
     )
     .await;

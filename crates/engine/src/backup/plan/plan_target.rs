@@ -69,6 +69,12 @@ impl RestorePlan {
             ));
         }
         self.has_placeholder = target.stream(&placeholder_of(&self.stream)).is_some();
+        if self.has_placeholder && target.stream(&self.stream).is_none() {
+            self.notes.push(String::from(
+                "a replacement of it was interrupted; the stream that was deleted then is saved in a directory \
+                 named *-replaced-*",
+            ));
+        }
         let Some(info) = target.stream(&self.stream) else {
             return Ok(());
         };
