@@ -68,6 +68,8 @@ impl Rank {
 pub(crate) struct Session {
     pub(crate) connection: Connection,
     pub(crate) source: LoginSource,
+    /// The label of its login, if that was chosen among several although it lacks permissions.
+    pub(crate) denied_login: Option<String>,
 }
 
 /// The result of logging in.
@@ -86,6 +88,14 @@ impl Sessions {
             .iter()
             .filter(|(account, _)| account.is_none());
         unclaimed.map(|(_, reason)| reason.clone())
+    }
+
+    /// Names the login of an account, if it lacks permissions.
+    pub(crate) fn describe_denial(&self, id: &str, name: &str) -> Option<String> {
+        let login = self.by_account.get(id)?.denied_login.as_ref()?;
+        Some(format!(
+            "account {name} is read with {login}, which may not read all streams; no other login that was tried may"
+        ))
     }
 
     /// Says why an account has no connection.
@@ -249,8 +259,9 @@ impl Logins {
                 }
             }
         }
-        let (_, label, id, session) =
+        let (access, label, id, mut session) =
             chosen.ok_or_else(|| (users[0].claimed.clone(), reasons.join("; ")))?;
+        session.denied_login = (access == Access::Denied).then(|| label.clone());
         self.open()
             .insert(label.clone(), session.connection.clone());
         Ok((id, session))
@@ -266,7 +277,12 @@ impl Candidate {
         let identify = async |connection: Connection| {
             let connection = connection.with_context(context_of(&self.source));
             let (id, source) = (system.account_of(&connection).await?, self.source.clone());
-            Ok::<_, String>((id, Session { connection, source }))
+            let session = Session {
+                connection,
+                source,
+                denied_login: None,
+            };
+            Ok::<_, String>((id, session))
         };
         let first = match known {
             None if system.roll_call.is_complete() => {

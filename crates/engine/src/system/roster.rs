@@ -167,6 +167,8 @@ impl Roster {
                 .map(|jwt| (jwt.text, jwt.issued_at))
                 .unzip();
             entry.login = sessions.by_account.get(&id).map(|one| one.source.clone());
+            let denial = sessions.describe_denial(&id, &entry.name);
+            roster.record.notes.extend(denial);
             entry.imports.extend(imports.streams_of(&id));
             let all = known_streams((&id, &NameFilter::default()), &survey, &health);
             entry.has_other_streams = all.iter().any(|name| !streams.matches(name));

@@ -65,8 +65,10 @@ async def scoped_and_expired_users_do_not_use_up_the_attempts(path: Path) -> Non
             servers.write(f"users/app{number}.creds", credentials_file(scoped, user))
             old = account.issue(user, "job", UNLIMITED, 60, int(time.time()) - 30)
             servers.write(f"users/job{number}.creds", credentials_file(old, user))
+        logins = "--sys-context sys --creds-dir users"
+        await servers.expect(12, f"backup system none {logins}", "users/app0.creds")
         servers.write("users/zoe.creds", account.credentials())
-        await servers.expect(0, "backup system b --sys-context sys --creds-dir users")
+        await servers.expect(0, f"backup system b {logins}")
         assert (path / "b/shop/ORDERS").is_dir()
 
 
