@@ -25,7 +25,8 @@ from lifeboat_tests.server import find_server
 WEIGHTS = {"publish": 8, "consume": 4, "edit": 1, "create": 1, "back_up": 2}
 WEIGHTS |= {"copy_disk": 2, "add_point": 4, "prune": 1}
 EVENTS = 30
-CHECKS = ["prune", "check_point", "check_point", "check_audit"] + ["check_salvage"] * 4
+CHECKS = ["check_all_points", "prune", "check_point", "check_point", "check_audit"]
+CHECKS += ["check_salvage"] * 4
 # Preloaded, it sets the clock of a program 400 days back.
 CLOCK = """
 #define _GNU_SOURCE

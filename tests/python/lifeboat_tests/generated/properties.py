@@ -99,7 +99,16 @@ class Properties:
     def check_point(self) -> None:
         rng, listed = self.events.rng, self.listed()
         point = rng.choice([one for one in self.points if one.number in listed])
-        moment = rng.choice([str(point.number), point.true_time, "last-good"])
+        moments = [str(point.number), point.true_time, "last-good"]
+        self.check_moment(point, rng.choice(moments))
+
+    def check_all_points(self) -> None:
+        listed = self.listed()
+        for point in self.points:
+            if point.number in listed:
+                self.check_moment(point, str(point.number))
+
+    def check_moment(self, point: Point, moment: str) -> None:
         # After a prune, or with a clock that went back, only a number is sure to name a point.
         refusals = [] if moment == str(point.number) else [REFUSED]
         if not (restored := self.restore(f"--repo repo --at {moment}", *refusals)):
