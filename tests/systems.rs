@@ -368,7 +368,12 @@ cases! {
     stream_that_does_not_get_its_limit_is_reported,
     #[ignore = "slow"]
     next_restore_sets_the_limit_that_a_killed_one_has_lifted,
+    #[ignore = "slow"]
+    replaced_stream_is_put_back_after_sigterm,
     stream_that_could_not_be_put_back_is_not_replaced,
+    #[ignore = "slow"]
+    replacement_with_unknown_room_is_refused,
+    restore_test_with_the_limits_of_a_full_server_passes,
     rejected_stream_is_put_back_in_a_simpler_form,
     #[ignore = "slow"]
     accounts_that_share_a_full_store_return,

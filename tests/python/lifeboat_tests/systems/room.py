@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import json
+import shlex
 from pathlib import Path
 
+from lifeboat_tests.server import find_server
 from lifeboat_tests.systems.jwts import Json
 from lifeboat_tests.systems.limited import (
     ACCOUNT,
@@ -86,8 +88,40 @@ async def next_restore_sets_the_limit_that_a_killed_one_has_lifted(path: Path) -
         process = await servers.spawn("lifeboat restore account b --context proxy")
         await process.communicate()
         assert (await read_account(client))["EVENTS"].config["max_bytes"] == -1
+        await servers.expect(12, f"backup account later {LOGIN}", "was interrupted")
+        await servers.expect(11, f"audit --backups b {LOGIN}", "interrupted: EVENTS")
         await servers.expect(0, f"restore account b --if-exists skip {LOGIN}")
         assert await read_account(client) == saved
+
+
+async def replaced_stream_is_put_back_after_sigterm(path: Path) -> None:
+    restores: list[Request] = []
+    is_deleted = False
+
+    async def terminate_after_deletion(request: Request) -> None:
+        nonlocal is_deleted
+        is_deleted |= request.subject.endswith(".STREAM.DELETE.ORDERS")
+        if is_deleted and ".API.STREAM.RESTORE." in request.subject:
+            restores.append(request)
+            if len(restores) == 1:
+                process.terminate()
+                # Other commands have exited by then.
+                await asyncio.sleep(2.5)
+
+    async with Servers(path, accounts=(ACCOUNT,)) as servers:
+        await servers.start()
+        client, proxy = await servers.login(ACCOUNT), Proxy(servers)
+        await client.create("ORDERS")
+        await servers.expect(0, f"backup stream ORDERS b {LOGIN}")
+        await client.publish("ORDERS", 5)
+        old = await read_account(client)
+        await proxy.start(ACCOUNT)
+        proxy.rule = terminate_after_deletion
+        command = f"lifeboat restore stream b {REPLACE} --context proxy"
+        process = await servers.spawn(command)
+        output = await process.communicate()
+        assert process.returncode == 130, output
+        assert await read_account(client) == old, output
 
 
 async def stream_that_could_not_be_put_back_is_not_replaced(path: Path) -> None:
@@ -107,6 +141,38 @@ async def stream_that_could_not_be_put_back_is_not_replaced(path: Path) -> None:
         assert await read_account(client) == before
         await edit(client, "IDLE", max_bytes=MIB // 2)
         await servers.expect(0, command)
+
+
+async def replacement_with_unknown_room_is_refused(path: Path) -> None:
+    async with Servers(path, nodes=3, accounts=(ACCOUNT, "neighbor")) as servers:
+        servers.jetstream = {"max_file_store": 4 * MIB}
+        await servers.start()
+        client, neighbor = [await servers.login(name) for name in servers.accounts]
+        await client.create("LOG", num_replicas=3)
+        await servers.expect(0, f"backup stream LOG b {LOGIN}")
+        await client.create("SMALL", num_replicas=3, max_bytes=64 * KIB)
+        await neighbor.create("IDLE", num_replicas=3, max_bytes=3 * MIB)
+        # LOG uses the room that the other account has reserved.
+        await fill(client, "LOG", 3 * MIB // 2, num_replicas=3)
+        before = await read_account(client)
+        command = f"restore stream b {REPLACE} {LOGIN}"
+        await servers.expect(15, command, "could not be put back", "other accounts")
+        assert await read_account(client) == before
+
+
+async def restore_test_with_the_limits_of_a_full_server_passes(path: Path) -> None:
+    async with LimitedServers(path, Limits(2 * MIB)) as servers:
+        await servers.start()
+        client = await servers.login(ACCOUNT)
+        await fill(client, "LOG", MIB)
+        await client.create("IDLE", max_bytes=3 * MIB // 2)
+        await servers.expect(0, f"backup account b {LOGIN}")
+        binary = shlex.quote(str(find_server()))
+        command = f"restore test b --jobs 1 --server-binary {binary}"
+        await servers.expect(0, command, "not checked: the storage limits")
+        for code, room in ((0, 2 * MIB), (10, 5 * MIB // 4)):
+            servers.write("limits.conf", f"jetstream {{ max_file_store: {room} }}")
+            await servers.expect(code, f"{command} --server-config limits.conf")
 
 
 async def rejected_stream_is_put_back_in_a_simpler_form(path: Path) -> None:
