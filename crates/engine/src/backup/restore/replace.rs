@@ -84,7 +84,7 @@ impl RestoreJob<'_> {
         let saved = back_up_stream(self.connection, stream, &directory, options, progress);
         let mut missing = saved.await?.missing;
         // Such a stream is saved as it is, and a replacement is one way to finish its restore.
-        missing.retain(|part| part != UNFINISHED);
+        missing.retain(|part| !part.ends_with(UNFINISHED));
         let obstacle = match missing.is_empty() {
             true => self.plan.find_jobs_taken_since(self.connection).await,
             false => Some(format!(
