@@ -101,7 +101,11 @@ async fn create_streams(context: &TestContext) {
             .await
             .unwrap();
     }
-    let job = json!({ "durable_name": "worker", "ack_policy": "explicit", "mem_storage": true });
+    // On 2.10, a work queue rejects a consumer that overlaps with that of a connected source.
+    let job = json!({
+        "durable_name": "worker", "ack_policy": "explicit", "mem_storage": true,
+        "filter_subject": "JOBS.b",
+    });
     context
         .connection
         .create_consumer("JOBS", &job)
