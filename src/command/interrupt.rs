@@ -30,7 +30,7 @@ pub(super) async fn supervise<T>(
     run_with_cleanup(connection, Cleanup::Removal, work).await
 }
 
-/// Like [`supervise`]. The cleanup of a replacement ends only at a second signal.
+/// Like [`supervise`]. The cleanup of a replacement ends only at a second Ctrl-C.
 pub(super) async fn supervise_restore<T>(
     connection: &Connection,
     if_exists: IfExists,
@@ -70,19 +70,29 @@ async fn run_with_cleanup<T>(
 pub(super) fn interruption() -> impl Future<Output = ()> {
     let signals = Signals::new();
     async move {
-        signals.await.next().await;
+        let mut signals = signals.await;
+        tokio::select! {
+            _ = signals.interrupt.recv() => {}
+            _ = signals.terminate.recv() => {}
+        }
     }
 }
 
-/// Waits until an interrupted command has to exit: at the second signal, or shortly after SIGTERM.
+/// Waits until an interrupted command has to exit: at the second Ctrl-C, or shortly after SIGTERM.
+///
+/// Other repeated signals show no impatience: CI runners send SIGINT and then SIGTERM, and wrappers forward a SIGTERM
+/// that the whole process group has received.
 fn cleanup_timeout(cleanup: Cleanup) -> impl Future<Output = ()> {
     let signals = Signals::new();
     async move {
         let mut signals = signals.await;
-        let is_urgent = signals.next().await == SignalKind::terminate();
+        let second_interrupt = async {
+            signals.interrupt.recv().await;
+            signals.interrupt.recv().await;
+        };
         tokio::select! {
-            _ = signals.next() => {}
-            () = pause_for(CLEANUP_TIMEOUT), if is_urgent && cleanup == Cleanup::Removal => {}
+            () = second_interrupt => {}
+            _ = signals.terminate.recv(), if cleanup == Cleanup::Removal => pause_for(CLEANUP_TIMEOUT).await,
         }
     }
 }
@@ -93,13 +103,6 @@ struct Signals {
 }
 
 impl Signals {
-    async fn next(&mut self) -> SignalKind {
-        tokio::select! {
-            _ = self.interrupt.recv() => SignalKind::interrupt(),
-            _ = self.terminate.recv() => SignalKind::terminate(),
-        }
-    }
-
     /// Installs the handlers immediately. If that fails, the future never completes, and signals kill the program.
     fn new() -> impl Future<Output = Self> {
         let handlers = (
