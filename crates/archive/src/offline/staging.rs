@@ -35,8 +35,9 @@ static UNFINISHED: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
 pub struct Staging {
     directory: TempDir,
     target: PathBuf,
-    /// The written files, which the commit syncs.
+    /// The written files that the commit syncs.
     unsynced: Mutex<Vec<(File, PathBuf)>>,
+    defers_syncs: bool,
     /// Shows that the process is alive. Absent on file systems without locks.
     _lock: Option<File>,
     _entry: UnfinishedEntry,
@@ -114,6 +115,7 @@ impl Staging {
                     directory,
                     target: target.to_owned(),
                     unsynced: Mutex::default(),
+                    defers_syncs: false,
                     _lock: lock.ok(),
                 });
             }
@@ -125,14 +127,26 @@ impl Staging {
         self.directory.path()
     }
 
-    /// Writes a new JSON file and returns its SHA-256. The commit syncs it.
+    /// Leaves the syncs of [`Staging::write_json`] to the commit, which must not be [`commit_directory`] then.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_deferred_syncs(mut self) -> Self {
+        self.defers_syncs = true;
+        self
+    }
+
+    /// Writes and syncs a new JSON file, and returns its SHA-256.
     pub fn write_json(&self, name: &str, value: &impl Serialize) -> Result<String> {
         let path = self.path().join(name);
         let text = to_json(&path, value)?;
         let file = File::create_new(&path)
             .and_then(|mut file| file.write_all(&text).map(|()| file))
             .map_err(OfflineError::io("writing", &path))?;
-        self.sync_at_commit(file, path);
+        if self.defers_syncs {
+            self.sync_at_commit(file, path);
+        } else {
+            sync_file(&file, &path).map_err(OfflineError::io("writing", &path))?;
+        }
         Ok(sha256(&text))
     }
 

@@ -79,7 +79,7 @@ pub(super) async fn prepare_backup(
     let mut retry = RetryState::new(options);
     loop {
         retry.attempts += 1;
-        let staging = Staging::create(target)?;
+        let staging = Staging::create(target)?.with_deferred_syncs();
         match attempt(
             connection,
             (stream, earlier),
