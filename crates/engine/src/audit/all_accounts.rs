@@ -10,7 +10,7 @@ use super::absence::{Absence, AbsenceKind};
 use super::account_names::account_names;
 use super::check_cluster::{Resilience, check_cluster};
 use super::check_jwts::check_jwts;
-use super::collect::{POLL_INTERVAL, SETTLE_TIMEOUT, skip_busy};
+use super::collect::{POLL_INTERVAL, SETTLE_TIMEOUT, report_unfinished_restores, skip_busy};
 use super::facts::{Facts, StreamFacts};
 use super::reader::{Reader, SystemView};
 use super::surplus::skip_counts;
@@ -105,6 +105,7 @@ fn audit_system_boxed<'a>(
                         .insert(name.to_owned(), Resilience::of(seen, call));
                 }
             }
+            report_unfinished_restores(&mut account.facts);
             skip_busy(&mut account.facts);
             account.facts.skip_lagging_sources();
             account.note_silent_upstreams(id, &survey, &imports);

@@ -93,7 +93,7 @@ fn placeholder_for(name: &str) -> Option<&str> {
 }
 
 /// Names the streams that a restore has not finished. They can lack their subjects, limits or messages.
-fn report_unfinished_restores(facts: &mut Facts) {
+pub(super) fn report_unfinished_restores(facts: &mut Facts) {
     let is_staged =
         |info: &StreamInfo| has_marker(&info.config) || withdrawn_subjects(&info.config).is_some();
     let mut unfinished = BTreeSet::new();

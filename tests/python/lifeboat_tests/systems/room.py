@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 import shlex
+import signal
 from pathlib import Path
 
 from lifeboat_tests.server import find_server
@@ -90,6 +91,9 @@ async def next_restore_sets_the_limit_that_a_killed_one_has_lifted(path: Path) -
         assert (await read_account(client))["EVENTS"].config["max_bytes"] == -1
         await servers.expect(12, f"backup account later {LOGIN}", "was interrupted")
         await servers.expect(11, f"audit --backups b {LOGIN}", "interrupted: EVENTS")
+        # Without backups, a stream with one replica is a critical finding.
+        all_accounts = "audit --all-accounts --sys-context sys"
+        await servers.expect(10, all_accounts, "interrupted: EVENTS")
         await servers.expect(0, f"restore account b --if-exists skip {LOGIN}")
         assert await read_account(client) == saved
 
@@ -104,7 +108,10 @@ async def replaced_stream_is_put_back_after_sigterm(path: Path) -> None:
         if is_deleted and ".API.STREAM.RESTORE." in request.subject:
             restores.append(request)
             if len(restores) == 1:
-                process.terminate()
+                # As a CI runner does, with a wrapper that repeats SIGTERM.
+                for number in (signal.SIGINT, signal.SIGTERM, signal.SIGTERM):
+                    process.send_signal(number)
+                    await asyncio.sleep(0.2)
                 # Other commands have exited by then.
                 await asyncio.sleep(2.5)
 
