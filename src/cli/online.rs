@@ -178,7 +178,7 @@ pub(crate) struct RestoreAccount {
     pub directory: Option<PathBuf>,
     #[command(flatten)]
     pub names: Names,
-    /// Number of streams to prepare and compare in parallel; they are sent one at a time
+    /// Number of streams to prepare and compare in parallel, or twice as many small ones; they are sent one at a time
     #[arg(long, short, default_value_t = 2, value_parser = clap::value_parser!(u8).range(1..=64))]
     pub jobs: u8,
     /// Restore nothing if any stream can't be restored
@@ -207,7 +207,7 @@ pub(crate) struct RestoreSystem {
     /// Push the JWTs that the servers lack, and restore no streams
     #[arg(long)]
     pub only_jwts: bool,
-    /// Number of streams to prepare and compare in parallel; they are sent one at a time
+    /// Number of streams to prepare and compare in parallel, or twice as many small ones; they are sent one at a time
     #[arg(long, short, default_value_t = 2, value_parser = clap::value_parser!(u8).range(1..=64))]
     pub jobs: u8,
     /// Restore no stream if any account or stream can't be restored

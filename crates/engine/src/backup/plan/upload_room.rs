@@ -105,7 +105,7 @@ pub(super) async fn find_shortage_of_way_back(
         .fit_smaller(store, SizeLimit::Planned, &reserved)
         .await
     {
-        // Without reservations, the deletion frees all the room that the stream needs.
+        // Without reservations, the deletion frees the room that the stream needs, unless other accounts have reserved it.
         Fit::Unconfirmed(_, doubt) if store.has_reservations() => Some(describe_doubt(doubt)),
         Fit::Confirmed(_) | Fit::Unconfirmed(..) => None,
         Fit::Short(bytes) => Some(describe_shortage(upload.plan, bytes)),
