@@ -1,6 +1,6 @@
 //! Short runs of the generators in `lifeboat_tests.generated`. `.ci/long` runs them with more cases and other seeds.
 
-use crate::support::run_python;
+use crate::support::{run_python, run_python_with};
 
 #[test]
 #[ignore = "slow"]
@@ -44,4 +44,13 @@ mod needs_s3 {
     fn points_during_outages_of_five_nodes_restore() {
         run_python("generated.outages outages --minutes 0 --seed 140");
     }
+}
+
+/// In case 57, "no responders" overtakes the error that asks for a
+/// smaller form. In case 143, followers have to catch up to a lowered limit.
+#[test]
+#[ignore = "slow"]
+fn full_accounts_that_need_smaller_forms_return_on_2_12() {
+    let cases = "generated.full_accounts --seed 3 --only 57 143 --rejections 1";
+    run_python_with(cases, &[("LIFEBOAT_SERVER_VERSION", "2.12.8")]);
 }

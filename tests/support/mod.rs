@@ -174,12 +174,19 @@ pub(crate) fn spawn_until(command: &mut Command, text: &str) -> Child {
 /// Runs a module of `tests/python/lifeboat_tests` with its arguments, and requires exit code 0.
 #[track_caller]
 pub(crate) fn run_python(command: &str) {
+    run_python_with(command, &[]);
+}
+
+/// Like [`run_python`], with further variables.
+#[track_caller]
+pub(crate) fn run_python_with(command: &str, variables: &[(&str, &str)]) {
     let (lifeboat, key) = (Lifeboat::new(), age::pq::Identity::generate());
     let secret = key.to_string();
     let mut python = Command::new(root().join("target/venv/bin/python3"));
     python
         .arg("-m")
         .args(format!("lifeboat_tests.{command}").split(' '))
+        .envs(variables.iter().copied())
         .env("LIFEBOAT", env!("CARGO_BIN_EXE_lifeboat"))
         .env(
             "AGE_KEYS",

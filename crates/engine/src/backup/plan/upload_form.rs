@@ -89,13 +89,19 @@ pub(crate) fn reservation_of(max_bytes: Option<&Value>) -> u64 {
     max_bytes.and_then(Value::as_u64).unwrap_or(0)
 }
 
+/// Returns the lowest `max_bytes` for a stream with `stored` bytes. With `discard: new`, the followers of 2.12 reject a message
+/// that reaches the limit exactly, and never catch up (measured).
+fn lowest_limit(stored: u64) -> u64 {
+    stored.saturating_add(1)
+}
+
 /// Makes a stream with `stored` bytes reserve as little as its account allows.
 pub(crate) fn lift_size_limit(config: &mut Map<String, Value>, stored: u64, is_required: bool) {
     let reserved = reservation_of(config.get("max_bytes"));
     if !is_required {
         config.insert(String::from("max_bytes"), Value::from(-1));
     } else if stored < reserved {
-        config.insert(String::from("max_bytes"), Value::from(stored.max(1)));
+        config.insert(String::from("max_bytes"), Value::from(lowest_limit(stored)));
         // Otherwise each new message would evict a restored one.
         config.insert(String::from("discard"), Value::from("new"));
     }
@@ -164,7 +170,9 @@ impl StreamSize {
     pub(super) fn reservation(&self, form: UploadForm) -> u64 {
         match form.limit {
             SizeLimit::Planned => self.reserved,
-            SizeLimit::Lifted if self.requires_max_bytes => self.reserved.min(self.stored.max(1)),
+            SizeLimit::Lifted if self.requires_max_bytes => {
+                self.reserved.min(lowest_limit(self.stored))
+            }
             SizeLimit::Lifted => 0,
         }
     }
@@ -239,8 +247,8 @@ mod tests {
     fn a_block_archive_needs_room_beside_the_reservation() {
         assert_eq!(rooms(false, Unsupported), [2300, 1101, 1011]);
         assert_eq!(rooms(false, LastResort), [2300, 1101, 1011, 1200]);
-        assert_eq!(rooms(true, Unsupported), [2300, 2100, 2010]);
-        assert_eq!(rooms(true, Preferred), [2300, 1200, 2100, 2010]);
+        assert_eq!(rooms(true, Unsupported), [2300, 2101, 2011]);
+        assert_eq!(rooms(true, Preferred), [2300, 1200, 2101, 2011]);
     }
 
     #[test]
@@ -251,6 +259,6 @@ mod tests {
             config
         };
         assert_eq!(lifted(false), json!({ "max_bytes": -1, "discard": "old" }));
-        assert_eq!(lifted(true), json!({ "max_bytes": 1000, "discard": "new" }));
+        assert_eq!(lifted(true), json!({ "max_bytes": 1001, "discard": "new" }));
     }
 }
