@@ -11,7 +11,8 @@ const REGULAR_US: u64 = 1_000_000;
 #[derive(Debug, Default)]
 #[doc(hidden)]
 pub struct Activity {
-    roles: Roles,
+    /// Not set for guests.
+    roles: Option<Roles>,
     pub is_running: bool,
     /// Whether it does not run, although the drill has not stopped it.
     pub has_exited: bool,
@@ -84,7 +85,7 @@ impl Activity {
     pub fn add(&mut self, at_us: u64, event: &AppEvent) {
         match event {
             AppEvent::Started(roles) => {
-                (self.roles, self.is_running, self.has_exited) = (*roles, true, false);
+                (self.roles, self.is_running, self.has_exited) = (Some(*roles), true, false);
                 // A new process does not continue the ephemeral consumers of the previous one.
                 for consumer in self.consumers.values_mut() {
                     consumer.is_unsubscribed = true;
@@ -190,12 +191,18 @@ impl Activity {
             && self.last_connection_us <= self.awaited_us
     }
 
+    /// Whether the drill has never started it, like the clients at the addresses of a lab. Their messages are checked, but
+    /// they need not do anything.
+    pub fn is_guest(&self) -> bool {
+        self.roles.is_none()
+    }
+
     pub(crate) fn stays_connected(&self) -> bool {
-        !self.roles.may_disconnect
+        self.roles.is_some_and(|roles| !roles.may_disconnect)
     }
 
     pub(crate) fn publishes(&self) -> bool {
-        self.roles.publishes.unwrap_or(self.acknowledged > 0)
+        (self.roles).is_some_and(|roles| roles.publishes.unwrap_or(self.acknowledged > 0))
     }
 
     /// Whether it has to publish after the last step, and has not.
@@ -204,7 +211,7 @@ impl Activity {
     }
 
     pub(crate) fn consumes(&self) -> bool {
-        self.roles.consumes.unwrap_or(self.delivered > 0)
+        (self.roles).is_some_and(|roles| roles.consumes.unwrap_or(self.delivered > 0))
     }
 
     /// Whether it consumes, and has received nothing since the last step.

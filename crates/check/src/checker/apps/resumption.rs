@@ -67,7 +67,7 @@ impl<'a> AppCheck<'a> {
         for reason in &gaps {
             report.not_checked(format!("app {name}: {reason}"));
         }
-        if !exits.is_empty() || !gaps.is_empty() {
+        if !exits.is_empty() || !gaps.is_empty() || activity.is_guest() {
             return;
         }
         if activity.connections == 0 {

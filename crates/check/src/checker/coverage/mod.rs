@@ -100,7 +100,7 @@ fn of_app(app: &AppCheck<'_>) -> Coverage {
         .filter(|(has, _)| *has)
         .map(|(_, text)| *text)
         .collect();
-    match activity.is_running {
+    match activity.is_running || activity.is_guest() {
         true if !activity.stays_connected() => {
             part.checked = String::from("its traffic was recorded")
         }
