@@ -60,7 +60,7 @@ async fn main() {
     // The lab is ready once its application has connected.
     let (up, (recorded, address)) = tokio::join!(up.output(), connect_as_app(lab.0.path()));
     let up: Value = serde_json::from_slice(&up.unwrap().stdout).unwrap();
-    let plain = connect(&address, up["urls"][0].as_str().unwrap()).await;
+    let plain = connect(&address, up["unrecorded_urls"][0].as_str().unwrap()).await;
     println!(
         "{:34} {:>10} {:>10} {:>7}  quartiles",
         "", "plain/s", "recorded/s", "ratio"

@@ -30,8 +30,8 @@ Examples:
 pub(crate) enum Lab {
     /// Start a cluster that keeps running, with streams and a workload
     ///
-    /// A background process runs it until `lab down`. Steps are recorded as a scenario, which `drill run` can
-    /// repeat. It lacks what other clients do, unless `lab exec` runs them.
+    /// A background process runs it until `lab down`, which also checks the messages of your own clients. Steps are
+    /// recorded as a scenario, which `drill run` can repeat. It lacks what other clients do, unless `lab exec` runs them.
     #[command(after_help = UP_EXAMPLES)]
     Up(Box<LabUp>),
     /// Run the background process of a lab; `lab up` starts it
@@ -49,9 +49,13 @@ pub(crate) enum Lab {
         json: bool,
     },
     /// List the running labs
-    List,
+    List {
+        /// Print a JSON array
+        #[arg(long)]
+        json: bool,
+    },
     /// Run the next step of the scenario that the lab was started with
-    Next(LabName),
+    Next(StepArgs),
     /// Print the recorded scenario, which `drill run` repeats
     ///
     /// It starts with the same placement of replicas and leaders. Between steps the workload runs as long as it did
@@ -64,16 +68,7 @@ pub(crate) enum Lab {
         lab: LabName,
     },
     /// End a lab, read all replicas, and check the result like a drill
-    Down {
-        /// End it immediately, without a result
-        #[arg(long)]
-        discard: bool,
-        /// Print the run as `drill run --json` does
-        #[arg(long, conflicts_with = "discard")]
-        json: bool,
-        #[command(flatten)]
-        lab: LabName,
-    },
+    Down(LabDown),
     #[command(flatten)]
     Step(LabStep),
 }
@@ -85,12 +80,36 @@ pub(crate) struct LabName {
     pub name: String,
 }
 
+/// The options that all steps have.
+#[derive(Debug, Args)]
+pub(crate) struct StepArgs {
+    #[command(flatten)]
+    pub lab: LabName,
+    /// Print how the step has ended as a JSON object
+    #[arg(long)]
+    pub json: bool,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct LabDown {
+    /// End it immediately, without a result
+    #[arg(long)]
+    pub discard: bool,
+    /// Print the run as `drill run --json` does
+    #[arg(long, conflicts_with = "discard")]
+    pub json: bool,
+    /// End all labs that `lab list` shows, whatever --name is
+    #[arg(long)]
+    pub all: bool,
+    #[command(flatten)]
+    pub lab: LabName,
+}
+
 #[derive(Debug)]
 pub(crate) struct LabStep {
     /// The step as in a scenario file.
     pub text: String,
-    /// The lab.
-    pub lab: LabName,
+    pub options: StepArgs,
 }
 
 #[derive(Debug, Args)]
@@ -106,8 +125,8 @@ pub(crate) struct LabUp {
     pub regions: Vec<String>,
     /// Stream to create, such as ORDERS, or ORDERS:1 for one replica; can be repeated
     ///
-    /// Without a number it has three replicas, or as many as there are nodes. The workload publishes to it, and one
-    /// consumer reads it.
+    /// Without a number it has three replicas, or as many as there are nodes. ORDERS listens on the subjects
+    /// `ORDERS.>`. The workload publishes to it, and one consumer reads it.
     #[arg(long, value_name = "NAME[:REPLICAS]", conflicts_with = "scenario")]
     pub stream: Vec<String>,
     /// Messages per second and stream [default: 100]
@@ -138,6 +157,14 @@ pub(crate) struct LabUp {
     /// Print the status as a JSON object, with addresses and passwords
     #[arg(long)]
     pub json: bool,
+    /// Take JSON requests from standard input, and end when it closes
+    ///
+    /// The clients for Python and Go use this. The first request describes the cluster and the streams. Such a lab has
+    /// no name, and other commands can't reach it.
+    #[arg(long, conflicts_with_all = [
+        "nodes", "regions", "stream", "rate", "lost", "disk_faults", "sync_interval", "server_config", "scenario", "json",
+    ])]
+    pub stdio: bool,
 }
 
 #[derive(Debug, Args)]
@@ -163,7 +190,7 @@ pub(crate) struct LabServe {
 impl Subcommand for LabStep {
     fn augment_subcommands(command: Command) -> Command {
         let written = Command::new(WRITTEN_STEP).arg(Arg::new("TEXT").required(true));
-        let written = LabName::augment_args(written)
+        let written = StepArgs::augment_args(written)
             .about("Run a step that is written as in a scenario file");
         let command = command.subcommand(written.hide(true));
         let steps = describe_steps()
@@ -190,14 +217,14 @@ impl FromArgMatches for LabStep {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, Error> {
         let unknown = || Error::new(ErrorKind::InvalidSubcommand);
         let (name, matches) = matches.subcommand().ok_or_else(unknown)?;
-        let lab = LabName::from_arg_matches(matches)?;
+        let options = StepArgs::from_arg_matches(matches)?;
         if name == WRITTEN_STEP {
             let text = matches
                 .get_one::<String>("TEXT")
                 .ok_or_else(unknown)?
                 .clone();
             let text = upgrade_step(&text).unwrap_or(text);
-            return Ok(Self { text, lab });
+            return Ok(Self { text, options });
         }
         let steps = describe_steps();
         let step = steps.iter().find(|step| command_name(step) == name);
@@ -213,7 +240,7 @@ impl FromArgMatches for LabStep {
             None => Value::Table(fields),
         };
         let text = TypedStep::new(step.kind.name, value).text();
-        Ok(Self { text, lab })
+        Ok(Self { text, options })
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), Error> {
@@ -234,7 +261,7 @@ fn step_command(step: &StepDocumentation) -> Command {
     let arguments = fields.map(|(index, field)| argument(field, index == 0 && field.is_required));
     let command = Command::new(name).aliases(alias).args(arguments);
     // After `augment_args`, which sets the description of its group.
-    let command = LabName::augment_args(command).about(step.about.clone());
+    let command = StepArgs::augment_args(command).about(step.about.clone());
     if step.details.is_empty() {
         command.long_about(None)
     } else {

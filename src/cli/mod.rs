@@ -34,7 +34,7 @@ pub(crate) use config_files::{Config, ConfigApply, ConfigSave};
 pub(crate) use connect::Connect;
 pub(crate) use drill::{Drill, DrillInit, DrillMatrix, DrillRun};
 pub(crate) use explore::DrillExplore;
-pub(crate) use lab::{Lab, LabName, LabServe, LabStep, LabUp};
+pub(crate) use lab::{Lab, LabDown, LabName, LabServe, LabStep, LabUp, StepArgs};
 pub(crate) use maintain::{Docs, Maintain, NegativeControl};
 pub(crate) use merge::Merge;
 pub(crate) use offline::{Cat, Convert, Extract, Info, Keys, Salvage, Verify};

@@ -181,21 +181,23 @@ async fn run_maintenance(command: Maintain) -> Outcome {
     }
 }
 
-/// `lab up` and `lab serve` clean up after an interruption. The others only send requests.
+/// `lab up` and `lab serve` clean up after an interruption. With `--stdio`, dropping the lab does that. The others only send
+/// requests.
 async fn run_lab(lab: Lab) -> Outcome {
     match lab {
+        Lab::Up(options) if options.stdio => {
+            unless_interrupted(lab::stdio::run(options.serve)).await
+        }
         Lab::Up(options) => lab::up::run(*options).await,
         Lab::Serve(options) => lab::serve::run(*options).await,
         Lab::Status { lab, watch, json } => {
             unless_interrupted(lab::status::run(&lab, watch, json)).await
         }
-        Lab::List => unless_interrupted(lab::status::list()).await,
+        Lab::List { json } => unless_interrupted(lab::status::list(json)).await,
         Lab::Step(step) => unless_interrupted(lab::control::step(step)).await,
-        Lab::Next(lab) => unless_interrupted(lab::control::next(&lab)).await,
+        Lab::Next(options) => unless_interrupted(lab::control::next(&options)).await,
         Lab::History { write, lab } => unless_interrupted(lab::control::history(&lab, write)).await,
-        Lab::Down { discard, json, lab } => {
-            unless_interrupted(lab::control::down(&lab, discard, json)).await
-        }
+        Lab::Down(options) => unless_interrupted(lab::control::down(&options)).await,
     }
 }
 

@@ -90,6 +90,7 @@ impl LabEvents {
         let ready_at = summary.ready_at;
         let streams = state.streams.iter().map(|stream| StreamStatus {
             stream: stream.name.clone(),
+            subjects: stream.subjects.clone(),
             replicas: stream.replicas,
             acknowledged: stream.counters.acknowledged.get(),
             missing: summary.missing.get(&stream.name).copied(),
@@ -152,6 +153,7 @@ impl ProgressListener for LabEvents {
         self.send(Response::StepEnded {
             result: result.clone(),
             seconds: took.as_secs_f64(),
+            nodes: Vec::new(),
         });
     }
 

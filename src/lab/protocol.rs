@@ -30,6 +30,9 @@ pub(crate) enum Response {
     StepEnded {
         result: StepResult,
         seconds: f64,
+        /// The nodes that the step has selected or added.
+        #[serde(default)]
+        nodes: Vec<String>,
     },
     /// The status. A lab that starts sends it when it is ready.
     Status {

@@ -17,9 +17,8 @@ use tokio::time::{interval, timeout};
 use super::events::{LabEvents, LabInfo};
 use super::protocol::{Request, Response};
 use super::runtime_dir::{RuntimeDir, RuntimeDirError};
-use crate::drill::{DrillError, LabChannels, LabCommand, LabState, run_lab};
+use crate::drill::{DrillError, LabChannels, LabCommand, LabPlan, LabState, StepEnd, run_lab};
 use crate::environment::DrillSettings;
-use crate::scenario::ScenarioRecorder;
 
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(250);
 /// How long the first poll of the cluster may take.
@@ -51,8 +50,7 @@ pub(crate) enum ServeError {
 /// If the lab could not run.
 pub(crate) async fn serve(
     directory: &RuntimeDir,
-    recorder: ScenarioRecorder,
-    planned: Vec<String>,
+    plan: LabPlan,
     settings: &DrillSettings,
     starting: mpsc::UnboundedSender<Response>,
     stop: impl Future<Output = ()>,
@@ -83,13 +81,7 @@ pub(crate) async fn serve(
         commands: received_commands,
         state,
     };
-    let drill = run_lab(
-        recorder,
-        planned,
-        settings,
-        Arc::clone(&events) as _,
-        channels,
-    );
+    let drill = run_lab(plan, settings, Arc::clone(&events) as _, channels);
     let work = async {
         tokio::select! {
             run = drill => Ok::<_, ServeError>(Response::Finished { run: Box::new(run?) }),
@@ -299,8 +291,9 @@ impl Server {
         let started = Instant::now();
         let last = async move {
             match result.await {
-                Ok(Ok(result)) => Response::StepEnded {
+                Ok(Ok(StepEnd { result, nodes })) => Response::StepEnded {
                     result,
+                    nodes,
                     seconds: started.elapsed().as_secs_f64(),
                 },
                 Ok(Err(error)) => Response::Rejected {

@@ -35,6 +35,8 @@ pub struct LabStatus {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StreamStatus {
     pub stream: String,
+    #[serde(default)]
+    pub subjects: Vec<String>,
     pub replicas: usize,
     pub acknowledged: u64,
     /// Number of acknowledged messages that the leader does not have, at least. Messages since the last poll are not

@@ -61,7 +61,7 @@ pub(crate) struct RunsOutput {
 /// One run of a drill.
 #[derive(Debug, Serialize, JsonSchema)]
 #[schemars(rename = "RunDocument")]
-struct RunOutput {
+pub(crate) struct RunOutput {
     #[serde(flatten)]
     run: RunDocument,
     #[serde(flatten)]
@@ -74,21 +74,24 @@ struct RunOutput {
     coverage: Vec<Coverage>,
 }
 
+impl RunOutput {
+    pub(crate) fn new(run: &RunRecord) -> Self {
+        let details = Details::read(&run.artifacts);
+        Self {
+            run: run_document(run),
+            recovery: details.recovery,
+            apps: details.apps,
+            coverage: details.coverage,
+        }
+    }
+}
+
 impl RunsOutput {
     pub(crate) fn new(runs: &[RunRecord]) -> Self {
-        let output = |run: &RunRecord| {
-            let details = Details::read(&run.artifacts);
-            RunOutput {
-                run: run_document(run),
-                recovery: details.recovery,
-                apps: details.apps,
-                coverage: details.coverage,
-            }
-        };
         Self {
             format: NEWEST_RESULT,
             lifeboat: lifeboat_archive::release::version(),
-            runs: runs.iter().map(output).collect(),
+            runs: runs.iter().map(RunOutput::new).collect(),
             retested: RetestedFailure::in_runs(runs),
         }
     }

@@ -61,9 +61,14 @@ pub fn lab_welcome(status: &LabStatus) -> String {
             r#"env -i PATH="$PATH" HOME="$HOME" XDG_CONFIG_HOME={home} nats --context {context}"#
         )
     };
-    [
-        lab_text(status),
-        format!("  clients   {urls}"),
+    let recording = match access.recorded {
+        true => "recorded",
+        false => "not recorded, because the lab has several accounts",
+    };
+    let mut lines = vec![lab_text(status)];
+    lines.extend(status.streams.iter().map(subjects_line));
+    lines.extend([
+        format!("  clients   {urls} ({recording})"),
         format!("  login     {} / {}", access.user, access.password),
         format!("  system    {} / {}", access.system_user, access.system_password),
         format!("  nats CLI  {} stream ls", nats(context)),
@@ -72,8 +77,16 @@ pub fn lab_welcome(status: &LabStatus) -> String {
         format!(
             "Try: lifeboat lab status --watch{name}, lifeboat lab kill n1{name}, lifeboat lab down{name}"
         ),
-    ]
-    .join("\n")
+    ]);
+    lines.join("\n")
+}
+
+fn subjects_line(stream: &StreamStatus) -> String {
+    format!(
+        "  subjects  {} to {}",
+        stream.subjects.join(" "),
+        stream.stream
+    )
 }
 
 fn missing_messages(stream: &StreamStatus) -> String {

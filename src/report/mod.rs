@@ -5,6 +5,7 @@ mod account;
 mod applied;
 mod audit;
 mod backup;
+mod bindings;
 mod catalogue;
 mod cluster;
 mod comparison;
@@ -33,6 +34,7 @@ pub(crate) use applied::{applied_configs_text, count_steps};
 pub(crate) use audit::AuditReport;
 pub use audit::{AuditView, audit_json, audit_text};
 pub use backup::{info_json, info_text, message_line, verification_json, verification_text};
+pub(crate) use bindings::step_bindings;
 pub use catalogue::{catalogue, drills_text};
 pub(crate) use catalogue::{describe_definitions, drill_json};
 pub use cluster::{align_lines, cluster_lines, workload_lines};
@@ -41,7 +43,7 @@ pub use deprecated::*;
 pub(crate) use explore::{
     defect_draft, exploration_junit, exploration_markdown, exploration_text, rate_text,
 };
-pub(crate) use json::{MatrixOutput, RunsOutput};
+pub(crate) use json::{MatrixOutput, RunOutput, RunsOutput};
 pub use json::{RunDocument, RunsDocument, SCHEMAS, runs_as_json, schema};
 pub use junit::runs_as_junit;
 pub use lab::{lab_text, lab_welcome};

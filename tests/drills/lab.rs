@@ -16,27 +16,27 @@ const REMOVED_WITHIN: Duration = Duration::from_secs(2);
 const SHOWN_WITHIN: Duration = Duration::from_secs(30);
 
 /// A lab that ends with the test.
-struct Lab {
+pub(super) struct Lab {
     lifeboat: Lifeboat,
     /// What `lab up --json` printed.
-    up: Value,
+    pub(super) up: Value,
 }
 
 impl Lab {
-    fn up(arguments: &[&str]) -> Self {
+    pub(super) fn up(arguments: &[&str]) -> Self {
         let lifeboat = Lifeboat::new();
         let all = [&["lab", "up", "--json"], arguments].concat();
         let up = lifeboat.call(&all).expect_code(0).json();
         Self { lifeboat, up }
     }
 
-    fn call(&self, arguments: &[&str]) -> Called {
+    pub(super) fn call(&self, arguments: &[&str]) -> Called {
         self.lifeboat.call(&[&["lab"], arguments].concat())
     }
 
     /// Runs steps that have to succeed.
     #[track_caller]
-    fn steps(&self, steps: &[&[&str]]) {
+    pub(super) fn steps(&self, steps: &[&[&str]]) {
         for step in steps {
             let _done = self.call(step).expect_code(0);
         }
@@ -352,6 +352,45 @@ fn only_steps_that_ran_are_recorded_and_checked() {
     let findings = &down["runs"][0]["findings"];
     assert_eq!(findings.as_array().unwrap().len(), 1, "{findings}");
     assert_eq!(findings[0]["kind"], "step-failed");
+}
+
+#[test]
+fn steps_and_the_list_have_json_and_all_labs_end_at_once() {
+    let lab = Lab::up(&["--nodes", "1", "--stream", "ORDERS"]);
+    lab.steps(&[&["up", "--nodes", "1", "--name", "idle"]]);
+    let listed = lab.call(&["list", "--json"]).expect_code(0).json();
+    assert_eq!(
+        (&listed[0]["name"], &listed[1]["name"]),
+        (&"idle".into(), &"lab".into())
+    );
+    assert_eq!(listed[1]["nodes"], 1);
+
+    lab.steps(&[&["publish", "ORDERS", "--messages", "5"]]);
+    let killed = lab
+        .call(&["kill", "leader of ORDERS", "--json"])
+        .expect_code(0)
+        .json();
+    assert_eq!(
+        (&killed["result"], &killed["nodes"][0]),
+        (&"done".into(), &"n1".into())
+    );
+    let again = lab.call(&["kill", "n1", "--json"]).expect_code(15).json();
+    assert_eq!(again["result"], "not-run");
+    assert!(again["reason"].is_string(), "{again}");
+    lab.steps(&[&["start", "n1"], &["wait-replicas", "ORDERS"]]);
+
+    // The lab without a stream shows nothing.
+    let down = lab
+        .call(&["down", "--all", "--json"])
+        .expect_code(11)
+        .json();
+    let results = [0, 1].map(|index| down["runs"][index]["result"].clone());
+    assert_eq!(results, ["inconclusive", "pass"]);
+    assert_eq!(
+        lab.call(&["list", "--json"]).json(),
+        Value::Array(Vec::new())
+    );
+    let _none = lab.call(&["down", "--all"]).expect_code(0);
 }
 
 #[test]

@@ -64,7 +64,7 @@ impl<'a> Lab<'a> {
     async fn up(lifeboat: &'a Lifeboat, scenario: &str) -> Self {
         let up = lifeboat.call(&["lab", "up", "--scenario", scenario, "--json"]);
         let up = up.expect_code(0).json();
-        let access = [&up["urls"][0], &up["user"], &up["password"]];
+        let access = [&up["unrecorded_urls"][0], &up["user"], &up["password"]];
         let access = access.map(|text| text.as_str().unwrap().to_owned());
         let [url, user, password] = access.clone();
         let options = ConnectOptions::with_user_and_password(user, password);

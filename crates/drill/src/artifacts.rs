@@ -82,6 +82,10 @@ pub fn create_run_directory(parent: &Path, label: &str) -> Result<PathBuf, (Path
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
                 path = parent.join(format!("{name}-{number}"));
             }
+            // A test that ends beside this one removes the parent if it is empty.
+            Err(error) if error.kind() == io::ErrorKind::NotFound && !parent.exists() => {
+                fs::create_dir_all(parent).map_err(|error| (parent.to_owned(), error))?;
+            }
             Err(error) => return Err((path, error)),
             Ok(()) => return Ok(path.canonicalize().unwrap_or(path)),
         }

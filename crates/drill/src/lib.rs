@@ -40,6 +40,8 @@ pub mod model;
 
 use lifeboat_check::{checker, history};
 
+#[doc(inline)]
+pub use embedded::generated as options;
 pub use embedded::{
     Access, Backup, Client, DiskCopy, Drill, DrillBuilder, DrillResult, Error, ErrorKind, Node,
     RestoreTest, RestoreTestResult, Result, RunningDrill, Setting, Stream,

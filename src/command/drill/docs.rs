@@ -1,4 +1,4 @@
-//! `maintain docs`: writes the generated parts of the documentation.
+//! `maintain docs`: writes the generated parts of the documentation, the schemas, and the methods for steps.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -13,7 +13,7 @@ use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
 use crate::report::{
     SCHEMAS, audit_reference, catalogue, findings_reference, guarantees_reference,
-    scenario_reference, schema,
+    scenario_reference, schema, step_bindings,
 };
 use crate::scenario::{Catalog, describe_steps};
 use crate::ui;
@@ -63,6 +63,7 @@ pub(crate) fn run(options: &Docs) -> Outcome {
         let path = options.root.join(format!("schemas/{name}.json"));
         files.insert(path, serde_json::to_string_pretty(&schema(name))? + "\n");
     }
+    files.extend(step_bindings().map(|(path, text)| (options.root.join(path), text)));
     let mut exit = Exit::Done;
     for (path, text) in files {
         if fs::read_to_string(&path).is_ok_and(|current| current == text) {

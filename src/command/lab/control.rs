@@ -4,7 +4,10 @@ use std::fs::File;
 use std::io::{self, Write as _};
 use std::path::PathBuf;
 
-use crate::cli::{LabName, LabStep};
+use serde::Serialize;
+
+use crate::checker::RunRecord;
+use crate::cli::{LabDown, LabName, LabStep, StepArgs};
 use crate::command::drill::scenarios::{exit_of, print_runs};
 use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
@@ -12,14 +15,26 @@ use crate::history::StepResult;
 use crate::lab::{Client, LabStatus, Request, Response, RuntimeDir};
 use crate::ui;
 
-pub(crate) async fn step(step: LabStep) -> Outcome {
-    run_step(&step.lab, step.text).await
+/// What a step prints with `--json`.
+#[derive(Serialize)]
+struct StepOutput<'a> {
+    step: &'a str,
+    /// `done`, `failed` or `not-run`.
+    result: &'static str,
+    reason: Option<&'a str>,
+    /// The nodes that the step has selected or added.
+    nodes: &'a [String],
+    seconds: f64,
 }
 
-pub(crate) async fn next(lab: &LabName) -> Outcome {
-    let status = status(&RuntimeDir::of(&lab.name)?).await?;
-    match status.planned.into_iter().next() {
-        Some(text) => run_step(lab, text).await,
+pub(crate) async fn step(step: LabStep) -> Outcome {
+    run_step(&step.options, &step.text).await
+}
+
+pub(crate) async fn next(options: &StepArgs) -> Outcome {
+    let status = status(&RuntimeDir::of(&options.lab.name)?).await?;
+    match status.planned.first() {
+        Some(text) => run_step(options, text).await,
         None => {
             let text =
                 "no planned step is left; `lab up --scenario` starts with the steps of a scenario";
@@ -28,16 +43,34 @@ pub(crate) async fn next(lab: &LabName) -> Outcome {
     }
 }
 
-async fn run_step(lab: &LabName, text: String) -> Outcome {
-    ui::status(&text);
-    let request = Request::Step { text };
-    let mut client = Client::send(&RuntimeDir::of(&lab.name)?, &request).await?;
+async fn run_step(options: &StepArgs, text: &str) -> Outcome {
+    ui::status(text);
+    let request = Request::Step {
+        text: text.to_owned(),
+    };
+    let mut client = Client::send(&RuntimeDir::of(&options.lab.name)?, &request).await?;
     loop {
         let response = client.receive().await?;
-        let Response::StepEnded { result, seconds } = response else {
+        let Response::StepEnded {
+            result,
+            seconds,
+            nodes,
+        } = response
+        else {
             ui::status(&format!("  {}", progress_text(response)?));
             continue;
         };
+        if options.json {
+            let (result, reason) = name_and_reason(&result);
+            let output = StepOutput {
+                step: text,
+                result,
+                reason,
+                nodes: &nodes,
+                seconds,
+            };
+            ui::print(&serde_json::to_string_pretty(&output)?)?;
+        }
         return match result {
             StepResult::Done => {
                 ui::status(&format!("  done in {seconds:.1} s"));
@@ -50,6 +83,16 @@ async fn run_step(lab: &LabName, text: String) -> Outcome {
                 Err(Failure::new(Exit::Refused, format!("not run: {reason}")))
             }
         };
+    }
+}
+
+fn name_and_reason(result: &StepResult) -> (&'static str, Option<&str>) {
+    match result {
+        StepResult::Done => ("done", None),
+        StepResult::Failed { reason } => ("failed", Some(reason)),
+        StepResult::NotRun { reason } | StepResult::Withdrawn { reason } => {
+            ("not-run", Some(reason))
+        }
     }
 }
 
@@ -80,23 +123,55 @@ pub(crate) async fn history(lab: &LabName, write: Option<PathBuf>) -> Outcome {
     Ok(Exit::Done)
 }
 
-pub(crate) async fn down(lab: &LabName, discard: bool, json: bool) -> Outcome {
+/// Ends one lab or all. A lab that can't be ended does not keep the others running.
+pub(crate) async fn down(options: &LabDown) -> Outcome {
+    let names = match options.all {
+        true => RuntimeDir::running()?,
+        false => vec![options.lab.name.clone()],
+    };
+    let (mut runs, mut last_failure) = (Vec::new(), None::<Failure>);
+    for name in &names {
+        if options.all {
+            ui::status(&format!("ending lab `{name}`"));
+        }
+        match end_lab(name, options.discard).await {
+            Ok(run) => runs.extend(run),
+            Err(failure) => {
+                if let Some(earlier) = last_failure.replace(failure) {
+                    ui::report_error(&*earlier.error, earlier.exit);
+                }
+            }
+        }
+    }
+    if names.is_empty() {
+        ui::status("no lab is running");
+    }
+    if !runs.is_empty() || (names.is_empty() && options.json) {
+        print_runs(&runs, options.json)?;
+    }
+    match last_failure {
+        Some(failure) => Err(failure),
+        None if runs.is_empty() => Ok(Exit::Done),
+        None => Ok(exit_of(&runs)),
+    }
+}
+
+/// Returns the run, unless it was discarded.
+async fn end_lab(name: &str, discard: bool) -> Result<Option<RunRecord>, Failure> {
     let request = if discard {
         Request::Discard
     } else {
         Request::Down
     };
-    let mut client = Client::send(&RuntimeDir::of(&lab.name)?, &request).await?;
+    let mut client = Client::send(&RuntimeDir::of(name)?, &request).await?;
     loop {
         let response = client.receive().await?;
         if let Response::Finished { run } = response {
-            let runs = [*run];
-            print_runs(&runs, json)?;
-            return Ok(exit_of(&runs));
+            return Ok(Some(*run));
         }
         if discard && matches!(response, Response::Discarded) {
             ui::status("ended without a result");
-            return Ok(Exit::Done);
+            return Ok(None);
         }
         ui::status(&progress_text(response)?);
     }

@@ -9,6 +9,7 @@ use tokio::sync::mpsc;
 use crate::cli::LabServe;
 use crate::command::drill::scenarios::find_server;
 use crate::command::{Failure, Outcome, interruption};
+use crate::drill::{LabClients, LabPlan};
 use crate::environment::DrillSettings;
 use crate::exit::Exit;
 use crate::lab::{Response, RuntimeDir, serve};
@@ -62,7 +63,12 @@ async fn run_lab(
         offline: options.server.offline,
     };
     let sender = starting.clone();
-    let last = serve(&directory, recorder, planned, &settings, starting, stop).await?;
+    let plan = LabPlan {
+        recorder,
+        planned,
+        clients: LabClients::Operators,
+    };
+    let last = serve(&directory, plan, &settings, starting, stop).await?;
     // `lab up` receives it only if the lab never became ready.
     let _sent = sender.send(last);
     Ok(Exit::Done)

@@ -3,10 +3,12 @@
 use std::time::Duration;
 
 use lifeboat_wait::pause_for;
+use serde::Serialize;
 
 use super::control::status;
 use crate::cli::LabName;
 use crate::command::Outcome;
+use crate::command::output::print_result;
 use crate::compat::drill_data::documents::lab_status_with_old_keys;
 use crate::exit::Exit;
 use crate::lab::RuntimeDir;
@@ -49,22 +51,64 @@ pub(crate) async fn run(lab: &LabName, watch: bool, json: bool) -> Outcome {
     }
 }
 
-pub(crate) async fn list() -> Outcome {
-    let names = RuntimeDir::running()?;
-    if names.is_empty() {
-        ui::status("no lab is running; start one with `lifeboat lab up`");
-    }
-    for name in names {
-        let line = match status(&RuntimeDir::of(&name)?).await {
-            Ok(status) => format!(
-                "{name}  {} of nats-server {}, up for {:.0} s",
-                count(status.seen.nodes.len() as u64, "node"),
-                status.server,
-                status.up_seconds
-            ),
-            Err(failure) => format!("{name}  {failure}"),
+/// A lab in `lab list`. It has no addresses or passwords.
+#[derive(Serialize)]
+struct ListedLab {
+    name: String,
+    #[serde(flatten)]
+    state: ListedState,
+}
+
+#[derive(Serialize)]
+#[serde(untagged)]
+enum ListedState {
+    Running {
+        server: String,
+        runtime: String,
+        nodes: usize,
+        up_seconds: f64,
+    },
+    Unknown {
+        error: String,
+    },
+}
+
+pub(crate) async fn list(json: bool) -> Outcome {
+    let mut labs = Vec::new();
+    for name in RuntimeDir::running()? {
+        let state = match status(&RuntimeDir::of(&name)?).await {
+            Ok(status) => ListedState::Running {
+                server: status.server,
+                runtime: status.runtime,
+                nodes: status.seen.nodes.len(),
+                up_seconds: status.up_seconds,
+            },
+            Err(failure) => ListedState::Unknown {
+                error: failure.to_string(),
+            },
         };
-        ui::print(&line)?;
+        labs.push(ListedLab { name, state });
     }
+    if labs.is_empty() && !json {
+        ui::status("no lab is running; start one with `lifeboat lab up`");
+        return Ok(Exit::Done);
+    }
+    let text = || Vec::from_iter(labs.iter().map(list_line)).join("\n");
+    print_result(json, || &labs, text)?;
     Ok(Exit::Done)
+}
+
+fn list_line(ListedLab { name, state }: &ListedLab) -> String {
+    match state {
+        ListedState::Running {
+            server,
+            nodes,
+            up_seconds,
+            ..
+        } => {
+            let nodes = count(*nodes as u64, "node");
+            format!("{name}  {nodes} of nats-server {server}, up for {up_seconds:.0} s")
+        }
+        ListedState::Unknown { error } => format!("{name}  {error}"),
+    }
 }

@@ -8,6 +8,7 @@ use std::time::Duration;
 use async_nats::ConnectOptions;
 use futures_util::StreamExt as _;
 use futures_util::future::join_all;
+use lifeboat_drill::options::{KillOptions, PurgeOptions, RestoreOptions};
 use lifeboat_drill::{
     Access, Client, Drill, DrillBuilder, ErrorKind, FindingKind, LossScope, Node, NodeStatus,
     Result, Stream, TestResult,
@@ -250,6 +251,35 @@ async fn every_method_writes_a_step_that_runs() -> Result {
     drill.run_for(Duration::from_millis(100)).await?;
     drill.publish("ORDERS", 100).await?;
     drill.finish().await?.ensure_passed()
+}
+
+#[tokio::test]
+async fn options_become_the_fields_of_a_step() -> Result {
+    let artifacts = TempDir::new().unwrap();
+    let mut drill = quiet(&artifacts).stream(orders()).start().await?;
+    drill.publish("ORDERS", 120).await?;
+    drill
+        .purge_with("ORDERS", PurgeOptions::new().keep(20))
+        .await?;
+    let backup = drill.backup("ORDERS").await?;
+    let wipe = KillOptions::new().wipe(true).name("victim");
+    let victim = drill
+        .kill_with("leader of ORDERS".parse::<Node>()?, wipe)
+        .await?;
+    drill.start(Node::named("victim")).await?;
+    let options = RestoreOptions::new().config([("max_msgs", 1000)]);
+    drill.restore_with(backup.name(), options).await?;
+    assert_eq!(drill.status().await?.streams[0].replicas[0].messages, 20);
+    assert_eq!(victim, Node::named("n1"));
+    let result = drill.finish().await?;
+    let scenario = fs::read_to_string(result.scenario()).unwrap();
+    for step in [
+        r#"kill = { node = "n1", wipe = true, as = "victim" }"#,
+        "config = { max_msgs = 1000 }",
+    ] {
+        assert!(scenario.contains(step), "{scenario}");
+    }
+    result.ensure_passed()
 }
 
 #[tokio::test]

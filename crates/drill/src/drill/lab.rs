@@ -2,102 +2,37 @@
 //! checked at the end like any drill.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Instant;
 
 use futures_util::future::LocalBoxFuture;
 use lifeboat_harness::Node;
-use serde::{Deserialize, Serialize};
-use tokio::sync::{mpsc, oneshot, watch};
+use serde_json::Value;
 
+use super::lab_access::{LabAccess, LabClients, admit_guests};
+use super::lab_channels::{LabChannels, LabCommand, LabState, LabStream, StepEnd, StepStatus};
 use super::placement::{Nodes, PlacementRecorder};
 use super::run::{DrillError, run};
 use super::script::Script;
 use super::stage::OnHang;
 use super::step_sequence::{heal_network, run_step};
 use crate::checker::RunRecord;
-use crate::environment::{DrillContext, DrillSettings, LoadCounters, ProgressListener, Publisher};
+use crate::environment::{DrillContext, DrillSettings, Guests, ProgressListener, Publisher};
 use crate::history::{Event, Observation, StepResult};
 use crate::scenario::{ScenarioRecorder, Source, TypedStep};
-use crate::spec::{AppSpec, Diagnostic, NodeSelector};
+use crate::spec::{AppSpec, Diagnostic, NodeSelector, StreamSpec};
 use lifeboat_archive::model::count;
 
 /// The steps after which nothing shows what a stream had.
 const REMOVING_STEPS: [&str; 3] = ["purge", "delete_messages", "delete_stream"];
 
+/// What a lab starts with.
 #[derive(Debug)]
-pub enum LabCommand {
-    Step {
-        /// The step as in a scenario file, such as `kill = { node = "n2" }`.
-        text: String,
-        response: oneshot::Sender<Result<StepResult, Diagnostic>>,
-    },
-    /// Asks for the name of the node that a selector means now.
-    Find {
-        selector: NodeSelector,
-        response: oneshot::Sender<Result<String, String>>,
-    },
-    Observe(oneshot::Sender<Observation>),
-    /// Asks for addresses whose traffic is recorded.
-    AddClient {
-        spec: AppSpec,
-        response: oneshot::Sender<Result<Vec<String>, String>>,
-    },
-    /// Copies the logs of the servers to the artifacts.
-    SaveLogs(std::sync::mpsc::SyncSender<()>),
-    /// Makes the result inconclusive, for this reason.
-    Doubt(String),
-    End,
-}
-
-/// How clients connect to the cluster. There is one address per node.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LabAccess {
-    pub urls: Vec<String>,
-    pub user: String,
-    pub password: String,
-    pub system_user: String,
-    pub system_password: String,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct StepStatus {
-    /// The step as the user typed it.
-    pub text: String,
-    /// Unset while the step runs.
-    pub result: Option<StepResult>,
-}
-
-#[derive(Debug, Clone, Default)]
-pub struct LabState {
-    /// How clients connect. Unset until the lab is ready.
-    pub access: Option<LabAccess>,
-    pub artifacts: PathBuf,
-    pub counters: Arc<LoadCounters>,
-    pub streams: Vec<LabStream>,
+pub struct LabPlan {
     pub recorder: ScenarioRecorder,
-    /// When the last step ended. Since then only the workload runs.
-    pub idle_since: Option<Instant>,
-    /// Steps of the initial scenario that have not run yet.
+    /// The steps of the initial scenario.
     pub planned: Vec<String>,
-    /// The last one may be running.
-    pub steps: Vec<StepStatus>,
-}
-
-#[derive(Debug, Clone)]
-pub struct LabStream {
-    pub name: String,
-    pub counters: Arc<LoadCounters>,
-    /// Whether the server removes messages according to its configuration.
-    pub evicts_messages: bool,
-    pub replicas: usize,
-}
-
-#[derive(Debug)]
-pub struct LabChannels {
-    pub commands: mpsc::Receiver<LabCommand>,
-    pub state: watch::Sender<LabState>,
+    pub clients: LabClients,
 }
 
 /// Runs a lab until it receives [`LabCommand::End`] or all senders are dropped, then checks its history.
@@ -105,27 +40,31 @@ pub struct LabChannels {
 /// # Errors
 /// If the run could not be recorded.
 pub async fn run_lab(
-    recorder: ScenarioRecorder,
-    planned: Vec<String>,
+    plan: LabPlan,
     settings: &DrillSettings,
     listener: Arc<dyn ProgressListener>,
     channels: LabChannels,
 ) -> Result<RunRecord, DrillError> {
-    let source = recorder.source()?;
+    let source = plan.recorder.source()?;
     source.check_for_lab()?;
-    let mut script = Commands(Some((recorder, planned, channels)));
+    let mut script = Commands(Some((plan, channels)));
     run(&source, settings, listener, OnHang::Continue, &mut script).await
 }
 
 /// The parts of a lab until it starts.
-struct Commands(Option<(ScenarioRecorder, Vec<String>, LabChannels)>);
+struct Commands(Option<(LabPlan, LabChannels)>);
 
 impl Script for Commands {
     fn run<'a>(&'a mut self, context: &'a DrillContext<'_>) -> LocalBoxFuture<'a, Option<Source>> {
         Box::pin(async move {
-            let (recorder, planned, channels) = self.0.take()?;
-            let lab = Lab::new(context, recorder, planned, channels);
-            lab.run_commands().await
+            let (plan, channels) = self.0.take()?;
+            match Lab::open(context, plan, channels).await {
+                Ok(lab) => lab.run_commands().await,
+                Err(reason) => {
+                    context.record(Event::DrillAborted { reason });
+                    None
+                }
+            }
         })
     }
 }
@@ -134,44 +73,48 @@ struct Lab<'c, 'a> {
     context: &'c DrillContext<'a>,
     recorder: ScenarioRecorder,
     channels: LabChannels,
+    guests: Option<Arc<Guests>>,
     placement: PlacementRecorder,
     idle_since: Instant,
 }
 
 impl<'c, 'a> Lab<'c, 'a> {
-    fn new(
+    async fn open(
         context: &'c DrillContext<'a>,
-        recorder: ScenarioRecorder,
-        planned: Vec<String>,
+        plan: LabPlan,
         channels: LabChannels,
-    ) -> Self {
+    ) -> Result<Self, String> {
+        let guests = admit_guests(context, plan.clients).await?;
+        let access = LabAccess::of(context, guests.as_deref()).await?;
         let stream = |publisher: &Publisher| {
             let name = publisher.stream();
             let spec = context.stream(name).ok();
             LabStream {
                 name: name.to_owned(),
+                subjects: spec.map_or_else(Vec::new, subjects_of),
                 counters: Arc::clone(publisher.counters()),
                 evicts_messages: spec.is_some_and(|spec| spec.retention.removes_messages()),
                 replicas: spec.map_or(1, |spec| spec.replicas),
             }
         };
         channels.state.send_replace(LabState {
-            access: Some(access(context)),
+            access: Some(access),
             artifacts: context.artifacts.root().to_owned(),
             counters: Arc::clone(&context.recorder.counters),
             streams: context.publishers.iter().map(stream).collect(),
-            recorder: recorder.clone(),
+            recorder: plan.recorder.clone(),
             idle_since: Some(Instant::now()),
-            planned,
+            planned: plan.planned,
             steps: Vec::new(),
         });
-        Self {
+        Ok(Self {
             context,
-            recorder,
+            recorder: plan.recorder,
             channels,
+            guests,
             placement: PlacementRecorder::default(),
             idle_since: Instant::now(),
-        }
+        })
     }
 
     async fn run_commands(mut self) -> Option<Source> {
@@ -180,9 +123,10 @@ impl<'c, 'a> Lab<'c, 'a> {
             match command {
                 LabCommand::End => break,
                 LabCommand::Step { text, response } => {
-                    let result = self.step(&text).await;
-                    has_failed |= matches!(result, Ok(StepResult::Failed { .. }));
-                    let _received = response.send(result);
+                    let end = self.step(&text).await;
+                    has_failed |= (end.as_ref())
+                        .is_ok_and(|end| matches!(end.result, StepResult::Failed { .. }));
+                    let _received = response.send(end);
                 }
                 LabCommand::Find { selector, response } => {
                     let known = self.context.names.all(self.context.cluster());
@@ -227,8 +171,11 @@ impl<'c, 'a> Lab<'c, 'a> {
         self.recorder.source().ok()
     }
 
-    async fn step(&mut self, text: &str) -> Result<StepResult, Diagnostic> {
+    async fn step(&mut self, text: &str) -> Result<StepEnd, Diagnostic> {
         let mut typed = TypedStep::parse(text)?;
+        let mut client_streams = self.context.followed_streams();
+        client_streams.retain(|name| self.context.stream(name).is_err());
+        self.recorder.set_client_streams(client_streams);
         self.recorder.check_step(&typed)?;
         let idle = self.idle_since.elapsed();
         let number = self.channels.state.borrow().steps.len() + 1;
@@ -258,7 +205,22 @@ impl<'c, 'a> Lab<'c, 'a> {
             }
         }
         self.end_step(text, &result).await;
-        Ok(result)
+        let nodes = match result {
+            StepResult::Done => self.nodes_of(&typed),
+            StepResult::Failed { .. }
+            | StepResult::NotRun { .. }
+            | StepResult::Withdrawn { .. } => Vec::new(),
+        };
+        Ok(StepEnd { result, nodes })
+    }
+
+    /// See [`StepEnd::nodes`].
+    fn nodes_of(&self, step: &TypedStep) -> Vec<String> {
+        if step.name() != "add_node" {
+            return step.nodes();
+        }
+        let newest = self.context.cluster().nodes().pop();
+        Vec::from_iter(newest.map(|node| node.name().to_owned()))
     }
 
     /// Returns the name that steps have for a node.
@@ -328,7 +290,7 @@ impl<'c, 'a> Lab<'c, 'a> {
             let comment = format!("Failed, and a drill ends here if it fails again: {reason}");
             self.recorder.push_comment(&comment);
         }
-        self.recorder.push(step);
+        self.recorder.push_repeatable(step);
     }
 
     async fn end_step(&mut self, text: &str, result: &StepResult) {
@@ -336,7 +298,8 @@ impl<'c, 'a> Lab<'c, 'a> {
         let (seen, ()) = tokio::join!(self.context.poll(), self.context.record_witnesses());
         self.placement.observe(&seen);
         self.idle_since = Instant::now();
-        let access = access(self.context);
+        let access = LabAccess::of(self.context, self.guests.as_deref()).await;
+        let access = access.inspect_err(|reason| self.context.note(reason.clone()));
         let has_run = matches!(result, StepResult::Done | StepResult::Failed { .. });
         // The step may have changed the configuration of a stream.
         let scenario = self.recorder.scenario().ok();
@@ -348,11 +311,14 @@ impl<'c, 'a> Lab<'c, 'a> {
             if has_run && state.planned.first().is_some_and(|next| next == text) {
                 state.planned.remove(0);
             }
-            state.access = Some(access);
+            if let Ok(access) = access {
+                state.access = Some(access);
+            }
             for stream in &mut state.streams {
                 if let Some(spec) = specs.iter().find(|spec| spec.name == stream.name) {
                     stream.evicts_messages = spec.retention.removes_messages();
                     stream.replicas = spec.replicas;
+                    stream.subjects = subjects_of(spec);
                 }
             }
         });
@@ -371,14 +337,8 @@ impl<'c, 'a> Lab<'c, 'a> {
     }
 }
 
-fn access(context: &DrillContext<'_>) -> LabAccess {
-    let cluster = context.cluster();
-    let (user, system) = (cluster.credentials(), cluster.system_credentials());
-    LabAccess {
-        urls: cluster.client_urls(),
-        user: user.user.clone(),
-        password: user.password.clone(),
-        system_user: system.user.clone(),
-        system_password: system.password.clone(),
-    }
+fn subjects_of(stream: &StreamSpec) -> Vec<String> {
+    let subjects = stream.config.get("subjects").and_then(Value::as_array);
+    let subjects = subjects.into_iter().flatten().filter_map(Value::as_str);
+    subjects.map(str::to_owned).collect()
 }

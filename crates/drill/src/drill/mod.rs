@@ -12,6 +12,8 @@ mod free_space;
 #[cfg(feature = "kubernetes")]
 mod kubernetes;
 mod lab;
+mod lab_access;
+mod lab_channels;
 mod machine;
 mod placement;
 mod recovery_read;
@@ -27,7 +29,9 @@ mod task_scope;
 
 #[cfg(feature = "kubernetes")]
 pub use kubernetes::{check_release, run_on_kubernetes};
-pub use lab::{LabAccess, LabChannels, LabCommand, LabState, StepStatus, run_lab};
+pub use lab::{LabPlan, run_lab};
+pub use lab_access::{LabAccess, LabClients};
+pub use lab_channels::{LabChannels, LabCommand, LabState, StepEnd, StepStatus};
 pub use rules::rules;
 pub use run::{DrillError, check_requirements, run_drill, run_skipping_steps};
 pub use scheduler::{Permit, ResourceCost, ResourcePool};

@@ -47,7 +47,9 @@ impl PlacementRecorder {
     /// Finds the nodes of the streams that may be elsewhere in a drill, starting with the leader.
     pub(super) async fn locate(&self, context: &DrillContext<'_>, seen: &Observation) -> Nodes {
         let mut nodes = Nodes::new();
-        let streams = seen.streams.iter().filter(|one| one.leader().is_some());
+        // A drill lacks the streams that clients have created.
+        let streams = (seen.streams.iter())
+            .filter(|stream| stream.leader().is_some() && context.stream(&stream.stream).is_ok());
         for stream in streams.map(|stream| &stream.stream) {
             if !self.placed.contains(stream)
                 && let Ok(members) = context.cluster().stream_members(stream).await

@@ -143,6 +143,7 @@ pub(super) async fn run_and_check(
         .map_or_else(|| site.runtime.clone(), |server| server.version.to_string());
     let label = format!("{}-{place}", source.scenario.name);
     let artifacts = Artifacts::create(site.artifacts_root, &label, &source.text)?;
+    listener.artifacts_created(artifacts.root());
     artifacts.write_definitions(&source.scenario.setup)?;
     let history = Arc::new(HistoryWriter::create(&artifacts.history())?);
     let stage = Stage {

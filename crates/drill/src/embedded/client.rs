@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::history::Roles;
-use crate::spec::{AppSpec, Within};
+use crate::spec::AppSpec;
 
 /// A client of the test, for [`RunningDrill::client`](crate::RunningDrill::client). A name converts into one.
 #[derive(Debug, Clone)]
@@ -13,17 +13,7 @@ pub struct Client(pub(super) AppSpec);
 impl Client {
     /// A client that the test uses when it wants to, and may drop at any time.
     pub fn new(name: &str) -> Self {
-        let mut roles = Roles::default();
-        (roles.publishes, roles.consumes) = (Some(false), Some(false));
-        roles.may_disconnect = true;
-        Self(AppSpec {
-            name: name.to_owned(),
-            command: String::new(),
-            roles,
-            within: *Within::default(),
-            tls: None,
-            allows_other_users: false,
-        })
+        Self(AppSpec::of_client(name))
     }
 
     /// Declares a client that runs in a task until the drill ends. Within this time after the last step, it has to be

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
+use lifeboat_harness::Runtime;
 
 use super::error::{ErrorKind, Result};
 use super::options::{Options, option_setters};
@@ -11,8 +12,8 @@ use super::progress::Traced;
 use super::results::DrillResult;
 use super::running::RunningDrill;
 use super::worker::Worker;
-use crate::drill::{check_requirements, run_drill};
-use crate::environment::{DrillSettings, check_configs};
+use crate::drill::{LabClients, LabPlan, check_requirements, run_drill};
+use crate::environment::{DrillSettings, ProgressListener, check_configs};
 use crate::scenario::{Catalog, Scenario, ScenarioRecorder, Source, load_unfinished};
 
 /// A scenario, and the options to run it. A missing server is downloaded.
@@ -97,44 +98,84 @@ impl Drill {
 
     fn boxed_start(self) -> BoxFuture<'static, Result<RunningDrill>> {
         Box::pin(async move {
-            let invalid = ErrorKind::Invalid.wrap();
-            let scenario = load_unfinished(&self.path, &self.text).map_err(&invalid)?;
+            let scenario = self.unfinished_scenario()?;
             let settings = self.settings(&scenario).await?;
-            let started = ScenarioRecorder::start(&self.path, &self.text);
-            let (recorder, planned) = started.map_err(invalid)?;
-            RunningDrill::spawn(recorder, planned, settings, Traced::new(&scenario.name)).await
+            let listener = Arc::new(Traced::new(&scenario.name));
+            self.spawn(LabClients::Unrecorded, settings, listener).await
         })
+    }
+
+    /// Like [`Self::start`], with recorded addresses, on a server that the caller has found.
+    #[doc(hidden)]
+    pub fn start_for_clients(
+        self,
+        settings: DrillSettings,
+        listener: Arc<dyn ProgressListener>,
+    ) -> BoxFuture<'static, Result<RunningDrill>> {
+        Box::pin(async move {
+            let scenario = self.unfinished_scenario()?;
+            check_runtime(&scenario, settings.runtime)?;
+            check_server(&scenario, &settings).await?;
+            self.spawn(LabClients::Applications, settings, listener)
+                .await
+        })
+    }
+
+    async fn spawn(
+        self,
+        clients: LabClients,
+        settings: DrillSettings,
+        listener: Arc<dyn ProgressListener>,
+    ) -> Result<RunningDrill> {
+        let started = ScenarioRecorder::start(&self.path, &self.text);
+        let (recorder, planned) = started.map_err(ErrorKind::Invalid.wrap())?;
+        let plan = LabPlan {
+            recorder,
+            planned,
+            clients,
+        };
+        RunningDrill::spawn(plan, settings, listener).await
+    }
+
+    fn unfinished_scenario(&self) -> Result<Scenario> {
+        load_unfinished(&self.path, &self.text).map_err(ErrorKind::Invalid.wrap())
     }
 
     async fn settings(&self, scenario: &Scenario) -> Result<DrillSettings> {
         let runtime = self.options.runtime()?;
-        check_requirements(scenario, runtime).map_err(|text| ErrorKind::Unsupported.error(text))?;
+        check_runtime(scenario, runtime)?;
         let server = self.options.server(None).await?;
-        let (name, version) = (&scenario.name, &server.binary.version);
-        if let Some(required) = scenario
-            .servers
-            .as_ref()
-            .filter(|_| !scenario.applies_to(version))
-        {
-            let text = format!("{name} applies to nats-server {required}, not {version}");
-            return Err(ErrorKind::Unsupported.error(text));
-        }
-        let checked = check_configs(&scenario.setup, &server.binary, server.offline).await;
-        checked.map_err(ErrorKind::Invalid.wrap())?;
-        Ok(DrillSettings {
+        let settings = DrillSettings {
             server: server.binary,
             runtime,
             artifacts_root: self.options.artifacts(),
             seed: self.seed,
             offline: server.offline,
-        })
+        };
+        check_server(scenario, &settings).await?;
+        Ok(settings)
     }
+}
+
+fn check_runtime(scenario: &Scenario, runtime: Runtime) -> Result {
+    check_requirements(scenario, runtime).map_err(|text| ErrorKind::Unsupported.error(text))
+}
+
+/// Checks that the scenario applies to the server, and that the server accepts its configuration.
+async fn check_server(scenario: &Scenario, settings: &DrillSettings) -> Result {
+    let (name, version) = (&scenario.name, &settings.server.version);
+    if let Some(required) = &scenario.servers
+        && !scenario.applies_to(version)
+    {
+        let text = format!("{name} applies to nats-server {required}, not {version}");
+        return Err(ErrorKind::Unsupported.error(text));
+    }
+    let checked = check_configs(&scenario.setup, &settings.server, settings.offline).await;
+    checked.map(drop).map_err(ErrorKind::Invalid.wrap())
 }
 
 #[cfg(test)]
 mod tests {
-    use lifeboat_harness::Runtime;
-
     use super::*;
 
     #[test]

@@ -6,6 +6,8 @@ mod builder;
 mod client;
 mod drill;
 mod error;
+#[rustfmt::skip]
+pub mod generated;
 mod log_keeper;
 mod node;
 mod options;
@@ -13,6 +15,7 @@ mod progress;
 mod restore_test;
 mod results;
 mod running;
+mod step_fields;
 mod steps;
 mod stream;
 mod values;

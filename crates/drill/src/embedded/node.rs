@@ -1,7 +1,9 @@
 //! The node that a step concerns.
 
 use std::fmt;
+use std::str::FromStr;
 
+use super::error::{Error, ErrorKind};
 use crate::spec::NodeSelector;
 
 /// A node, by its name or by its role. A role is resolved when the step runs, and steps return the node by its name.
@@ -46,6 +48,18 @@ impl Node {
 impl From<&Self> for Node {
     fn from(node: &Self) -> Self {
         node.clone()
+    }
+}
+
+/// Reads the text of a scenario file, such as `n2` or `leader of ORDERS`.
+impl FromStr for Node {
+    type Err = Error;
+
+    fn from_str(text: &str) -> Result<Self, Error> {
+        let selector = NodeSelector::parse(text);
+        selector
+            .map(Self)
+            .map_err(|text| ErrorKind::Invalid.error(text))
     }
 }
 

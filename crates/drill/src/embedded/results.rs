@@ -26,6 +26,11 @@ impl DrillResult {
         Self(self.0, self.1, has_clients)
     }
 
+    #[doc(hidden)]
+    pub fn record(&self) -> &RunRecord {
+        &self.0
+    }
+
     /// Whether the drill passed, failed or was inconclusive.
     pub fn result(&self) -> TestResult {
         self.0.result()

@@ -11,14 +11,13 @@ use super::client::Client;
 use super::error::{Error, ErrorKind, Result};
 use super::log_keeper::LogKeeper;
 use super::node::Node;
-use super::progress::Traced;
 use super::results::DrillResult;
 use super::worker::Worker;
 use crate::checker::RunRecord;
-use crate::drill::{LabChannels, LabCommand, LabState, run_lab};
-use crate::environment::DrillSettings;
+use crate::drill::{LabChannels, LabClients, LabCommand, LabPlan, LabState, StepEnd, run_lab};
+use crate::environment::{DrillSettings, ProgressListener};
 use crate::history::{Observation, StepResult};
-use crate::scenario::{ScenarioRecorder, TypedStep};
+use crate::scenario::TypedStep;
 
 /// A drill with a running cluster and workload. Dropping it stops the servers, without a result.
 ///
@@ -72,10 +71,9 @@ impl fmt::Debug for RunningDrill {
 
 impl RunningDrill {
     pub(super) async fn spawn(
-        recorder: ScenarioRecorder,
-        planned: Vec<String>,
+        mut plan: LabPlan,
         settings: DrillSettings,
-        listener: Traced,
+        listener: Arc<dyn ProgressListener>,
     ) -> Result<Self> {
         let (commands, receiver) = mpsc::channel(1);
         let (sender, state) = watch::channel(LabState::default());
@@ -83,14 +81,11 @@ impl RunningDrill {
             commands: receiver,
             state: sender,
         };
+        // `finish` runs them, so the lab need not miss them.
+        let planned = std::mem::take(&mut plan.planned);
+        let has_clients = plan.clients != LabClients::Unrecorded;
         let worker = Worker::spawn(async move || {
-            let lab = run_lab(
-                recorder,
-                Vec::new(),
-                &settings,
-                Arc::new(listener),
-                channels,
-            );
+            let lab = run_lab(plan, &settings, listener, channels);
             lab.await.map_err(ErrorKind::Other.wrap())
         })?;
         let mut drill = Self {
@@ -99,7 +94,7 @@ impl RunningDrill {
                 state: state.clone(),
             },
             not_run: BTreeMap::new(),
-            has_clients: false,
+            has_clients,
             commands,
             state,
             planned: planned.into(),
@@ -175,12 +170,18 @@ impl RunningDrill {
     /// If the step is invalid, could not run, or failed. A step that could not run makes the drill inconclusive, unless one of
     /// its kind runs later.
     pub async fn step(&mut self, step: &str) -> Result {
-        let result = self.send(step).await?;
+        self.step_with_nodes(step).await.map(drop)
+    }
+
+    /// Like [`Self::step`]. Returns the names of the nodes that the step has selected or added.
+    #[doc(hidden)]
+    pub async fn step_with_nodes(&mut self, step: &str) -> Result<Vec<String>> {
+        let StepEnd { result, nodes } = self.send(step).await?;
         let kind =
             TypedStep::parse(step).map_or_else(|_| step.to_owned(), |one| one.name().to_owned());
         self.not_run.remove(&kind);
         match result {
-            StepResult::Done => Ok(()),
+            StepResult::Done => Ok(nodes),
             StepResult::Failed { reason } => {
                 Err(self.error(ErrorKind::StepFailed, &format!("`{step}` failed: {reason}")))
             }
@@ -198,6 +199,15 @@ impl RunningDrill {
         self.not_run.insert(kind.to_owned(), text);
     }
 
+    /// Returns the state of its lab.
+    #[doc(hidden)]
+    pub fn lab_state(&self) -> LabState {
+        LabState {
+            planned: self.planned.clone().into(),
+            ..self.state.borrow().clone()
+        }
+    }
+
     /// Identifies the drill.
     pub(super) fn artifacts(&self) -> PathBuf {
         self.state.borrow().artifacts.clone()
@@ -208,10 +218,16 @@ impl RunningDrill {
     /// # Errors
     /// If no step is left, or as [`Self::step`].
     pub async fn next_step(&mut self) -> Result {
+        self.next_step_with_nodes().await.map(drop)
+    }
+
+    /// Like [`Self::step_with_nodes`], for the next step of the scenario.
+    #[doc(hidden)]
+    pub async fn next_step_with_nodes(&mut self) -> Result<Vec<String>> {
         let step = self.planned.pop_front();
         let step =
             step.ok_or_else(|| ErrorKind::Invalid.error("no step of the scenario is left"))?;
-        self.step(&step).await
+        self.step_with_nodes(&step).await
     }
 
     /// Runs the remaining steps of the scenario, reads every replica, and checks the result.
@@ -220,7 +236,7 @@ impl RunningDrill {
     /// If the drill could not run. A drill that fails is no error: see [`DrillResult::ensure_passed`].
     pub async fn finish(mut self) -> Result<DrillResult> {
         while let Some(step) = self.planned.pop_front() {
-            match self.send(&step).await? {
+            match self.send(&step).await?.result {
                 StepResult::Done => {}
                 StepResult::Failed { .. } | StepResult::NotRun { .. } => break,
                 // The history of a lab would not show it.
@@ -238,7 +254,7 @@ impl RunningDrill {
         format!("test-{kind}-{}", self.names)
     }
 
-    async fn send(&self, step: &str) -> Result<StepResult> {
+    async fn send(&self, step: &str) -> Result<StepEnd> {
         let text = step.to_owned();
         let result = self.request(|response| LabCommand::Step { text, response });
         result.await?.map_err(ErrorKind::Invalid.wrap())

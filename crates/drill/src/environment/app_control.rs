@@ -39,7 +39,7 @@ impl DrillContext<'_> {
                 "clients of a test do not work with several accounts: use one account",
             ));
         }
-        spec.check_among(self.apps.all().iter().map(|app| &app.spec))?;
+        spec.check_among(self.apps.named().iter().map(|app| &app.spec))?;
         let app = self.bind_app(spec).await?;
         app.record(AppEvent::Started(spec.roles));
         app.supervise(async |stopped, record| {
@@ -98,11 +98,7 @@ impl DrillContext<'_> {
 
     /// Makes the addresses of all applications lead to a region of the current cluster, or to all its nodes.
     pub(crate) fn move_apps(&self, region: Option<&String>) -> Outcome {
-        for app in self.apps.all() {
-            app.lead_to(&self.nodes_of(region)?).map_err(not_run)?;
-            app.record(AppEvent::Moved);
-        }
-        Ok(())
+        self.apps.move_to(&self.nodes_of(region)?)
     }
 }
 

@@ -32,7 +32,7 @@ mod stream_creation;
 mod stream_update;
 mod workload;
 
-pub(crate) use apps::App;
+pub(crate) use apps::{App, Declarations, Guests};
 pub(crate) use artifacts::Artifacts;
 pub use artifacts::ArtifactsError;
 pub(crate) use background_transfers::{Transfer, TransferResult};
@@ -48,8 +48,9 @@ pub(crate) use context::DrillContext;
 pub(crate) use faults::{freeze, names_of, thaw};
 pub(crate) use intent::changed_fields;
 pub(crate) use observation::{
-    has_copied_all, have_same_end, holders, is_caught_up, is_complete, is_on_no_server,
-    leader_state, newest_in_first_cluster, replicas_complete, replicas_equal, running_members,
+    check_complete, has_copied_all, have_same_end, holders, is_caught_up, is_complete,
+    is_on_no_server, leader_state, newest_in_first_cluster, replicas_complete, replicas_equal,
+    running_members,
 };
 pub(crate) use operation::Operation;
 pub(crate) use progress_checker::ProgressChecker;

@@ -1,6 +1,6 @@
 //! Loads scenario files. All names, numbers and times are checked before a drill starts.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -37,6 +37,9 @@ struct File {
     /// What `definitions` has read.
     #[serde(skip)]
     defined: Option<Arc<Definitions>>,
+    /// See [`LabKnowledge::client_streams`].
+    #[serde(skip)]
+    client_streams: BTreeSet<String>,
     /// Contexts of the `nats` CLI that commands use, such as `{ prod = "streams", sys = "system" }`
     #[serde(default)]
     contexts: BTreeMap<At<String>, ContextTarget>,
@@ -61,6 +64,15 @@ struct File {
     step: Vec<At<Step>>,
     /// The expected outcome
     expect: ExpectTable,
+}
+
+/// What a running lab knows beside the text of its scenario.
+#[derive(Debug, Clone, Default)]
+pub(super) struct LabKnowledge {
+    /// The definitions at the start. Their files can change while a lab runs.
+    pub(super) definitions: Option<Arc<Definitions>>,
+    /// The streams that its clients have created.
+    pub(super) client_streams: BTreeSet<String>,
 }
 
 /// A scenario that was checked.
@@ -107,32 +119,33 @@ pub fn schema() -> Schema {
 /// # Errors
 /// The first error, with line and column.
 pub fn load(path: &Path, text: &str) -> std::result::Result<Scenario, Diagnostic> {
-    read(path, text, false, None)
+    read(path, text, false, LabKnowledge::default())
 }
 
 /// Loads a scenario to which steps are still added.
 #[doc(hidden)]
 pub fn load_unfinished(path: &Path, text: &str) -> std::result::Result<Scenario, Diagnostic> {
-    reload_unfinished(path, text, None)
+    reload_unfinished(path, text, LabKnowledge::default())
 }
 
 /// Like [`load_unfinished`]. The definitions are read only if they are not known yet.
 pub(super) fn reload_unfinished(
     path: &Path,
     text: &str,
-    defined: Option<Arc<Definitions>>,
+    known: LabKnowledge,
 ) -> std::result::Result<Scenario, Diagnostic> {
-    read(path, text, true, defined)
+    read(path, text, true, known)
 }
 
 fn read(
     path: &Path,
     text: &str,
     is_unfinished: bool,
-    defined: Option<Arc<Definitions>>,
+    known: LabKnowledge,
 ) -> std::result::Result<Scenario, Diagnostic> {
     let (mut file, upgraded) = upgrade::parse::<File>(path, text)?;
-    file.defined = defined;
+    file.defined = known.definitions;
+    file.client_streams = known.client_streams;
     if let (Some(paths), None) = (&file.definitions, &file.defined) {
         let with_data = file.with_data.as_deref() == Some(&true);
         let read = Definitions::read(paths, with_data, path, &directory_of(path));
@@ -184,7 +197,7 @@ impl File {
         let setup = self.setup(directory)?;
         self.check_accounts(&setup)?;
         self.check_release(&setup)?;
-        let mut scope = Scope::new(setup);
+        let mut scope = Scope::new(setup, self.client_streams.clone());
         for step in &self.step {
             scope.start_step(step.span());
             step.check(&mut scope)?;

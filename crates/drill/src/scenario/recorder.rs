@@ -1,14 +1,14 @@
 //! Records the steps of a lab as a scenario that reproduces it.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::time::Duration;
 
 use toml::{Table, Value};
 
 use super::catalog::Source;
-use super::file::{Scenario, load, reload_unfinished};
-use crate::spec::{Definitions, Diagnostic, NodeSelector};
+use super::file::{LabKnowledge, Scenario, load, load_unfinished, reload_unfinished};
+use crate::spec::{Diagnostic, NodeSelector};
 use crate::steps::Step;
 
 /// Shorter pauses between steps are not recorded.
@@ -27,8 +27,7 @@ pub struct ScenarioRecorder {
     /// Steps and comments, each with its line ending.
     steps: Vec<String>,
     expect: String,
-    /// The definitions at the start. Their files can change while a lab runs.
-    definitions: Option<Arc<Definitions>>,
+    known: LabKnowledge,
 }
 
 /// A step as a user typed it, such as `kill = { node = "leader of ORDERS" }`.
@@ -83,6 +82,15 @@ impl TypedStep {
     /// A field with a text.
     pub(crate) fn field(&self, name: &str) -> Option<&str> {
         self.value.get(name)?.as_str()
+    }
+
+    /// The one or more nodes in the field `node`.
+    pub(crate) fn nodes(&self) -> Vec<String> {
+        let mut nodes = Vec::new();
+        if let Some(field) = self.value.get("node") {
+            for_each_text(&mut field.clone(), &mut |node| nodes.push(node.clone()));
+        }
+        nodes
     }
 
     /// Whether it names one of these nodes.
@@ -158,19 +166,17 @@ impl ScenarioRecorder {
     /// # Errors
     /// If the text is not a valid scenario.
     pub fn start(path: &Path, text: &str) -> Result<(Self, Vec<String>), Diagnostic> {
-        let scenario = reload_unfinished(path, text, None)?;
-        let definitions = scenario.setup.definitions.clone();
+        let scenario = load_unfinished(path, text)?;
+        let known = LabKnowledge {
+            definitions: scenario.setup.definitions.clone(),
+            ..LabKnowledge::default()
+        };
         let text = scenario.upgraded.as_ref().map_or(text, |file| &file.text);
         let mut parts = Parts::of_text(text);
         // Tables in other notations lose their layout.
         let head = parts.head.concat();
         let is_complete = parts.planned.len() == scenario.steps.len()
-            && reload_unfinished(
-                path,
-                &format!("{head}\n{}", parts.expect),
-                definitions.clone(),
-            )
-            .is_ok();
+            && reload_unfinished(path, &format!("{head}\n{}", parts.expect), known.clone()).is_ok();
         if !is_complete {
             parts = Parts::of_table(text);
         }
@@ -179,7 +185,7 @@ impl ScenarioRecorder {
             head: parts.head,
             steps: Vec::new(),
             expect: parts.expect,
-            definitions,
+            known,
         };
         recorder.scenario()?;
         Ok((recorder, parts.planned))
@@ -190,7 +196,7 @@ impl ScenarioRecorder {
     /// # Errors
     /// If the scenario is invalid.
     pub fn scenario(&self) -> Result<Scenario, Diagnostic> {
-        reload_unfinished(&self.path, &self.text(), self.definitions.clone())
+        reload_unfinished(&self.path, &self.text(), self.known.clone())
     }
 
     /// The scenario with its text, as a drill runs it.
@@ -219,6 +225,21 @@ impl ScenarioRecorder {
             .map_err(|invalid| error(invalid.message))?;
         let last = scenario.steps.into_iter().next_back();
         last.ok_or_else(|| error(String::from("expected a step")))
+    }
+
+    /// Lets steps name the streams that clients have created.
+    pub(crate) fn set_client_streams(&mut self, streams: BTreeSet<String>) {
+        self.known.client_streams = streams;
+    }
+
+    /// Adds a step that has run. A drill lacks the streams of clients, so a step on one of them becomes a comment.
+    pub(crate) fn push_repeatable(&mut self, step: &TypedStep) {
+        let stream = step.field("stream");
+        if stream.is_some_and(|name| self.known.client_streams.contains(name)) {
+            self.push_comment(&format!("On a stream of a client: {}", step.text()));
+        } else {
+            self.push(step);
+        }
     }
 
     /// Adds a step.
@@ -259,7 +280,7 @@ impl ScenarioRecorder {
             }
         }
         // A defined stream may have no table yet. A second one is invalid.
-        if self.definitions.is_some() {
+        if self.known.definitions.is_some() {
             let (name, nodes) = (Value::from(stream), Value::from(nodes.to_vec()));
             (self.head).push(format!("\n{STREAM}\nname = {name}\nnodes = {nodes}\n\n"));
             if self.scenario().is_err() {

@@ -54,7 +54,7 @@ pub(crate) struct AppTls {
 #[derive(Debug, Clone)]
 pub struct AppSpec {
     pub name: String,
-    /// Empty for a client of a Rust test.
+    /// Empty for a client of a test or a lab.
     pub command: String,
     pub(crate) roles: Roles,
     pub(crate) within: Duration,
@@ -63,6 +63,24 @@ pub struct AppSpec {
 }
 
 impl AppSpec {
+    /// The name of all clients at the addresses of a lab. That of an `[[app]]` can't have a space.
+    pub(crate) const GUESTS: &str = "own clients";
+
+    /// An application without a process, which may do what it wants to, and when it wants to.
+    pub(crate) fn of_client(name: &str) -> Self {
+        let mut roles = Roles::default();
+        (roles.publishes, roles.consumes) = (Some(false), Some(false));
+        roles.may_disconnect = true;
+        Self {
+            name: name.to_owned(),
+            command: String::new(),
+            roles,
+            within: *Within::default(),
+            tls: None,
+            allows_other_users: false,
+        }
+    }
+
     /// Checks whether it can run beside other applications.
     pub(crate) fn check_among<'a>(
         &self,

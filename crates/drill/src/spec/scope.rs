@@ -7,6 +7,7 @@ mod failover;
 mod nodes;
 mod publishing;
 mod release;
+mod streams;
 mod system;
 
 pub(crate) use release::{RELEASE_STEPS, SHARED_STEPS};
@@ -70,13 +71,15 @@ pub(crate) struct Scope {
     configs: BTreeMap<String, Map<String, Value>>,
     /// The streams that steps have named.
     used_streams: RefCell<BTreeSet<String>>,
+    /// The streams that the clients of a lab have created.
+    client_streams: BTreeSet<String>,
     /// The kinds of the steps so far.
     steps: Vec<&'static str>,
     step: Range<usize>,
 }
 
 impl Scope {
-    pub(crate) fn new(setup: Setup) -> Self {
+    pub(crate) fn new(setup: Setup, client_streams: BTreeSet<String>) -> Self {
         let configs = setup.streams.iter();
         let configs = configs.map(|stream| (stream.name.clone(), stream.config.clone()));
         Self {
@@ -95,6 +98,7 @@ impl Scope {
             transfers: BTreeMap::new(),
             disk_copies: BTreeMap::new(),
             used_streams: RefCell::default(),
+            client_streams,
             steps: Vec::new(),
             step: 0..0,
         }
@@ -160,38 +164,6 @@ impl Scope {
     }
 
     // Streams
-
-    fn find_stream<T>(&self, name: &str, at: &At<T>) -> Result<&StreamSpec> {
-        self.used_streams.borrow_mut().insert(name.to_owned());
-        let mut streams = self.setup.streams.iter();
-        streams.find(|stream| stream.name == name).ok_or_else(|| {
-            let names: Vec<_> = self.setup.streams.iter().map(|one| &*one.name).collect();
-            let hint = did_you_mean(name, &names);
-            let known = names.join(", ");
-            at.error(format!(
-                "unknown stream `{name}`; expected one of {known}{hint}"
-            ))
-        })
-    }
-
-    fn find_consumer<T>(&self, stream: &str, name: &str, at: &At<T>) -> Result<()> {
-        let spec = self.find_stream(stream, at)?;
-        let known: Vec<_> = spec.all_consumers().collect();
-        if known.iter().any(|known| *known == name) {
-            return Ok(());
-        }
-        let hint = did_you_mean(name, &known);
-        Err(at.error(format!("{stream} has no consumer `{name}`{hint}")))
-    }
-
-    pub(crate) fn stream(&self, name: &At<String>) -> Result<&StreamSpec> {
-        self.find_stream(name, name)
-    }
-
-    pub(crate) fn consumers(&self, stream: &str, names: &[At<String>]) -> Result<()> {
-        let mut names = names.iter();
-        names.try_for_each(|name| self.find_consumer(stream, name, name))
-    }
 
     /// Checks that publishers write to a stream.
     pub(crate) fn published_stream(&self, name: &At<String>) -> Result<()> {

@@ -23,7 +23,7 @@ impl fmt::Display for StepDown {
 
 impl Action for StepDown {
     fn check(&self, scope: &mut Scope) -> Result<()> {
-        scope.stream(&self.stream)?;
+        scope.replicated_stream(&self.stream, &self.stream)?;
         self.to.as_ref().map_or(Ok(()), |node| scope.node(node))
     }
 

@@ -1,11 +1,12 @@
 //! Waits until a stream has all its replicas.
 
 use lifeboat_wait::{Probe, until};
+use serde_json::{Map, Value};
 
 use super::prelude::*;
-use crate::environment::{is_complete, leader_state};
+use crate::environment::{check_complete, is_complete, leader_state};
 use crate::spec::{MAX_REPLICAS, StreamSpec};
-use lifeboat_archive::model::count;
+use lifeboat_archive::model::{Retention, count};
 
 /// Wait until a stream has complete replicas, and its standby the same messages
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
@@ -38,25 +39,16 @@ impl Action for WaitReplicas {
         if let Some(replicas) = &self.replicas {
             replicas.in_range(1..=MAX_REPLICAS, "replicas")?;
         }
-        scope.stream(&self.stream).map(drop)
+        scope.replicated_stream(&self.stream, &self.stream)
     }
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
-        let spec = context.stream(&self.stream)?;
-        let own = self.replicas.as_ref();
-        let own = own.map(|replicas| usize::try_from(**replicas).unwrap_or(usize::MAX));
+        let wanted = self.replicas.as_ref();
+        let wanted = wanted.map(|replicas| usize::try_from(**replicas).unwrap_or(usize::MAX));
         let complete = until(*self.within, || async {
-            let wanted = own.unwrap_or(spec.replicas);
-            let seen = is_complete(context, spec, wanted).await;
-            let is_fixed = own.or(spec.expected_replicas).is_some();
-            if is_fixed || matches!(seen, Probe::Ready(())) {
-                return seen;
-            }
-            match configured_replicas(context, spec).await {
-                Some(configured) if configured != wanted => {
-                    is_complete(context, spec, configured).await
-                }
-                Some(_) | None => seen,
+            match context.stream(&self.stream) {
+                Ok(spec) => probe_declared(context, spec, wanted).await,
+                Err(_) => probe_undeclared(context, &self.stream, wanted).await,
             }
         });
         complete.await.map_err(failed)?;
@@ -77,11 +69,56 @@ impl Action for WaitReplicas {
     }
 }
 
-/// The number of replicas in the current configuration, which earlier steps can have changed. Unknown without a leader.
-async fn configured_replicas(context: &DrillContext<'_>, spec: &StreamSpec) -> Option<usize> {
+async fn probe_declared(
+    context: &DrillContext<'_>,
+    spec: &StreamSpec,
+    wanted: Option<usize>,
+) -> Probe<()> {
+    let replicas = wanted.unwrap_or(spec.replicas);
+    let seen = is_complete(context, spec, replicas).await;
+    let is_fixed = wanted.or(spec.expected_replicas).is_some();
+    if is_fixed || matches!(seen, Probe::Ready(())) {
+        return seen;
+    }
+    let config = current_config(context, &spec.name).await;
+    match config.as_ref().map(replicas_of) {
+        Ok(configured) if configured != replicas => is_complete(context, spec, configured).await,
+        Ok(_) | Err(_) => seen,
+    }
+}
+
+/// Only the servers know the configuration of a stream that a client has created.
+async fn probe_undeclared(
+    context: &DrillContext<'_>,
+    stream: &str,
+    wanted: Option<usize>,
+) -> Probe<()> {
+    let complete = async {
+        let config = current_config(context, stream).await?;
+        let evicts_messages = Retention::from_config(&config).removes_messages();
+        let replicas = wanted.unwrap_or_else(|| replicas_of(&config));
+        check_complete(context.cluster(), stream, evicts_messages, replicas).await
+    };
+    complete.await.map_or_else(Probe::Pending, Probe::Ready)
+}
+
+/// Returns the configuration, which earlier steps can have changed.
+async fn current_config(
+    context: &DrillContext<'_>,
+    stream: &str,
+) -> std::result::Result<Map<String, Value>, String> {
     // Without a leader, the request would have no response for seconds.
-    leader_state(context.cluster(), &spec.name).await.ok()?;
-    let connection = context.connection_to(&spec.name).await.ok()?;
-    let info = connection.stream_info(&spec.name).await.ok()?;
-    usize::try_from(info.config["num_replicas"].as_u64()?).ok()
+    leader_state(context.cluster(), stream).await?;
+    let connection = context.connection_to(stream).await;
+    let connection = connection.map_err(|error| error.reason().to_owned())?;
+    let info = connection.stream_info(stream).await;
+    let config = info.map_err(|error| error.to_string())?.config;
+    Ok(config.as_object().cloned().unwrap_or_default())
+}
+
+fn replicas_of(config: &Map<String, Value>) -> usize {
+    let replicas = config.get("num_replicas").and_then(Value::as_u64);
+    replicas
+        .and_then(|replicas| usize::try_from(replicas).ok())
+        .unwrap_or(1)
 }

@@ -1,6 +1,7 @@
 //! Describes in words what each application did in a drill.
 
 use crate::checker::{AppMetrics, Details, RunRecord};
+use crate::spec::AppSpec;
 use lifeboat_archive::model::count;
 
 /// The most ranges of lost messages in a text. `result.json` has more.
@@ -68,6 +69,8 @@ fn connection(app: &AppMetrics) -> String {
     let seconds = app.disconnected_seconds.unwrap_or_default();
     match app.reconnected {
         _ if app.connections == 0 => String::from("never connected"),
+        // Guests come and go, so the end of a connection means nothing.
+        _ if app.name == AppSpec::GUESTS => count(app.connections, "connection"),
         None => String::from("never lost"),
         Some(true) => format!("reconnected after at most {seconds:.1} s"),
         Some(false) => String::from("lost, and not reconnected"),

@@ -47,6 +47,11 @@ pub fn headline(run: &RunRecord) -> String {
 
 /// Formats runs with their findings, some more lines, and the artifacts.
 pub fn runs_text(runs: &[RunRecord], remarks: &[String]) -> String {
+    [results_text(runs, remarks), artifacts(runs)].join("\n\n")
+}
+
+/// Like [`runs_text`], without the paths of the artifacts.
+pub fn results_text(runs: &[RunRecord], remarks: &[String]) -> String {
     let mut parts = vec![runs_table(runs).to_string()];
     parts.extend(runs.iter().filter_map(findings));
     let is_alone = runs.len() == 1;
@@ -61,7 +66,6 @@ pub fn runs_text(runs: &[RunRecord], remarks: &[String]) -> String {
     );
     parts.extend(Some(remarks.join("\n")).filter(|text| !text.is_empty()));
     parts.push(counts(runs));
-    parts.push(artifacts(runs));
     parts.join("\n\n")
 }
 

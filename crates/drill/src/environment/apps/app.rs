@@ -9,7 +9,7 @@ use lifeboat_wait::{Probe, until};
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
-use super::recording::Recording;
+use super::recording::{Declarations, Recording};
 use crate::checker::Activity;
 use crate::history::{AppEvent, HistoryWriter};
 use crate::spec::AppSpec;
@@ -40,17 +40,26 @@ impl App {
         (login, authority): (ProxyLogin, Option<PathBuf>),
         history: &Arc<HistoryWriter>,
     ) -> lifeboat_harness::Result<Self> {
-        let recording = Recording::new(spec, history);
+        let recording = Recording::new(spec, Declarations::default(), history);
         let shared = Arc::clone(&recording);
         let proxies =
             TappedProxies::bind_with_login(addresses, login, move || shared.tap()).await?;
-        Ok(Self {
-            spec: spec.clone(),
+        Ok(Self::new(spec.clone(), authority, recording, proxies))
+    }
+
+    pub(super) fn new(
+        spec: AppSpec,
+        authority: Option<PathBuf>,
+        recording: Arc<Recording>,
+        proxies: TappedProxies,
+    ) -> Self {
+        Self {
+            spec,
             authority,
             recording,
             proxies: Mutex::new(Some(proxies)),
             process: Mutex::default(),
-        })
+        }
     }
 
     pub(crate) fn urls(&self) -> Vec<String> {

@@ -4,26 +4,60 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use lifeboat_harness::Node;
 use lifeboat_wait::{Probe, until};
 
 use super::app::App;
+use super::guests::Guests;
 use crate::environment::locked::Locked;
 use crate::environment::step_error::{Outcome, failed, not_run};
+use crate::history::AppEvent;
 
 #[derive(Default)]
-pub(crate) struct Apps(Locked<Vec<Arc<App>>>);
+pub(crate) struct Apps {
+    named: Locked<Vec<Arc<App>>>,
+    guests: Locked<Option<Arc<Guests>>>,
+}
 
 impl Apps {
     pub(crate) fn add(&self, app: Arc<App>) {
-        self.0.lock().push(app);
+        self.named.lock().push(app);
     }
 
+    pub(crate) fn admit(&self, guests: Arc<Guests>) {
+        *self.guests.lock() = Some(guests);
+    }
+
+    /// The applications with a name of their own.
+    pub(crate) fn named(&self) -> Vec<Arc<App>> {
+        self.named.lock().clone()
+    }
+
+    /// Guests count from their first connection on, so that unused addresses leave no trace in the history.
     pub(crate) fn all(&self) -> Vec<Arc<App>> {
-        self.0.lock().clone()
+        let guests = self.guests().map(|guests| Arc::clone(&guests.app));
+        let connected = guests.filter(|app| app.activity(|activity| activity.connections > 0));
+        self.named().into_iter().chain(connected).collect()
+    }
+
+    fn guests(&self) -> Option<Arc<Guests>> {
+        self.guests.lock().clone()
+    }
+
+    /// Makes the addresses of all applications lead to these nodes.
+    pub(crate) fn move_to(&self, nodes: &[Node<'_>]) -> Outcome {
+        for app in self.named() {
+            app.lead_to(nodes).map_err(not_run)?;
+            app.record(AppEvent::Moved);
+        }
+        match self.guests() {
+            Some(guests) => guests.app.lead_to(nodes).map_err(not_run),
+            None => Ok(()),
+        }
     }
 
     pub(crate) fn get(&self, name: &str) -> Outcome<Arc<App>> {
-        let app = self.all().into_iter().find(|app| app.spec.name == name);
+        let app = self.named().into_iter().find(|app| app.spec.name == name);
         app.ok_or_else(|| not_run(format!("unknown app {name}")))
     }
 
@@ -68,6 +102,10 @@ impl Apps {
     }
 
     pub(crate) async fn end(&self) {
-        join_all(self.all().iter().map(|app| app.end())).await;
+        join_all(self.named().iter().map(|app| app.end())).await;
+        if let Some(guests) = self.guests() {
+            guests.close();
+            guests.app.end().await;
+        }
     }
 }

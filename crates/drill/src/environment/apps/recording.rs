@@ -1,5 +1,6 @@
 //! Records the traffic of an application in the history.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -7,16 +8,58 @@ use lifeboat_harness::{LoginProblem, Tap};
 
 use super::login::{explain, is_refusal};
 use crate::checker::Activity;
-use crate::history::{AppEvent, Event, HistoryWriter};
-use crate::spec::AppSpec;
+use crate::history::{AppConsumer, AppEvent, Event, HistoryWriter};
+use crate::spec::{AppSpec, StreamSpec};
 use crate::traffic::{Requests, Session};
 
 /// The most events of an application's traffic. Checkers keep the whole history in memory.
 const MAX_EVENTS: u64 = 3_000_000;
 
+/// The streams, with their consumers, that an application is not entitled to change.
+///
+/// What an application purges, deletes or edits counts as intended. An operator who purges ORDERS during a recovery has
+/// lost its messages, so such a request stays out of the history, like that of a script.
+#[derive(Default)]
+pub(crate) struct Declarations(BTreeMap<String, BTreeSet<String>>);
+
+impl Declarations {
+    pub(crate) fn of(streams: &[StreamSpec]) -> Self {
+        let entry = |stream: &StreamSpec| {
+            (
+                stream.name.clone(),
+                stream.all_consumers().cloned().collect(),
+            )
+        };
+        Self(streams.iter().map(entry).collect())
+    }
+
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "the other events change no stream or consumer"
+    )]
+    fn are_changed_by(&self, event: &AppEvent) -> bool {
+        match event {
+            // A rollup is the effect of a publish.
+            AppEvent::Removed(removal) => {
+                !removal.is_rollup && self.0.contains_key(&removal.stream)
+            }
+            AppEvent::StreamConfigured { stream, .. } => self.0.contains_key(stream),
+            AppEvent::ConsumerFound(consumer, rules) => rules.is_requested && self.has(consumer),
+            AppEvent::ConsumerDeleted(consumer) => self.has(consumer),
+            _ => false,
+        }
+    }
+
+    fn has(&self, consumer: &AppConsumer) -> bool {
+        let consumers = self.0.get(&consumer.stream);
+        consumers.is_some_and(|names| names.contains(&consumer.name))
+    }
+}
+
 /// What the connections of an application share.
 pub(super) struct Recording {
     spec: AppSpec,
+    declarations: Declarations,
     history: Arc<HistoryWriter>,
     state: Mutex<State>,
 }
@@ -32,9 +75,14 @@ struct State {
 }
 
 impl Recording {
-    pub(super) fn new(spec: &AppSpec, history: &Arc<HistoryWriter>) -> Arc<Self> {
+    pub(super) fn new(
+        spec: &AppSpec,
+        declarations: Declarations,
+        history: &Arc<HistoryWriter>,
+    ) -> Arc<Self> {
         Arc::new(Self {
             spec: spec.clone(),
+            declarations,
             history: Arc::clone(history),
             state: Mutex::default(),
         })
@@ -102,6 +150,9 @@ impl Recording {
             ..
         } = &mut *self.state();
         read(requests, &mut |what| {
+            if self.declarations.are_changed_by(&what) {
+                return;
+            }
             *events += 1;
             if *events <= MAX_EVENTS {
                 return self.write(activity, what);

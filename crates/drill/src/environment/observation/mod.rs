@@ -9,6 +9,6 @@ mod replica_health;
 
 pub(crate) use mirror_lag::{has_copied_all, is_caught_up, is_complete, newest_in_first_cluster};
 pub(crate) use replica_health::{
-    have_same_end, holders, is_on_no_server, leader_state, replicas_complete, replicas_equal,
-    running_members,
+    check_complete, have_same_end, holders, is_on_no_server, leader_state, replicas_complete,
+    replicas_equal, running_members,
 };

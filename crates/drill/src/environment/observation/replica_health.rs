@@ -52,7 +52,7 @@ pub(crate) async fn replicas_complete(
 }
 
 /// Returns the first difference, or why the replicas can't be compared.
-async fn check_complete(
+pub(crate) async fn check_complete(
     cluster: &Cluster,
     stream: &str,
     evicts_messages: bool,

@@ -9,6 +9,8 @@ use crate::history::{Event, StepResult, WorkloadStatus};
 
 /// Receives the progress of a drill, from several tasks at once.
 pub trait ProgressListener: Send + Sync {
+    /// The directory of the run was created.
+    fn artifacts_created(&self, _directory: &std::path::Path) {}
     /// A stage of the drill starts, such as starting the cluster.
     fn stage(&self, text: &str);
     /// A step starts: its number from 1, the number of steps, and its description.

@@ -1,0 +1,69 @@
+//! The addresses of a lab for the user's own clients, which come and go. All of them are recorded as one application.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use lifeboat_harness::{Cluster, Node, Result, TappedProxies};
+
+use super::app::App;
+use super::recording::{Declarations, Recording};
+use crate::environment::locked::Locked;
+use crate::history::HistoryWriter;
+use crate::spec::AppSpec;
+
+/// The addresses replace no login, so they need not know who owns a socket. Only Linux shows that.
+pub(crate) struct Guests {
+    /// Its address leads to any running node.
+    pub(super) app: Arc<App>,
+    recording: Arc<Recording>,
+    /// An address for each node, by the node's own URL, which outlasts restarts and new names.
+    addresses: Locked<BTreeMap<String, TappedProxies>>,
+}
+
+impl Guests {
+    pub(crate) async fn bind(
+        cluster: &Cluster,
+        declarations: Declarations,
+        history: &Arc<HistoryWriter>,
+    ) -> Result<Self> {
+        let spec = AppSpec::of_client(AppSpec::GUESTS);
+        let recording = Recording::new(&spec, declarations, history);
+        let proxies = bind_address(&recording, &cluster.nodes()).await?;
+        Ok(Self {
+            app: Arc::new(App::new(spec, None, Arc::clone(&recording), proxies)),
+            recording,
+            addresses: Locked::default(),
+        })
+    }
+
+    /// Returns the URL that leads to any running node, also after a failover.
+    pub(crate) fn shared_url(&self) -> String {
+        self.app.urls().concat()
+    }
+
+    /// Returns a URL for each node. A node that is new gets its address now.
+    pub(crate) async fn node_urls(&self, cluster: &Cluster) -> Result<Vec<String>> {
+        let mut urls = Vec::new();
+        for node in cluster.nodes() {
+            let own_url = node.client_url()?;
+            if !self.addresses.lock().contains_key(&own_url) {
+                let address = bind_address(&self.recording, &[node]).await?;
+                self.addresses.lock().insert(own_url.clone(), address);
+            }
+            urls.extend(self.addresses.lock()[&own_url].urls());
+        }
+        Ok(urls)
+    }
+
+    /// Closes the addresses of the nodes, and their connections.
+    pub(super) fn close(&self) {
+        self.addresses.lock().clear();
+    }
+}
+
+async fn bind_address(recording: &Arc<Recording>, nodes: &[Node<'_>]) -> Result<TappedProxies> {
+    let recording = Arc::clone(recording);
+    let proxies = TappedProxies::bind(1, move || recording.tap()).await?;
+    proxies.lead_to(nodes)?;
+    Ok(proxies)
+}
