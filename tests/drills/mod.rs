@@ -4,6 +4,7 @@
 
 mod accounts;
 pub(crate) mod apps;
+mod clients;
 mod core;
 mod definition_files;
 mod definitions;
@@ -12,6 +13,7 @@ mod explore;
 mod faults;
 mod init;
 mod lab;
+mod lab_clients;
 mod limits;
 pub(crate) mod matrix;
 mod needs_containers;
@@ -19,6 +21,7 @@ mod needs_helm;
 mod results;
 mod scripts;
 mod server_config;
+mod stdio;
 mod workloads;
 
 use serde_json::Value;

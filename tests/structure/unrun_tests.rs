@@ -6,7 +6,15 @@ use std::path::{Path, PathBuf};
 use super::{files, root};
 
 /// What `tests/run --all` looks for on a machine.
-const NEEDS: [&str; 6] = ["browser", "containers", "helm", "nats_cli", "root", "s3"];
+const NEEDS: [&str; 7] = [
+    "browser",
+    "containers",
+    "go",
+    "helm",
+    "nats_cli",
+    "root",
+    "s3",
+];
 
 fn test_files() -> impl Iterator<Item = PathBuf> {
     let directories = ["tests", "harness/tests", "crates/*/tests"].into_iter();

@@ -1,0 +1,83 @@
+//! The Python client. Its cases are in `lifeboat_tests.client`.
+
+use std::fs;
+use std::process::Command;
+
+use super::{LOSS, PARALLEL_TESTS, Project, output_of, shown_code};
+use crate::support::root;
+
+fn python(project: &Project) -> Command {
+    project.command(root().join("target/venv/bin/python"))
+}
+
+fn pytest(project: &Project, arguments: &str) -> Command {
+    let mut command = python(project);
+    let options = "-m pytest -p no:cacheprovider --asyncio-mode=auto";
+    command.args(options.split(' ')).args(arguments.split(' '));
+    command
+}
+
+#[test]
+fn client_starts_steps_and_judges() {
+    let project = Project::new();
+    output_of(
+        &mut pytest(&project, "--pyargs lifeboat_tests.client.test_drill"),
+        0,
+    );
+}
+
+#[test]
+fn lost_messages_fail_the_test() {
+    let project = Project::new();
+    let output = output_of(
+        &mut pytest(&project, "--pyargs lifeboat_tests.client.losing"),
+        1,
+    );
+    assert!(
+        output.contains(LOSS) && output.contains("1 failed"),
+        "{output}"
+    );
+}
+
+#[test]
+fn test_of_the_readme_needs_no_test_runner() {
+    let project = Project::new();
+    let test = shown_code("README.md", &["import "]);
+    let script =
+        format!("{test}\nimport asyncio\nasyncio.run(test_orders_survive_a_lost_disk())\n");
+    output_of(python(&project).args(["-c", &script]), 0);
+    assert_eq!(project.leftovers(), [""; 0]);
+}
+
+#[test]
+#[ignore = "slow"]
+fn tests_of_the_manual_pass() {
+    let project = Project::new();
+    let tests = shown_code("docs/embed/python.md", &["import ", "async def "]);
+    assert!(tests.contains(&shown_code("README.md", &["import "])));
+    fs::write(project.path("test_recovery.py"), &tests).unwrap();
+    let output = output_of(&mut pytest(&project, "test_recovery.py"), 0);
+    let passed = format!("{} passed", tests.matches("async def test_").count());
+    assert!(output.contains(&passed), "{output}");
+}
+
+#[test]
+#[ignore = "slow"]
+fn twenty_tests_run_side_by_side() {
+    let project = Project::new();
+    let arguments =
+        format!("-n {PARALLEL_TESTS} --pyargs lifeboat_tests.client.parallel -k restart");
+    let output = output_of(&mut pytest(&project, &arguments), 0);
+    assert!(output.contains("20 passed"), "{output}");
+    assert_eq!(project.leftovers(), [""; 0]);
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn a_killed_runner_leaves_nothing() {
+    let project = Project::new();
+    let arguments = format!("-n {PARALLEL_TESTS} --pyargs lifeboat_tests.client.parallel -k waits");
+    project
+        .expect_cleanup_after_kill(pytest(&project, &arguments))
+        .await;
+}

@@ -1,0 +1,1 @@
+"""Cases for the Python client. `tests/drills/clients/python.rs` runs them with pytest."""
