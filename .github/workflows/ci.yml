@@ -78,11 +78,17 @@ jobs:
 
   macos:
     runs-on: macos-15
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      - uses: taiki-e/install-action@v2
+        with:
+          tool: cargo-nextest
       - run: cargo check --locked
+      # The quick tests of the clients. Others look for leftover processes in /proc, or need what only Linux has.
+      - run: tests/run drills::clients::python drills::lab_clients
 
   compatibility:
     runs-on: ubuntu-24.04

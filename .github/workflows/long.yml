@@ -33,7 +33,7 @@ on:
         type: number
         default: 12
       suites:
-        description: Any of catalog, contract, properties and fuzz
+        description: Any of catalog, contract, properties, fuzz, macos and wheel
         type: string
         default: catalog contract
 
@@ -121,7 +121,7 @@ jobs:
         uses: taiki-e/install-action@v2
         with:
           tool: ${{ startsWith(matrix.job, 'fuzz-') && 'cargo-fuzz' || 'cargo-nextest' }}
-      - if: matrix.job == 'outages'
+      - if: matrix.job == 'outages' || matrix.job == 'macos'
         uses: mamba-org/setup-micromamba@v2
       # This step ends before the job, so that its results so far are uploaded.
       - timeout-minutes: 165

@@ -1,4 +1,4 @@
-# Publishes a release for every tag such as v0.1.1: binaries without dependencies, their checksums, the installer, and a
+# Publishes a release for every tag such as v0.1.1: binaries without dependencies, their checksums, the installer, wheels, and a
 # container image for `docker load`. The release stays a draft until all builds have ended.
 # A failed build fails the workflow, but the others are published.
 name: release
@@ -57,6 +57,27 @@ jobs:
           checksum: sha256
           token: ${{ github.token }}
 
+  # They become files of the release. Nothing is uploaded to PyPI.
+  wheels:
+    needs: draft
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [ubuntu-24.04, ubuntu-24.04-arm, macos-15, macos-15-intel]
+    runs-on: ${{ matrix.os }}
+    env:
+      GH_TOKEN: ${{ github.token }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: PyO3/maturin-action@v1
+        with:
+          args: --release --out dist
+          manylinux: auto
+      - run: .ci/wheel "$PWD"/dist/*.whl
+      - run: gh release upload "$GITHUB_REF_NAME" dist/*.whl --clobber
+
   image:
     needs: draft
     strategy:
@@ -84,7 +105,7 @@ jobs:
           gh release upload "$GITHUB_REF_NAME" "$FILE" "$FILE.sha256" --clobber
 
   publish:
-    needs: [draft, binaries, image]
+    needs: [draft, binaries, wheels, image]
     if: ${{ !cancelled() && needs.draft.result == 'success' }}
     runs-on: ubuntu-24.04
     env:
