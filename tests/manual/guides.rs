@@ -325,6 +325,14 @@ fn developers_guide_works() {
 }
 
 #[test]
+fn protocol_guide_works() {
+    let (user, page) = (User::new(), read("docs/embed/protocol.md"));
+    let requests = code_blocks(&page).find(|block| block.starts_with(r#"{"request""#));
+    fs::write(user.path("requests.jsonl"), requests.unwrap()).unwrap();
+    user.follow(&page);
+}
+
+#[test]
 #[ignore = "slow"]
 fn releases_guide_works() {
     let user = User::new();

@@ -186,11 +186,19 @@ fn first_pages_stay_short() {
 
 #[test]
 fn rust_examples_are_those_that_rustdoc_compiles() {
-    let compiled = fs::read_to_string(root().join("crates/drill/README.md")).unwrap();
-    for page in ["README.md", "docs/start/rust-test.md"] {
+    for (page, readme) in [
+        ("README.md", "crates/drill/README.md"),
+        ("docs/embed/rust.md", "crates/drill/README.md"),
+        ("docs/embed/harness.md", "harness/README.md"),
+    ] {
+        let compiled = fs::read_to_string(root().join(readme)).unwrap();
         let text = fs::read_to_string(root().join(page)).unwrap();
-        let example = code_blocks(&text).find(|block| block.starts_with("use "));
-        assert!(compiled.contains(example.unwrap()), "{page}");
+        let examples = Vec::from_iter(code_blocks(&text).filter(|block| block.starts_with("use ")));
+        assert!(!examples.is_empty(), "{page}");
+        assert!(
+            examples.iter().all(|example| compiled.contains(example)),
+            "{page}"
+        );
     }
 }
 
