@@ -1,6 +1,7 @@
 //! Operations on backups that need no server: verify, summarize, read, convert, salvage, and extract into the
 //! store of a stopped server.
 
+mod abandoned;
 mod account;
 mod account_part;
 mod account_streams;
@@ -33,6 +34,7 @@ mod system_files;
 mod verify;
 mod verify_account;
 
+pub use abandoned::{lock_directory, remove_abandoned};
 pub use account::{AccountCounts, AccountFiles, AccountRecord, StreamRecord};
 pub use account_streams::{AccountStreams, open_streams};
 pub use assessment::{assess, assess_scan};
@@ -58,8 +60,7 @@ pub use salvage::{
 pub use source_positions::{SourcePositions, short_hash};
 pub use source_resumption::SourceResumption;
 pub use staging::{
-    RenamedStaging, Staging, SyncedStaging, commit_directory, lock_directory, remove_abandoned,
-    remove_unfinished, resumable_path,
+    RenamedStaging, Staging, SyncedStaging, commit_directory, remove_unfinished, resumable_path,
 };
 pub use system::{AccountEntry, ImportedStream, LoginSource, SystemRecord};
 pub use system_files::{SystemFiles, SystemReport, verify_system};

@@ -5,27 +5,20 @@
 
 use std::fs::{self, File, TryLockError};
 use std::io::{self, Write as _};
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
-use std::time::Duration;
 
-use rustix::fs::OFlags;
 use serde::Serialize;
 use serde_json::json;
 use tempfile::TempDir;
 
+use super::abandoned::{local_prefix, lock_directory, remove_abandoned};
 use super::digest::sha256;
 use super::durability::{PARTIAL_PREFIX, SCRATCH_SUFFIX, sync_directory, sync_file};
 use super::error::{OfflineError, Result};
 use crate::files;
 use crate::{ACCOUNT_FILE, MANIFEST_FILE, METADATA_FILE, ReadCallback};
-
-/// Prefix of unfinished directories that can't be resumed.
-const TEMPORARY_PREFIX: &str = ".lifeboat-partial.";
-
-/// Unfinished directories of other machines are removed if nothing was written to them for this long.
-const ABANDONED_AFTER: Duration = Duration::from_secs(24 * 3600);
 
 /// The unfinished directories of this process.
 static UNFINISHED: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
@@ -100,7 +93,7 @@ impl Staging {
         }
         loop {
             let directory = tempfile::Builder::new()
-                .prefix(&format!("{TEMPORARY_PREFIX}{}.", boot_id()))
+                .prefix(&local_prefix())
                 .suffix(suffix)
                 .tempdir_in(parent)
                 .map_err(OfflineError::io("creating a directory in", parent))?;
@@ -334,61 +327,6 @@ fn move_entries(from: &Path, to: &Path) -> Result<()> {
     fs::remove_dir_all(from).map_err(OfflineError::io("removing", from))
 }
 
-/// Removes the unfinished directories of killed processes. Directories that can't be locked or removed stay for
-/// the next run.
-pub fn remove_abandoned(parent: &Path) {
-    let user = rustix::process::geteuid();
-    let local_prefix = format!("{TEMPORARY_PREFIX}{}.", boot_id());
-    for entry in files::list(parent).unwrap_or_default() {
-        let name = entry.file_name();
-        // `extract`, run as root, may leave directories that already belong to the server's user.
-        let is_ours = name.to_string_lossy().starts_with(TEMPORARY_PREFIX)
-            && entry.metadata().is_ok_and(|metadata| {
-                metadata.is_dir() && (user.is_root() || metadata.uid() == user.as_raw())
-            });
-        if !is_ours {
-            continue;
-        }
-        // On network file systems, the locks of other machines may be invisible.
-        let path = entry.path();
-        let is_local = name.to_string_lossy().starts_with(&local_prefix);
-        if (is_local || is_old(&path))
-            && let Ok(_lock) = lock_directory(&path)
-        {
-            let _removed = fs::remove_dir_all(path);
-        }
-    }
-}
-
-/// Returns a part of the boot ID, which changes with every start of the machine. Empty on systems without one.
-fn boot_id() -> String {
-    let id = fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
-    id.chars().take_while(|c| *c != '-').collect()
-}
-
-/// Whether nothing was written to a directory for [`ABANDONED_AFTER`].
-fn is_old(directory: &Path) -> bool {
-    let is_unmodified = |path: &Path| {
-        let modified = fs::symlink_metadata(path).and_then(|metadata| metadata.modified());
-        modified.is_ok_and(|time| time.elapsed().is_ok_and(|age| age > ABANDONED_AFTER))
-    };
-    is_unmodified(directory)
-        && files::list(directory)
-            .is_ok_and(|entries| entries.iter().all(|entry| is_unmodified(&entry.path())))
-}
-
-/// Locks a directory until the returned file is dropped.
-pub fn lock_directory(path: &Path) -> std::result::Result<File, TryLockError> {
-    let flags = (OFlags::DIRECTORY | OFlags::NOFOLLOW).bits().cast_signed();
-    let directory = File::options()
-        .read(true)
-        .custom_flags(flags)
-        .open(path)
-        .map_err(TryLockError::Error)?;
-    directory.try_lock()?;
-    Ok(directory)
-}
-
 /// Renames a file or directory. Fails if the target exists, even if it is an empty directory.
 fn rename_new(from: &Path, to: &Path) -> Result<()> {
     #[cfg(target_os = "linux")]
@@ -427,7 +365,7 @@ mod tests {
         let parent = tempfile::tempdir().unwrap();
         let path = |name: &str| parent.path().join(name);
         let running = Staging::create(&path("a")).unwrap();
-        let killed = format!(".lifeboat-partial.{}.killed", boot_id());
+        let killed = format!("{}killed", local_prefix());
         fs::create_dir(path(&killed)).unwrap();
         fs::create_dir(path(".lifeboat-partial.elsewhere.x")).unwrap();
         fs::create_dir(path(".lifeboat-partial-account")).unwrap();
