@@ -9,6 +9,7 @@
 mod compat;
 pub mod model;
 pub mod scenario;
+mod scheduler;
 
 pub mod matrix;
 

@@ -19,8 +19,9 @@ use super::repeat::{advance, measure};
 use super::schedule::Schedule;
 use super::short_timers::ShortTimerServers;
 use super::trial::{Trial, TrialRunner};
-use crate::drill::{DrillError, Permit};
+use crate::drill::DrillError;
 use crate::scenario::{Catalog, Source};
+use crate::scheduler::Permit;
 
 /// How many failures are reduced at once. Each has about two runs at a time.
 const REDUCING: usize = 16;

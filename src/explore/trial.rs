@@ -10,10 +10,11 @@ use super::Mode;
 use super::schedule::Schedule;
 use crate::artifacts::RunDirectory;
 use crate::checker::{FindingKind, RunRecord};
-use crate::drill::{DrillError, Permit, ResourceCost, ResourcePool, SkipRule, run_skipping_steps};
+use crate::drill::{DrillError, SkipRule, run_skipping_steps};
 use crate::environment::{ArtifactsError, DrillSettings, Silent};
 use crate::model::{Safety, TestResult};
 use crate::scenario::Source;
+use crate::scheduler::{Permit, ResourceCost, ResourcePool};
 
 /// Findings that also count if any disk can be lost: the remaining replicas agree, and servers do not panic or hang.
 const ALWAYS_DEFECTS: [FindingKind; 5] = [

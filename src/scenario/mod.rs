@@ -1,14 +1,21 @@
-//! Scenario files: loading, the built-in catalog, negative controls, and recording.
+//! Scenario files: loading, the built-in catalog, their documentation, and those that `drill init` writes.
 
 mod deprecated;
+mod documentation;
+mod kubernetes_tools;
+mod starter;
 
 pub use deprecated::*;
+pub use documentation::{
+    FieldDocumentation, StepDocumentation, TableDocumentation, ValueKind, describe_steps,
+    describe_tables,
+};
 pub use lifeboat_drill::scenario::{
-    Catalog, FieldDocumentation, Scenario, ScenarioRecorder, Source, StepDocumentation,
-    TableDocumentation, TypedStep, ValueKind, describe_steps, describe_tables, load, schema,
+    Catalog, Scenario, ScenarioRecorder, Source, TypedStep, load, schema,
 };
 
-pub(crate) use lifeboat_drill::scenario::{
-    Control, StarterFile, StarterRelease, StoreLimits, System, load_unfinished, release_files,
-    starter_files,
+pub(crate) use kubernetes_tools::warn_of_kubernetes_tools;
+pub(crate) use lifeboat_drill::scenario::{Control, load_unfinished};
+pub(crate) use starter::{
+    StarterFile, StarterRelease, StoreLimits, System, release_files, starter_files,
 };

@@ -15,7 +15,6 @@ use crate::command::interrupt::interruption;
 use crate::command::output::print_result;
 use crate::command::report_files::{ReportFiles, ReportTexts};
 use crate::command::{Failure, Outcome};
-use crate::drill::ResourcePool;
 use crate::exit::Exit;
 use crate::explore::{
     Ending, ExplorationError, ExploreError, Extent, Mode, Request, Session, Summary, TrialRunner,
@@ -23,6 +22,7 @@ use crate::explore::{
 use crate::model::TestResult;
 use crate::report::{defect_draft, exploration_junit, exploration_markdown, exploration_text};
 use crate::scenario::Catalog;
+use crate::scheduler::ResourcePool;
 use crate::ui::{self, ExplorationProgress};
 
 const RUNS: &str = "runs";

@@ -19,13 +19,13 @@ use crate::command::output::print_result;
 use crate::command::report_files::MetricsFile;
 use crate::command::{Failure, Outcome};
 use crate::compat::drill_data::documents::MATRIX;
-use crate::drill::ResourcePool;
 use crate::exit::Exit;
 use crate::matrix::{
     Partition, PlannedRun, RUNS, Results, ResultsError, RunKey, Table, plan, repetitions,
 };
 use crate::report::{MatrixOutput, matrix_markdown, matrix_text, runs_as_junit, runs_as_metrics};
 use crate::scenario::Source;
+use crate::scheduler::ResourcePool;
 use crate::ui::{self, DrillProgress};
 use lifeboat_archive::model::count;
 

@@ -6,10 +6,10 @@ use super::scenarios::{Runner, applies, find_server, is_runnable, select};
 use crate::checker::{Finding, FindingKind, RunRecord};
 use crate::cli::NegativeControl;
 use crate::command::{Failure, Outcome};
-use crate::drill::ResourcePool;
 use crate::exit::Exit;
 use crate::model::TestResult;
 use crate::scenario::{Control, Source};
+use crate::scheduler::ResourcePool;
 use crate::ui::{self, DrillProgress};
 
 pub(crate) async fn run(options: NegativeControl) -> Outcome {

@@ -17,11 +17,11 @@ use crate::cli::DrillRun;
 use crate::command::interrupt::interruption;
 use crate::command::report_files::{ReportFiles, ReportTexts};
 use crate::command::{Failure, Outcome};
-use crate::drill::ResourcePool;
 use crate::environment::check_configs;
 use crate::exit::Exit;
 use crate::report::{runs_as_junit, runs_as_metrics, runs_markdown};
 use crate::scenario::Source;
+use crate::scheduler::ResourcePool;
 use crate::ui::{self, DrillProgress};
 use lifeboat_engine::backup::BackupError;
 

@@ -18,12 +18,13 @@ use crate::cli::{RuntimeArgs, ServerArgs};
 use crate::command::output::print_result;
 use crate::command::{Failure, Outcome};
 use crate::compat::drill_data::documents::{DRILLS, RUNS};
-use crate::drill::{ResourceCost, ResourcePool, check_requirements, run_drill, run_on_kubernetes};
+use crate::drill::{check_requirements, run_drill, run_on_kubernetes};
 use crate::environment::{DrillSettings, check_configs};
 use crate::exit::Exit;
 use crate::model::TestResult;
 use crate::report::{RunsOutput, describe_definitions, drill_json, drills_text, summary};
-use crate::scenario::{Catalog, Scenario, Source};
+use crate::scenario::{Catalog, Scenario, Source, warn_of_kubernetes_tools};
+use crate::scheduler::{ResourceCost, ResourcePool};
 use crate::ui::{self, DrillProgress};
 
 pub(crate) fn list(names: &[String], as_json: bool) -> Outcome {
@@ -74,7 +75,7 @@ async fn check_one(catalog: &Catalog, name: &str, server: &ServerArgs) -> Result
         lines.extend(steps.map(|(index, step)| format!("  {}. {step}", index + 1)));
         lines.extend(describe_definitions(scenario));
         ui::print(&lines.join("\n"))?;
-        for warning in scenario.warn_of_kubernetes_tools() {
+        for warning in warn_of_kubernetes_tools(scenario) {
             ui::status(&format!("warning: {}: {warning}", scenario.name));
         }
     }

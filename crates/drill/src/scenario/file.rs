@@ -101,6 +101,18 @@ pub struct Scenario {
 }
 
 impl Scenario {
+    /// The shell commands of its steps.
+    #[doc(hidden)]
+    pub fn commands(&self) -> &[String] {
+        &self.effects.commands
+    }
+
+    /// The number of nodes that its steps add.
+    #[doc(hidden)]
+    pub fn added_nodes(&self) -> usize {
+        self.effects.added_nodes
+    }
+
     /// Whether it applies to a server version. Pre-releases count as their release.
     pub fn applies_to(&self, server: &Version) -> bool {
         let release = Version::new(server.major, server.minor, server.patch);

@@ -59,7 +59,7 @@ impl StreamSpec {
     }
 
     /// Whether the workload leaves some of its messages or consumers unchecked.
-    pub(crate) fn has_gaps(&self) -> bool {
+    pub fn has_gaps(&self) -> bool {
         self.details.unjudged.is_some()
             || self.details.is_partly_reached
             || !self.external_consumers.is_empty()

@@ -3,12 +3,14 @@
 //! Drills spend much of their time waiting for timeouts of the servers, so the limit rises while the CPU is idle. Where the
 //! idle time is unknown, a fixed limit applies.
 
+mod machine;
+
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use lifeboat_wait::pause_for;
 
-use super::machine::{CpuTimes, cores, free_memory_mib};
+use self::machine::{CpuTimes, cores, free_memory_mib};
 use crate::scenario::Scenario;
 
 /// With too many busy servers, elections time out. Measured on two cores: with ten per core, drills still had the same
@@ -48,18 +50,18 @@ struct LoadTarget {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ResourceCost {
+pub(crate) struct ResourceCost {
     /// The most servers that run at once.
-    pub servers: usize,
+    pub(crate) servers: usize,
     /// The size in MiB of all disks of limited size, which are in memory.
-    pub disks_mib: usize,
+    pub(crate) disks_mib: usize,
 }
 
 impl ResourceCost {
-    pub fn of(scenario: &Scenario) -> Self {
+    pub(crate) fn of(scenario: &Scenario) -> Self {
         let clusters = || scenario.setup.clusters();
         let initial: usize = clusters().map(|cluster| cluster.nodes).sum();
-        let servers = initial + scenario.effects.added_nodes;
+        let servers = initial + scenario.added_nodes();
         let disks = clusters().filter_map(|cluster| cluster.disk_bytes);
         let disk_mib = usize::try_from(disks.max().unwrap_or_default() >> 20);
         let disk_mib = disk_mib.unwrap_or(usize::MAX);
@@ -72,7 +74,7 @@ impl ResourceCost {
 
 /// The resources that parallel drills share.
 #[derive(Debug)]
-pub struct ResourcePool {
+pub(crate) struct ResourcePool {
     /// An explicit number of drills. It overrides the limit by cores, not the one by memory.
     jobs: Option<usize>,
     memory_mib: usize,
@@ -132,7 +134,7 @@ impl ServerLimit {
 
 /// Reserves resources until it is dropped.
 #[derive(Debug)]
-pub struct Permit<'a> {
+pub(crate) struct Permit<'a> {
     pool: &'a ResourcePool,
     cost: ResourceCost,
 }
@@ -148,12 +150,12 @@ impl Drop for Permit<'_> {
 
 impl ResourcePool {
     /// The resources for at most `jobs` drills. Without a number, the idle CPU time and the free memory decide.
-    pub fn for_jobs(jobs: Option<usize>) -> Self {
+    pub(crate) fn for_jobs(jobs: Option<usize>) -> Self {
         Self::new(jobs, ServerLimit::new(DRILLS, cores()))
     }
 
     /// Like [`ResourcePool::for_jobs`], but keeps the machine busier.
-    pub fn for_random_drills(jobs: Option<usize>) -> Self {
+    pub(crate) fn for_random_drills(jobs: Option<usize>) -> Self {
         Self::new(jobs, ServerLimit::new(RANDOM_DRILLS, cores()))
     }
 
@@ -169,13 +171,13 @@ impl ResourcePool {
     }
 
     /// Waits for the resources of a drill, in the order of the calls.
-    pub async fn acquire(&self, cost: ResourceCost) -> Permit<'_> {
+    pub(crate) async fn acquire(&self, cost: ResourceCost) -> Permit<'_> {
         let _turn = self.queue.lock().await;
         self.reserve_when(cost, || true).await
     }
 
     /// Like [`ResourcePool::acquire`], whose callers are all served first.
-    pub async fn acquire_with_low_priority(&self, cost: ResourceCost) -> Permit<'_> {
+    pub(crate) async fn acquire_with_low_priority(&self, cost: ResourceCost) -> Permit<'_> {
         let _turn = self.low_priority_queue.lock().await;
         let is_queue_empty = || self.queue.try_lock().is_ok();
         self.reserve_when(cost, is_queue_empty).await

@@ -3,8 +3,8 @@
 use schemars::schema_for;
 use serde_json::{Map, Value};
 
-use super::file::schema;
 use crate::steps::{STEPS, Step, StepKind};
+use lifeboat_drill::scenario::schema;
 
 /// The documentation of a table in a scenario file.
 #[derive(Debug, Clone)]

@@ -5,7 +5,7 @@ use std::fs::File;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
-use super::file::Scenario;
+use lifeboat_drill::scenario::Scenario;
 
 /// The start of a command that hides the user's cluster. Without a kubeconfig, the tools use the cluster of their pod.
 pub(super) const NO_KUBERNETES: &str = "export KUBECONFIG=/dev/null KUBERNETES_SERVICE_HOST=;";
@@ -14,41 +14,38 @@ const TOOLS: [&str; 2] = ["kubectl", "helm"];
 const MAX_SCRIPTS: usize = 64;
 const MAX_BYTES: u64 = 1 << 20;
 
-impl Scenario {
-    /// Describes each command or script that names `kubectl` or `helm`.
-    #[doc(hidden)]
-    pub fn warn_of_kubernetes_tools(&self) -> BTreeSet<String> {
-        let apps = self.setup.apps.iter().map(|app| &app.command);
-        let mut warnings = BTreeSet::new();
-        let commands = self.effects.commands.iter().chain(apps);
-        for command in commands.filter(|_| !self.setup.is_on_kubernetes()) {
-            let effect = match command.trim_start().starts_with(NO_KUBERNETES) {
-                true => String::from("which has no cluster in this drill; replace that call"),
-                false => format!(
-                    "which reaches your own Kubernetes cluster, not this drill; replace that call, and begin the command with `{NO_KUBERNETES}`"
-                ),
-            };
-            let (tools, is_complete) = find_tools(command, &self.setup.directory);
-            if !is_complete {
-                warnings.insert(format!(
-                    "a command uses more than {MAX_SCRIPTS} scripts, and the others were not searched for `kubectl` and `helm`; begin it with `{NO_KUBERNETES}`"
-                ));
-            }
-            for (script, tool) in tools {
-                let place = script.map_or_else(
-                    || String::from("a command"),
-                    |path| {
-                        path.strip_prefix(&self.setup.directory)
-                            .unwrap_or(&path)
-                            .display()
-                            .to_string()
-                    },
-                );
-                warnings.insert(format!("{place} names `{tool}`, {effect}"));
-            }
+/// Describes each command or script that names `kubectl` or `helm`.
+pub(crate) fn warn_of_kubernetes_tools(scenario: &Scenario) -> BTreeSet<String> {
+    let apps = scenario.setup.apps.iter().map(|app| &app.command);
+    let mut warnings = BTreeSet::new();
+    let commands = scenario.commands().iter().chain(apps);
+    for command in commands.filter(|_| !scenario.setup.is_on_kubernetes()) {
+        let effect = match command.trim_start().starts_with(NO_KUBERNETES) {
+            true => String::from("which has no cluster in this drill; replace that call"),
+            false => format!(
+                "which reaches your own Kubernetes cluster, not this drill; replace that call, and begin the command with `{NO_KUBERNETES}`"
+            ),
+        };
+        let (tools, is_complete) = find_tools(command, &scenario.setup.directory);
+        if !is_complete {
+            warnings.insert(format!(
+                "a command uses more than {MAX_SCRIPTS} scripts, and the others were not searched for `kubectl` and `helm`; begin it with `{NO_KUBERNETES}`"
+            ));
         }
-        warnings
+        for (script, tool) in tools {
+            let place = script.map_or_else(
+                || String::from("a command"),
+                |path| {
+                    path.strip_prefix(&scenario.setup.directory)
+                        .unwrap_or(&path)
+                        .display()
+                        .to_string()
+                },
+            );
+            warnings.insert(format!("{place} names `{tool}`, {effect}"));
+        }
     }
+    warnings
 }
 
 /// Returns each tool, after the script that names it, and whether all scripts were read.

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use crate::scenario::file::load_unfinished;
 use crate::spec::{Diagnostic, StreamSpec};
+use lifeboat_drill::scenario::load_unfinished;
 
 const BACKUP_SCRIPT: &str = r#"#!/bin/sh
 # Saves all streams to a new directory. Replace it with your own script.
@@ -17,11 +17,11 @@ lifeboat restore account "$1" --if-exists skip
 "#;
 
 /// A file for the directory of the drills.
-pub struct StarterFile {
+pub(crate) struct StarterFile {
     #[doc(hidden)]
-    pub name: String,
+    pub(crate) name: String,
     #[doc(hidden)]
-    pub text: String,
+    pub(crate) text: String,
 }
 
 pub(super) fn scripts() -> [StarterFile; 2] {

@@ -8,14 +8,14 @@ use crate::spec::StreamSpec;
 
 /// How many bytes a server can reserve. Servers of drills have no limit unless their configuration sets one.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct StoreLimits {
+pub(crate) struct StoreLimits {
     disk: Option<u64>,
     memory: Option<u64>,
 }
 
 impl StoreLimits {
     #[doc(hidden)]
-    pub fn of(config: ServerConfig) -> Result<Self, ConfigError> {
+    pub(crate) fn of(config: ServerConfig) -> Result<Self, ConfigError> {
         // The limits are the same for every account, so none has to be chosen.
         let builder = Cluster::builder().accounts([""; 0]);
         let usage = builder.server_config(config).config_usage()?;

@@ -13,32 +13,32 @@ use toml::Value;
 
 use super::kubernetes_tools::NO_KUBERNETES;
 use crate::spec::{Diagnostic, StreamSpec};
-pub use capacity::StoreLimits;
+pub(crate) use capacity::StoreLimits;
 use capacity::{Capacity, Placed};
-pub use files::StarterFile;
+pub(crate) use files::StarterFile;
 use files::{read_streams, scripts};
 use parts::{
     back_up, delete_streams, lose, remove_peer, restore, run, step, stop_publishers, wait_for,
     workload_and_steps,
 };
-pub use release::{StarterRelease, release_files};
+pub(crate) use release::{StarterRelease, release_files};
 
 const WORKFLOW: &str = include_str!("starter/workflow.yml");
 
 /// What is known of a user's system.
-pub struct System {
+pub(crate) struct System {
     /// The paths of the definitions and of the server configuration, relative to the drills.
     #[doc(hidden)]
-    pub definitions: Vec<String>,
+    pub(crate) definitions: Vec<String>,
     #[doc(hidden)]
-    pub server_config: Option<String>,
+    pub(crate) server_config: Option<String>,
     #[doc(hidden)]
-    pub store_limits: StoreLimits,
+    pub(crate) store_limits: StoreLimits,
     #[doc(hidden)]
-    pub version: Version,
+    pub(crate) version: Version,
     /// The versions before and after the upgrade.
     #[doc(hidden)]
-    pub upgrade: (Version, Version),
+    pub(crate) upgrade: (Version, Version),
 }
 
 /// Returns the drills that apply to a system, their scripts, and a workflow that runs `command`.
@@ -46,7 +46,7 @@ pub struct System {
 /// # Errors
 /// If the definitions are invalid.
 #[doc(hidden)]
-pub fn starter_files(
+pub(crate) fn starter_files(
     system: &System,
     directory: &Path,
     command: &str,

@@ -17,15 +17,15 @@ const NEXT_VALUES_TEXT: &str = "# The values that your next upgrade changes. upg
 /// What is known of a release. Its paths are relative to the drills.
 #[derive(Debug, Default)]
 #[non_exhaustive]
-pub struct StarterRelease {
-    pub chart: String,
-    pub version: Option<String>,
-    pub values: Vec<String>,
-    pub pods: usize,
+pub(crate) struct StarterRelease {
+    pub(crate) chart: String,
+    pub(crate) version: Option<String>,
+    pub(crate) values: Vec<String>,
+    pub(crate) pods: usize,
     /// The accounts with JetStream that the drills do not use.
-    pub unused_accounts: Vec<String>,
+    pub(crate) unused_accounts: Vec<String>,
     /// Without any, the drills get a stream of their own.
-    pub definitions: Vec<String>,
+    pub(crate) definitions: Vec<String>,
 }
 
 /// Returns the drills for a release, and their scripts.
@@ -33,7 +33,7 @@ pub struct StarterRelease {
 /// # Errors
 /// If the definitions are invalid.
 #[doc(hidden)]
-pub fn release_files(
+pub(crate) fn release_files(
     release: &StarterRelease,
     directory: &Path,
 ) -> Result<Vec<StarterFile>, Diagnostic> {
