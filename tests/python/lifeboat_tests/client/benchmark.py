@@ -79,7 +79,7 @@ def start_servers(stack: AsyncExitStack, directory: Path) -> dict[str, Server]:
             }
         )
         server.start()
-    for server in servers.values():
+        # Of two servers that start together, both can wait a second to dial again.
         server.wait_until_ready()
     return servers
 
