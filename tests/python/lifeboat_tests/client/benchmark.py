@@ -101,7 +101,7 @@ async def with_plain_script() -> None:
         await publish(client)
         await client.close()
         leader = created["cluster"]["leader"]
-        client, system = await connect(leader, "app"), await connect(leader, "sys")
+        system = await connect(leader, "sys")
         # As in the drill, the victim does not lead the meta group.
         view = await request_until(system, "$SYS.REQ.SERVER.PING.JSZ", {}, bool)
         followers = {replica["name"] for replica in created["cluster"]["replicas"]}
@@ -111,13 +111,14 @@ async def with_plain_script() -> None:
         await system.request(
             "$JS.API.SERVER.REMOVE", b'{"peer":"%b"}' % victim.encode(), 30
         )
-
-        def is_replaced(info: Json) -> bool:
-            replicas = info["cluster"].get("replicas", [])
-            current = {replica["name"] for replica in replicas if replica["current"]}
-            return len(current - {victim}) == 2
-
-        await request_until(client, "$JS.API.STREAM.INFO.ORDERS", {}, is_replaced)
+        # The flag `current` of the stream would follow more than a second later.
+        [spare] = servers.keys() - followers - {leader}
+        await request_until(
+            system,
+            "$SYS.REQ.SERVER.PING.JSZ",
+            {"server_name": spare},
+            lambda view: bool(view["data"]["messages"] == MESSAGES),
+        )
 
 
 async def seconds_of(test: Callable[[], Awaitable[None]]) -> float:
