@@ -57,8 +57,8 @@ fn tests_of_the_manual_pass() {
     assert!(tests.contains(&shown_code("README.md", &["import "])));
     fs::write(project.path("test_recovery.py"), &tests).unwrap();
     let output = output_of(&mut pytest(&project, "test_recovery.py"), 0);
-    let passed = format!("{} passed", tests.matches("async def test_").count());
-    assert!(output.contains(&passed), "{output}");
+    // One of the four runs on two versions.
+    assert!(output.contains("5 passed"), "{output}");
 }
 
 #[test]

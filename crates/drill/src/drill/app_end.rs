@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::StreamExt as _;
 use futures_util::future::join_all;
+use lifeboat_harness::StreamMembers;
 use lifeboat_wait::{Probe, until};
 
 use super::absence::is_stream_absent;
@@ -163,10 +164,9 @@ async fn read_stream(context: &DrillContext<'_>, stream: &str, app: &App) -> Res
     let found = until(PATIENCE, || async {
         match connection.stream_info(stream).await {
             Ok(info) => match context.cluster().stream_members(stream).await {
-                Ok(members) if members.leader.is_some() => Probe::Ready(Some((
-                    running_members(context.cluster(), &members),
-                    info.config,
-                ))),
+                Ok(members) if members.leader.is_some() => {
+                    Probe::Ready(Some((members, info.config)))
+                }
                 Ok(_) => Probe::Pending(String::from("it has no leader")),
                 Err(error) => Probe::Pending(error.to_string()),
             },
@@ -179,10 +179,12 @@ async fn read_stream(context: &DrillContext<'_>, stream: &str, app: &App) -> Res
         }
     });
     let name = stream.to_owned();
-    let Some((nodes, config)) = found.await.map_err(|timed_out| timed_out.to_string())? else {
+    let Some((members, config)) = found.await.map_err(|timed_out| timed_out.to_string())? else {
         context.record(Event::StreamMissing { stream: name });
         return Ok(());
     };
+    let nodes = running_members(context.cluster(), &members);
+    let expected = (context.setup.expected_replicas).or(config["num_replicas"].as_u64());
     let config = config.as_object().cloned().unwrap_or_default();
     // The checker reports copies that stay behind, and replicas that stay different.
     let _caught_up = until(PATIENCE, || has_copied_all(&connection, stream, &config)).await;
@@ -193,5 +195,33 @@ async fn read_stream(context: &DrillContext<'_>, stream: &str, app: &App) -> Res
     let _equal = until(PATIENCE, || replicas_equal(context.cluster(), stream)).await;
     record_bounds(context, stream).await;
     replica_read_api::read(context, stream, &nodes).await;
+    if expected.is_some_and(|expected| (nodes.len() as u64) < expected) {
+        record_missing_replica(context, stream, &members, &nodes);
+    }
     Ok(())
+}
+
+/// Keeps a stream from passing with fewer replicas than it should have.
+fn record_missing_replica(
+    context: &DrillContext<'_>,
+    stream: &str,
+    members: &StreamMembers,
+    running: &[String],
+) {
+    let stopped = members
+        .all()
+        .into_iter()
+        .find(|node| !running.contains(node));
+    let (node, reason) = match stopped {
+        Some(node) => (node, "its server does not run"),
+        None => (String::from("a removed node"), "no node has replaced it"),
+    };
+    context.record(Event::ReplicaUnreadable {
+        stream: stream.to_owned(),
+        node,
+        reason: format!(
+            "{reason}; if that is intended, set `replicas = {}` in [expect]",
+            running.len()
+        ),
+    });
 }

@@ -339,6 +339,7 @@ impl File {
             replicas,
         )?;
         Ok(Setup {
+            expected_replicas: replicas,
             workload: self.workload.resolve(&streams)?,
             cluster,
             contexts: resolve_contexts(&self.contexts, recovery.is_some())?,

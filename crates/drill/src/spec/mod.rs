@@ -53,6 +53,8 @@ use lifeboat_harness::MAX_NODES;
 /// What a drill runs on: its clusters, streams and workload.
 #[derive(Debug, Clone)]
 pub struct Setup {
+    /// The number of replicas of every stream at the end, if the scenario expects another one than configured.
+    pub(crate) expected_replicas: Option<u64>,
     pub cluster: ClusterSpec,
     /// An empty cluster that a step can fail over to.
     pub recovery_cluster: Option<ClusterSpec>,

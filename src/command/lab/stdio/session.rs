@@ -13,6 +13,7 @@ use crate::cli::{LabServe, RuntimeArgs, ServerArgs};
 use crate::command::drill::scenarios::{exit_of, find_server};
 use crate::environment::DrillSettings;
 use crate::exit::Exit;
+use crate::history::NodeStatus;
 use crate::report::RunOutput;
 use crate::{Node, RunningDrill};
 
@@ -147,6 +148,7 @@ impl Session {
 
     async fn finish(&mut self) -> Result<Response, Error> {
         let drill = self.drill.take().ok_or_else(not_started)?;
+        let advice = advice_on_nodes(&drill).await;
         let finished = drill.finish().await;
         let result = finished.inspect_err(|_| self.exit = Some(Exit::Inconclusive))?;
         let runs = std::slice::from_ref(result.record());
@@ -155,13 +157,27 @@ impl Session {
         let run = Box::new(RunOutput::new(result.record()));
         let (passed, text) = match result.ensure_passed() {
             Ok(()) => (true, results_text(runs, &[])),
-            Err(error) => (false, error.to_string()),
+            Err(error) => (false, format!("{error}{advice}")),
         };
         if passed && !self.keeps_artifacts {
             self.artifacts.remove();
         }
         Ok(Response::Finished { passed, text, run })
     }
+}
+
+/// A first test often ends right after its fault, and the findings then only count replicas.
+async fn advice_on_nodes(drill: &RunningDrill) -> String {
+    let nodes = drill.status().await.unwrap_or_default().nodes.into_iter();
+    let down = nodes.filter(|node| matches!(node.state, NodeStatus::Stopped | NodeStatus::Paused));
+    let names = Vec::from_iter(down.map(|node| node.node)).join(", ");
+    if names.is_empty() || !drill.lab_state().planned.is_empty() {
+        return String::new();
+    }
+    format!(
+        "\nnote: {names} did not run at the end. A drill reads only running nodes, and expects every replica. If some are \
+         missing, end the test with the steps `recover` and `wait_replicas`, or expect fewer `replicas`"
+    )
 }
 
 fn done(drill: &RunningDrill, nodes: Vec<String>) -> Response {

@@ -61,6 +61,20 @@ async def test_failed_result_can_be_read() -> None:
     assert (result.artifacts / "history.jsonl").exists()
 
 
+@pytest.mark.parametrize("replicas", [None, 2])
+async def test_own_stream_needs_all_expected_replicas(replicas: int | None) -> None:
+    async with lifeboat_nats.drill(expect={"replicas": replicas}) as drill:
+        async with await nats.connect(drill.url) as client:
+            await client.jetstream(timeout=30).add_stream(
+                name="ORDERS", subjects=["orders.>"], num_replicas=3
+            )
+        await place_orders(drill, 3)
+        victim = await drill.kill("follower of ORDERS")
+        result = await drill.finish(check=False)
+    assert result.passed == (replicas == 2), result
+    assert result.passed or f"note: {victim} did not run at the end" in str(result)
+
+
 async def test_client_may_purge_a_declared_stream() -> None:
     async with one_node() as drill:
         await place_orders(drill, 3)

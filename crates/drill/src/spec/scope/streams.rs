@@ -35,7 +35,7 @@ impl Scope {
     fn describe_unknown_stream(&self, name: &str) -> String {
         if self.client_streams.contains(name) {
             return format!(
-                "a client has created stream `{name}`, but this step needs a declared one; add it to the streams of the drill"
+                "a client has created stream `{name}`, but this step needs a declared one; add it to the streams of the drill. `backup_account` and `restore_account` take all streams"
             );
         }
         let declared = self.setup.streams.iter().map(|stream| &stream.name);

@@ -122,8 +122,7 @@ impl StreamTable {
             return Ok(());
         }
         if consumers == 0 && !spec.details.is_defined {
-            let message =
-                "without a consumer, consumed and lost messages look the same: add `consumers`";
+            let message = "without a consumer, consumed and lost messages look the same: add `consumers`, or `external_consumers` if your own client reads them";
             return Err(self.name.error(message));
         }
         let are_filtered = spec.all_consumers().all(|name| spec.is_filtered(name));
