@@ -94,7 +94,7 @@ impl Lab {
 }
 
 #[tokio::test]
-async fn invalid_lines_get_an_error_and_the_lab_goes_on() {
+async fn invalid_lines_get_an_error_and_the_lab_still_starts() {
     let mut lab = Lab::spawn();
     let start = |fields: &str| format!(r#"{{"request":"start","protocol":1,{fields}}}"#);
     for (line, kind, text) in [
@@ -150,6 +150,13 @@ async fn invalid_lines_get_an_error_and_the_lab_goes_on() {
         (&started["protocol"], &started["recorded"]),
         (&1.into(), &true.into())
     );
+    drop(lab.process.stdin.take());
+    assert_eq!(lab.exit().await, 11);
+}
+
+#[tokio::test]
+async fn invalid_requests_get_an_error_and_the_drill_still_passes() {
+    let mut lab = Lab::started();
     for (request, kind, text) in [
         (start_request(), "invalid", "has started already"),
         (step(&json!({})), "invalid", "needs one key"),

@@ -19,8 +19,6 @@ const SHORTCUTS: [&str; 8] = [
 const ABOUT: &str =
     "The optional fields of steps, for methods such as [`RunningDrill::kill_with`].";
 const HEAD: &str = r#"
-#![expect(clippy::wrong_self_convention, reason = "setters are named like their fields")]
-
 use std::time::Duration;
 
 use super::error::Result;

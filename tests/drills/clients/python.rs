@@ -39,6 +39,21 @@ fn lost_messages_fail_the_test() {
     );
 }
 
+mod needs_containers {
+    use super::{LOSS, Project, output_of, pytest};
+
+    #[test]
+    fn lost_messages_fail_the_test() {
+        let project = Project::new();
+        let mut command = pytest(&project, "--pyargs lifeboat_tests.client.losing");
+        let output = output_of(command.env("LIFEBOAT_RUNTIME", "container"), 1);
+        assert!(
+            output.contains(LOSS) && output.contains("container engine"),
+            "{output}"
+        );
+    }
+}
+
 #[test]
 fn test_of_the_readme_needs_no_test_runner() {
     let project = Project::new();

@@ -30,7 +30,9 @@ pub(crate) async fn run(defaults: LabServe) -> Outcome {
         return Ok(exit);
     }
     session.abandon();
-    ui::status("the lab has ended without a result, because its input or output was closed");
+    ui::status(
+        "the lab has ended without a result, because its input or output was closed before `finish`",
+    );
     Ok(Exit::Inconclusive)
 }
 
