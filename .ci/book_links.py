@@ -14,6 +14,11 @@ from typing import Any
 
 LINK = re.compile(r"\[([^\[\]]+)\]\(([^):#\s]+)(#[^)\s]*)?\)")
 SUBSTITUTE = re.compile(r"<!-- the book shows instead: (\S+) -->")
+# The files outside docs/ that a page of the book shows.
+SHOWN_AS = {
+    "scenarios/README.md": "docs/evidence/catalog.md",
+    "scenarios/defects/README.md": "docs/evidence/defects.md",
+}
 
 
 def resolve(page: str, link: str) -> str:
@@ -29,8 +34,7 @@ def rewrite(page: str, text: str, root: Path) -> str:
 
     def replace(link: re.Match[str]) -> str:
         label, target, anchor = link[1], resolve(source, link[2]), link[3] or ""
-        if target == "scenarios/README.md":
-            target = "docs/evidence/catalog.md"
+        target = SHOWN_AS.get(target, target)
         if target.startswith("docs/"):
             return f"[{label}]({posixpath.relpath(target, posixpath.dirname(page))}{anchor})"
         if url := os.environ.get("BOOK_SOURCE_URL"):

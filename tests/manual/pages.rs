@@ -13,7 +13,7 @@ use crate::support::{Lifeboat, expect_valid, root};
 pub(crate) fn documents() -> Vec<PathBuf> {
     let patterns = [
         "README.md",
-        "scenarios/README.md",
+        "scenarios/**/*.md",
         "docs/**/*.md",
         "harness/README.md",
         "crates/archive/README.md",

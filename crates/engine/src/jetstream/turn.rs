@@ -1,7 +1,7 @@
 //! Lets only one restore at a time add and delete streams.
 //!
 //! A standalone server reads the list of the account's streams without a lock while it restores one, and crashes if a
-//! stream is added or deleted at that moment (`docs/evidence/defects/parallel-restores.md`). A replacement keeps its turn to the end,
+//! stream is added or deleted at that moment (`scenarios/defects/parallel-restores.md`). A replacement keeps its turn to the end,
 //! so that publishers wait for one stream only.
 
 use std::sync::Arc;
