@@ -1,4 +1,7 @@
 //! The clients of one store. They differ in how long they retry, and in whether they send checksums.
+//!
+//! A request that stalls or gets a 503 is repeated for three minutes. A continuous backup repeats its round instead,
+//! unless the round has already taken over 20 seconds.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -1,4 +1,7 @@
 //! An incident: a stream has lost something that an earlier point has.
+//!
+//! Servers up to 2.12 can change the creation time of a stream that is updated between two restarts. If no message and
+//! no consumer of the last point is left either, the stream wrongly counts as replaced.
 
 use std::fmt;
 

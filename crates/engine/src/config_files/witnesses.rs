@@ -1,4 +1,9 @@
 //! The messages at the saved positions of consumers. They show whether a stream is the one that the positions belong to.
+//!
+//! If the message at a position can't be saved, the last sequence of the stream and its time stand in. Another stream
+//! then passes if its message at the position is older than that time, or at most 0.1 s younger. A user who may not
+//! read messages can apply positions only to a stream that still has the saved end, and is neither a mirror nor has
+//! sources.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;

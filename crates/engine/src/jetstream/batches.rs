@@ -5,6 +5,10 @@
 //!
 //! The leader lists the sequences, and sends what batches lack with `STREAM.MSG.GET`. A consumer is no alternative, because
 //! it would change a queue.
+//!
+//! The backup also compares the total size of the new messages with the leader's, unless older messages were removed
+//! since the last point. Without that check, two changes to unusual headers pass unnoticed: a header block without
+//! fields is saved as no headers, and an invalid block gets a line break in place of its last two bytes.
 
 use std::time::{Duration, Instant};
 

@@ -2,6 +2,10 @@
 //!
 //! Only the meta leader lists them, and it waits four seconds for each list with a dead member. But every leader of a stream
 //! or consumer responds for itself, so a backup asks them by the names that it remembers.
+//!
+//! Without a meta leader, the names of consumers come from a first snapshot, so a stream with consumers is sent twice.
+//! On 2.15, that snapshot fails if a consumer has no leader. The backup then has only the remembered consumers, and is
+//! incomplete.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;

@@ -2,6 +2,10 @@
 //!
 //! A server needs up to 20 seconds to notice that it has lost its cluster, and no server reports the streams that still work
 //! behind a partition. Only a request through another server shows them.
+//!
+//! The minority can have stale streams, which count as not saved and cause no incident. Examples are an old ORDERS that
+//! the majority has deleted and created again, and a stream from the last 30 seconds that the isolated server does not
+//! list.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};

@@ -5,6 +5,9 @@
 //!
 //! Until a round has read it in its turn, such a stream counts as failed. Its part is uploaded before its point has a number,
 //! so an earlier point reserves one.
+//!
+//! A stream gets a job if it exceeds the bytes of a round, or is late twice in a row, unless no other stream is
+//! selected. Each job has to be a third shorter than the previous job: after 90 seconds, the next may take 60.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};

@@ -1,5 +1,10 @@
 //! Checks, before a stream is replaced, that the target takes both the backup and the existing stream. Otherwise a failed
 //! restore would leave neither in service.
+//!
+//! If a stream of the account has a `max_bytes`, the room for the way back has to be known. In a cluster, the room is
+//! unknown if the account is at `max_streams`, if the user may not create `lifeboat-placement-*`, or if the answer
+//! depends on the reservations of other accounts. Without any `max_bytes`, unknown room causes only a note, for streams
+//! of 1 MiB or more.
 
 use std::collections::BTreeSet;
 

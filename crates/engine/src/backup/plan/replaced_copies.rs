@@ -2,6 +2,10 @@
 //!
 //! Its deletion removes its consumer, with which an interest stream drops the jobs that wait. And until then, it takes the jobs of
 //! a queue that is restored before it. Those that it has taken since its backup are only in it.
+//!
+//! When in doubt, the replacement is refused. For example, ARCHIVE sources the queue JOBS, and receives a message
+//! during the restore. If JOBS can't be read then, the message counts as a job that only ARCHIVE has. But an upstream
+//! that never responds stops no replacement, because a lost region must not block a recovery.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,13 @@
 //! Finds the mirrors, and the streams with sources, that stay on the target and are harmed by the restore of their
 //! upstream: they skip new messages if they are ahead, or copy old ones again if they notice the new stream.
+//!
+//! The number of skipped messages is an upper bound. Mirrors up to 2.12, and sources up to 2.11, can resume earlier
+//! when they reconnect.
+//!
+//! A stream that is created again with several sources needs an `opt_start_seq` for each. Otherwise a source that
+//! connects after the stream has removed its first message skips all earlier messages (nats-server issue 8387 is a
+//! related case). With two sources and `max_msgs_per_subject: 3`, that happened to 10 to 17 of 30 new streams on each
+//! of 2.10.25, 2.12.8, 2.14.6 and 2.15.1, and to none with `opt_start_seq`.
 
 use std::collections::BTreeMap;
 

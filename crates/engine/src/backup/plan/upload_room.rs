@@ -2,6 +2,10 @@
 //!
 //! Most targets have room to spare, and every stream is sent as it is. Otherwise the new streams get their `max_bytes`
 //! only when all of them are there, so that each upload can use the room that the others will reserve.
+//!
+//! If the meta leader has a choice of servers, the plan refuses only what no distribution can fit, and does not add up
+//! streams with different placements. Up to 2.14, even the smallest upload needs about 1 KiB for the stream and for
+//! each consumer on top of the messages. So a full stream does not fit if existing streams reserve all other room.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

@@ -1,5 +1,13 @@
 //! Finds out whether a copy and its upstream have the same history, unless one backup has both. One that began again can
 //! have outgrown the other, so their ends show nothing.
+//!
+//! The last copied message decides: if a mirror ends at sequence 500, that message has to equal message 500 of the
+//! upstream. If the copy has removed the message, the times are compared, and a difference of under a minute is
+//! `unknown`.
+//!
+//! The result is also `unknown` if the upstream can't be read, as in another account whose `STREAM.INFO` and
+//! `STREAM.MSG.GET` are not imported. So is an upstream that was created after the last copied message and has only
+//! later messages. A bucket that was created again soon looks like that, and its copy would keep the old keys.
 
 use bytes::Bytes;
 use serde_json::Value;

@@ -5,6 +5,9 @@
 //! the end, a single update sets the planned configuration and removes the restore marker.
 //!
 //! Sources whose position the server can't find have a temporary start, or wait while other replicas lead.
+//!
+//! Servers from 2.15 on admit 1,000 consumers per stream by default, but an upgraded stream can have more. Such a
+//! stream is restored with a temporary, high `max_consumers`.
 
 use std::time::Duration;
 

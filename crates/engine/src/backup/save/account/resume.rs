@@ -2,6 +2,10 @@
 //!
 //! A consumer can pass a job on to a stream that an earlier run has saved. The job is then in neither backup, unless the
 //! consumer resumes where it was when the first run began. An unfinished backup therefore keeps these positions.
+//!
+//! The first run keeps no positions for queues, or once it has finished. Suppose that it saved INVOICES, and a later
+//! run saves the queue JOBS. If JOBS has a consumer and INVOICES has received messages in between, the backup is
+//! incomplete. The same holds if a mirror or a source connects the two streams.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

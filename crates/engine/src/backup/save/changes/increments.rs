@@ -2,6 +2,17 @@
 //!
 //! A list stands in for the requests of idle streams, but only one that is read when their turn has come. An earlier one
 //! would miss the jobs that have arrived from a queue since.
+//!
+//! A stream needs a snapshot if its backlog is large (see `cost`), if single messages can't be read, or if the stream
+//! is edited meanwhile. It also needs a snapshot if a new message vanishes before it is read in each of 3 attempts, or
+//! 20 for a queue.
+//!
+//! A round lists the deleted sequences if the stream has changed, has another leader, or was not asked for five
+//! minutes. Above 100,000 deleted sequences, counts replace that list. A change of leader, or the removal of any
+//! message but the oldest, then forces a snapshot.
+//!
+//! A mirror that was created again, or has lost its first messages, is saved in full, because it has copied its
+//! upstream again.
 
 use std::collections::BTreeMap;
 use std::path::Path;

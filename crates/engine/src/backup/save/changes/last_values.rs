@@ -1,6 +1,9 @@
 //! Which messages the keys and objects of a bucket have: all of them, or the newest ones and a sample of the others.
 //!
 //! Counts can't show which message has replaced which. A value is gone without a loss only if its own subject has newer ones.
+//!
+//! A point follows up to 256 keys or objects, and none in an encrypted repository. If a purge removes 2 % of the keys
+//! of a larger bucket, the sample has a purged key with a probability of 98 %.
 
 use std::collections::{BTreeMap, BTreeSet};
 

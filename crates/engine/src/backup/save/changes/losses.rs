@@ -1,6 +1,13 @@
 //! Finds what a stream has lost since its earlier backup, and its configuration does not explain.
 //!
 //! Points and audits both use it, so they agree.
+//!
+//! A removal counts only if nothing explains it. Suppose that a queue with `max_bytes` discards old jobs, and that some
+//! new jobs came and went unseen. Each unseen job counts as twice the server's `max_payload`, so these jobs can hide a
+//! purge.
+//!
+//! The first message with a TTL can cause a false report, if it replaces a value and expires before the next backup.
+//! Once a backup has saved a message with a TTL, expiry explains such removals.
 
 use serde::Deserialize as _;
 use serde_json::{Value, json};

@@ -1,4 +1,9 @@
 //! Chooses the repair of an archive by the way in which its stream loses messages. It makes no requests.
+//!
+//! Buckets, and streams with rollups or a limit per subject, get the current messages of each outdated subject. Queues
+//! get their new jobs. Other streams get their newer messages if messages were deleted or reached their TTL, or if
+//! limits have evicted all archived messages of a subject that still exists. With over 100,000 subjects, any eviction
+//! counts.
 
 use semver::Version;
 use serde_json::{Map, Value};
