@@ -137,7 +137,11 @@ fn links_between_documents_are_valid() {
         "ARCHITECTURE.md",
         "CHANGELOG.md",
         "CONTRIBUTING.md",
+        "benches/README.md",
+        "fuzz/README.md",
         "tests/README.md",
+        "tests/generated-tests.md",
+        "tests/long-checks.md",
     ];
     for document in [documents(), others.map(|name| root().join(name)).into()].concat() {
         let text = fs::read_to_string(&document).unwrap();

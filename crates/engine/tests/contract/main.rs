@@ -3,7 +3,7 @@
 //!
 //! proptest generates a [`case::Case`]. A [`proxy`] holds the engine back while the operations of the case run, so that
 //! races are repeatable. The [`oracle`] compares the restored account with a [`model`] of what the servers confirmed to
-//! clients. Only [`run`], [`points`] and [`system`] call the engine. CONTRIBUTING.md lists the environment variables.
+//! clients. Only [`run`], [`points`] and [`system`] call the engine. `tests/generated-tests.md` lists the variables.
 #![cfg(test)]
 
 mod account;
