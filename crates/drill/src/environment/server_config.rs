@@ -1,4 +1,7 @@
 //! Combines the user's server configuration with a scenario, and keeps the workload within its limits.
+//!
+//! The values of the used settings are part of the drill's digest, so a matrix does not mix runs with different limits. The
+//! file is read once, when a command starts; reports and merges do not need it. Its store limits also apply with `disk`.
 
 use lifeboat_archive::StoreKeys;
 use lifeboat_harness::{Cluster, ClusterBuilder, ConfigError};

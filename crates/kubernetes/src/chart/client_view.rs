@@ -1,6 +1,10 @@
 //! What the user's clients can depend on, and a drill does not exercise: its clients have logins of their own, use one account,
 //! bypass the services, and store little. So the drill compares these settings before and after its steps. Every setting of
 //! the servers counts, unless it is known to concern no client.
+//!
+//! Removing a limit is no change if the default is at least as high, as with `max_payload: 512KB`. Other settings are
+//! compared as they are written, so spelling out a default counts as a change. Tags count, because placements can name
+//! them.
 
 use std::collections::{BTreeMap, BTreeSet};
 

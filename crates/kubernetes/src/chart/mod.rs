@@ -1,4 +1,8 @@
 //! Renders a chart, and checks the result before anything of it reaches a cluster.
+//!
+//! A chart is also refused if its server configuration can't be known: the container runs another command than
+//! `nats-server`, has arguments other than `--config` and those for logs, or includes a file that the chart lacks. The
+//! ordinals of the pods have to start at 0.
 
 mod arguments;
 mod blame;

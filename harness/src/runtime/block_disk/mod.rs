@@ -6,6 +6,9 @@
 //!
 //! The harness shuts down only a file system whose device it has attached. A slow disk is a limit of the server's control
 //! group, because a frozen file system would outlive a SIGKILL.
+//!
+//! A power failure freezes the servers, shuts their file systems down without writing anything (`FS_IOC_SHUTDOWN`), kills
+//! the servers, and mounts the disks again.
 
 #[cfg_attr(not(target_os = "linux"), path = "unsupported.rs")]
 mod linux;

@@ -1,4 +1,11 @@
 //! The applications of a drill. Each has its own addresses, so that its traffic can be recorded.
+//!
+//! An application gets one address for each node, and the servers advertise no others. Each address passes a new connection
+//! to the next running node. The first connection to `NATS_URL` goes to the first node, and `add_node` changes no address.
+//!
+//! Streams that an application uses, but the scenario does not declare, are read through their leaders. With `lost =
+//! "after-backup"`, a restore may undo the application's later changes to streams and consumers. A durable consumer that
+//! the application deleted before the backup has to stay deleted.
 
 mod app;
 mod guests;

@@ -1,5 +1,28 @@
 //! Records the backups, deletions and restores of other programs: those that a command declares, and those that the
 //! servers announce. The checkers then judge a runbook like the steps of a drill.
+//!
+//! Advisories show which streams a command has deleted, created or restored. A command with `restores` that causes no
+//! advisory can still have restored files through `store`, or streams in a recovery cluster. Otherwise the restore is
+//! listed as not checked. Each command needs its own evidence.
+//!
+//! On Kubernetes, a command can copy files into a volume and restart the pod. A restart alone must not pass as a restore,
+//! so one of these has to be true:
+//!
+//! - The servers lacked a stream or its messages just before the command, and have them afterwards.
+//! - All claims (or all pods, without claims) were deleted at once after the backup, and nothing else has restored the
+//!   stream.
+//! - The last sequence of a stream has gone back, and the stream has messages of the backup but no newer ones.
+//!
+//! A server that stops during a command on Kubernetes counts as a fault, and starts the recovery time. A stop during a
+//! command with `backup` does not count if another fault follows before the restore.
+//!
+//! `restores` names the least that has to come back. With `restores = "monday"`, a script that restores Tuesday's backup
+//! passes too, and a stream may have any configuration that it has had since Monday. A stream that a step deleted or purged
+//! after the backup has to come back. A stream that an application first used after the backup may be lost.
+//!
+//! Commands that restore different streams, with no disaster between them, are one recovery. If a later restore overwrites
+//! a recovery, the checkers still find missing sequences, wrong settings and lost or moved consumers in the earlier one.
+//! They do not find a few skipped messages, a drained work queue or a missing replica.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

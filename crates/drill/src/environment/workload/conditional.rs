@@ -1,4 +1,6 @@
 //! Clients that compete with compare-and-set: each reads the last revision, and publishes on the condition that it still is.
+//!
+//! The revision of a subject comes from any replica if the stream has `allow_direct`. All other reads go to the leader.
 
 use futures_util::future::join_all;
 

@@ -1,4 +1,9 @@
 //! The workload: the clients that publish and consume while the steps run, and record everything.
+//!
+//! The clients follow the user's definitions. They join the queue group of a push consumer and respond to flow control, and
+//! they stay within `max_ack_pending` and `max_request_batch`. Deliveries with `headers_only` are compared by their id.
+//! With the deliver policies `new`, `last` and `last_per_subject`, a consumer has to deliver the messages stored after its
+//! first creation.
 
 mod batches;
 mod clients;
