@@ -1,6 +1,10 @@
 //! Runs all checks on a history, and decides its result.
 //!
 //! A step that could not run makes the result inconclusive, unless a checker found lost or altered messages.
+//!
+//! Too few messages also make the result inconclusive. `min_acknowledged` applies to each stream to which the workload
+//! publishes, and otherwise to all streams together. A mirror or source needs as many messages to compare, unless its
+//! upstream is a queue or a bucket, which stores fewer.
 
 use std::path::Path;
 

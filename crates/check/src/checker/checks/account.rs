@@ -1,5 +1,9 @@
 //! Compares the account at the end of a drill with the intended one: streams and consumers exist with their
 //! configurations, idle consumers have their backlog, and probe messages pass through.
+//!
+//! A stream gets no probe message if it is sealed or full, if the scenario expects it to have no quorum, or if the
+//! probe would replace a real value under a limit per subject. The messages of a stream that a step deleted are no
+//! loss, unless a promoted mirror replaces that stream.
 
 use super::configuration::{consumer_changes, stream_changes};
 use super::subject::Subject;

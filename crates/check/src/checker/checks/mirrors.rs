@@ -1,5 +1,8 @@
 //! Checks mirrors and streams with sources: each must store the messages of its upstreams that its filters select and its
 //! limits keep, and no others. Messages that a mirror still stores after its upstream lost them are no violation, and are counted.
+//!
+//! After the promotion of a mirror, a message is lost if neither stream stores it. A message is duplicated if the
+//! promoted mirror acknowledged it and the former upstream stores it too.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,8 @@
 //! Finds the moment from which everything worked again: the streams, their consumers and the applications.
+//!
+//! An application has recovered when it has published and received a message after the last fault, restore or failover,
+//! as far as it does either. There is no recovery time if a stream with room rejects the workload until the end, if a
+//! server has hung or exited on its own, or if a release on Kubernetes has failed its last checks.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -3,6 +3,14 @@
 //! A reason needs evidence from a life that had the message. What a later life does without it explains nothing. The evidence
 //! also has to be older than any moment at which the message was known to be gone (`moments`). Without a reason, the message
 //! is lost.
+//!
+//! For example, a key in a bucket with a history of 1 gets the value `a` at sequence 100 before the backup, `b` at 200
+//! after the backup, and `c` after the restore. Only `c` is stored at the end. `b` does not explain the absence of `a`,
+//! because a restore that loses `b` has to bring `a` back. If `c` has a sequence above 100, the bucket was restored and
+//! `c` replaced `a`. If `c` has sequence 1, the bucket came back empty and `a` is lost. With a longer history, `b` can
+//! explain the absence of an older value, but only if the key has a newer value.
+//!
+//! A full stream with `discard = "new"` rejects new messages, so its limit explains no absence.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,9 @@
 //! Finds out whether the messages that a stream removes anyway can hide a loss.
+//!
+//! An inventory normally shows such a loss. The stream is listed as not checked if it gave no inventory after a
+//! command, accepted messages for over 2 s before the inventory, or has over 100,000 deleted messages between its first
+//! and last message. The same applies if a script purged messages or restored files, and clients can have written the
+//! same keys again before the inventory.
 
 use super::lives::ExpectedState;
 use super::reason::Reason;

@@ -1,7 +1,11 @@
 //! The model of a drill's streams and consumers: what each has to contain, whichever client wrote or read it.
 //!
-//! It is computed once from the index. All checks and metrics read it, so they agree about every message. The messages and
-//! deliveries of all clients have one kind of key, so no rule exists twice.
+//! It is computed once from the index. All checks and metrics read it. The messages and deliveries of all clients have one
+//! kind of key, so the workload and the applications share their rules.
+//!
+//! Two rules exist in several places, which have to change together. `absence`, `copy_limits` and `moments` each model
+//! retention. `absence`, `witnesses` and `lost_copies` in `checks::removed` each decide that a message is lost, but the
+//! coverage, the list of losses and the recovery point see only the decision of `absence`.
 
 mod absence;
 mod blind_spots;

@@ -1,4 +1,8 @@
 //! Finds the messages that a consumer delivered again after it had their acknowledgement, and why.
+//!
+//! Applications rarely wait for the confirmation of an acknowledgement, so it can get lost without a defect. An
+//! unconfirmed acknowledgement at second 20 counts as received only if the repeat comes at second 22 or later, the
+//! server did not count the repeat as a further attempt, and no fault began between seconds 10 and 22.
 
 use super::consumers::{Certainty, Consumer, ConsumerRestore, Delivery};
 use super::stream::StreamCheck;

@@ -1,5 +1,8 @@
 //! Decides whether `max_bytes` can have evicted messages. Real streams have limits that a drill never reaches, which must not
 //! explain a loss.
+//!
+//! The limit explains an absence if the stream ends at least half full, such as 6 MiB of 10. A stream that also removes
+//! messages for other reasons can end emptier, but must then have been able to receive the whole 10 MiB.
 
 use super::stream::StreamCheck;
 use crate::history::Inventory;

@@ -1,4 +1,7 @@
 //! Finds the messages that a stream had lost before a purge, a deletion or a limit would have removed them anyway.
+//!
+//! If the servers did not find the stream, or a replicated stream lacked only its end, the result is inconclusive: a
+//! new leader can report either for a moment.
 
 use super::lives::{ExpectedState, Write};
 use super::moments::{END, Moment};
