@@ -5,6 +5,17 @@
 //! servers then keep that message only because of its entry in `redelivered`.
 //!
 //! Restores, extractions, salvages and the notes of backups all decide it here.
+//!
+//! If a server reports only counts, one outstanding message is repeated alone if the ack floor identifies it. Otherwise
+//! everything after the floor is repeated. Dead letters are then inferred: if message 7 is still in a queue and no
+//! consumer waits for it, it is a dead letter. If a second consumer waits for 7, that consumer's acknowledgement
+//! removes it. A message on its last delivery during the backup stays and is not delivered again, as after a restart.
+//!
+//! Servers can remove dead letters themselves: clusters of 2.10.26 and 2.11.11 from running work queues, and clusters
+//! of 2.15.1 from an interest stream with two consumers at a restart.
+//!
+//! A restore keeps the positions that two server defects cause. On 2.10.26, a `last_per_subject` consumer counts other
+//! sequences than it delivers. Up to 2.14, a consumer with several filters can skip a message after a rollup.
 
 use serde_json::{Map, Value};
 

@@ -1,5 +1,12 @@
 //! Lets a restored stream continue to copy its sources where the original was, even if it has removed their newest
 //! messages.
+//!
+//! The positions are in `lifeboat-sources.json`. Servers from 2.15 on report them. On older servers, a backup waits up
+//! to 3 s for the stream to catch up, and takes the position from an upstream in the same account or system backup. In
+//! a restored cluster, only the leader has the index of positions until the next message is copied.
+//!
+//! Without a position or a copied message, a source continues at its `opt_start_seq`. If it has none and is the
+//! stream's only input, it continues at the time of the stream's last message, and can skip messages.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,7 @@
 //! Decides which JWTs of a backup a restore pushes.
+//!
+//! A JWT is pushed only if the servers have none or an older one, their operator has signed it, and all servers
+//! respond.
 
 use std::collections::BTreeMap;
 

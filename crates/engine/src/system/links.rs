@@ -1,4 +1,6 @@
 //! Checks the mirrors and sources that cross accounts before a restore.
+//!
+//! A mirror or source is not restored if its API prefix leads to another account than at the time of the backup.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,4 +1,33 @@
 //! Finds what the streams lack of their backups, with the code of the audit.
+//!
+//! The system account sees only the streams of responding servers, so a stream whose only replica is silent is found
+//! through a login or a backup. Only a login finds a stream that was rolled back or purged and has grown again.
+//!
+//! Earlier backups are compared too, because a backup after a loss would hide the loss. In a repository, these are the
+//! points before open incidents, but only before a stream's last three `reduced` incidents. Rollbacks are searched in
+//! the last seven backups. Archives are read for two seconds; after that, their manifests are trusted.
+//!
+//! # Buckets
+//!
+//! Clients soon overwrite keys and add others, so counts show neither a rollback nor a purge. With a login, the saved
+//! keys are checked:
+//!
+//! - A value may be gone only if its key was deleted, or has enough newer values to fill the history. With a history of
+//!   2, value 6 of `alice` may be gone once `alice` has values 9 and 12.
+//! - A delete marker may be gone only together with the key's earlier values, as after a compaction.
+//! - An object that is still described needs all its chunks, even under a new name.
+//!
+//! A key that was deleted after the backup looks purged once a compaction removes the marker. So does an object that
+//! was renamed and then replaced. The user has to dismiss both. The audit reports lost keys as a warning, or as
+//! critical if half of the saved messages are gone.
+//!
+//! Up to 100,000 keys of a backup directory are compared. A point records up to 256 keys (of a larger bucket, the 64
+//! that changed last and 192 samples) and up to 256 deleted keys. Fewer fit with more than five values per key. An
+//! encrypted point records none.
+//!
+//! A bucket is listed as not checked if a value or marker is gone whose key was not compared, if over 4,096 keys would
+//! have to be read, or if keys are gone and the bucket uses TTLs. Removed messages that have returned still show a
+//! rollback then.
 
 use std::collections::BTreeMap;
 

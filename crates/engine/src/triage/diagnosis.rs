@@ -1,5 +1,21 @@
 //! Decides which case applies to each stream. Data that still exists comes first: a restore is advised only if no disk is
 //! known to have more.
+//!
+//! A stream needs a restore if only a backup has its messages, or if most replicas are lost and the others are older
+//! than the backup. A stream needs a salvage if a disk has messages that the cluster can't serve, or if there is no
+//! backup. That includes a stream that a system backup lists but lacks.
+//!
+//! A stream is `unknown` if the evidence allows several explanations:
+//!
+//! - It has lost old messages, but has more new messages, or new backups with messages.
+//! - It has new gaps, or consumers that are gone or have lost their position.
+//! - Messages of a queue were removed with a consumer, or before a mirror or source had them.
+//! - It is a mirror or source that has skipped or repeated messages, lacks an import, or takes no waiting messages.
+//! - It is a mirror that counts more messages than its upstream.
+//! - It is a lost mirror or source whose upstream has lost messages and is `unknown` itself.
+//!
+//! A spare server must be in the stream's cluster, and have the stream's tags, a free `unique_tag`, and room both for
+//! the bytes and below `max_ha_assets`.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,12 @@
 //! Finds the copies that a restored upstream has overtaken. Their positions are equal again, but not their messages.
+//!
+//! Suppose that ORDERS is restored up to sequence 400 while its mirror is at 500. The mirror skips the new messages 401
+//! to 500, and then looks current. Only the messages show the difference, so both accounts need a login.
+//!
+//! The comparison gets a quarter of the remaining time. It starts where a second history would begin: after the ends of
+//! recent backups, at the upstream's creation, at the starts of its servers, and after its longest pauses. It then
+//! compares up to 1,000 other messages, or 64 if either stream exceeds 16 MiB. A larger copy is listed as not checked.
+//! For a source of a bucket, a second search checks that the copy has the upstream's values.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,8 @@
 //! Judges what a stream has lost, or may have lost.
+//!
+//! A restored stream can have a new creation time, and always has from nats-server 2.15 on. Once its restored messages
+//! are consumed, it looks recreated, unless a backup was taken in between. A restore leaves no lasting mark in the
+//! metadata, because servers would then reject applications that create the stream with their own configuration.
 
 use super::finding::{Finding, list};
 use super::result::Case::{Repairing, Unknown};

@@ -1,4 +1,12 @@
 //! Orders the remedies: stop the damage, save what exists, repair the cluster, and restore last.
+//!
+//! If most replicas of a stream are lost, the surviving disk is copied before the lost servers are removed. If most of
+//! the meta group is lost, servers from 2.15 on get a lower quorum, and older clusters are salvaged and rebuilt.
+//!
+//! With an operator, the plan pushes the JWTs that the servers lack or have in an older version. An account without
+//! streams whose JWT is only in older backups may have been deleted, so it is only listed as not checked.
+//!
+//! For an encrypted repository, the first step is to get the key, whose file replaces `KEY_FILE` in the commands.
 
 use std::collections::BTreeSet;
 

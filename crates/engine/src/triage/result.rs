@@ -1,4 +1,8 @@
 //! The result of a triage.
+//!
+//! `--json` prints `verdict` (`healthy`, `undecided` or `needs-action`), `nodes`, `meta_group`, `streams`, `steps` and
+//! `unchecked`. Each step has `action`, `destructive` and `text`, and can have `command`, `node`, `streams`, `cluster`
+//! and `tags`. Later releases can add actions.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -1,4 +1,19 @@
 //! Finds the backups of copies that have another history than their upstreams, with the code of a restore's plan.
+//!
+//! A lost mirror gets an earlier backup if one fits. Otherwise the copy is `unknown`, and the user chooses between the
+//! saved messages and a new copy.
+//!
+//! For a source, only the position and the time of the backup are known. They reveal an upstream that was recreated, or
+//! that rewrote that position over a minute later. So the steps begin with a dry run, which compares the message
+//! itself.
+//!
+//! Servers keep one position for each filter. A new filter therefore keeps the saved messages of ALL, and copies a
+//! recreated ORDERS from its start:
+//!
+//! ```text
+//! lifeboat restore stream nightly/shop/ALL --context shop \
+//!   --set 'sources=[{"name":"ORDERS","filter_subject":"orders.>","opt_start_seq":1}]'
+//! ```
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,12 @@
 //! A stream that is being judged, and its backups.
+//!
+//! The backups of all directories and repositories count, in the order of their times. The newest is restored, unless:
+//!
+//! - It was taken after the stream had returned empty. If ORDERS was wiped on Tuesday morning, Monday night's backup is
+//!   chosen. In a repository, that is the point before the last incident.
+//! - It has a mirror that would be ahead. If ORDERS is restored up to sequence 400, a backup of its mirror at 500 is
+//!   passed over.
+//! - It has a mirror or source that is known to have another history than the upstream.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,11 @@
 //! Finds the mirrors that were set back, with the code of the audit.
+//!
+//! Such a mirror counts more messages than it has sequences. If the mirror has a filter or deleted messages, the check
+//! needs a login, and at most a million sequences without a message. If another reader has moved the mirror ahead
+//! again, the mirror is `unknown` for being ahead, with the same remedy.
+//!
+//! A backup of such a mirror can fail, so the mirror has to be deleted before a restore. A salvage of its disk saves
+//! what the upstream has lost, but omits the messages copied since, and then exits with 12.
 
 use tokio::time::{Instant, timeout_at};
 

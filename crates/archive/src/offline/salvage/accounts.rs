@@ -1,4 +1,6 @@
 //! Decides which account each source belongs to. The name of a stream is no evidence of that.
+//!
+//! A source that names no account joins an account with which one of its streams shares a message or the creation time.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};

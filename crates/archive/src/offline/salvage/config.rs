@@ -1,4 +1,7 @@
 //! Chooses the configuration of a stream: the given one, or that of the newest source.
+//!
+//! The newest source has the highest last sequence and, among those, the furthest consumers. If two such sources have
+//! different configurations, the time of the backup or file decides, and a note names the fields.
 
 use std::cmp::Reverse;
 use std::path::Path;

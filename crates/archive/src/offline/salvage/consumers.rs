@@ -1,4 +1,8 @@
 //! Chooses the configuration and the position of each consumer. A position may repeat messages, but skips none.
+//!
+//! A consumer continues at its lowest ack floor on the newest disks. Consumer files have no checksum, so if only one
+//! disk is that new, the next disk counts too: floors of 90 and 80 give 80. A newer backup takes precedence over the
+//! disks. Without any position, the consumer starts at the first message.
 
 use std::collections::{BTreeMap, BTreeSet};
 

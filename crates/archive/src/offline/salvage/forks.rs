@@ -1,4 +1,8 @@
 //! Compares the sources of a stream, so that different histories are never mixed.
+//!
+//! Two sources fork if they used a sequence for different messages, if the later source has messages that the earlier
+//! had removed, or if one stream was created after all messages of the other and shares none. With `--prefer`, the
+//! other source counts up to their last common message.
 
 use std::collections::BTreeMap;
 

@@ -2,6 +2,12 @@
 //!
 //! `reading` surveys each source with readers that continue after damage. `forks` compares the sources, `plan` decides which
 //! messages the stream has, and `merge` presents them as one archive, which is written like a converted one.
+//!
+//! The result has block archives, which all servers restore. Only streams with memory storage or with messages above 32
+//! MiB get message archives.
+//!
+//! A payload can be built to look like records of its own stream. The readers recognize such a payload by position,
+//! sequences and times, which can fail only if the header of the real message is destroyed too.
 
 mod accounts;
 mod config;

@@ -1,4 +1,8 @@
 //! Decides which messages of the sources a stream has, and which sequences are lost.
+//!
+//! A tombstone, an index, a rollup, a first sequence or an intact part of a message archive proves a deletion. The
+//! limits of the stream are applied afterwards. A message is possibly revived if a newer source lacks it without such a
+//! proof, if its tombstone may be destroyed in all sources, or if a limit evicted it unless a deletion made room first.
 
 use super::evictions::{possibly_evicted, replaced, within_limits};
 use super::merge::merged;
