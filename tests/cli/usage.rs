@@ -116,7 +116,7 @@ fn drill_check_describes_valid_scenarios_and_locates_errors() {
     let files = ["drill", "check", &misspelled, &invalid, &missing, "no-such"];
     let errors = error(&lifeboat, &files, 2);
     for text in [
-        "misspelled.toml:21:1: unknown variant `peer_remov`",
+        "misspelled.toml:21:1: unknown step `peer_remov`",
         "did you mean `peer_remove`?",
         "invalid.toml:1:",
         "missing.toml:2:13: `` is not a valid guarantee name",

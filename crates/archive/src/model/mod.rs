@@ -32,7 +32,7 @@ pub use retention::{Retention, RetentionPolicy};
 pub use size::{SizeUnits, parse_size};
 pub use subject::SubjectPattern;
 pub use system_filter::SystemFilter;
-pub use text::{count, did_you_mean};
+pub use text::{count, did_you_mean, most_similar};
 pub use upstreams::{
     copy_configs, group_by_upstreams, group_upstreams_first, upstream_configs, upstreams,
 };

@@ -12,13 +12,20 @@ pub fn count(count: u64, noun: &str) -> String {
 
 /// Returns `; did you mean …?` if one of the names is similar to the word.
 pub fn did_you_mean<S: AsRef<str>>(word: &str, names: &[S]) -> String {
-    let similarity = |name: &S| strsim::jaro_winkler(word, name.as_ref());
+    most_similar(word, names)
+        .map(|name| format!("; did you mean `{name}`?"))
+        .unwrap_or_default()
+}
+
+/// Returns the name that the word is most likely a misspelling of.
+#[doc(hidden)]
+pub fn most_similar<'a, S: AsRef<str>>(word: &str, names: &'a [S]) -> Option<&'a str> {
+    let similarity = |name: &str| strsim::jaro_winkler(word, name);
     names
         .iter()
+        .map(AsRef::as_ref)
         .max_by(|a, b| similarity(a).total_cmp(&similarity(b)))
         .filter(|name| similarity(name) >= MIN_SIMILARITY)
-        .map(|name| format!("; did you mean `{}`?", name.as_ref()))
-        .unwrap_or_default()
 }
 
 #[cfg(test)]

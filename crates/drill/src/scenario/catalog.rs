@@ -9,7 +9,8 @@ use std::path::{Path, PathBuf};
 
 use glob::Pattern;
 
-use super::file::{Scenario, load};
+use super::file::Scenario;
+use super::load::load;
 use super::upgrade::{digest, earlier_digest};
 use crate::compat::words::old_guarantee;
 use crate::spec::Diagnostic;

@@ -1,29 +1,31 @@
-//! Loads scenario files. All names, numbers and times are checked before a drill starts.
+//! The fields of a scenario file, and the checks that turn them into a [`Scenario`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use schemars::{JsonSchema, Schema, schema_for};
+use schemars::JsonSchema;
 use semver::{Version, VersionReq};
 use serde::Deserialize;
 
-use super::upgrade::{self, Upgraded};
+use super::upgrade::Upgraded;
 use crate::spec::{
-    AppTable, At, ClusterTable, ContextTarget, Definitions, Diagnostic, Effects, ExpectTable,
-    Expectations, MAX_REPLICAS, Paths, ReleaseTable, Result, Scope, Setup, SpecError, StreamTable,
-    WorkloadTable, resolve_contexts, resolve_streams,
+    AppTable, At, ClusterTable, ContextTarget, Definitions, Effects, ExpectTable, Expectations,
+    MAX_REPLICAS, Paths, ReleaseTable, Result, Scope, Setup, SpecError, StreamTable, WorkloadTable,
+    resolve_contexts, resolve_streams,
 };
 use crate::steps::Step;
+
+const DEFAULT_GUARANTEE: &str = "custom";
 
 /// A drill: what it runs on, what happens, and the expected outcome.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct File {
+pub(super) struct File {
     /// Name of the scenario
     name: At<String>,
-    /// Guarantee that it tests, such as `replica-repair`
-    guarantee: At<String>,
+    /// Guarantee that it tests, such as `replica-repair`; reports group drills by it [default: custom]
+    guarantee: Option<At<String>>,
     /// What it shows, in a sentence
     #[schemars(title = "text")]
     about: At<String>,
@@ -121,54 +123,6 @@ impl Scenario {
     }
 }
 
-/// The JSON schema of scenario files.
-pub fn schema() -> Schema {
-    schema_for!(File)
-}
-
-/// Loads the text of a scenario file.
-///
-/// # Errors
-/// The first error, with line and column.
-pub fn load(path: &Path, text: &str) -> std::result::Result<Scenario, Diagnostic> {
-    read(path, text, false, LabKnowledge::default())
-}
-
-/// Loads a scenario to which steps are still added.
-#[doc(hidden)]
-pub fn load_unfinished(path: &Path, text: &str) -> std::result::Result<Scenario, Diagnostic> {
-    reload_unfinished(path, text, LabKnowledge::default())
-}
-
-/// Like [`load_unfinished`]. The definitions are read only if they are not known yet.
-pub(super) fn reload_unfinished(
-    path: &Path,
-    text: &str,
-    known: LabKnowledge,
-) -> std::result::Result<Scenario, Diagnostic> {
-    read(path, text, true, known)
-}
-
-fn read(
-    path: &Path,
-    text: &str,
-    is_unfinished: bool,
-    known: LabKnowledge,
-) -> std::result::Result<Scenario, Diagnostic> {
-    let (mut file, upgraded) = upgrade::parse::<File>(path, text)?;
-    file.defined = known.definitions;
-    file.client_streams = known.client_streams;
-    if let (Some(paths), None) = (&file.definitions, &file.defined) {
-        let with_data = file.with_data.as_deref() == Some(&true);
-        let read = Definitions::read(paths, with_data, path, &directory_of(path));
-        file.defined = Some(Arc::new(
-            read.map_err(|error| Diagnostic::of(path, text, error))?,
-        ));
-    }
-    let scenario = file.resolve(directory_of(path), is_unfinished, upgraded);
-    scenario.map_err(|error| Diagnostic::of(path, text, error))
-}
-
 fn directory_of(file: &Path) -> PathBuf {
     let parent = file.parent().filter(|path| !path.as_os_str().is_empty());
     let parent = parent.unwrap_or(Path::new("."));
@@ -176,14 +130,29 @@ fn directory_of(file: &Path) -> PathBuf {
 }
 
 impl File {
-    fn resolve(
-        self,
-        directory: PathBuf,
+    /// Checks the file. Definitions that it has to read are added to `known`.
+    pub(super) fn into_scenario(
+        mut self,
+        path: &Path,
+        known: &mut LabKnowledge,
         is_unfinished: bool,
-        upgraded: Option<Upgraded>,
     ) -> Result<Scenario> {
+        let directory = directory_of(path);
+        if let (Some(paths), None) = (&self.definitions, &known.definitions) {
+            let with_data = self.with_data.as_deref() == Some(&true);
+            let definitions = Definitions::read(paths, with_data, path, &directory)?;
+            known.definitions = Some(Arc::new(definitions));
+        }
+        self.defined.clone_from(&known.definitions);
+        self.client_streams.clone_from(&known.client_streams);
+        self.resolve(directory, is_unfinished)
+    }
+
+    fn resolve(self, directory: PathBuf, is_unfinished: bool) -> Result<Scenario> {
         self.name.check_name("scenario name")?;
-        self.guarantee.check_name("guarantee name")?;
+        if let Some(guarantee) = &self.guarantee {
+            guarantee.check_name("guarantee name")?;
+        }
         if self.about.trim().is_empty() {
             return Err(self.about.error("`about` is empty"));
         }
@@ -224,14 +193,18 @@ impl File {
         let expect = self.expect.resolve(&effects, is_unfinished)?;
         Ok(Scenario {
             name: (*self.name).clone(),
-            guarantee: (*self.guarantee).clone(),
+            guarantee: self
+                .guarantee
+                .as_deref()
+                .map_or(DEFAULT_GUARANTEE, String::as_str)
+                .to_owned(),
             about: self.about.trim().to_owned(),
             servers: self.servers,
             setup,
             steps: self.step.iter().map(|step| (**step).clone()).collect(),
             effects,
             expect,
-            upgraded,
+            upgraded: None,
         })
     }
 

@@ -4,13 +4,17 @@
 mod account_tests;
 mod catalog;
 mod file;
+mod load;
+mod mistakes;
 mod negative_control;
 mod recorder;
+mod shape;
+mod short_form;
 mod upgrade;
 
 pub use catalog::{Catalog, Source};
-pub use file::load_unfinished;
-pub use file::{Scenario, load, schema};
+pub use file::Scenario;
+pub use load::{load, load_unfinished, schema};
 pub use negative_control::Control;
 pub use recorder::{ScenarioRecorder, TypedStep};
 

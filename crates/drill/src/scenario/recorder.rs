@@ -7,7 +7,9 @@ use std::time::Duration;
 use toml::{Table, Value};
 
 use super::catalog::Source;
-use super::file::{LabKnowledge, Scenario, load, load_unfinished, reload_unfinished};
+use super::file::{LabKnowledge, Scenario};
+use super::load::{load, load_unfinished, reload_unfinished};
+use super::short_form::main_field;
 use crate::spec::{Diagnostic, NodeSelector};
 use crate::steps::Step;
 
@@ -52,9 +54,14 @@ impl TypedStep {
             .parse()
             .map_err(|invalid: toml::de::Error| error(invalid.message()))?;
         let mut steps = table.into_iter();
-        let (Some((name, value)), None) = (steps.next(), steps.next()) else {
+        let (Some((name, mut value)), None) = (steps.next(), steps.next()) else {
             return Err(error("expected one step, such as kill = { node = \"n2\" }"));
         };
+        if !value.is_table()
+            && let Some(field) = main_field(&name)
+        {
+            value = Value::Table(Table::from_iter([(field.to_owned(), value)]));
+        }
         Ok(Self { name, value })
     }
 
@@ -384,6 +391,11 @@ mod tests {
 
     fn push(recorder: &mut ScenarioRecorder, step: &str) {
         recorder.push(&TypedStep::parse(step).unwrap());
+    }
+
+    #[test]
+    fn a_short_step_names_its_node() {
+        assert_eq!(TypedStep::parse("kill = 'n2'").unwrap().nodes(), ["n2"]);
     }
 
     #[test]

@@ -188,7 +188,7 @@ fn errors_have_a_position_and_a_suggestion() {
         "\"after-copy\"",
         "needs a step that rolls back a disk",
     );
-    expect_error("guarantee = \"x\"\n", "", "missing field `guarantee`");
+    expect_error("about = \"x\"\n", "", "the scenario needs `about`");
     expect_error(
         "name = \"x\"",
         "name = \"x y\"",
@@ -370,7 +370,7 @@ const WRONG_STEPS: &[(&str, &str)] = &[
     ("run = \"0s\"", "`0s` is not a duration above zero"),
     (
         "partition = { node = 3 }",
-        "expected a node, or an array of nodes",
+        "`node` takes a node in quotes, or a list",
     ),
     (
         "partition = { node = [] }",

@@ -1,13 +1,8 @@
-//! Loads scenario files of other releases.
+//! The texts and digests of scenario files of earlier releases.
 
-use std::path::Path;
-
-use serde::de::DeserializeOwned;
 use toml::Table;
-use toml::de::Deserializer;
 
 use crate::compat::scenario::{OLD_GUARANTEE_KEY, Upgrade, in_old_words};
-use crate::spec::{Diagnostic, SpecError};
 use lifeboat_archive::model::Digest;
 
 /// What differs for a scenario whose file has the words of an earlier release.
@@ -22,29 +17,14 @@ pub struct Upgraded {
     pub has_old_words: bool,
 }
 
-/// Parses a scenario file of this or an earlier release. Positions refer to `text`.
-pub(super) fn parse<T: DeserializeOwned>(
-    path: &Path,
-    text: &str,
-) -> Result<(T, Option<Upgraded>), Diagnostic> {
-    let invalid = |error| Diagnostic::of_toml(path, text, &error);
-    // Every old word is an error in a current file.
-    let error = match toml::from_str(text) {
-        Ok(file) => return Ok((file, None)),
-        Err(error) => error,
-    };
-    let upgrade = Upgrade::of(text).map_err(|newer| {
-        let (span, message) = (newer.span(), newer.get_ref().to_string());
-        Diagnostic::of(path, text, SpecError { span, message })
-    })?;
-    let upgrade = upgrade.ok_or_else(|| invalid(error))?;
-    let file = T::deserialize(Deserializer::from(upgrade.document.clone())).map_err(invalid)?;
-    let upgraded = Upgraded {
-        text: upgrade.text(),
-        has_old_words: upgrade.has_old_words,
-        digest: digest(text.parse().unwrap_or_default()),
-    };
-    Ok((file, Some(upgraded)))
+impl Upgraded {
+    pub(super) fn new(upgrade: &Upgrade<'_>, original: &str) -> Self {
+        Self {
+            text: upgrade.text(),
+            has_old_words: upgrade.has_old_words,
+            digest: digest(original.parse().unwrap_or_default()),
+        }
+    }
 }
 
 /// The digest of what a drill does.

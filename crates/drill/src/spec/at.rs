@@ -18,6 +18,15 @@ pub(crate) struct SpecError {
     pub(crate) message: String,
 }
 
+impl From<toml::de::Error> for SpecError {
+    fn from(error: toml::de::Error) -> Self {
+        Self {
+            span: error.span().unwrap_or(0..0),
+            message: error.message().trim_end().to_owned(),
+        }
+    }
+}
+
 /// A value and the bytes of the file that it was read from.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct At<T> {

@@ -4,7 +4,9 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 use super::at::SpecError;
-use lifeboat_archive::model::did_you_mean;
+
+/// The most errors of a file that are shown.
+const MAX_ERRORS: usize = 20;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Diagnostic {
@@ -39,22 +41,22 @@ impl Diagnostic {
         }
     }
 
-    /// Converts an error of the TOML parser, with a suggestion for unknown names.
-    pub(crate) fn of_toml(path: &Path, text: &str, error: &toml::de::Error) -> Self {
-        let mut message = error.message().trim_end().to_owned();
-        let unknown = in_backticks(&message, "unknown").into_iter().next();
-        let expected = in_backticks(&message, "expected");
-        if let Some(unknown) = unknown {
-            message.push_str(&did_you_mean(&unknown, &expected));
+    /// Adds a line for each further error of the same file.
+    pub(crate) fn followed_by(
+        self,
+        text: &str,
+        mut errors: impl ExactSizeIterator<Item = SpecError>,
+    ) -> Self {
+        let mut lines = vec![self.message];
+        for error in errors.by_ref().take(MAX_ERRORS - 1) {
+            lines.push(Self::of(&self.path, text, error).to_string());
         }
-        let span = error.span().unwrap_or(0..0);
-        Self::of(path, text, SpecError { span, message })
+        if let more @ 1.. = errors.len() {
+            lines.push(format!("and at least {more} more"));
+        }
+        Self {
+            message: lines.join("\n"),
+            ..self
+        }
     }
-}
-
-/// The words in backticks after a keyword.
-fn in_backticks(message: &str, keyword: &str) -> Vec<String> {
-    let rest = message.split_once(keyword).map_or("", |(_, rest)| rest);
-    let words = rest.split('`').skip(1).step_by(2);
-    words.map(str::to_owned).collect()
 }

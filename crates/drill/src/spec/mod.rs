@@ -39,7 +39,7 @@ pub(crate) use release::ReleaseSpec;
 pub(crate) use release::{ChartSpec, PODS_WITHIN, ReleaseTable, check_chart_name};
 pub(crate) use scope::{Effects, RELEASE_STEPS, SHARED_STEPS, Scope};
 pub(crate) use stream::{StreamTable, import_prefixes, resolve_streams};
-pub(crate) use stream_config::{Config, Place, config_fields, fields_of};
+pub(crate) use stream_config::{Config, FIELDS as CONFIG_FIELDS, Place, config_fields, fields_of};
 pub(crate) use values::{ServerVersion, Size, Time, Within};
 pub(crate) use workers::{Reaction, Workers};
 pub(crate) use workload::{Workload, WorkloadTable};

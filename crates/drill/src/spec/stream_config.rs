@@ -13,7 +13,7 @@ pub(crate) type Config = BTreeMap<At<String>, Value>;
 
 /// The known fields (`StreamConfig` in the server's `stream.go`). Unknown ones are passed on, because newer
 /// servers may know them, unless they look like a typo.
-const FIELDS: [&str; 36] = [
+pub(crate) const FIELDS: [&str; 36] = [
     "allow_atomic",
     "allow_batched",
     "allow_direct",

@@ -1,0 +1,130 @@
+//! What each place of a scenario file takes. It is read from the JSON schema, so a new field needs no entry here.
+
+use schemars::Schema;
+use serde_json::Value;
+
+#[derive(Debug)]
+pub(super) enum Shape {
+    /// A value that the schema does not describe, such as a field of a stream configuration.
+    Any,
+    Flag,
+    /// A whole number that is not negative.
+    Number,
+    /// A text of a kind, such as `duration`.
+    Text(String),
+    /// One of some words.
+    Word(Vec<String>),
+    List(Box<Shape>),
+    /// A table with these fields, and no others.
+    Table(Vec<Field>),
+    /// A table whose keys the user chooses.
+    Map(Box<Shape>),
+    /// A table with exactly one of these fields.
+    Step(Vec<Field>),
+    /// One of several shapes, such as a node or a list of nodes.
+    Either(Vec<Shape>),
+}
+
+#[derive(Debug)]
+pub(super) struct Field {
+    pub(super) name: String,
+    pub(super) shape: Shape,
+    pub(super) is_required: bool,
+}
+
+impl Shape {
+    pub(super) fn of(schema: &Schema) -> Self {
+        let root = schema.as_value();
+        SchemaReader { root }.shape(root)
+    }
+
+    /// The fields of a table, or the kinds of steps.
+    pub(super) fn fields(&self) -> &[Field] {
+        if let Self::Table(fields) | Self::Step(fields) = self {
+            fields
+        } else {
+            &[]
+        }
+    }
+
+    pub(super) fn field(&self, name: &str) -> Option<&Field> {
+        self.fields().iter().find(|field| field.name == name)
+    }
+
+    fn either(mut shapes: Vec<Self>) -> Self {
+        match shapes.len() {
+            0 => Self::Any,
+            1 => shapes.remove(0),
+            _ => Self::Either(shapes),
+        }
+    }
+}
+
+struct SchemaReader<'a> {
+    root: &'a Value,
+}
+
+impl SchemaReader<'_> {
+    fn shape(&self, schema: &Value) -> Shape {
+        let reference = schema["$ref"].as_str();
+        if let Some(target) = reference.and_then(|path| self.root.pointer(path.strip_prefix('#')?))
+        {
+            return self.shape(target);
+        }
+        // The schema allows null for an optional field, which TOML can't express.
+        if let Some(alternatives) = schema["anyOf"].as_array() {
+            let alternatives = alternatives
+                .iter()
+                .filter(|schema| schema["type"] != "null");
+            return Shape::either(alternatives.map(|schema| self.shape(schema)).collect());
+        }
+        if let Some(choices) = schema["enum"].as_array().or(schema["oneOf"].as_array()) {
+            return self.choice(choices);
+        }
+        let types = &schema["type"];
+        let types = types
+            .as_array()
+            .map_or(std::slice::from_ref(types), Vec::as_slice);
+        let shapes = types
+            .iter()
+            .filter_map(|name| self.of_type(name.as_str()?, schema));
+        Shape::either(shapes.collect())
+    }
+
+    fn choice(&self, choices: &[Value]) -> Shape {
+        let word = |choice: &Value| {
+            choice
+                .as_str()
+                .or(choice["const"].as_str())
+                .map(str::to_owned)
+        };
+        match choices.iter().map(word).collect() {
+            Some(words) => Shape::Word(words),
+            None => Shape::Step(choices.iter().flat_map(|step| self.fields(step)).collect()),
+        }
+    }
+
+    fn of_type(&self, name: &str, schema: &Value) -> Option<Shape> {
+        let other_fields = &schema["additionalProperties"];
+        Some(match name {
+            "boolean" => Shape::Flag,
+            "integer" => Shape::Number,
+            "string" => Shape::Text(schema["title"].as_str().unwrap_or("name").to_owned()),
+            "array" => Shape::List(Box::new(self.shape(&schema["items"]))),
+            "object" if *other_fields == false => Shape::Table(self.fields(schema)),
+            "object" => Shape::Map(Box::new(self.shape(other_fields))),
+            _ => return None,
+        })
+    }
+
+    fn fields(&self, table: &Value) -> Vec<Field> {
+        let required = table["required"].as_array().map_or(&[][..], Vec::as_slice);
+        let properties = table["properties"].as_object().into_iter().flatten();
+        let fields = properties.map(|(name, schema)| Field {
+            name: name.clone(),
+            shape: self.shape(schema),
+            is_required: required.iter().any(|field| field == name),
+        });
+        fields.collect()
+    }
+}
