@@ -1,6 +1,6 @@
 //! Functions for commands that work on files: they run on a blocking thread, with progress and cancellation.
 
-use std::io::{self, Read as _};
+use std::io;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -12,6 +12,7 @@ use serde_json::{Map, Value};
 use super::{Failure, interruption};
 use crate::cli::Keys;
 use crate::ui::{self, TransferProgress};
+use lifeboat_archive::files::read_settings;
 use lifeboat_archive::model::decode_text;
 use lifeboat_archive::offline::OfflineError;
 use lifeboat_archive::{ReadCallback, StoreKeys, is_valid_name};
@@ -67,14 +68,8 @@ fn read_callback(progress: Arc<TransferProgress>, is_interrupted: Arc<AtomicBool
 
 /// Reads a file or a pipe, such as one from a secret store.
 fn read_small_text(path: &Path) -> Result<String, String> {
-    const MAX_BYTES: u64 = 16 << 20;
-    let mut bytes = Vec::new();
-    let read =
-        std::fs::File::open(path).and_then(|file| file.take(MAX_BYTES + 1).read_to_end(&mut bytes));
-    match read.map_err(|error| error.to_string())? as u64 {
-        ..=MAX_BYTES => decode_text(&bytes).map_err(ToString::to_string),
-        _ => Err(String::from("it is larger than 16 MiB; check the path")),
-    }
+    let bytes = read_settings(path).map_err(|error| error.to_string())?;
+    decode_text(&bytes).map_err(ToString::to_string)
 }
 
 /// Adds a key, also without the white space around it. That of a server can end with a line break, if it came from a file.

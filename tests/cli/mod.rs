@@ -10,3 +10,4 @@ mod scenario_mistakes;
 mod terminal;
 mod usage;
 mod version;
+mod wrong_files;

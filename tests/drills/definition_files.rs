@@ -151,3 +151,16 @@ fn files_can_have_thousands_of_definitions() {
         1500
     );
 }
+
+#[test]
+fn a_file_with_another_extension_is_read_by_its_content() {
+    let resource = "apiVersion: jetstream.nats.io/v1beta2\nkind: Stream\nspec: { name: JOBS }";
+    for text in ["\u{feff}\r\n{ \"name\": \"JOBS\" }", resource] {
+        assert_eq!(only_stream("stream.conf", text).unwrap()["name"], "JOBS");
+    }
+    let error = only_stream("streams.tf", r#"resource "jetstream_stream" "jobs" {}"#).unwrap_err();
+    assert!(
+        error.contains("streams.tf") && error.contains("expected the JSON"),
+        "{error}"
+    );
+}

@@ -1,4 +1,4 @@
-//! Reads files that another person may have prepared. Only regular files of a limited size are accepted.
+//! Reads files that another person may have prepared. Their size is limited, and those of backups have to be regular files.
 
 use std::fs::{self, DirEntry, File, OpenOptions};
 use std::io::{self, Read as _};
@@ -52,6 +52,7 @@ const SYSTEM_ENTRIES: [&str; 27] = [
 
 /// Maximum size of a document. Even the consumers of a large account need less.
 const MAX_DOCUMENT_BYTES: u64 = 256 << 20;
+const MAX_SETTINGS_BYTES: u64 = 16 << 20;
 
 /// Opens a regular file. Pipes and devices are rejected without waiting for them.
 ///
@@ -77,6 +78,24 @@ pub fn open(path: &Path) -> io::Result<File> {
 /// Returns the errors of [`open`], and [`io::ErrorKind::FileTooLarge`] for files larger than 256 MiB.
 pub fn read(path: &Path) -> io::Result<Vec<u8>> {
     read_up_to(path, MAX_DOCUMENT_BYTES)
+}
+
+/// Reads settings or keys that the user names. They can come through a pipe, such as from a secret store.
+///
+/// # Errors
+/// Returns the system's error, or [`io::ErrorKind::FileTooLarge`] after 16 MiB.
+#[doc(hidden)]
+pub fn read_settings(path: &Path) -> io::Result<Vec<u8>> {
+    let mut content = Vec::new();
+    let mut file = File::open(path)?.take(MAX_SETTINGS_BYTES + 1);
+    if file.read_to_end(&mut content)? as u64 > MAX_SETTINGS_BYTES {
+        let reason = format!(
+            "it is larger than {} MiB; check the path",
+            MAX_SETTINGS_BYTES >> 20
+        );
+        return Err(io::Error::new(io::ErrorKind::FileTooLarge, reason));
+    }
+    Ok(content)
 }
 
 /// Reads and parses a JSON document. Also returns its text, for digests.

@@ -14,12 +14,15 @@ use super::document::read_document;
 use super::durability::{PARTIAL_PREFIX, write_together};
 use super::error::{OfflineError, Result};
 use super::manifest::Manifest;
+use super::packed::check_unpacked;
 use super::staging::replace_json;
 use crate::files::{self, LOST_AND_FOUND};
 use crate::{ACCOUNT_FILE, BackupLayout, compat, is_valid_name};
 
 /// The version of the account record that we write.
 const VERSION: u32 = 1;
+/// The most backups that an error names.
+const MAX_NAMED_BACKUPS: usize = 7;
 
 /// What an account had, and what was saved of it (`lifeboat-account.json`).
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -215,7 +218,12 @@ impl AccountFiles {
             let path = path.to_owned();
             return Err(OfflineError::NotFound { path });
         }
-        OfflineError::check_no_collection(path)?;
+        if path.is_file() {
+            check_unpacked(path)?;
+            let reason = "it is a file, but the backup of an account is a directory";
+            return Err(OfflineError::invalid(path.display(), reason));
+        }
+        check_no_collection(path)?;
         if BackupLayout::at(path).metadata().is_file() {
             let reason = "it is the backup of one stream, not of an account";
             return Err(OfflineError::invalid(path.display(), reason));
@@ -237,6 +245,48 @@ impl AccountFiles {
             unexpected,
         })
     }
+}
+
+/// Rejects a directory that has more than one backup of one account.
+pub(super) fn check_no_collection(path: &Path) -> Result<()> {
+    let reason = if files::is_repository(path) || files::is_system_repository(path) {
+        "it is a repository; use --repo, or `lifeboat repo`"
+    } else if files::is_system_backup(path) {
+        "it is the backup of a system; use `lifeboat restore system`, or name the directory of one account in it"
+    } else if let backups @ [_, ..] = &*backups_inside(path) {
+        &describe_choice(backups)
+    } else {
+        return Ok(());
+    };
+    Err(OfflineError::invalid(path.display(), reason))
+}
+
+/// Lists the backups of accounts and systems in a directory that is no backup itself, such as one for each night.
+fn backups_inside(path: &Path) -> Vec<PathBuf> {
+    if files::has_stream(path) || AccountFiles::is_account(path) {
+        return Vec::new();
+    }
+    let entries = files::list(path).unwrap_or_default().into_iter();
+    let mut backups: Vec<_> = entries
+        .filter(|entry| !entry.file_name().to_string_lossy().starts_with('.'))
+        .map(|entry| entry.path())
+        .filter(|inner| files::is_system_backup(inner) || AccountFiles::is_account(inner))
+        .collect();
+    backups.sort_unstable();
+    backups
+}
+
+/// Names the last backups first, because with dates as names they are the newest.
+fn describe_choice(backups: &[PathBuf]) -> String {
+    let named = backups.iter().rev().take(MAX_NAMED_BACKUPS);
+    let mut names: Vec<_> = named.map(|path| path.display().to_string()).collect();
+    if backups.len() > names.len() {
+        names.push(format!("and {} more", backups.len() - names.len()));
+    }
+    format!(
+        "it is a directory of backups; name one of them: {}",
+        names.join(", ")
+    )
 }
 
 /// Lists a directory: the subdirectories that contain a stream or are named like one, and all other entries.

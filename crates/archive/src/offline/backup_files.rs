@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
-use super::account::AccountFiles;
+use super::account::{AccountFiles, check_no_collection};
 use super::consumers::{self, SavedConsumer, describe_missing};
 use super::digest::sha256;
 use super::durability::PARTIAL_PREFIX;
@@ -72,7 +72,7 @@ impl BackupFiles {
             }
             Err(error) => return Err(OfflineError::io("opening", path)(error)),
         };
-        OfflineError::check_no_collection(path)?;
+        check_no_collection(path)?;
         let mut backup = Self {
             path: path.to_owned(),
             archive_path: path.to_owned(),

@@ -87,20 +87,6 @@ pub enum OfflineError {
 }
 
 impl OfflineError {
-    /// Rejects a directory that has more than one backup of one account.
-    pub(super) fn check_no_collection(path: &Path) -> Result<()> {
-        let reason = if crate::files::is_repository(path)
-            || crate::files::is_system_repository(path)
-        {
-            "it is a repository; use --repo, or `lifeboat repo`"
-        } else if crate::files::is_system_backup(path) {
-            "it is the backup of a system; use `lifeboat restore system`, or name the directory of one account in it"
-        } else {
-            return Ok(());
-        };
-        Err(Self::invalid(path.display(), reason))
-    }
-
     /// Rejects an argument, such as a path.
     pub(super) fn invalid(what: impl fmt::Display, reason: &str) -> Self {
         Self::InvalidArgument {

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use super::account::AccountFiles;
+use super::account::{AccountFiles, check_no_collection};
 use super::backup_files::BackupFiles;
 use super::error::{OfflineError, Result};
+use super::packed::check_unpacked;
 use super::system::SystemRecord;
 use super::verify::VerifyResult;
 use super::verify_account::{AccountReport, verify_account};
@@ -33,7 +34,8 @@ impl SystemFiles {
                 path: path.to_owned(),
             });
         } else if !files::is_system_backup(path) {
-            OfflineError::check_no_collection(path)?;
+            check_unpacked(path)?;
+            check_no_collection(path)?;
             let reason = format!(
                 "it has no {SYSTEM_FILE}; name a directory that `lifeboat backup system` has written, or use \
                  `lifeboat restore account`"

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
-use std::io::Write as _;
+use std::io::{Read as _, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
@@ -90,6 +90,17 @@ pub(super) fn read_positions(path: &Path) -> Result<Positions> {
 pub(super) fn read_text(path: &Path) -> Result<String> {
     let content = files::read(path).map_err(BackupError::io("reading", path))?;
     decode_text(&content).map_err(|reason| invalid(path, "content", reason))
+}
+
+/// Whether a file begins like a text, and not like an archive.
+pub(super) fn is_text(path: &Path) -> bool {
+    const HEAD_BYTES: u64 = 4096;
+    const UTF_16_MARKS: [&[u8]; 2] = [b"\xff\xfe", b"\xfe\xff"];
+    let mut head = Vec::new();
+    let read = files::open(path).and_then(|file| file.take(HEAD_BYTES).read_to_end(&mut head));
+    let is_utf_16 = UTF_16_MARKS.iter().any(|mark| head.starts_with(mark));
+    let is_binary = |byte: &u8| byte.is_ascii_control() && !byte.is_ascii_whitespace();
+    read.is_ok() && (is_utf_16 || !head.iter().any(is_binary))
 }
 
 pub(super) fn invalid(path: &Path, field: &str, reason: &str) -> ConfigFilesError {

@@ -21,6 +21,9 @@ use lifeboat_archive::model::config::{ConfigKind, config_to_create};
 use lifeboat_archive::model::group_upstreams_first;
 use lifeboat_archive::offline::AccountFiles;
 
+const UNKNOWN_FORM: &str = "expected the JSON of `nats stream add --config`, the YAML of NACK resources, or a backup; \
+    `lifeboat config save DIR` writes the JSON of a running system";
+
 /// The saved configuration of a stream or consumer.
 pub(super) type Config = Map<String, Value>;
 
@@ -113,7 +116,7 @@ impl Reader {
     fn read_path(&mut self, path: &Path) -> Result<()> {
         let failed = || BackupError::io("reading", path);
         if !fs::metadata(path).map_err(failed())?.is_dir() {
-            return match is_config_file(path) {
+            return match is_config_file(path) || file::is_text(path) {
                 true => self.read_file(path),
                 false => self.read_backup(path),
             };
@@ -154,13 +157,18 @@ impl Reader {
 
     fn read_file(&mut self, path: &Path) -> Result<()> {
         let text = file::read_text(path)?;
-        let is_json = has_extension(path, &["json"]);
+        let is_json = match is_config_file(path) {
+            true => has_extension(path, &["json"]),
+            false => text.trim_start().starts_with(['{', '[']),
+        };
         let notes = &mut self.saved.notes;
         let files = if is_json {
             json::read(path, &text, notes)?
         } else if text.contains(nack::GROUP) {
             let resources = nack::convert(path, &nack::parse_yaml(path, &text)?, notes)?;
             Vec::from_iter(resources.into_iter().map(|file| (file, Item::default())))
+        } else if !is_config_file(path) {
+            return Err(invalid(path, "content", UNKNOWN_FORM));
         } else {
             let (path, group) = (path.display(), nack::GROUP);
             notes.push(format!(

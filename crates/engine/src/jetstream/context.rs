@@ -6,6 +6,7 @@ use std::{env, fs, io};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use lifeboat_archive::files::read_settings;
 use lifeboat_archive::model::decode_text;
 use serde::Deserialize;
 use serde_json::{Map, Value};
@@ -86,7 +87,7 @@ pub fn read_context(name: &str) -> Result<ConnectSettings, ContextError> {
 }
 
 fn read_text(path: &Path) -> io::Result<String> {
-    decode_text(&fs::read(path)?).map_err(io::Error::other)
+    decode_text(&read_settings(path)?).map_err(io::Error::other)
 }
 
 /// Returns the configuration directory of the `nats` CLI.

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use async_nats::{ConnectOptions, ServerAddr};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use lifeboat_archive::files::read_settings;
 use lifeboat_archive::model::decode_text;
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use serde_json::{Value, json};
@@ -50,7 +51,9 @@ impl KeyFile {
     async fn read(&self) -> Result<String, String> {
         let text = match self {
             Self::Path(path) => {
-                let content = tokio::fs::read(path).await;
+                let path = path.clone();
+                let reading = tokio::task::spawn_blocking(move || read_settings(&path));
+                let content = reading.await.unwrap_or_else(|error| Err(error.into()));
                 decode_text(&content.map_err(|error| format!("{self}: {error}"))?)
             }
             Self::Text(text) => decode_text(text.as_bytes()),

@@ -3,7 +3,6 @@
 //! Left alone, the client library asks rustls for its default crypto provider. That panics in a program whose
 //! dependencies enable two providers, so every connection gets a configuration with an explicit one.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
@@ -20,6 +19,7 @@ use async_nats::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, U
 use async_nats::rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
 };
+use lifeboat_archive::files::read_settings;
 use lifeboat_archive::model::decode_text;
 use rustls_native_certs::load_native_certs;
 
@@ -133,7 +133,7 @@ pub(super) fn remedy(error: &str) -> Option<&'static str> {
 }
 
 fn read_pem(path: &Path) -> Result<String, String> {
-    let content = fs::read(path).map_err(|error| format!("{}: {error}", path.display()))?;
+    let content = read_settings(path).map_err(|error| format!("{}: {error}", path.display()))?;
     // The text around the blocks can have any encoding.
     Ok(decode_text(&content).unwrap_or_else(|_| String::from_utf8_lossy(&content).into_owned()))
 }

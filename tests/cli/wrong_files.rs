@@ -1,0 +1,63 @@
+//! A path of another kind than the command takes gets an error with the next step.
+
+use std::fs::File;
+use std::os::unix::fs::symlink;
+
+use rstest::rstest;
+
+use crate::support::context::TestContext;
+use crate::support::{Lifeboat, root};
+
+const ACCOUNT_BACKUP: &str = "tests/compat/samples/5561f18/backups/account";
+
+#[tokio::test]
+async fn packed_and_dated_backups_are_not_called_damaged() {
+    let context = TestContext::start(1).await;
+    let lifeboat = Lifeboat::new();
+    let home = lifeboat.home.path();
+    let mut packed = tar::Builder::new(File::create(home.join("backup.tar")).unwrap());
+    packed
+        .append_dir_all("nightly", root().join(ACCOUNT_BACKUP))
+        .unwrap();
+    packed.finish().unwrap();
+    std::fs::create_dir(home.join("all")).unwrap();
+    for day in ["all/2026-12-30", "all/2026-12-31"] {
+        symlink(root().join(ACCOUNT_BACKUP), home.join(day)).unwrap();
+    }
+    let restore = format!("restore account {}", context.connect_arguments().join(" "));
+    for command in ["verify", "info", "restore test", &restore] {
+        for (path, advice) in [
+            ("backup.tar", "unpack it with"),
+            ("all", "name one of them: all/2026-12-31, all/2026-12-30"),
+        ] {
+            let arguments = Vec::from_iter(command.split(' ').chain([path]));
+            let error = lifeboat.call(&arguments).expect_code(2).stderr;
+            assert!(
+                error.contains(advice) && !error.contains("salvage"),
+                "{error}"
+            );
+        }
+    }
+}
+
+#[rstest]
+#[case("--context", 2)]
+#[case("--creds", 14)]
+#[case("--tlsca", 14)]
+fn huge_login_files_meet_a_stated_limit(#[case] option: &str, #[case] code: i32) {
+    let lifeboat = Lifeboat::new();
+    let path = lifeboat.home.path().join("huge.json");
+    File::create(&path).unwrap().set_len(3 << 30).unwrap();
+    let called = lifeboat.call(&[
+        "audit",
+        "--server",
+        "127.0.0.1:1",
+        option,
+        path.to_str().unwrap(),
+    ]);
+    let error = called.expect_code(code).stderr;
+    assert!(
+        error.contains("huge.json: it is larger than 16 MiB"),
+        "{error}"
+    );
+}
