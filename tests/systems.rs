@@ -356,6 +356,7 @@ cases! {
     #[ignore = "slow"]
     cache_resolver_does_not_hide_the_jwts,
     scoped_and_expired_users_do_not_use_up_the_attempts,
+    memory_resolver_without_the_account_is_named,
     jwt_of_an_operator_with_strict_keys_is_not_pushed,
     #[ignore = "slow"]
     server_at_its_limit_of_assets_is_no_spare,

@@ -26,6 +26,8 @@ use lifeboat_archive::offline::StreamRecord::{Failed, Saved};
 use lifeboat_archive::offline::{AccountEntry, AccountFiles, SystemFiles};
 
 const NEW_KEY: &str = "if the account has a new name or key, use `lifeboat restore account`";
+const UNLOADED_JWT: &str = "a MEMORY or URL resolver accepts no JWT from a restore, so such a resolver needs the \
+    account first, for example in `resolver_preload`";
 const MAX_REASONS: usize = 10;
 const NEEDS_RESTART: &str = "the servers still have its streams, and lacked only the account when they started; once they \
     have its JWT or configuration, restart them one at a time, and run `lifeboat triage`";
@@ -297,9 +299,11 @@ impl Target<'_> {
             if part.lacks_jwt && logins.may_have(id) {
                 return plan_account_offline(&part.files.path, &options).await;
             }
+            let is_jwt_login = part.entry.jwt.is_some() && logins.may_have(id);
             let reasons = [self.sessions.describe_lack(id)]
                 .into_iter()
                 .chain(self.sessions.describe_unclaimed())
+                .chain(is_jwt_login.then(|| String::from(UNLOADED_JWT)))
                 .chain([String::from(NEW_KEY)]);
             return Err(refusal(Vec::from_iter(reasons).join("; ")));
         };

@@ -52,6 +52,15 @@ async def cache_resolver_does_not_hide_the_jwts(path: Path) -> None:
         assert await read_all(servers) == before
 
 
+async def memory_resolver_without_the_account_is_named(path: Path) -> None:
+    async with Servers(path, has_operator=True, accounts=("shop",)) as servers:
+        await fill(servers, has_copies=False)
+        await servers.expect(0, f"backup system b {servers.logins()}")
+        servers.extra_config = {"resolver": "MEMORY"}
+        await servers.rebuild()
+        await servers.expect(15, f"restore system b {servers.logins()}", "MEMORY")
+
+
 async def scoped_and_expired_users_do_not_use_up_the_attempts(path: Path) -> None:
     async with Servers(path, has_operator=True, accounts=("shop",)) as servers:
         account, scope = servers.keys["shop"], Key("account")
