@@ -214,3 +214,35 @@ fn scripts_get_no_kubernetes_cluster_and_its_tools_are_named() {
     }
     assert!(check("d/lost-cluster.toml").contains("more than 64 scripts"));
 }
+
+#[rstest::rstest]
+#[case(
+    "values.yaml",
+    "config:\n  jetstream:\n    enabled: true\n",
+    "--helm-chart CHART --values"
+)]
+#[case(
+    "nats.conf",
+    "max_paylod: 1MB\n",
+    "nats.conf:1: `max_paylod`: unknown field"
+)]
+fn a_wrong_server_configuration_is_reported_at_once(
+    #[case] name: &str,
+    #[case] text: &str,
+    #[case] expected: &str,
+) {
+    let lifeboat = Lifeboat::new();
+    define(&lifeboat, &[json!({ "name": "ORDERS" })]);
+    let config = lifeboat.scenario(name, text);
+    let called = lifeboat.call(&[
+        "drill",
+        "init",
+        "--definitions",
+        "our streams",
+        "--server-config",
+        &config,
+    ]);
+    let error = called.expect_code(2).stderr;
+    assert!(error.contains(expected), "{error}");
+    assert!(!lifeboat.home.path().join("drills").exists());
+}

@@ -12,7 +12,8 @@ use lifeboat_harness::{DEFAULT_VERSION, KNOWN_VERSIONS, ServerConfig, choose_ver
 use lifeboat_kubernetes::{Chart, check_chart};
 use semver::Version;
 
-use crate::cli::DrillInit;
+use super::scenarios::find_binary;
+use crate::cli::{DrillInit, ServerArgs};
 use crate::command::output::{report_missing, report_notes};
 use crate::command::{Failure, Outcome, connect};
 use crate::exit::Exit;
@@ -53,7 +54,7 @@ pub(crate) async fn run(options: DrillInit) -> Outcome {
     }
     let (files, command) = match &options.helm_chart {
         Some(chart) => for_release(&options, chart, definitions).await?,
-        None => for_servers(&options, version.unwrap_or(DEFAULT_VERSION), definitions)?,
+        None => for_servers(&options, version.unwrap_or(DEFAULT_VERSION), definitions).await?,
     };
     let mut lines = Vec::new();
     for file in files {
@@ -78,7 +79,7 @@ pub(crate) async fn run(options: DrillInit) -> Outcome {
 }
 
 /// Returns the files for drills on this machine, and the command that runs them.
-fn for_servers(
+async fn for_servers(
     options: &DrillInit,
     version: Version,
     definitions: Vec<String>,
@@ -88,6 +89,9 @@ fn for_servers(
         "drill run {}/*.toml --server-version {version}",
         quote_path(path)
     );
+    if let Some(file) = server_config {
+        check_server_config(file, &version).await?;
+    }
     let system = System {
         definitions,
         server_config: server_config.map(|file| relative(file, path)).transpose()?,
@@ -136,6 +140,36 @@ async fn for_release(
         quote_path(path)
     );
     Ok((release_files(&release, path)?, command))
+}
+
+/// Lets the server check the settings, as `drill check` does. [`store_limits`] reports an unreadable file.
+async fn check_server_config(file: &Path, version: &Version) -> Result<(), Failure> {
+    if file
+        .extension()
+        .is_some_and(|extension| extension == "yaml" || extension == "yml")
+    {
+        let text = format!(
+            "--server-config takes a nats-server configuration, not YAML; for Helm values, use --helm-chart CHART --values {}",
+            quote_path(file)
+        );
+        return Err(Failure::new(Exit::Usage, text));
+    }
+    let Ok(config) = ServerConfig::read(file) else {
+        return Ok(());
+    };
+    let wanted = ServerArgs {
+        server_binary: None,
+        server_version: Some(version.to_string()),
+        offline: false,
+    };
+    match find_binary(&wanted).await {
+        Ok(server) => config.check(&server).await?,
+        Err(error) => report_notes(&[format!(
+            "the settings of {} are not checked: {error}",
+            file.display()
+        )]),
+    }
+    Ok(())
 }
 
 /// An unreadable file is no error yet, because it can need variables that only the runs of the drills have.
