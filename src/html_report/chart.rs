@@ -58,6 +58,12 @@ pub(super) enum Scale {
 }
 
 impl TimeAxis {
+    /// The distance of the first fault from the left edge, in percent of a panel's width.
+    pub(super) fn first_fault_percent(&self) -> Option<f64> {
+        let along_axis = self.faults.first()? / self.end * f64::from(AXIS_WIDTH);
+        Some((f64::from(LEFT) + along_axis) / f64::from(WIDTH) * 100.0)
+    }
+
     /// Draws a panel. `label` describes it to screen readers.
     pub(super) fn panel(
         &self,

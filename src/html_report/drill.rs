@@ -208,13 +208,17 @@ fn coverage(parts: &[Coverage]) -> Markup {
             section id="coverage" {
                 h2 { "What was checked" }
                 (table(
-                    &html! { th { "Part" } th { "Result" } th { "Checked" } th { "Not checked" } },
+                    &html! { th { "Part" } th { "Result" } th { "Checked" } },
                     &html! { @for part in parts {
                         tr {
                             td { (part.name) }
                             td .nowrap .bad[part.result == TestResult::Fail] { (part.result) }
-                            td { (part.checked) }
-                            td { (part.unchecked.join("; ")) }
+                            td {
+                                (part.checked)
+                                @if !part.unchecked.is_empty() {
+                                    div { strong { "Not checked: " } (part.unchecked.join("; ")) }
+                                }
+                            }
                         }
                     } },
                 ))

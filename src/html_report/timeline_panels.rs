@@ -24,8 +24,14 @@ pub(super) fn section(timeline: &Timeline, cluster: Option<&ClusterTimeline>) ->
                 span .key { i .fault {} "fault" } " "
                 span .key { i .recovery {} "stream recovered" }
             }
-            p .muted .hint { "Scroll sideways to see more." }
+            p .muted .hint {
+                "Scroll sideways to see more. "
+                @if !axis.faults.is_empty() { a href="#first-fault" { "Go to the first fault." } }
+            }
             div .scroll .wide tabindex="0" aria-label="Timeline, scrolls sideways" {
+                @if let Some(percent) = axis.first_fault_percent() {
+                    div { div id="first-fault" style=(format!("margin-left: {percent:.1}%")) {} }
+                }
                 (panel("Steps and faults", &html! {}, &step_chart::panel(&axis, timeline)))
                 (panel(
                     "Publishes by outcome",

@@ -52,11 +52,13 @@ window.onload = function () {
     filters.dispatchEvent(new frame.contentWindow.Event("input", { bubbles: true }));
     shown = page.querySelectorAll(".matrix > tbody:not([hidden])").length;
   }
+  var fault = page.getElementById("first-fault");
   document.getElementById("measured").textContent = JSON.stringify({
     width: root.clientWidth, scrolls: root.scrollWidth, overflowing: overflowing.slice(0, 5), empty: empty,
     smallest: texts.length ? Math.min.apply(null, texts) : null,
     dark: frame.contentWindow.matchMedia("(prefers-color-scheme: dark)").matches,
-    background: frame.contentWindow.getComputedStyle(page.body).backgroundColor, shown: shown
+    background: frame.contentWindow.getComputedStyle(page.body).backgroundColor, shown: shown,
+    afterFault: fault && root.clientWidth - fault.getBoundingClientRect().right
   });
 };
 </script>"#;
@@ -227,7 +229,9 @@ async fn drill_report_fits_all_screens_and_prints() {
     let scenario = losing(&lifeboat);
     let directory = run(&lifeboat, &scenario, 10);
     let (html, _) = report(&lifeboat, &directory);
-    let _measured = expect_layout(&html).await;
+    for measured in expect_layout(&html).await {
+        assert!(measured["afterFault"].as_f64() >= Some(0.0), "{measured}");
+    }
     let home = lifeboat.home.path();
     let option = format!("--print-to-pdf={}", home.join("page.pdf").display());
     let address = format!("file://{}", html.display());
