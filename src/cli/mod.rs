@@ -173,7 +173,7 @@ pub(crate) enum Command {
     /// The result is sound, incomplete (the stream had more) or damaged. A sound backup can still be the wrong one:
     /// `restore test` shows whether it can be restored and used.
     Verify(Verify),
-    /// Print the messages of a backup as JSON lines
+    /// Print the messages of a backup or a restore point as JSON lines
     Cat(Cat),
     /// Convert a backup to the other archive format
     ///

@@ -61,8 +61,10 @@ pub(crate) struct Verify {
 Each line is an object with sequence, subject, time, headers (a list of values for each name) and payload, or
 payload_base64 if it is not UTF-8. The output ends at the first damaged message, with exit code 13."))]
 pub(crate) struct Cat {
-    /// Backup
+    /// Backup of a stream; with --repo, the name of the stream
     pub backup: PathBuf,
+    #[command(flatten)]
+    pub source: super::FromRepo,
     /// Print only messages with this subject, which can have wildcards; can be repeated
     #[arg(long, value_name = "SUBJECT")]
     pub subject: Vec<String>,

@@ -142,6 +142,9 @@ fn can_salvage(command: &Command) -> bool {
             Restore::Test(options) => options.source.repo.is_none(),
         };
     }
+    if let Command::Cat(options) = command {
+        return options.source.repo.is_none();
+    }
     !matches!(
         command,
         Command::Salvage(_) | Command::Backup(_) | Command::Repo(_)

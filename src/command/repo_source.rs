@@ -1,4 +1,4 @@
-//! The backup that a restore reads: a directory, or a point of a repository, which is exported first.
+//! The backup that a command reads: a directory, or a point of a repository, which is exported first.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;

@@ -67,7 +67,8 @@ impl RepoContext {
         command
             .args(["--repo", &self.location])
             .envs(self.environment.clone());
-        if !line.starts_with("repo") && !line.starts_with("restore test") {
+        let offline = ["repo", "restore test", "cat"];
+        if !offline.iter().any(|name| line.starts_with(name)) {
             command.args(self.connect_arguments());
         }
         command

@@ -84,6 +84,26 @@ async fn each_point_restores_its_moment(#[case] nodes: usize, #[case] version: &
 }
 
 #[tokio::test]
+async fn cat_prints_the_value_that_a_key_had_at_a_point() {
+    let context = RepoContext::start(1).await;
+    context
+        .create_stream("S", 1, &json!({ "max_msgs_per_subject": 1 }))
+        .await;
+    context.publish("S.other", "other").await;
+    for value in ["old", "new"] {
+        context.publish("S.key", value).await;
+        context.add_point();
+    }
+    for (moment, value) in [("--at 1", "old"), ("", "new")] {
+        let printed = context.run(&format!("cat S --subject S.key {moment}"), 0);
+        let message: serde_json::Value = serde_json::from_str(&printed.stdout).unwrap();
+        assert_eq!(message["payload"], value);
+    }
+    context.run("cat UNKNOWN", 2);
+    assert_eq!(context.lifeboat.leftovers(), [""; 0]);
+}
+
+#[tokio::test]
 async fn a_snapshot_adds_only_what_is_new() {
     let context = RepoContext::start(1).await;
     context.create_stream("S", 1, &json!({})).await;

@@ -1,21 +1,28 @@
-//! `cat`: prints the messages of a backup.
+//! `cat`: prints the messages of a backup, or of a stream at a restore point.
 
 use std::io::{self, Write as _};
 
 use crate::cli::{Cat, Period};
 use crate::command::offline::{read_store_keys, run_with_progress};
 use crate::command::output::{report_missing, report_notes};
-use crate::command::{Failure, Outcome};
+use crate::command::repo_source::Source;
+use crate::command::{Failure, Outcome, interruption};
 use crate::{report, ui};
 use lifeboat_archive::ArchiveError;
 use lifeboat_archive::offline::{
     BackupFiles, MessageFilter, OfflineError, ReadSummary, read_messages, read_notes,
 };
+use lifeboat_engine::backup::BackupError;
 
 pub(crate) async fn run(options: Cat) -> Outcome {
     let filter = filter(&options)?;
     let keys = read_store_keys(&options.keys, None)?;
-    let backup = options.backup;
+    let source = tokio::select! {
+        source = Source::of_stream(&options.backup, &options.source) => source?,
+        () = interruption() => return Err(BackupError::Interrupted.into()),
+    };
+    source.announce(false)?;
+    let backup = source.path.clone();
     let notes = read_notes(&backup);
     // On a terminal, the progress bar would overwrite messages.
     let no_progress = options.no_progress || ui::output_is_terminal();
@@ -45,7 +52,7 @@ pub(crate) async fn run(options: Cat) -> Outcome {
     })
     .await?;
     report_notes(&notes);
-    Ok(report_missing(&summary.missing))
+    Ok(source.exit(report_missing(&summary.missing)))
 }
 
 fn is_closed_pipe(error: &OfflineError) -> bool {
