@@ -27,7 +27,9 @@ pub(crate) enum Drill {
     /// With --helm-chart, it writes drills for that release: a lost pod, a rolling restart, an upgrade, and the loss of all
     /// volumes. It then reads a live system only with --context or --server.
     Init(Box<DrillInit>),
-    /// List the built-in drills
+    /// List the groups of built-in drills, or the selected drills
+    ///
+    /// The pattern '*' lists all drills, and so does --json.
     List {
         /// Select drills by name, group (damage), guarantee (restore-r1) or pattern ('nats-*')
         #[arg(value_name = "DRILL")]

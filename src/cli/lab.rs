@@ -7,7 +7,7 @@ use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, Error, FromArgMatches, Subcommand};
 use toml::{Table, Value};
 
-use super::{RuntimeArgs, ServerArgs};
+use super::{RuntimeArgs, ServerArgs, lab_help};
 use crate::compat::command_line::{WRITTEN_STEP, upgrade_step};
 use crate::model::quote;
 use crate::scenario::{
@@ -192,7 +192,8 @@ impl Subcommand for LabStep {
         let written = Command::new(WRITTEN_STEP).arg(Arg::new("TEXT").required(true));
         let written = StepArgs::augment_args(written)
             .about("Run a step that is written as in a scenario file");
-        let command = command.subcommand(written.hide(true));
+        let help = lab_help::template(&command);
+        let command = command.help_template(help).subcommand(written.hide(true));
         let steps = describe_steps()
             .into_iter()
             .filter(|step| !step.kind.needs_kubernetes());

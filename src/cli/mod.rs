@@ -7,6 +7,7 @@ mod connect;
 mod drill;
 mod explore;
 mod lab;
+mod lab_help;
 mod maintain;
 mod merge;
 mod notes;
@@ -108,7 +109,7 @@ impl Cli {
             if let Some(note) = line.note() {
                 ui::status(&format!("note: {note}"));
             }
-            error.exit()
+            system::suggest_one_account(error).exit()
         });
         notes::print(line.note(), &matches);
         if let Some(exit) = run_catalogue(&matches) {
@@ -136,8 +137,7 @@ pub(crate) enum Command {
     Drill(Drill),
     /// Start a cluster to break and repair step by step
     ///
-    /// Every step of a scenario without Kubernetes is also a command, such as `lifeboat lab kill n1`. Their fields are in the documentation
-    /// of scenario files.
+    /// The steps of scenarios are commands too, such as `lifeboat lab kill n1`.
     #[command(subcommand)]
     Lab(Box<Lab>),
     /// Back up streams, accounts or whole systems

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{ArgGroup, Args};
 
 use super::audit::SystemLogin;
@@ -86,4 +87,19 @@ fn triage_limit(text: &str) -> Result<Duration, String> {
         .contains(&limit.as_secs())
         .then_some(limit)
         .ok_or_else(|| String::from("use a time from 10s to 1h"))
+}
+
+/// Adds a tip to the error about a missing login of the system account.
+pub(super) fn suggest_one_account(mut error: clap::Error) -> clap::Error {
+    const TIP: &str = "without a user of the system account, `lifeboat audit --context NAME` checks one account, \
+        and `backup account` and `restore account` save and restore it";
+    let arguments = error.get(ContextKind::InvalidArg).map(ToString::to_string);
+    let names_login = arguments.is_some_and(|text| text.contains("--sys-context"));
+    if names_login && error.kind() == ErrorKind::MissingRequiredArgument {
+        error.insert(
+            ContextKind::Suggested,
+            ContextValue::StyledStrs(vec![TIP.into()]),
+        );
+    }
+    error
 }

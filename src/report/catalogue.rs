@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use comfy_table::ContentArrangement;
 use serde_json::{Value, json};
 
-use super::text_table;
+use super::{align_right, text_table};
 use crate::matrix::{Cell, Table};
 use crate::model::TestResult;
 use crate::scenario::{Scenario, Source};
@@ -54,22 +54,72 @@ pub fn drills_text(sources: &[Source]) -> String {
     table.trim_fmt()
 }
 
+/// Describes each drill in a paragraph that fits the terminal.
+pub(crate) fn drills_on_terminal(sources: &[Source]) -> String {
+    let paragraphs = sources.iter().map(|source| {
+        let scenario = &source.scenario;
+        let servers = scenario.servers.as_ref();
+        let servers = servers
+            .map(|servers| format!(", nats-server {servers}"))
+            .unwrap_or_default();
+        let mut details = text_table();
+        details.add_row([&scenario.about]);
+        details.add_row([format!(
+            "(group {}, guarantee {}{servers})",
+            source.group(),
+            scenario.guarantee
+        )]);
+        for column in details.column_iter_mut() {
+            column.set_padding((4, 0));
+        }
+        format!("{}\n{}", scenario.name, details.trim_fmt())
+    });
+    Vec::from_iter(paragraphs).join("\n")
+}
+
+/// Creates a table with a row for each group.
+pub(crate) fn groups_text(sources: &[Source]) -> String {
+    let mut table = text_table();
+    table.set_header(["group", "drills", "description"]);
+    for group in groups(sources) {
+        table.add_row([group.name, &group.drills.len().to_string(), group.title]);
+    }
+    align_right(&mut table, 1..2);
+    for column in table.column_iter_mut() {
+        column.set_padding((0, 2));
+    }
+    let hint = "To list drills, name a group or a pattern: lifeboat drill list core 'nats-*'";
+    format!("{}\n\n{hint}", table.trim_fmt())
+}
+
 /// Creates a section for each group, with a row for each drill. The results are taken from a matrix.
 pub fn catalogue(sources: &[Source], matrix: &Table) -> String {
-    let mut groups: BTreeMap<usize, Vec<&Source>> = BTreeMap::new();
-    for source in sources {
-        let group = source.group();
-        let index = GROUPS.iter().position(|(name, _)| *name == group);
-        groups
-            .entry(index.unwrap_or(GROUPS.len()))
-            .or_default()
-            .push(source);
-    }
-    let sections = groups.into_iter().map(|(index, sources)| {
-        let title = GROUPS.get(index).map_or("Others", |(_, title)| title);
-        section(title, &sources, matrix)
-    });
+    let sections = groups(sources).map(|group| section(group.title, &group.drills, matrix));
     sections.collect::<Vec<_>>().join("\n\n")
+}
+
+struct Group<'a> {
+    name: &'a str,
+    title: &'a str,
+    drills: Vec<&'a Source>,
+}
+
+/// Returns the groups that have drills, in the order of [`GROUPS`].
+fn groups(sources: &[Source]) -> impl Iterator<Item = Group<'_>> {
+    let mut groups = BTreeMap::new();
+    for source in sources {
+        let name = source.group();
+        let index = GROUPS.iter().position(|(known, _)| *known == name);
+        let group = groups
+            .entry(index.unwrap_or(GROUPS.len()))
+            .or_insert(Group {
+                name,
+                title: index.map_or("Others", |index| GROUPS[index].1),
+                drills: Vec::new(),
+            });
+        group.drills.push(source);
+    }
+    groups.into_values()
 }
 
 fn section(title: &str, sources: &[&Source], matrix: &Table) -> String {

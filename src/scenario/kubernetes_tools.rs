@@ -6,9 +6,8 @@ use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
 use lifeboat_drill::scenario::Scenario;
+use lifeboat_drill::steps::NO_KUBERNETES;
 
-/// The start of a command that hides the user's cluster. Without a kubeconfig, the tools use the cluster of their pod.
-pub(super) const NO_KUBERNETES: &str = "export KUBECONFIG=/dev/null KUBERNETES_SERVICE_HOST=;";
 const TOOLS: [&str; 2] = ["kubectl", "helm"];
 /// The most scripts of one command that are read, and the most bytes of each.
 const MAX_SCRIPTS: usize = 64;

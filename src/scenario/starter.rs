@@ -11,12 +11,12 @@ use std::path::Path;
 use semver::Version;
 use toml::Value;
 
-use super::kubernetes_tools::NO_KUBERNETES;
 use crate::spec::{Diagnostic, StreamSpec};
 pub(crate) use capacity::StoreLimits;
 use capacity::{Capacity, Placed};
 pub(crate) use files::StarterFile;
 use files::{read_streams, scripts};
+use lifeboat_drill::steps::NO_KUBERNETES;
 use parts::{
     back_up, delete_streams, lose, remove_peer, restore, run, step, stop_publishers, wait_for,
     workload_and_steps,

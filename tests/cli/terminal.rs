@@ -103,3 +103,17 @@ fn live_status_is_drawn_once_and_replaced_by_the_steps_and_the_result() {
         "{last}"
     );
 }
+
+#[test]
+fn the_list_of_drills_wraps_below_each_name() {
+    let (_, last) = capture(
+        &Lifeboat::new(),
+        &["drill", "list", "r1-restored-from-backup"],
+    );
+    assert_eq!(last[0], "r1-restored-from-backup");
+    let details = Vec::from_iter(last[1..].iter().filter(|line| !line.is_empty()));
+    assert!(
+        details.len() > 2 && details.iter().all(|line| line.starts_with("    ")),
+        "{last:#?}"
+    );
+}

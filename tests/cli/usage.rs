@@ -38,8 +38,46 @@ fn every_command_has_a_help_text() {
     let help = lifeboat.call(&["drill", "run", "--help"]).expect_code(0);
     let code = "11  inconclusive: a check could not run, or no drill ran";
     assert!(help.stdout.contains(code), "{}", help.stdout);
-    let help = lifeboat.call(&["lab", "--help"]).expect_code(0).stdout;
+    let help = lifeboat
+        .call(&["lab", "kill", "--help"])
+        .expect_code(0)
+        .stdout;
     assert!(help.contains("Kill a server with SIGKILL"), "{help}");
+}
+
+#[test]
+fn the_help_of_labs_groups_the_steps() {
+    let help = Lifeboat::new()
+        .call(&["lab", "--help"])
+        .expect_code(0)
+        .stdout;
+    for line in [
+        "\n  down      End a lab",
+        "\n  Servers   kill  kill-all",
+        "\n  Network   partition",
+    ] {
+        assert!(help.contains(line), "{help}");
+    }
+    assert!(help.lines().count() < 50, "{help}");
+}
+
+#[test]
+fn triage_without_a_system_user_points_to_the_audit() {
+    let error = error(&Lifeboat::new(), &["triage", "--context", "prod"], 2);
+    assert!(error.contains("`lifeboat audit --context NAME`"), "{error}");
+}
+
+#[test]
+fn a_script_is_described_without_the_prefix_that_hides_kubernetes() {
+    let lifeboat = Lifeboat::new();
+    let step =
+        "[[step]]\nexec = 'export KUBECONFIG=/dev/null KUBERNETES_SERVICE_HOST=; ./restore.sh'";
+    let file = lifeboat.scenario("script.toml", &format!("{SCENARIO}\n{step}"));
+    let steps = lifeboat
+        .call(&["drill", "check", &file])
+        .expect_code(0)
+        .stdout;
+    assert!(steps.contains(". run `./restore.sh`"), "{steps}");
 }
 
 #[test]
@@ -75,12 +113,17 @@ fn drill_list_shows_the_selected_drills_once() {
         let stdout = called.expect_code(0).stdout;
         stdout.lines().map(str::to_owned).collect()
     };
-    let all = lines(&[]);
+    let all = lines(&["*"]);
     let header = &all[0];
     assert!(
         header.starts_with("drill ") && header.contains("guarantee"),
         "{header}"
     );
+    let groups = lines(&[]);
+    let sizes = groups
+        .iter()
+        .filter_map(|line| line.split_whitespace().nth(1)?.parse::<usize>().ok());
+    assert_eq!(sizes.sum::<usize>(), all.len() - 1, "{groups:?}");
     let core = lines(&["core"]);
     assert_eq!(core.len(), 8, "{core:?}");
     let selected = lines(&["nats-*", "r1-without-backup", "nats-2792-rolling-wipe"]);

@@ -23,6 +23,7 @@ use crate::exit::Exit;
 use crate::matrix::{
     Partition, PlannedRun, RUNS, Results, ResultsError, RunKey, Table, plan, repetitions,
 };
+use crate::model::quote_path;
 use crate::report::{MatrixOutput, matrix_markdown, matrix_text, runs_as_junit, runs_as_metrics};
 use crate::scenario::Source;
 use crate::scheduler::ResourcePool;
@@ -245,6 +246,10 @@ impl<'a> Destination<'a> {
         let document = MATRIX.with_old_keys(&MatrixOutput::new(&table))?;
         print_result(self.as_json, || document, text)?;
         self.metrics.write(|| runs_as_metrics(&runs))?;
+        if let Some(out) = self.out {
+            ui::status(&format!("\nresults: {}", out.display()));
+            ui::status(&format!("HTML report: lifeboat report {}", quote_path(out)));
+        }
         Ok(exit_of(&runs))
     }
 

@@ -22,7 +22,10 @@ use crate::drill::{check_requirements, run_drill, run_on_kubernetes};
 use crate::environment::{DrillSettings, check_configs};
 use crate::exit::Exit;
 use crate::model::TestResult;
-use crate::report::{RunsOutput, describe_definitions, drill_json, drills_text, summary};
+use crate::report::{
+    RunsOutput, describe_definitions, drill_json, drills_on_terminal, drills_text, groups_text,
+    summary,
+};
 use crate::scenario::{Catalog, Scenario, Source, warn_of_kubernetes_tools};
 use crate::scheduler::{ResourceCost, ResourcePool};
 use crate::ui::{self, DrillProgress};
@@ -30,7 +33,14 @@ use crate::ui::{self, DrillProgress};
 pub(crate) fn list(names: &[String], as_json: bool) -> Outcome {
     let sources = select(names, |_| true)?;
     let entries = DRILLS.with_old_keys(&sources.iter().map(drill_json).collect::<Value>())?;
-    print_result(as_json, || entries, || drills_text(&sources))?;
+    let describe = if names.is_empty() {
+        groups_text
+    } else if ui::output_is_terminal() {
+        drills_on_terminal
+    } else {
+        drills_text
+    };
+    print_result(as_json, || entries, || describe(&sources))?;
     Ok(Exit::Done)
 }
 

@@ -7,6 +7,9 @@ use tokio::time::timeout;
 use super::prelude::*;
 use crate::environment::RunningCommand;
 
+/// The start of a command that hides the user's cluster. Without a kubeconfig, the tools use the cluster of their pod.
+#[doc(hidden)]
+pub const NO_KUBERNETES: &str = "export KUBECONFIG=/dev/null KUBERNETES_SERVICE_HOST=;";
 /// How long a command may take to exit after SIGTERM.
 const GRACE: Duration = Duration::from_secs(5);
 /// It is longer than the time for which Helm waits.
@@ -39,7 +42,8 @@ pub struct Exec {
 
 impl fmt::Display for Exec {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let lines: Vec<_> = self.command.trim().lines().map(str::trim).collect();
+        let command = self.command.trim().trim_start_matches(NO_KUBERNETES);
+        let lines: Vec<_> = command.trim().lines().map(str::trim).collect();
         write!(f, "run `{}`", lines.join(" ⏎ "))
     }
 }

@@ -12,6 +12,8 @@ use serde::Deserialize;
 use crate::environment::{DrillContext, Outcome};
 use crate::spec::{ClusterPlan, RELEASE_STEPS, Result, SHARED_STEPS, Scope};
 
+pub use exec::NO_KUBERNETES;
+
 pub(crate) const NEEDS_REPOSITORY: &str =
     "`start_backups` and `export_point` need the feature `repository` of the crate lifeboat-drill";
 
