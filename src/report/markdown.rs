@@ -1,5 +1,6 @@
 //! Formats runs and restore tests in Markdown, for pull requests and the summaries of CI jobs.
 
+use super::printable::printable_in_file;
 use comfy_table::presets::ASCII_MARKDOWN;
 use comfy_table::{ContentArrangement, Row, Table};
 
@@ -129,7 +130,7 @@ pub(super) fn escape(text: &str) -> String {
             _ => escaped.push(character),
         }
     }
-    escaped
+    printable_in_file(&escaped).into_owned()
 }
 
 #[cfg(test)]

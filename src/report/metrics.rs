@@ -11,6 +11,7 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use super::audit::{AuditReport, AuditView};
+use super::printable::printable_in_file;
 use super::writer_status::{Target, WriterStatus};
 use crate::checker::{Details, RunRecord};
 use crate::compat::drill_data::metrics::{OldMetric, old_guarantee_label};
@@ -86,6 +87,10 @@ fn set_result(values: &Values, labels: &Labels, result: TestResult) {
 /// Sets a value. `None` removes it.
 fn set(values: &Values, labels: &Labels, value: impl Into<Option<f64>>) {
     let value = value.into();
+    let labels = labels
+        .iter()
+        .map(|(name, text)| (*name, printable_in_file(text).into_owned()));
+    let labels = &labels.collect();
     let set = |gauges: &Gauges, labels: &Labels| match value {
         Some(value) => {
             gauges.get_or_create(labels).set(value);

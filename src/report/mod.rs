@@ -17,6 +17,7 @@ mod lab;
 mod markdown;
 mod matrix;
 mod metrics;
+mod printable;
 mod reference;
 mod repository;
 mod restore_test;
@@ -53,6 +54,7 @@ pub use markdown::{restore_test_markdown, runs_markdown};
 pub use matrix::{matrix_counts, matrix_markdown, matrix_text};
 pub(crate) use metrics::writer_as_metrics;
 pub use metrics::{audit_as_metrics, restore_test_as_metrics, runs_as_metrics};
+pub(crate) use printable::printable;
 pub use reference::{
     audit_reference, findings_reference, guarantees_reference, scenario_reference,
 };

@@ -10,7 +10,6 @@ use console::{Term, style};
 use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
 
 use super::live_status::LiveStatus;
-use super::printable::printable;
 use super::terminal_frame::fit;
 use super::{clock, status};
 use crate::checker::RunRecord;
@@ -18,6 +17,7 @@ use crate::environment::{LoadCounters, ProgressListener};
 use crate::history::{Event, StepResult};
 use crate::model::TestResult;
 use crate::report::headline;
+use crate::report::printable;
 
 /// The interval between redraws.
 const TICK: Duration = Duration::from_millis(120);

@@ -7,9 +7,9 @@ use indicatif::{ProgressBar, ProgressStyle};
 
 use std::sync::{Mutex, PoisonError};
 
-use super::printable::printable;
 use super::{clock, status};
 use crate::explore::{Exploration, ExploreListener, Reduction};
+use crate::report::printable;
 use lifeboat_archive::model::count;
 
 const TICK: Duration = Duration::from_millis(120);

@@ -118,7 +118,7 @@ impl LatestFault {
         let since = now.duration_since(self.started).as_secs_f64();
         let recovery = self.recovery.as_ref().map(|(stream, after)| {
             let after = after.as_secs_f64();
-            format!(", {stream} recovered after {after:.1} s")
+            format!(", {stream} in sync after {after:.1} s")
         });
         format!(
             "{} {since:.1} s ago{}",
@@ -159,7 +159,7 @@ mod tests {
         assert_eq!(details[0], "    nodes     n1 stopped");
         assert_eq!(
             details[3],
-            "    fault     kill n1 3.5 s ago, ORDERS recovered after 2.0 s"
+            "    fault     kill n1 3.5 s ago, ORDERS in sync after 2.0 s"
         );
         let summary = status.summary(now);
         assert_eq!(

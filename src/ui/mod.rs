@@ -4,7 +4,6 @@ mod deprecated;
 mod drill;
 mod exploration;
 mod live_status;
-mod printable;
 mod terminal_frame;
 mod transfer;
 mod verbose;
@@ -15,8 +14,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde_json::{Value, json};
 
-use self::printable::printable;
 use crate::exit::Exit;
+use crate::report::printable;
 
 pub use deprecated::*;
 pub use drill::DrillProgress;

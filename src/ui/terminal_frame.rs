@@ -6,7 +6,7 @@ use std::io::{self, Write as _};
 
 use console::{Term, truncate_str};
 
-use super::printable::printable;
+use crate::report::printable;
 
 /// Lines that are redrawn in place.
 #[derive(Debug)]

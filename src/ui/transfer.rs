@@ -9,9 +9,9 @@ use console::style;
 use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
 use serde_json::{Value, json};
 
-use super::printable::printable;
 use super::{clock, event, json_events_enabled, status};
 use crate::compat::backup_output::{STREAM_EVENT, old_event};
+use crate::report::printable;
 use crate::restore_test::{RestoreTestListener, StreamTest};
 use lifeboat_archive::model::count;
 use lifeboat_engine::backup::{

@@ -1,4 +1,5 @@
-//! HTML reports.
+//! Reports, as HTML and as text.
 
 mod html;
 mod needs_browser;
+mod text;

@@ -1,13 +1,15 @@
 //! Describes in words what a drill has checked, and what it has not.
 
 use crate::checker::{Coverage, Details, RunRecord};
+use crate::model::TestResult;
 
 /// The most lines of each kind for a run. `result.json` and the HTML report have all.
 const MAX_LINES: usize = 12;
 
 /// Lists what was not checked, and `with_checked` also what was.
 pub(super) fn paragraph(run: &RunRecord, with_checked: bool) -> Option<String> {
-    let parts = Details::read(&run.artifacts).coverage;
+    let mut parts = Details::read(&run.artifacts).coverage;
+    parts.sort_by_key(|part| worst_first(part.result));
     let checked = (parts.iter()).filter(|part| with_checked && !part.checked.is_empty());
     let checked = checked.map(|part| format!("{} ({}): {}", part.name, part.result, part.checked));
     let lists = [
@@ -18,9 +20,7 @@ pub(super) fn paragraph(run: &RunRecord, with_checked: bool) -> Option<String> {
     let lists = lists.map(|(title, mut lines)| {
         if let more @ 1.. = lines.len().saturating_sub(MAX_LINES) {
             lines.truncate(MAX_LINES);
-            lines.push(format!(
-                "… and {more} more, see result.json in the artifacts"
-            ));
+            lines.push(format!("… and {more} more, which the HTML report lists"));
         }
         format!(
             "{} on {}: {title}\n  {}",
@@ -30,6 +30,15 @@ pub(super) fn paragraph(run: &RunRecord, with_checked: bool) -> Option<String> {
         )
     });
     Some(lists.collect::<Vec<_>>().join("\n\n")).filter(|text| !text.is_empty())
+}
+
+/// The key that sorts failures before passes.
+pub(super) fn worst_first(result: TestResult) -> u8 {
+    match result {
+        TestResult::Fail => 0,
+        TestResult::Inconclusive => 1,
+        TestResult::Pass => 2,
+    }
 }
 
 /// Returns what was not checked, unless a finding says so.

@@ -2,13 +2,23 @@
 
 use comfy_table::{CellAlignment, ColumnConstraint, Table};
 
+use super::coverage::worst_first;
 use super::text_table;
 use crate::checker::{Details, RunRecord};
-use crate::model::{TestResult, quote_path};
+use crate::model::{FindingKind, TestResult, quote_path};
 use lifeboat_archive::model::count;
 
 /// The number of findings that are shown for each run. The artifacts contain all of them.
 const MAX_FINDINGS: usize = 8;
+
+/// Findings that explain others, and so come first: a failed restore script causes a loss in every stream.
+const CAUSES: [FindingKind; 5] = [
+    FindingKind::ServerPanicked,
+    FindingKind::ServerHung,
+    FindingKind::StepFailed,
+    FindingKind::NotRun,
+    FindingKind::AppExited,
+];
 
 /// Columns that are hidden if all their values are 0.
 const OPTIONAL_COLUMNS: [&str; 2] = ["dup", "altered"];
@@ -81,7 +91,7 @@ pub fn runs_table(runs: &[RunRecord]) -> Table {
         ("server", &|run| run.server.clone(), false),
         ("result", &result, false),
         ("acked", &|run| metrics(run).acknowledged.to_string(), true),
-        ("lost", &lost, true),
+        ("lost", &lost_cell, true),
         ("dup", &|run| metrics(run).duplicated.to_string(), true),
         ("altered", &|run| metrics(run).altered.to_string(), true),
         (
@@ -109,6 +119,9 @@ pub fn runs_table(runs: &[RunRecord]) -> Table {
             column.set_constraint(ColumnConstraint::ContentWidth);
         }
     }
+    if let Some(last) = table.column_iter_mut().last() {
+        last.set_padding((0, 0));
+    }
     table
 }
 
@@ -119,6 +132,15 @@ fn lost(run: &RunRecord) -> String {
         String::from("?")
     } else {
         metrics.lost.to_string()
+    }
+}
+
+/// A drill that has passed has lost only what its scenario expects.
+fn lost_cell(run: &RunRecord) -> String {
+    if run.result() == TestResult::Pass && run.report.metrics.lost > 0 {
+        format!("{} expected", lost(run))
+    } else {
+        lost(run)
     }
 }
 
@@ -135,7 +157,8 @@ fn result(run: &RunRecord) -> String {
 
 /// Returns the known failure and the findings of a run.
 fn findings(run: &RunRecord) -> Option<String> {
-    let findings = &run.report.findings;
+    let mut findings = Vec::from_iter(&run.report.findings);
+    findings.sort_by_key(|finding| (worst_first(finding.result), !CAUSES.contains(&finding.kind)));
     // A known failure that happens only in some runs does not matter for a run that passed.
     let has_passed = run.result() == TestResult::Pass && run.is_as_expected();
     let known = run.expected.cause().filter(|_| !has_passed);
@@ -149,7 +172,7 @@ fn findings(run: &RunRecord) -> Option<String> {
     lines.extend(shown.map(|finding| format!("  {}: {}", finding.result, finding.text)));
     if findings.len() > MAX_FINDINGS {
         lines.push(format!(
-            "  … and {} more, see result.json in the artifacts",
+            "  … and {} more, which the HTML report lists",
             findings.len() - MAX_FINDINGS
         ));
     }

@@ -7,8 +7,13 @@ use std::fmt::Write as _;
 const STYLES: [&str; 7] = ["0m", "1m", "2m", "31m", "32m", "33m", "36m"];
 
 /// Escapes control characters and those that change the direction of text. The escapes are valid in JSON.
-pub(super) fn printable(text: &str) -> Cow<'_, str> {
+pub(crate) fn printable(text: &str) -> Cow<'_, str> {
     escape(text, console::colors_enabled())
+}
+
+/// Like [`printable`], for a file. People print reports and metrics on terminals too.
+pub(super) fn printable_in_file(text: &str) -> Cow<'_, str> {
+    escape(text, false)
 }
 
 /// Without colours, a style can only be part of a name.
