@@ -62,6 +62,32 @@ async fn create_and_back_up(context: &TestContext) -> std::path::PathBuf {
     target
 }
 
+#[tokio::test]
+async fn a_replacement_names_the_messages_and_consumers_that_it_undoes() {
+    let context = TestContext::start(1).await;
+    let backup = create_and_back_up(&context).await;
+    let replace = |options: &[&str]| {
+        let called = context
+            .call_restore(&backup, &[&REPLACE, options].concat())
+            .expect_code(0);
+        called.stdout + &called.stderr
+    };
+    let plan = replace(&["--dry-run"]);
+    assert!(!plan.contains("the replacement"), "{plan}");
+
+    context.publish_bulk(STREAM, 15, 10).await;
+    let later = json!({ "durable_name": "later", "ack_policy": "explicit" });
+    context
+        .connection
+        .create_consumer(STREAM, &later)
+        .await
+        .unwrap();
+    for printed in [replace(&["--dry-run"]), replace(&[])] {
+        assert!(printed.contains("sequences 1001 to 1015"), "{printed}");
+        assert!(printed.contains("create them again: later\n"), "{printed}");
+    }
+}
+
 #[rstest]
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow"]

@@ -35,7 +35,7 @@ const LIMITED: [&str; 4] = [
 const ABSENT_CONSUMER: &str = "lifeboat-limit-check";
 
 impl RestorePlan {
-    /// Adds the obstacles of a replacement.
+    /// Adds the obstacles of a replacement, and notes about its cost.
     pub(super) async fn check_replacement(&mut self, target: &TargetAccount) {
         let Some(existing) = target.stream(&self.stream) else {
             return;
@@ -48,11 +48,37 @@ impl RestorePlan {
             return;
         }
         let way_back = Self::way_back(existing, target).await;
+        self.note_what_is_undone(existing, &way_back.consumers);
         if !way_back.obstacles.is_empty() {
             self.obstacles.push(format!(
                 "the existing stream could not be put back if the restore fails ({}); to restore anyway, back it up \
                  and delete it first",
                 way_back.obstacles.join("; ")
+            ));
+        }
+    }
+
+    /// Names what the existing stream has gained since the backup. The stream can be healthy, and replaced by mistake.
+    fn note_what_is_undone(&mut self, existing: &StreamInfo, consumers: &[Consumer]) {
+        let state = &existing.state;
+        if state.messages > 0 && state.last_seq > self.last_sequence {
+            let first = state.first_seq.max(self.last_sequence + 1);
+            self.notes.push(format!(
+                "the existing stream is ahead of the backup; the replacement leaves its sequences {first} to {} only in \
+                 the directory where that stream is saved",
+                state.last_seq
+            ));
+        }
+        let restored = BTreeSet::from_iter(self.consumers.iter().map(|consumer| &consumer.name));
+        let deleted: Vec<_> = consumers
+            .iter()
+            .filter(|consumer| consumer.is_durable() && !restored.contains(&consumer.name))
+            .map(|consumer| consumer.name.as_str())
+            .collect();
+        if !deleted.is_empty() {
+            self.notes.push(format!(
+                "the replacement deletes the durable consumers that the backup lacks, so create them again: {}",
+                deleted.join(", ")
             ));
         }
     }
