@@ -34,6 +34,7 @@ pub(super) struct Source {
 /// A point that was exported.
 pub(super) struct Exported {
     location: String,
+    moment: Option<Moment>,
     point: Point,
     pub(super) export: Export,
 }
@@ -167,13 +168,20 @@ impl Exported {
         let export = Box::pin(repository.export(&point, names, target, &options)).await?;
         Ok(Self {
             location,
+            moment: from.at,
             point,
             export,
         })
     }
 
     pub(super) fn text(&self) -> String {
-        moments_text(&self.location, &self.point, &self.export.streams)
+        // That choice has the number of the newest point, although its streams come from earlier ones.
+        let choice = if self.moment == Some(Moment::LastGood) {
+            String::from("last good state")
+        } else {
+            format!("point {}", self.point.number)
+        };
+        moments_text(&self.location, &choice, &self.export.streams)
     }
 
     pub(super) fn json(&self) -> Value {

@@ -115,10 +115,10 @@ pub(crate) fn round_text(round: &Round) -> String {
 /// Says which moment each stream of a point gets.
 pub(crate) fn moments_text(
     location: &str,
-    point: &Point,
+    choice: &str,
     streams: &BTreeMap<String, StreamAtPoint>,
 ) -> String {
-    let mut lines = vec![format!("point {} of {location}:", point.number)];
+    let mut lines = vec![format!("{choice} of {location}:")];
     lines.extend(streams.iter().map(|(name, stream)| {
         let (at, messages) = (time_text(stream.at), count(stream.messages, "message"));
         format!(
