@@ -139,6 +139,13 @@ fn each_mistake_gets_one_error_whatever_else_is_wrong() {
     "write `[[step]]` before `heal`"
 )]
 #[case::open_brace("wipe = false }", "wipe = false", "a bracket above it is still open")]
+#[case::action(
+    "run = \"1s\"",
+    "action = \"kill\"\nnode = \"n1\"",
+    "did you mean `kill`?"
+)]
+#[case::unnamed(", as = \"victim\"", "", "`as = \"victim\"` in an earlier step")]
+#[case::pasted("nodes = 4", "nodes\u{a0}= 4", "invisible character U+00A0")]
 #[case::yaml("nodes = 4", "nodes: 4", "4:1: this line is not valid TOML")]
 #[case::single_brackets("[[step]]", "[step]", "12:1: this table exists already")]
 #[case::no_expectation("[expect]\nlost = \"after-backup\"", "", "`[expect]` with `lost = ")]

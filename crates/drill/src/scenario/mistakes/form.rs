@@ -105,7 +105,8 @@ impl FormCheck {
             return self.report(span, wording::empty_step());
         };
         let Some(action) = shape.field(first.get_ref()) else {
-            return self.report(first.span(), wording::unknown_step(first.get_ref(), shape));
+            let message = wording::unknown_step(first.get_ref(), step[*first].get_ref(), shape);
+            return self.report(first.span(), message);
         };
         for key in others {
             self.report(key.span(), wording::second_key(action, key.get_ref()));

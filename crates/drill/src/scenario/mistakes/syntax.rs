@@ -89,6 +89,14 @@ fn line_at(text: &str, offset: usize) -> Range<usize> {
 }
 
 fn describe(error: &Error, line: &str) -> String {
+    let is_odd_space =
+        |character: &char| character.is_whitespace() && !matches!(character, ' ' | '\t');
+    if let Some(space) = line.trim_end_matches('\r').chars().find(is_odd_space) {
+        let code = u32::from(space);
+        return format!(
+            "this line has the invisible character U+{code:04X}; use plain spaces and line breaks"
+        );
+    }
     let is_header = line.trim_start().starts_with('[');
     let is_repeated = error.message().starts_with("duplicate key");
     String::from(match (is_header, is_repeated) {

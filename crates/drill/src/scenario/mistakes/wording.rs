@@ -8,7 +8,7 @@ use super::example::{assignment, inline_table, written};
 use crate::spec::CONFIG_FIELDS;
 
 /// The words of other tools, and ours.
-const SYNONYMS: [(&str, &str); 14] = [
+const SYNONYMS: [(&str, &str); 15] = [
     ("command", "exec"),
     ("count", "messages"),
     ("crash", "kill"),
@@ -19,6 +19,7 @@ const SYNONYMS: [(&str, &str); 14] = [
     ("remove_peer", "peer_remove"),
     ("restart", "start"),
     ("script", "exec"),
+    ("servers", "nodes"),
     ("shell", "exec"),
     ("sleep", "run"),
     ("timeout", "within"),
@@ -163,8 +164,10 @@ pub(super) fn empty_step() -> String {
     String::from("this step is empty; add, for example, `kill = \"n1\"`")
 }
 
-pub(super) fn unknown_step(key: &str, steps: &Shape) -> String {
-    let advice = match meant_field(key, steps.fields().iter()) {
+pub(super) fn unknown_step(key: &str, value: &DeValue<'_>, steps: &Shape) -> String {
+    // Other tools name the step in a value: `action = "kill"`.
+    let named = value.as_str().and_then(|name| steps.field(name));
+    let advice = match named.or_else(|| meant_field(key, steps.fields().iter())) {
         Some(step) => format!(
             "did you mean `{}`? For example, {}",
             step.name,

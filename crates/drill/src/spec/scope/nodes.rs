@@ -77,7 +77,7 @@ impl Scope {
                     return Ok(());
                 }
                 Err(at.error(format!(
-                    "unknown node `{name}`; expected one of {}, or a role such as `leader of STREAM`{}",
+                    "unknown node `{name}`; expected one of {}, a role such as `leader of STREAM`, or `as = \"{name}\"` in an earlier step{}",
                     known.join(", "),
                     did_you_mean(name, &known)
                 )))
