@@ -42,7 +42,7 @@ pub(crate) fn salvage_text(report: &SalvageReport, is_dry_run: bool) -> String {
     }
     for account in accounts {
         lines.push(format!(
-            "next: lifeboat restore account {} --dry-run",
+            "next: lifeboat restore account {} --if-exists skip --dry-run",
             quote_path(account)
         ));
     }
