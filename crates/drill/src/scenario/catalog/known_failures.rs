@@ -155,9 +155,9 @@ because = "a defect"
     #[test]
     fn invalid_bounds_are_rejected_with_their_line() {
         for (keys, expected) in [
-            ("max_lost = -1", "use a number of messages"),
+            ("max_lost = -1", "for example, `max_lost = \"10%\"`"),
             ("max_lost = \"101%\"", "use a number of messages"),
-            ("max_lost = 0.5", "use a number of messages"),
+            ("max_lost = 0.5", "for example, `max_lost = \"10%\"`"),
             (
                 "max_lost = 5\nfindings = [\"damaged\"]",
                 "add `lost-prefix`",
