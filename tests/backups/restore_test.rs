@@ -398,7 +398,7 @@ async fn live_system_is_tested_without_changes() {
     let backups = lifeboat.home.path().join("backups");
     let kept = backups.join("kept");
     assert!(kept.join(STREAM).join("lifeboat.json").exists());
-    let error = test_backup(&lifeboat, &backups, &[]).expect_code(13).stderr;
+    let error = test_backup(&lifeboat, &backups, &[]).expect_code(2).stderr;
     let newest = format!("the newest backup in it is {}", kept.display());
     assert!(error.contains(&newest), "{error}");
 
