@@ -85,7 +85,8 @@ async fn names_the_surviving_copies_that_are_harmed(
     let all = ["restore", "account", account, "--dry-run", "--json"];
     let all = context.call(&[&all[..], &replace].concat());
     for stream in all.expect_code(0).json()["streams"].as_array().unwrap() {
-        expect(&texts(stream, "notes"), &[]);
+        let note = (stream["stream"] != "IDLE").then_some("is ahead of the backup");
+        expect(&texts(stream, "notes"), note.as_slice());
     }
 
     context.delete_stream(STREAM).await;
