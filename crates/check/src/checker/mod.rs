@@ -6,6 +6,7 @@
 mod apps;
 mod checks;
 mod coverage;
+mod draft;
 mod finding;
 mod history_file;
 mod index;

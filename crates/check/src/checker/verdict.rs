@@ -12,7 +12,8 @@ use serde::{Deserialize, Serialize};
 
 use super::apps::AppMetrics;
 use super::coverage::Coverage;
-use super::finding::{CheckReport, Finding, FindingKind};
+use super::draft::{Draft, DraftFinding};
+use super::finding::{CheckReport, FindingKind};
 use super::index::HistoryIndex;
 use super::metrics::RecoveryMetrics;
 use super::rules::Rules;
@@ -52,17 +53,17 @@ pub fn check(rules: &Rules, events: &[TimedEvent]) -> CheckReport {
 
 /// Checks and measures a drill.
 pub fn judge(model: &Model<'_>) -> Checked {
-    let mut report = CheckReport::new();
+    let mut report = Draft::default();
     check_steps(model.index.events, &mut report);
     check_scope(model, &mut report);
     checks::check(model, &mut report);
     let apps = apps::check(model, &mut report);
     let recovery = Some(metrics::check(model, &mut report));
-    let mut findings = report.findings.iter();
-    if findings.any(|finding| finding.kind == FindingKind::NotRun) {
+    if model.index.has_ended_early() {
         ignore_liveness(model.rules.lost, &mut report.findings);
     }
     let coverage = coverage::check(model, &mut report);
+    report.sort();
     (
         report.finish(),
         Details {
@@ -74,10 +75,10 @@ pub fn judge(model: &Model<'_>) -> Checked {
 }
 
 /// Mentions what the drill does not judge. If that is all streams, it shows nothing.
-fn check_scope(model: &Model<'_>, report: &mut CheckReport) {
+fn check_scope(model: &Model<'_>, report: &mut Draft) {
     let (rules, index) = (model.rules, model.index);
     for text in &index.out_of_scope {
-        report.mention(FindingKind::OutOfScope, (*text).to_owned());
+        report.drill().mention(FindingKind::OutOfScope, text);
     }
     let is_unjudged = |name: &String| {
         model
@@ -88,13 +89,13 @@ fn check_scope(model: &Model<'_>, report: &mut CheckReport) {
     let has_messages = published > 0 || !index.initial_ids.is_empty();
     let has_objects = |one: StreamCheck<'_>| one.stream.has_object_steps;
     if index.apps.events.is_empty() && rules.streams.is_empty() {
-        report.not_checked(String::from(
-            "the scenario has no stream, so no loss can be detected",
-        ));
+        report
+            .drill()
+            .not_checked("the scenario has no stream, so no loss can be detected");
     } else if !has_messages && rules.streams.keys().all(is_unjudged) {
-        report.not_checked(String::from(
-            "the messages of no stream can be checked, so no loss can be detected",
-        ));
+        report
+            .drill()
+            .not_checked("the messages of no stream can be checked, so no loss can be detected");
     } else if published < rules.min_acknowledged
         && index.initial_ids.is_empty()
         && !model
@@ -102,7 +103,7 @@ fn check_scope(model: &Model<'_>, report: &mut CheckReport) {
             .any(|one| one.needs_messages() || has_objects(one))
         && !index.apps.events.is_empty()
     {
-        report.not_checked(format!(
+        report.drill().not_checked(&format!(
             "the streams acknowledged only {} in all; the drill needs at least {}",
             count(published, "message"),
             rules.min_acknowledged
@@ -112,7 +113,7 @@ fn check_scope(model: &Model<'_>, report: &mut CheckReport) {
 
 /// Makes findings that do not concern safety inconclusive. If a step did not run, the cluster may not have reached
 /// the state that the scenario expects, but safety violations are still failures.
-fn ignore_liveness(lost: LossScope, findings: &mut [Finding]) {
+fn ignore_liveness(lost: LossScope, findings: &mut [DraftFinding]) {
     for finding in findings {
         let is_safety = match finding.kind.safety() {
             Safety::Always => true,
@@ -126,7 +127,7 @@ fn ignore_liveness(lost: LossScope, findings: &mut [Finding]) {
 }
 
 /// Adds findings for steps that failed or did not run, and for servers that panicked or hung.
-fn check_steps(events: &[TimedEvent], report: &mut CheckReport) {
+fn check_steps(events: &[TimedEvent], report: &mut Draft) {
     let mut running = None;
     for timed in events {
         if let Event::StepStarted { text, .. } = &timed.event {
@@ -136,22 +137,28 @@ fn check_steps(events: &[TimedEvent], report: &mut CheckReport) {
             match result {
                 StepResult::Done | StepResult::Withdrawn { .. } => {}
                 StepResult::Failed { reason } => {
-                    report.fail(FindingKind::StepFailed, format!("{step}: {reason}"));
+                    report
+                        .drill()
+                        .fail(FindingKind::StepFailed, &format!("{step}: {reason}"));
                 }
-                StepResult::NotRun { reason } => report.not_run(format!("{step}: {reason}")),
+                StepResult::NotRun { reason } => {
+                    report.drill().not_run(&format!("{step}: {reason}"))
+                }
             }
         } else if let Event::ServerPanicked { node, text } = &timed.event {
             let text = format!("the server on {node} exited with a panic: {text}");
-            report.fail(FindingKind::ServerPanicked, text);
+            report.drill().fail(FindingKind::ServerPanicked, &text);
         } else if let Event::ServerHung { node, seconds } = &timed.event {
             let text =
                 format!("the server on {node} hung: a request waited {seconds} s for a lock");
-            report.fail(FindingKind::ServerHung, text);
+            report.drill().fail(FindingKind::ServerHung, &text);
         } else if let Event::DrillAborted { reason } = &timed.event {
-            report.not_run(reason.clone());
+            report.drill().not_run(reason);
         }
     }
     if let Some(step) = running {
-        report.not_run(format!("{step}: the step did not finish"));
+        report
+            .drill()
+            .not_run(&format!("{step}: the step did not finish"));
     }
 }

@@ -170,16 +170,10 @@ fn resumption(app: &AppCheck<'_>, operations: &[(u64, u64)]) -> (Option<f64>, Op
 fn lost_ranges(app: &str, model: &Model<'_>) -> Vec<LostRange> {
     let mut ranges: Vec<LostRange> = Vec::new();
     for check in model.streams() {
-        let mut lost = check
-            .absences()
-            .filter(|(.., reason)| reason.is_loss())
-            .peekable();
         // Why the previous message of the application is lost.
         let mut previous = None;
-        for (order, message) in check.stream.acknowledged.iter().enumerate() {
-            let reason = lost
-                .next_if(|(own, ..)| *own == order)
-                .map(|(.., reason)| reason);
+        for (message, fate) in check.fates() {
+            let reason = fate.reason().filter(|_| fate.is_loss());
             if message.app().is_none_or(|(own, _)| own != app) {
                 continue;
             }

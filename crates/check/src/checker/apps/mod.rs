@@ -9,12 +9,12 @@ pub use activity::{Activity, SilentConsumer};
 pub use metrics::{AppMetrics, LostRange};
 pub(crate) use resumption::{AppCheck, last_disruption};
 
-use super::finding::CheckReport;
+use super::draft::{Draft, Part};
 use super::state::Model;
 
-pub(crate) fn check(model: &Model<'_>, report: &mut CheckReport) -> Vec<AppMetrics> {
+pub(crate) fn check(model: &Model<'_>, report: &mut Draft) -> Vec<AppMetrics> {
     let apps = AppCheck::all(model.index).map(|app| {
-        app.check(report);
+        app.check(&mut report.about(Part::App(app.name.to_owned())));
         let metrics = AppMetrics::of(&app, model);
         report.metrics.acknowledged += metrics.acknowledged;
         report.metrics.rejected += metrics.rejected;

@@ -6,7 +6,8 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::activity::Activity;
-use crate::checker::finding::{CheckReport, FindingKind};
+use crate::checker::draft::Subject;
+use crate::checker::finding::FindingKind;
 use crate::checker::index::{HistoryIndex, LAG_US};
 use crate::history::{AppEvent, AppPublish, Backlog, Event, OutsideOperation, PublishOutcome};
 use crate::model::matches as matches_subject;
@@ -50,8 +51,8 @@ impl<'a> AppCheck<'a> {
         })
     }
 
-    pub(crate) fn check(&self, report: &mut CheckReport) {
-        let (name, activity) = (self.name, &self.activity);
+    pub(crate) fn check(&self, out: &mut Subject<'_>) {
+        let activity = &self.activity;
         let (mut exits, mut gaps) = (Vec::new(), BTreeSet::new());
         for (_, event) in self.events {
             if let AppEvent::Exited { reason } = event {
@@ -61,51 +62,46 @@ impl<'a> AppCheck<'a> {
             }
         }
         if let Some(reason) = exits.first() {
-            let text = format!("app {name}: it was not stopped, but {reason}");
-            report.fail(FindingKind::AppExited, text);
+            let text = format!("it was not stopped, but {reason}");
+            out.fail(FindingKind::AppExited, &text);
         }
         for reason in &gaps {
-            report.not_checked(format!("app {name}: {reason}"));
+            out.not_checked(reason);
         }
         if !exits.is_empty() || !gaps.is_empty() || activity.is_guest() {
             return;
         }
         if activity.connections == 0 {
-            report.not_checked(format!("app {name}: it never connected to $NATS_URL"));
+            out.not_checked("it never connected to $NATS_URL");
         } else if activity.acknowledged + activity.delivered == 0 {
             let failure = self.last_failure().map(|why| format!(" ({why})"));
-            report.not_checked(format!(
-                "app {name}: no stream acknowledged a message of it, and no consumer delivered one to it{}",
+            out.not_checked(&format!(
+                "no stream acknowledged a message of it, and no consumer delivered one to it{}",
                 failure.unwrap_or_default()
             ));
         } else if activity.is_running {
             match activity.awaited_us {
-                Some(awaited_us) => self.check_end(awaited_us, report),
-                None => report.not_checked(format!(
-                    "app {name}: the drill ended before it could show that it works"
-                )),
+                Some(awaited_us) => self.check_end(awaited_us, out),
+                None => out.not_checked("the drill ended before it could show that it works"),
             }
         }
     }
 
-    fn check_end(&self, awaited_us: u64, report: &mut CheckReport) {
+    fn check_end(&self, awaited_us: u64, out: &mut Subject<'_>) {
         let waited = Duration::from_micros(self.end_us.saturating_sub(awaited_us));
-        let stalled = |report: &mut CheckReport, what: String| {
-            let text = format!(
-                "app {}: {waited:.1?} after the last step, {what}",
-                self.name
-            );
-            report.fail(FindingKind::AppStalled, text);
+        let stalled = |out: &mut Subject<'_>, what: String| {
+            let text = format!("{waited:.1?} after the last step, {what}");
+            out.fail(FindingKind::AppStalled, &text);
         };
         if self.activity.owes_connection() {
-            return stalled(report, String::from("it had not reconnected"));
+            return stalled(out, String::from("it had not reconnected"));
         }
         if self.activity.owes_publish() && !self.may_wait_for_input() {
             let hint = "if it publishes only now and then, set `publishes = false`";
             let why = self.last_failure().unwrap_or_else(|| hint.to_owned());
-            stalled(report, format!("it had not published again ({why})"));
+            stalled(out, format!("it had not published again ({why})"));
         }
-        let findings = report.findings.len();
+        let mut is_silence_explained = false;
         for consumer in self.activity.silent_consumers() {
             let (stream, name) = (consumer.name.stream.as_str(), &consumer.name.name);
             let index = self.index.streams.get(stream);
@@ -124,23 +120,20 @@ impl<'a> AppCheck<'a> {
                 ),
                 Some(Backlog::Missing) => String::from("no longer exists"),
                 Some(Backlog::Unknown(reason)) => {
-                    report.not_checked(format!(
-                        "app {}: it received nothing from consumer {name} of {stream}, whose state is unknown: {reason}",
-                        self.name
-                    ));
+                    is_silence_explained = true;
+                    out.not_checked(&format!(
+                        "it received nothing from consumer {name} of {stream}, whose state is unknown: {reason}"));
                     continue;
                 }
             };
             let what = format!("it had not consumed again: consumer {name} of {stream} {state}");
-            stalled(report, what);
+            stalled(out, what);
+            is_silence_explained = true;
         }
         let is_unproven = self.activity.last_delivery_us <= self.disrupted_us;
-        if self.activity.consumes() && is_unproven && report.findings.len() == findings {
-            report.not_checked(format!(
-                "app {}: it received nothing after the last fault or restore, and no consumer had messages for it; \
-                 publish some afterwards, or set `consumes = false`",
-                self.name
-            ));
+        if self.activity.consumes() && is_unproven && !is_silence_explained {
+            out.not_checked("it received nothing after the last fault or restore, and no consumer had messages for it; \
+                 publish some afterwards, or set `consumes = false`");
         }
     }
 

@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
+use crate::checker::draft::Draft;
 use crate::checker::{
-    CheckReport, HistoryIndex, Model, Reason, Rules, StreamRules, check, coverage, recovery_span,
+    HistoryIndex, Model, Reason, Rules, StreamRules, check, coverage, recovery_span,
 };
 use crate::history::{Event, LossScope, TimedEvent};
 use crate::model::StreamSource;
@@ -622,7 +623,7 @@ impl Run {
             rules(LossScope::AfterBackup, config),
             HistoryIndex::new(&run.0),
         );
-        let parts = coverage::check(&Model::new(&rules, &index), &mut CheckReport::new());
+        let parts = coverage::check(&Model::new(&rules, &index), &mut Draft::default());
         assert!(!parts[0].absent.contains_key(&Reason::Lost), "{parts:?}");
         !parts[0].unchecked.is_empty()
     }
@@ -867,7 +868,7 @@ impl Run {
             rules(LossScope::AfterBackup, &Value::Null),
             HistoryIndex::new(&run.0),
         );
-        let parts = coverage::check(&Model::new(&rules, &index), &mut CheckReport::new());
+        let parts = coverage::check(&Model::new(&rules, &index), &mut Draft::default());
         parts.into_iter().flat_map(|part| part.unchecked).collect()
     }
 
@@ -1020,7 +1021,7 @@ fn repeats_above_an_open_message_are_not_checked() {
         rules(LossScope::AfterBackup, &Value::Null),
         HistoryIndex::new(&run.0),
     );
-    let parts = coverage::check(&Model::new(&rules, &index), &mut CheckReport::new());
+    let parts = coverage::check(&Model::new(&rules, &index), &mut Draft::default());
     assert!(
         parts[1].unchecked[0].starts_with("1 repeat of"),
         "{parts:?}"

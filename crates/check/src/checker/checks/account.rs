@@ -6,8 +6,8 @@
 //! loss, unless a promoted mirror replaces that stream.
 
 use super::configuration::{consumer_changes, stream_changes};
-use super::subject::Subject;
-use crate::checker::finding::{CheckReport, FindingKind};
+use crate::checker::draft::{Draft, Subject};
+use crate::checker::finding::FindingKind;
 use crate::checker::index::{AccountIndex, Config, HistoryIndex};
 use crate::history::{
     ConsumerState, IntendedConsumer, IntendedStream, Lookup, Presence, ProbeOutcome,
@@ -21,7 +21,7 @@ const MAX_NAMES: usize = 10;
 const MISSING: &str = "it no longer exists, according to the servers";
 const UNDELETED: &str = "it should stay deleted, but it exists";
 
-pub(super) fn check(index: &HistoryIndex<'_>, report: &mut CheckReport) {
+pub(super) fn check(index: &HistoryIndex<'_>, report: &mut Draft) {
     for stream in index.streams.values() {
         let (account, out) = (&stream.account, &mut Subject::stream(report, stream.name));
         let (Some(intended), Some(found)) = (account.intended, account.found) else {
@@ -125,7 +125,7 @@ fn skipped_backlog(state: &ConsumerState, intended: &IntendedConsumer) -> Option
     })
 }
 
-fn mention_undeclared(streams: &[String], report: &mut CheckReport) {
+fn mention_undeclared(streams: &[String], report: &mut Draft) {
     if streams.is_empty() {
         return;
     }
@@ -134,5 +134,5 @@ fn mention_undeclared(streams: &[String], report: &mut CheckReport) {
     let names: Vec<_> = shown.chain(more).collect();
     let (all, names) = (count(streams.len() as u64, "stream"), names.join(", "));
     let text = format!("the account also has {all} that the scenario does not declare: {names}");
-    report.mention(FindingKind::Undeclared, text);
+    report.drill().mention(FindingKind::Undeclared, &text);
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::subject::Subject;
+use crate::checker::draft::Subject;
 use crate::checker::finding::FindingKind;
 use crate::checker::index::AckedMessage;
 use crate::checker::state::StreamCheck;
@@ -61,6 +61,6 @@ impl StreamCheck<'_> {
             return false;
         };
         let message = AckedMessage::at((sent.event, sent.at_us), id, sent.subject, sequence);
-        self.deletion_of(&message).is_some() || self.removal_of(&message).is_some()
+        self.deletion_of(&message).is_some() || self.may_remove(&message)
     }
 }

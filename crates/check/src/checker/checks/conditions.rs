@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use super::replicas::name_of;
-use super::subject::Subject;
+use crate::checker::draft::Subject;
 use crate::checker::finding::FindingKind;
 use crate::checker::index::{AckedMessage, Condition};
 use crate::checker::state::{ExpectedState, StreamCheck};

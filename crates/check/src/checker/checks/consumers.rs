@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use super::replicas::name_of;
-use super::subject::Subject;
+use crate::checker::draft::Subject;
 use crate::checker::finding::FindingKind;
 use crate::checker::index::{AckedMessage, EventNumber, Key};
 use crate::checker::state::{Consumer, Repeat, StreamCheck};

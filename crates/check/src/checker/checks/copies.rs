@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use super::subject::Subject;
+use crate::checker::draft::Subject;
 use crate::checker::finding::FindingKind;
 use crate::checker::index::{EventNumber, StreamIndex};
 use crate::checker::state::StreamCheck;

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use super::subject::Subject;
+use crate::checker::draft::Subject;
 use crate::checker::index::{AckedMessage, EventNumber, RestoreEvidence};
 use crate::checker::state::{Consumer, EarlierRecovery, ExpectedState, StreamCheck, Write};
 use crate::history::{ConsumerState, OBSERVED};
@@ -52,10 +52,14 @@ impl<'a> StreamCheck<'a> {
             return false;
         };
         let (until, next) = (recovery.until(), recovery.next);
-        let is_gone =
-            |from: EventNumber, to| stream.gone.iter().any(|one| (from..=to).contains(one));
-        let Some((events, inventory)) = recovery.inventory else {
-            let mut seen = stream.inventories.iter().map(|(events, _)| events.start);
+        let is_gone = |from: EventNumber, to| {
+            stream
+                .timeline
+                .absences()
+                .any(|event| (from..=to).contains(&event))
+        };
+        let Some(listing) = recovery.listing else {
+            let mut seen = stream.timeline.listings().map(|listing| listing.requested);
             let since = seen.rfind(|event| *event < until).unwrap_or(0);
             let since = since.max(backup.event);
             let is_restored = stream.restores.iter().any(|one| {
@@ -64,9 +68,10 @@ impl<'a> StreamCheck<'a> {
             });
             return recovery.disaster.is_some() && !is_restored && is_gone(since, end);
         };
+        let inventory = listing.inventory;
         let is_due = recovery.is_own
             || recovery.disaster.is_some()
-            || is_gone(events.end, next.end.unwrap_or(next.start));
+            || is_gone(listing.received, next.end.unwrap_or(next.start));
         let saved = self.saved_at(backup.event);
         let last = saved.clone().map(|one| one.sequence).max().unwrap_or(0);
         let mut new = (stream.acknowledged.iter()).filter(|one| {
@@ -90,7 +95,7 @@ impl<'a> StreamCheck<'a> {
         consumer: &Consumer<'a>,
         state: &ConsumerState,
     ) -> Option<String> {
-        let (_, inventory) = recovery.inventory?;
+        let inventory = recovery.listing?.inventory;
         let backup = self.stream.backups.get(recovery.restore.backup)?;
         let stored = self.saved_at(backup.event).filter(|one| {
             (state.first_sequence..=inventory.last_sequence).contains(&one.sequence)

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::subject::Subject;
-use crate::checker::finding::{CheckReport, FindingKind};
+use crate::checker::draft::{Draft, Subject};
+use crate::checker::finding::FindingKind;
 use crate::checker::index::{AckedMessage, EventNumber};
 use crate::checker::state::{ExpectedState, Model, StreamCheck};
 use crate::history::{BucketValue, Event};
@@ -20,7 +20,7 @@ struct BucketRead<'a> {
 }
 
 /// Checks every read of a bucket.
-pub(super) fn check_reads(model: &Model<'_>, report: &mut CheckReport) {
+pub(super) fn check_reads(model: &Model<'_>, report: &mut Draft) {
     let mut starts = BTreeMap::new();
     for (number, timed) in model.index.events.iter().enumerate() {
         if let Event::BucketReadStarted { stream } = &timed.event {

@@ -3,11 +3,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::subject::Subject;
+use crate::checker::draft::Subject;
+use crate::checker::finding::FindingKind;
 use crate::checker::finding::FindingKind::Unexpected;
-use crate::checker::finding::{CheckReport, FindingKind};
 use crate::checker::index::{AckedMessage, Client, Key, StreamIndex};
-use crate::checker::state::{ExpectedState, Reason, StreamCheck};
+use crate::checker::state::{Doubt, ExpectedState, Fate, Loss, StreamCheck, loss_kinds};
 use lifeboat_archive::model::count;
 
 pub(super) const ACKED: &str = "acknowledged message";
@@ -16,17 +16,8 @@ impl<'a> StreamCheck<'a> {
     pub(super) fn check_message_loss(&self, out: &mut Subject<'_>) {
         let (mut of_workload, mut initial, mut of_apps) =
             (Vec::new(), Vec::new(), BTreeMap::<_, Vec<_>>::new());
-        for (_, message, reason) in self.absences() {
-            let metrics = &mut out.report.metrics;
-            *match reason {
-                Reason::Lost | Reason::ExpectedLoss => &mut metrics.lost,
-                Reason::Deleted => &mut metrics.removed,
-                Reason::Replaced | Reason::Evicted | Reason::Expired | Reason::Consumed => {
-                    &mut metrics.evicted
-                }
-            } += 1;
+        for message in self.messages_with(Fate::is_violation) {
             match message.client {
-                _ if reason != Reason::Lost => {}
                 Client::Workload => of_workload.push(message),
                 Client::Initial { .. } => initial.push(message),
                 Client::App(app, _) => of_apps.entry(app).or_default().push(message),
@@ -48,7 +39,23 @@ impl<'a> StreamCheck<'a> {
             let range = range_of(&initial);
             format!("no replica stores {all} of the backup with which it started{range}")
         });
+        self.report_doubts(out);
         self.check_present(out);
+    }
+
+    fn report_doubts(&self, out: &mut Subject<'_>) {
+        let described = |doubt| {
+            let messages = Vec::from_iter(self.messages_with(|fate| fate == Fate::Unknown(doubt)));
+            (!messages.is_empty()).then(|| describe(ACKED, &messages))
+        };
+        if let Some(messages) = described(Doubt::MajorityUnread) {
+            out.not_checked(&format!(
+                "no replica stores {messages}, but a majority of its replicas was not read"
+            ));
+        }
+        if let Some(messages) = described(Doubt::ReportedAbsent) {
+            out.not_checked(&format!("servers reported that it lacked {messages} before anything had removed them; finish the drill before you clean up"));
+        }
     }
 
     fn report_loss(
@@ -68,26 +75,13 @@ impl<'a> StreamCheck<'a> {
         if self.stream_rules.replicas == 1 && storage.is_some_and(|kind| kind == "memory") {
             text.push_str("; its only replica is in memory, which a restart clears");
         }
-        if matches!(kind, FindingKind::LostSuffix | FindingKind::AppLost)
-            && self.has_unread_majority(out.report)
+        if lost
+            .iter()
+            .all(|message| self.fate(message) == Fate::Lost(Loss::BeforeRemoval))
         {
-            out.report.metrics.lost -= lost.len() as u64;
-            out.not_checked(&format!(
-                "{text}, but a majority of its replicas was not read"
-            ));
-        } else {
-            out.fail(kind, &text);
+            text.push_str("; they were gone before anything had removed them");
         }
-    }
-
-    /// Whether the drill ended early, while the replicas that it could not read were enough to acknowledge a message.
-    fn has_unread_majority(&self, report: &CheckReport) -> bool {
-        let replicas = self.stream.replicas.values();
-        let read = replicas.filter(|replica| replica.is_complete || replica.reported.is_some());
-        let expected = self.stream_rules.replicas;
-        !self.stream.is_missing
-            && expected.saturating_sub(read.count()) > expected / 2
-            && (report.findings.iter()).any(|finding| finding.kind == FindingKind::NotRun)
+        out.fail(kind, &text);
     }
 
     /// Checks messages that at least one replica stores: the others store them too, unless they should be missing.
@@ -112,7 +106,7 @@ impl<'a> StreamCheck<'a> {
             let keys = replica.messages.iter().map(|one| self.key_of(one));
             let keys: BTreeSet<_> = keys.collect();
             let mut missing: Vec<_> = others.iter().map(|(message, _)| *message).collect();
-            missing.retain(|one| !keys.contains(&one.key) && self.removal_of(one).is_none());
+            missing.retain(|one| !keys.contains(&one.key) && !self.may_remove(one));
             out.fail_for(FindingKind::ReplicaIncomplete, &missing, ACKED, |all, _| {
                 let range = range_of(&missing);
                 format!("the replica on {node} lacks {all}{range} that other replicas store")
@@ -128,33 +122,6 @@ impl<'a> StreamCheck<'a> {
             });
         }
     }
-}
-
-/// Returns a function that classifies lost messages by where they are missing: before all stored messages, after
-/// them, or in between. Each kind of loss has its typical causes.
-pub(crate) fn loss_kinds<'a>(
-    stream: &StreamIndex<'a>,
-    is_stored: impl Fn(Key<'a>) -> bool,
-) -> Box<dyn Fn(&AckedMessage<'_>) -> FindingKind> {
-    let acknowledged = (stream.acknowledged.iter()).filter(|one| !one.is_initial());
-    let mut stored = acknowledged.filter(|message| is_stored(message.key));
-    let lowest = stored.clone().map(|message| message.sequence).min();
-    let highest = stored.clone().map(|message| message.sequence).max();
-    let first = stored.next().map(|message| message.acked_event);
-    let last = stored.next_back().map(|message| message.acked_event);
-    let last = last.or(first);
-    Box::new(move |message| match (first, last) {
-        (Some(first), _) if message.acked_event < first => FindingKind::LostPrefix,
-        // Acknowledgements of concurrent publishes arrive in any order.
-        (Some(first), _) if message.sent_event < first && Some(message.sequence) < lowest => {
-            FindingKind::LostPrefix
-        }
-        (_, Some(last)) if message.acked_event < last => FindingKind::LostMiddle,
-        (_, Some(last)) if message.sent_event < last && Some(message.sequence) < highest => {
-            FindingKind::LostMiddle
-        }
-        _ => FindingKind::LostSuffix,
-    })
 }
 
 /// Groups lost messages by where they are missing.

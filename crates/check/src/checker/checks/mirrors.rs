@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 
 use super::message_loss::{ACKED, describe, group_by_loss_kind};
 use super::replicas::{Violation, change_of};
-use super::subject::Subject;
+use crate::checker::draft::Subject;
 use crate::checker::finding::FindingKind;
-use crate::checker::index::{AckedMessage, Client, EventNumber, Key, SentMessage};
-use crate::checker::state::{CopyLimits, StreamCheck};
+use crate::checker::index::{Client, EventNumber, Key, SentMessage};
+use crate::checker::state::{CopyFate, StreamCheck};
 use crate::model::StreamSource;
 use lifeboat_archive::model::{Fingerprint, RetentionPolicy, count};
 
@@ -54,8 +54,13 @@ impl<'a> StreamCheck<'a> {
         self.compare_with_upstreams(out);
         self.check_delivered_are_stored(out);
         self.check_purged(out);
-        if self.stream.promotion.is_none() && self.stream.copied_after.is_none() {
-            self.check_only_copies(out);
+        let lost = Vec::from_iter(self.lost_copies());
+        if !lost.is_empty() {
+            let messages = describe("message", &lost);
+            let text = format!(
+                "it has lost at least {messages} that it had copied, and that no other stream stores any more"
+            );
+            out.fail(FindingKind::LostPrefix, &text);
         }
     }
 
@@ -143,26 +148,27 @@ impl<'a> StreamCheck<'a> {
                 ));
                 continue;
             }
-            let is_stored = |message: &&AckedMessage<'_>| self.state.stored.contains(&message.key);
-            let acknowledged = upstream.acknowledged.iter().filter(|one| match one.client {
+            let copies = self.copies().filter(|copy| copy.upstream == upstream.name);
+            let copies = copies.filter(|copy| match copy.original.client {
                 Client::Workload => true,
                 // A source has other sequences, so only the payload identifies a message.
-                Client::App(..) => !self.is_sourced() || upstream.payload_of(one).is_some(),
+                Client::App(..) => {
+                    !self.is_sourced() || upstream.payload_of(copy.original).is_some()
+                }
                 Client::Initial { .. } => false,
             });
-            let (expected, lost): (Vec<_>, Vec<_>) =
-                acknowledged.partition(|message| origin.state.stored.contains(&message.key));
+            let (expected, gone): (Vec<_>, Vec<_>) =
+                copies.partition(|copy| origin.state.stored.contains(&copy.original.key));
             compared += expected.len() as u64;
             // What a promoted mirror stores itself was never upstream.
             if self.stream.promotion.is_none() {
-                out.report.metrics.ahead += lost.into_iter().filter(is_stored).count() as u64;
+                let ahead = gone.iter().filter(|copy| copy.fate == CopyFate::Stored);
+                out.report.metrics.ahead += ahead.count() as u64;
             }
-            let limits = CopyLimits::new(*self, upstream);
-            let missing = expected.into_iter().filter(|message| !is_stored(message));
-            let missing = missing.filter(|one| !self.subjects_here(upstream, one).is_empty());
-            let mut missing: Vec<_> = missing
-                .filter(|one| limits.removal_of(one).is_none())
-                .collect();
+            let missing = expected
+                .iter()
+                .filter(|copy| copy.fate == CopyFate::Lacking);
+            let mut missing: Vec<_> = missing.map(|copy| copy.original).collect();
             out.report.metrics.behind += missing.len() as u64;
             if let Some(promotion) = self.stream.promotion
                 && !self.stream.has_tail
@@ -228,12 +234,12 @@ impl<'a> StreamCheck<'a> {
             .filter(|one| !self.state.lives.is_rolled_back(one.event, EventNumber::MAX))
             .map(|one| (one.key, one))
             .collect();
-        let mut kept = BTreeMap::new();
-        for upstream in self.upstreams().filter(|_| !lost.is_empty()) {
-            let limits = CopyLimits::new(*self, upstream.stream);
-            let messages = upstream.stream.acknowledged.iter();
-            kept.extend(messages.map(|one| (one.key, limits.removal_of(one).is_none())));
-        }
+        let copies = self
+            .copies()
+            .filter(|copy| lost.contains_key(&copy.original.key));
+        let kept = BTreeMap::from_iter(
+            copies.map(|copy| (copy.original.key, copy.fate != CopyFate::Removed)),
+        );
         // Without an acknowledgement, the age of a message and its place in the upstream are unknown.
         let keeps_all = !self.stream_rules.retention.removes_messages();
         lost.retain(|key, _| {

@@ -15,20 +15,17 @@ mod removed;
 mod replicas;
 mod sequences;
 mod stored_messages;
-mod subject;
 mod workers;
 
 pub use account::consumer_violations;
 pub use configuration::stream_changes;
-pub(crate) use message_loss::loss_kinds;
 
-use crate::checker::finding::CheckReport;
+use crate::checker::draft::{Draft, Subject};
 use crate::checker::state::{Model, StreamCheck};
 use crate::model::{StreamSource, TestResult};
-use subject::Subject;
 
 /// Checks all streams and consumers.
-pub(crate) fn check(model: &Model<'_>, report: &mut CheckReport) {
+pub(crate) fn check(model: &Model<'_>, report: &mut Draft) {
     for name in (model.rules.streams.keys()).filter(|name| model.stream(name).is_none()) {
         Subject::stream(report, name)
             .not_checked("the history contains no message or replica of it");
@@ -61,7 +58,6 @@ fn check_stream(stream: &StreamCheck<'_>, out: &mut Subject<'_>) {
         stream.check_readability(out);
     }
     stream.check_message_loss(out);
-    stream.check_lost_before_removal(out);
     stream.check_earlier_restores(out);
     if source.upstreams().is_empty() {
         stream.check_published(out);

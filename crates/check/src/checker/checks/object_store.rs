@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::subject::Subject;
+use crate::checker::draft::Subject;
 use crate::checker::finding::FindingKind;
 use crate::checker::index::EventNumber;
 use crate::checker::state::{ExpectedState, Model, Write};

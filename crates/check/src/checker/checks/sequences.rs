@@ -3,10 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use super::subject::Subject;
+use crate::checker::draft::Subject;
 use crate::checker::finding::FindingKind;
 use crate::checker::index::AckedMessage;
-use crate::checker::state::{ExpectedState, StreamCheck};
+use crate::checker::state::{Doubt, ExpectedState, Fate, StreamCheck};
 use crate::history::ProbeOutcome;
 
 const PROBE: &str = "the probe message";
@@ -68,9 +68,10 @@ impl<'a> StreamCheck<'a> {
             |message: &AckedMessage<'a>| message.id == PROBE || self.is_kept(message.key);
         let is_lost = |message: &AckedMessage<'a>| {
             self.state.lives.state(message) != ExpectedState::Stored
-                || (!is_stored(message)
-                    && !self.stream.is_unread()
-                    && self.explain(message).is_loss())
+                || matches!(
+                    self.fate(message),
+                    Fate::Lost(_) | Fate::Unknown(Doubt::MajorityUnread)
+                )
         };
         messages.into_iter().any(is_lost) || messages.into_iter().all(is_stored)
     }

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use super::replicas::{Violation, change_of};
-use super::subject::Subject;
+use crate::checker::draft::Subject;
 use crate::checker::finding::FindingKind;
 use crate::checker::index::{AckedMessage, EventNumber, Key};
 use crate::checker::state::StreamCheck;

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::subject::Subject;
+use crate::checker::draft::Subject;
 use crate::checker::finding::FindingKind::{Redelivered, Undelivered};
 use crate::checker::index::{EventNumber, Key, ReturnedJob};
-use crate::checker::state::{Consumer, ExpectedState, Reason, StreamCheck};
+use crate::checker::state::{Consumer, ExpectedState, Fate, Reason, StreamCheck};
 use crate::model::ConsumerRules;
 use lifeboat_archive::model::RetentionPolicy;
 
@@ -83,11 +83,11 @@ impl<'a> StreamCheck<'a> {
         }
         // A queue must not remove them either.
         let is_queue = self.stream_rules.retention.policy != RetentionPolicy::Limits;
-        let removed = (self.absences())
-            .filter(|(.., why)| is_queue && matches!(why, Reason::Lost | Reason::Consumed));
-        let removed =
-            removed.filter(|(_, one, _)| self.expected_state(one) == ExpectedState::Stored);
-        let removed: BTreeSet<_> = removed.map(|(_, message, _)| message.key).collect();
+        let removed = self.messages_with(|fate| {
+            is_queue && (fate.is_violation() || fate == Fate::Removed(Reason::Consumed))
+        });
+        let removed = removed.filter(|job| self.expected_state(job) == ExpectedState::Stored);
+        let removed: BTreeSet<_> = removed.map(|job| job.key).collect();
         let is_due = |key| self.state.stored.contains(&key) || removed.contains(&key);
         open.retain(|id, attempt| {
             is_due(Key::Id(id)) && limit.is_none_or(|limit| *attempt < limit)

@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 pub use part::Coverage;
 
 use super::apps::AppCheck;
-use super::finding::{CheckReport, FindingKind};
-use super::state::Model;
+use super::draft::{Draft, Part};
+use super::state::{Model, StreamCheck};
 use crate::history::AppEvent;
 use crate::model::TestResult;
 use consumers::of_consumer;
@@ -18,72 +18,103 @@ use lifeboat_archive::model::count;
 use streams::of_stream;
 
 /// Lists all parts. If the scenario allows no gaps, each makes the result inconclusive.
-pub(crate) fn check(model: &Model<'_>, report: &mut CheckReport) -> Vec<Coverage> {
-    let mut parts = Vec::new();
+pub(crate) fn check(model: &Model<'_>, report: &mut Draft) -> Vec<Coverage> {
+    let mut lines = Vec::new();
     for check in model.streams() {
-        parts.push(of_stream(check));
-        let intended = check.stream.account.intended_consumers();
-        let mut names: BTreeMap<_, _> = intended.map(|one| (one.name.as_str(), None)).collect();
-        let durable = check
-            .state
-            .consumers
-            .values()
-            .filter(|one| !one.is_ephemeral());
-        names.extend(durable.map(|one| (one.name, Some(one))));
-        parts.extend(
-            names
+        lines.push((
+            Some(Part::Stream(check.stream.name.to_owned())),
+            of_stream(check),
+        ));
+        lines.extend(
+            of_consumers(check)
                 .into_iter()
-                .filter_map(|(name, own)| of_consumer(check, name, own)),
-        );
-        let stream = check.stream.name;
-        let unused = (check.stream.account.undeclared.iter())
-            .filter(|name| {
-                (check.state.consumers.get(name.as_str())).is_none_or(|one| one.deleted.is_empty())
-            })
-            .map(|name| format!("consumer {name} of {stream}"));
-        let unused: Vec<_> = unused
-            .filter(|name| parts.iter().all(|one| one.name != *name))
-            .collect();
-        parts.extend(
-            unused
-                .into_iter()
-                .map(|name| Coverage::unused(name, stream)),
+                .map(|(part, line)| (Some(part), line)),
         );
     }
-    let unused = model
-        .index
-        .undeclared
-        .iter()
-        .filter(|name| model.stream(name).is_none());
-    parts.extend(unused.map(|name| Coverage::unused(format!("stream {name}"), name)));
-    let gone = model.index.undeclared_gone.iter();
-    parts.extend(gone.map(|name| Coverage::gone(name)));
-    let unlisted = model.index.unlisted.iter();
-    parts.extend(unlisted.map(|stream| Coverage::unlisted(*stream)));
-    let accounts = model.index.unused_accounts.iter();
-    parts.extend(accounts.map(|name| Coverage::unused_account(name)));
-    parts.extend(AppCheck::all(model.index).map(|app| of_app(&app)));
-    for part in &mut parts {
-        let own = (report.findings.iter())
-            .filter(|one| one.kind == FindingKind::NotRun || part.is_subject_of(one));
-        let results: Vec<_> = own.map(|finding| finding.result).collect();
-        let is_unproved = results.contains(&TestResult::Inconclusive) || part.checked.is_empty();
-        part.result = match results.contains(&TestResult::Fail) {
-            true => TestResult::Fail,
-            false if is_unproved => TestResult::Inconclusive,
-            false => TestResult::Pass,
+    lines.extend(of_unused_parts(model).into_iter().map(|line| (None, line)));
+    for app in AppCheck::all(model.index) {
+        lines.push((Some(Part::App(app.name.to_owned())), of_app(&app)));
+    }
+    for (part, line) in &mut lines {
+        let has_finding = |result| {
+            report.findings.iter().any(|finding| {
+                finding.result == result
+                    && part
+                        .as_ref()
+                        .is_some_and(|part| finding.parts.contains(part))
+            })
         };
-        if model
-            .index
-            .must_check_except
-            .is_some_and(|except| !part.is_among(except))
+        line.result = if has_finding(TestResult::Fail) {
+            TestResult::Fail
+        } else if has_finding(TestResult::Inconclusive)
+            || line.checked.is_empty()
+            || model.index.has_ended_early()
         {
-            for text in &part.unchecked {
-                report.not_checked(format!("{}: not checked: {text}", part.name));
+            TestResult::Inconclusive
+        } else {
+            TestResult::Pass
+        };
+        let exceptions = model.index.must_check_except;
+        if exceptions.is_some_and(|exceptions| !line.is_among(exceptions)) {
+            for gap in &line.unchecked {
+                report
+                    .drill()
+                    .not_checked(&format!("{}: not checked: {gap}", line.name));
             }
         }
     }
-    parts
+    lines.into_iter().map(|(_, line)| line).collect()
+}
+
+/// Lists the durable consumers of a stream.
+fn of_consumers(check: StreamCheck<'_>) -> Vec<(Part, Coverage)> {
+    let stream = check.stream;
+    let intended = stream.account.intended_consumers();
+    let mut consumers =
+        BTreeMap::from_iter(intended.map(|consumer| (consumer.name.as_str(), None)));
+    let durable = check
+        .state
+        .consumers
+        .values()
+        .filter(|consumer| !consumer.is_ephemeral());
+    consumers.extend(durable.map(|consumer| (consumer.name, Some(consumer))));
+    let mut lines = Vec::new();
+    for (name, consumer) in consumers {
+        let line = of_consumer(check, name, consumer);
+        lines.extend(line.map(|line| (Part::consumer(stream.name, name), line)));
+    }
+    for name in stream.account.undeclared {
+        let part = Part::consumer(stream.name, name);
+        let consumer = check.state.consumers.get(name.as_str());
+        if consumer.is_none_or(|consumer| consumer.deleted.is_empty())
+            && lines.iter().all(|(listed, _)| *listed != part)
+        {
+            let line = Coverage::unused(part.to_string(), stream.name);
+            lines.push((part, line));
+        }
+    }
+    lines
+}
+
+/// Lists the streams and accounts of which the drill knows at most the name.
+fn of_unused_parts(model: &Model<'_>) -> Vec<Coverage> {
+    let index = model.index;
+    let unused = index
+        .undeclared
+        .iter()
+        .filter(|name| model.stream(name).is_none());
+    let mut lines =
+        Vec::from_iter(unused.map(|name| Coverage::unused(format!("stream {name}"), name)));
+    lines.extend(index.undeclared_gone.iter().copied().map(Coverage::gone));
+    lines.extend(index.unlisted.iter().copied().map(Coverage::unlisted));
+    lines.extend(
+        index
+            .unused_accounts
+            .iter()
+            .copied()
+            .map(Coverage::unused_account),
+    );
+    lines
 }
 
 fn of_app(app: &AppCheck<'_>) -> Coverage {

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::checker::finding::{Finding, FindingKind};
 use crate::checker::state::Reason;
 use crate::model::TestResult;
 
@@ -88,15 +87,5 @@ impl Coverage {
     pub(super) fn is_among(&self, names: &[String]) -> bool {
         let account = Some(&self.name).filter(|name| name.starts_with(ACCOUNT));
         (self.stream.as_ref().or(account)).is_some_and(|name| names.contains(name))
-    }
-
-    /// Whether a finding is about it. Their texts begin with what they concern.
-    pub(super) fn is_subject_of(&self, finding: &Finding) -> bool {
-        let is_own = |text: &str| {
-            text.strip_prefix(&self.name)
-                .is_some_and(|rest| rest.starts_with([':', ' ']))
-        };
-        let loss = (finding.kind == FindingKind::AppLost).then(|| finding.text.split_once(": "));
-        is_own(&finding.text) || loss.flatten().is_some_and(|(_, stream)| is_own(stream))
     }
 }

@@ -16,7 +16,7 @@ pub(super) fn of_stream(check: StreamCheck<'_>) -> Coverage {
             .push(String::from("its messages, because no replica was read"));
         return part;
     }
-    for (_, _, reason) in check.absences() {
+    for reason in check.fates().filter_map(|(_, fate)| fate.reason()) {
         *part.absent.entry(reason).or_default() += 1;
     }
     let foreign = check.state.unrecorded;
@@ -26,6 +26,10 @@ pub(super) fn of_stream(check: StreamCheck<'_>) -> Coverage {
         part.unchecked
             .push(format!("its messages, because {}", why_empty(check)));
         return part;
+    }
+    if let lost @ 1.. = check.lost_copies().count() as u64 {
+        *part.absent.entry(Reason::Lost).or_default() += lost;
+        facts.push(format!("at least {lost} lost"));
     }
     part.unchecked.extend(recovery_gaps(check));
     let replicas = count(check.replicas.len() as u64, "replica");
@@ -130,13 +134,9 @@ fn facts_of(
 
 /// Explains why a stream has no message that the drill knows.
 fn why_empty(check: StreamCheck<'_>) -> String {
-    let prefix = format!("stream {}: ", check.stream.name);
-    let notes = (check.index.out_of_scope.iter()).filter_map(|text| text.strip_prefix(&prefix));
-    let obstacle = notes
-        .filter_map(|note| note.split_once("are not checked: "))
-        .next();
+    let obstacle = check.index.obstacles.get(check.stream.name);
     match (&check.stream_rules.source, obstacle) {
-        (_, Some((_, reason))) => reason.to_owned(),
+        (_, Some(reason)) => (*reason).to_owned(),
         (StreamSource::Objects, _) => String::from("no step or application put an object"),
         (StreamSource::Publishers, _) => String::from("it acknowledged none in the drill"),
         (StreamSource::Sources(all), _) if all.is_empty() && !check.is_declared() => {

@@ -105,7 +105,7 @@ impl<'a> HistoryIndex<'a> {
             AccountFact::ConsumersObserved { consumers } => {
                 self.observed_consumers.insert(number, consumers);
             }
-            AccountFact::OutOfScope { text } => self.out_of_scope.push(text),
+            AccountFact::OutOfScope { text } => self.add_out_of_scope(text),
             AccountFact::StreamCreated { stream, config, .. } => {
                 self.stream(stream).set_routing(config);
                 self.stream(stream).settings.add(number, fact);
@@ -135,6 +135,18 @@ impl<'a> HistoryIndex<'a> {
                 let at = (number, self.events[number].at_us);
                 (self.stream(stream)).add_initial(at, message, *age_us, ttl.as_deref());
             }
+        }
+    }
+
+    /// Histories have only a sentence for a stream that is not judged, so the reason is taken from that here.
+    fn add_out_of_scope(&mut self, text: &'a str) {
+        self.out_of_scope.push(text);
+        if let Some((stream, note)) = text
+            .strip_prefix("stream ")
+            .and_then(|rest| rest.split_once(": "))
+            && let Some((_, reason)) = note.split_once("are not checked: ")
+        {
+            self.obstacles.entry(stream).or_insert(reason);
         }
     }
 

@@ -12,6 +12,7 @@ mod power;
 mod removals;
 mod settings;
 mod stream;
+mod timeline;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -29,6 +30,7 @@ pub(crate) use events::{
 pub(crate) use outside::LAG_US;
 pub(crate) use settings::CreatedConsumer;
 pub use stream::StreamIndex;
+pub(crate) use timeline::{Listing, Occasion, Report, Response};
 
 use crate::history::{Event, Observation, StepResult, TimedEvent};
 use apps::AppIndex;
@@ -44,6 +46,9 @@ pub struct HistoryIndex<'a> {
     pub streams: BTreeMap<&'a str, StreamIndex<'a>>,
     pub(crate) faults: Vec<Fault>,
     pub(crate) step_starts: Vec<EventNumber>,
+    is_step_running: bool,
+    /// Whether the drill was aborted, or a step could not run.
+    is_aborted: bool,
     /// What the nodes reported. It never proves that a message is stored.
     pub(crate) observations: BTreeMap<EventNumber, &'a Observation>,
     /// The consumers that had a leader, each after the name of its stream.
@@ -72,6 +77,8 @@ pub struct HistoryIndex<'a> {
     pub(crate) must_check_except: Option<&'a [String]>,
     /// What the drill does not judge.
     pub(crate) out_of_scope: Vec<&'a str>,
+    /// Why the messages of a stream are not judged, by its name.
+    pub(crate) obstacles: BTreeMap<&'a str, &'a str>,
     /// The ids of the messages with which the streams start.
     pub(crate) initial_ids: BTreeSet<&'a str>,
     pub(crate) apps: AppIndex<'a>,
@@ -103,6 +110,20 @@ impl<'a> HistoryIndex<'a> {
         index
     }
 
+    /// Whether a step could not run or did not finish, or the drill was aborted.
+    pub(crate) fn has_ended_early(&self) -> bool {
+        self.is_aborted || self.is_step_running
+    }
+
+    /// Returns the start of the first step after an event, or the end of the history.
+    pub(crate) fn next_step_after(&self, event: EventNumber) -> EventNumber {
+        let next = self.step_starts.partition_point(|start| *start <= event);
+        self.step_starts
+            .get(next)
+            .copied()
+            .unwrap_or(EventNumber::MAX)
+    }
+
     /// Converts a time of the history to nanoseconds since 1970.
     pub(crate) fn wall_time_ns(&self, at_us: u64) -> Option<i64> {
         (self.started_ns?).checked_add(i64::try_from(at_us).ok()?.checked_mul(1000)?)
@@ -132,8 +153,14 @@ impl<'a> HistoryIndex<'a> {
                 start_us: at_us,
                 end_event: None,
             }),
-            Event::StepStarted { .. } => self.step_starts.push(number),
+            Event::DrillAborted { .. } => self.is_aborted = true,
+            Event::StepStarted { .. } => {
+                self.step_starts.push(number);
+                self.is_step_running = true;
+            }
             Event::StepFinished { result, .. } => {
+                self.is_step_running = false;
+                self.is_aborted |= matches!(result, StepResult::NotRun { .. });
                 // A withdrawn step changed nothing, so it injected no fault.
                 if matches!(result, StepResult::Withdrawn { .. }) {
                     self.faults.retain(|fault| fault.end_event.is_some());

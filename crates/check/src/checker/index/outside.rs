@@ -7,6 +7,7 @@ use super::events::{
     Backup, EventNumber, OutsideRestore, Recovered, Restore, RestoreEvidence, events_before,
 };
 use super::stream::StreamIndex;
+use super::timeline::{Occasion, Report, Response};
 use super::{Fault, HistoryIndex};
 use crate::history::{AppEvent, Event, OBSERVED, OutsideOperation};
 
@@ -92,18 +93,20 @@ impl<'a> HistoryIndex<'a> {
                 stream.backups.insert(backup, saved);
             }
             OutsideOperation::Left(inventory) => {
-                let requested = self.event_at(inventory.requested_us).min(number);
-                (self.stream(name).inventories).push((requested..number, inventory));
+                self.add_report(number, name, Occasion::Command, Response::Listed(inventory));
             }
             OutsideOperation::Held(inventory) => {
-                let requested = inventory
+                let response = inventory
                     .as_ref()
-                    .map(|one| self.event_at(one.requested_us));
-                let events = requested.map_or(number, |event| event.min(number))..number;
-                (self.stream(name).witnesses).push((events, inventory.as_ref()));
+                    .map_or(Response::NotFound, Response::Listed);
+                self.add_report(number, name, Occasion::Pause, response);
             }
-            OutsideOperation::Unlisted => self.stream(name).unlisted.push(number),
-            OutsideOperation::Gone => self.stream(name).gone.push(number),
+            OutsideOperation::Unlisted => {
+                self.add_report(number, name, Occasion::Command, Response::TimedOut);
+            }
+            OutsideOperation::Gone => {
+                self.add_report(number, name, Occasion::Command, Response::NotFound);
+            }
             OutsideOperation::Unannounced => self.set_evidence(name, RestoreEvidence::Files),
             OutsideOperation::Untouched => self.set_evidence(name, RestoreEvidence::Nothing),
             OutsideOperation::Restarted => self.set_evidence(name, RestoreEvidence::Restart),
@@ -131,6 +134,25 @@ impl<'a> HistoryIndex<'a> {
                 ended_us,
             } => self.add_outside_restore(name, backup, (*began_us, *ended_us)),
         }
+    }
+
+    fn add_report(
+        &mut self,
+        received: EventNumber,
+        name: &'a str,
+        occasion: Occasion,
+        response: Response<'a>,
+    ) {
+        let requested = match response {
+            Response::Listed(inventory) => self.event_at(inventory.requested_us).min(received),
+            Response::NotFound | Response::TimedOut => received,
+        };
+        self.stream(name).timeline.reports.push(Report {
+            requested,
+            received,
+            occasion,
+            response,
+        });
     }
 
     fn set_evidence(&mut self, name: &'a str, evidence: RestoreEvidence) {

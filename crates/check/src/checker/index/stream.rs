@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::{Range, RangeInclusive};
+use std::ops::RangeInclusive;
 
 use super::account::AccountIndex;
 use super::clients::ClientIndex;
@@ -12,7 +12,8 @@ use super::events::{
 };
 use super::removals::Removals;
 use super::settings::SettingsIndex;
-use crate::history::{AckOutcome, AppEvent, Inventory, Presence, PublishOutcome};
+use super::timeline::Timeline;
+use crate::history::{AckOutcome, AppEvent, Presence, PublishOutcome};
 use crate::model::{Routing, StreamId};
 use lifeboat_archive::model::{ConsumerPosition, Digest, Fingerprint};
 
@@ -62,15 +63,8 @@ pub struct StreamIndex<'a> {
     /// The last deletion by another program. Unlike that of a step, it excuses nothing.
     pub(crate) outside_deletion: Option<EventNumber>,
     pub(crate) restores: Vec<Restore<'a>>,
-    /// What it had after other programs had run, each with the events between which it was taken.
-    pub(crate) inventories: Vec<(Range<EventNumber>, &'a Inventory)>,
-    /// The same between the steps of a lab, unless the stream was not found.
-    pub(crate) witnesses: Vec<(Range<EventNumber>, Option<&'a Inventory>)>,
-    /// The ends of the commands after which it gave no inventory at once.
-    pub(crate) unlisted: Vec<EventNumber>,
+    pub(crate) timeline: Timeline<'a>,
     pub(crate) recovered: Vec<Recovered<'a>>,
-    /// When it was known to be on no server.
-    pub(crate) gone: Vec<EventNumber>,
     /// The purges and deletions of messages during commands, also those of applications.
     pub(crate) outside_removals: Vec<EventNumber>,
     /// Consumers that were created again, each with the sequence after which it starts.

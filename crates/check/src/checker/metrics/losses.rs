@@ -1,8 +1,7 @@
-//! Lists the lost messages individually, for reports that show them.
+//! Counts the absent messages, and lists the lost ones for reports that show them.
 
-use crate::checker::checks::loss_kinds;
-use crate::checker::finding::FindingKind;
-use crate::checker::state::{Model, Reason, StreamCheck};
+use crate::checker::finding::{FindingKind, Metrics};
+use crate::checker::state::{Fate, Model, Reason, StreamCheck, loss_kinds};
 
 /// The lost messages of a stream.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -44,20 +43,35 @@ fn stream_losses(check: StreamCheck<'_>) -> StreamLosses {
     let stream = check.stream;
     let kind_of = loss_kinds(stream, |key| check.is_kept(key));
     let own: Vec<_> = stream.of_workload().map(|one| one.acked_event).collect();
-    let lost = check.absences().filter(|(.., reason)| reason.is_loss());
-    let lost = lost.filter_map(|(_, message, reason)| {
+    let lost = check.fates().filter(|(_, fate)| fate.is_loss());
+    let lost = lost.filter_map(|(message, fate)| {
         Some(LostMessage {
             order: own.binary_search(&message.acked_event).ok()?,
             id: message.id.to_owned(),
             sequence: message.sequence,
             acknowledged_at_us: message.acked_at_us,
             kind: kind_of(message),
-            is_allowed: reason == Reason::ExpectedLoss,
+            is_allowed: !fate.is_violation(),
         })
     });
     StreamLosses {
         stream: stream.name.to_owned(),
         acknowledged: own.len(),
         lost: lost.collect(),
+    }
+}
+
+/// Counts the absent messages of all clients by their fates.
+pub(super) fn count_absent(model: &Model<'_>, metrics: &mut Metrics) {
+    for check in model.streams() {
+        metrics.lost += check.lost_copies().count() as u64;
+        for (_, fate) in check.fates() {
+            match fate {
+                Fate::Lost(_) => metrics.lost += 1,
+                Fate::Removed(Reason::Deleted) => metrics.removed += 1,
+                Fate::Removed(_) => metrics.evicted += 1,
+                Fate::Stored | Fate::Unknown(_) => {}
+            }
+        }
     }
 }

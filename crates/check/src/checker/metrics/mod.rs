@@ -13,14 +13,16 @@ pub use outage::{WriteOutage, write_outage};
 pub use recovery_point::RecoveryMetrics;
 pub use recovery_time::{recovery_span, waited_span};
 
-use super::finding::{CheckReport, FindingKind};
+use super::draft::Draft;
+use super::finding::FindingKind;
 use super::state::Model;
 use lifeboat_archive::model::count;
 use outage::outages_by_region;
 
 /// Measures both times and compares them with their limits.
-pub(crate) fn check(model: &Model<'_>, report: &mut CheckReport) -> RecoveryMetrics {
+pub(crate) fn check(model: &Model<'_>, report: &mut Draft) -> RecoveryMetrics {
     let (rules, index) = (model.rules, model.index);
+    losses::count_absent(model, &mut report.metrics);
     let recovery = recovery_span(model)
         .map(|(fault, recovered)| Duration::from_micros(recovered.saturating_sub(fault)));
     report.metrics.recovery_seconds = recovery.map(|time| time.as_secs_f64());
@@ -43,19 +45,21 @@ pub(crate) fn check(model: &Model<'_>, report: &mut CheckReport) -> RecoveryMetr
                  {limit}. Restore only the lost streams, and stop the publishers until the restore has finished",
                 count(destroyed, "message")
             );
-            report.fail(FindingKind::Destroyed, text);
+            report.drill().fail(FindingKind::Destroyed, &text);
         }
     }
     measured
 }
 
-fn compare(name: &str, measured: Option<Duration>, limit: Duration, report: &mut CheckReport) {
+fn compare(name: &str, measured: Option<Duration>, limit: Duration, report: &mut Draft) {
     match measured {
         Some(time) if time <= limit => {}
         Some(time) => {
             let text = format!("the {name} was {time:.1?}; the limit is {limit:?}");
-            report.fail(FindingKind::TooSlow, text);
+            report.drill().fail(FindingKind::TooSlow, &text);
         }
-        None => report.not_checked(format!("the {name} could not be measured")),
+        None => report
+            .drill()
+            .not_checked(&format!("the {name} could not be measured")),
     }
 }

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::checker::index::{AckedMessage, Fault, HistoryIndex, StreamIndex};
-use crate::checker::state::{Model, Reason, StreamCheck};
+use crate::checker::index::{AckedMessage, Fault, HistoryIndex, Listing, StreamIndex};
+use crate::checker::state::{Fate, Model, StreamCheck};
 use crate::history::LossScope;
 
 /// More metrics of a drill.
@@ -29,8 +29,10 @@ impl RecoveryMetrics {
         let mut is_known = !index.faults.is_empty();
         for check in model.streams() {
             let has_survived = survivors(check);
-            let lost = check.absences().filter(|(.., reason)| reason.is_loss());
-            for (_, message, _) in lost.filter(|(_, one, _)| !one.is_initial()) {
+            let lost = check
+                .messages_with(Fate::is_loss)
+                .chain(check.lost_copies());
+            for message in lost.filter(|message| !message.is_initial()) {
                 let power = index.power.first_after(message.sent_event);
                 let power = power.filter(|_| model.rules.lost != LossScope::AfterBackup);
                 let power = power
@@ -67,15 +69,15 @@ fn survivors(check: StreamCheck<'_>) -> impl Fn(&AckedMessage<'_>) -> bool {
     let restore = stream.restores.last().filter(|one| one.outside.is_some());
     let listed = restore.and_then(|restore| {
         let step = starts.iter().rfind(|start| **start < restore.start)?;
-        let mut inventories = stream.inventories.iter();
-        inventories.rfind(|(events, _)| *step < events.end && events.end < restore.start)
+        let mut listings = stream.timeline.listings();
+        listings.rfind(|listing| *step < listing.received && listing.received < restore.start)
     });
     // A stream that returned empty has assigned the sequences of the lost messages again.
     let earlier = (stream.acknowledged.iter())
-        .filter(|one| listed.is_some_and(|(events, _)| one.sent_event < events.end));
+        .filter(|one| listed.is_some_and(|listing| one.sent_event < listing.received));
     let owners: BTreeMap<_, _> = earlier.map(|one| (one.sequence, one.acked_event)).collect();
     move |message| {
-        listed.is_some_and(|(_, inventory)| {
+        listed.is_some_and(|Listing { inventory, .. }| {
             owners.get(&message.sequence) == Some(&message.acked_event)
                 && message.sequence <= inventory.last_sequence
                 && !inventory.lacks(message.sequence)
@@ -94,9 +96,10 @@ fn has_lost_everything(check: StreamCheck<'_>) -> bool {
     // A queue or a bucket can rightly have none of them, if its backup has come back.
     let has_backup =
         check.rules.lost == LossScope::AfterBackup || check.rules.lost == LossScope::AfterCopy;
-    let is_total = |reason: Reason| reason == Reason::Lost || (reason.is_loss() && !has_backup);
-    (check.absences())
-        .any(|(_, one, reason)| one.acked_event < fault.start_event && is_total(reason))
+    let is_total = |fate: Fate| fate.is_violation() || (fate.is_loss() && !has_backup);
+    check
+        .messages_with(is_total)
+        .any(|message| message.acked_event < fault.start_event)
         && !earlier.any(|one| check.is_kept(one.key))
 }
 

@@ -6,33 +6,34 @@
 //! same keys again before the inventory.
 
 use super::lives::ExpectedState;
-use super::reason::Reason;
+use super::reason::{Fate, Reason};
 use super::stream::StreamCheck;
 use crate::checker::index::{AckedMessage, EventNumber, LAG_US, RestoreEvidence};
 
 impl StreamCheck<'_> {
     /// Returns why the messages that the stream has removed may have been lost before.
     pub(crate) fn inventory_gap(&self) -> Option<&'static str> {
-        if self.stream.is_missing || self.absences().any(|(_, _, reason)| reason == Reason::Lost) {
+        if self.stream.is_missing || self.has_unexpected_loss() {
             return None;
         }
-        let removed =
-            (self.absences()).filter(|(_, _, why)| !why.is_loss() && *why != Reason::Consumed);
-        let oldest = removed.map(|(_, one, _)| one.sent_event).min()?;
+        let removed = self.messages_with(Fate::is_discarded);
+        let oldest = removed.map(|message| message.sent_event).min()?;
         let stream = self.stream;
         let matters = |event: &EventNumber| oldest < *event && self.is_in_last_life(*event);
-        let mut inventories = stream.inventories.iter();
+        let mut listings = stream.timeline.listings();
         if self.removals_by_scripts().iter().any(matters) {
             Some("a script purged or deleted messages, and clients may have replaced them at once")
         } else if stream
-            .unlisted
-            .iter()
-            .any(|end| matters(end) && self.is_listed_late(*end))
+            .timeline
+            .timeouts()
+            .any(|end| matters(&end) && self.is_listed_late(end))
         {
             Some("it did not list its messages in time after a script")
         } else if self.is_overwritten_after_restore() {
             Some("clients may have replaced the restored ones before it listed them")
-        } else if inventories.any(|(events, one)| matters(&events.start) && !one.is_exact()) {
+        } else if listings
+            .any(|listing| matters(&listing.requested) && !listing.inventory.is_exact())
+        {
             Some("it could not list all of its deleted messages")
         } else {
             None
@@ -48,19 +49,19 @@ impl StreamCheck<'_> {
         let Some((restore, backup)) = restore.zip(stream.restored_backup()) else {
             return false;
         };
-        let is_removed = self.absences().any(|(_, one, reason)| {
-            matches!(reason, Reason::Evicted | Reason::Replaced)
-                && one.acked_event < backup.event
-                && one.sequence == backup.last_sequence
+        let is_removed = self.fates().any(|(message, fate)| {
+            matches!(fate, Fate::Removed(Reason::Evicted | Reason::Replaced))
+                && message.acked_event < backup.event
+                && message.sequence == backup.last_sequence
         });
-        let listed = (self.state.inventories.0.first()).map(|own| &stream.inventories[*own]);
-        let Some((events, inventory)) = listed.filter(|_| is_removed) else {
+        let Some(listing) = self.first_current_listing().filter(|_| is_removed) else {
             return false;
         };
+        let inventory = listing.inventory;
         let all = || stream.acknowledged.iter();
         let last = all().rfind(|one| one.acked_event < restore.start);
         let last_event = last.map_or(0, |one| one.acked_event);
-        let listed_us = self.index.events[events.end].at_us;
+        let listed_us = self.index.events[listing.received].at_us;
         let unknown = (stream.unknown_publishes.iter())
             .chain(&self.index.apps.unknown_publishes)
             .filter(|one| last_event < one.ended_event && one.sent_at_us <= listed_us);
@@ -78,11 +79,11 @@ impl StreamCheck<'_> {
     pub(crate) fn has_restarted_without_loss(&self) -> bool {
         let (stream, lives) = (self.stream, &self.state.lives);
         stream.delete_events.is_empty()
-            && self.absences().all(|(.., reason)| reason != Reason::Lost)
-            && self.absences().any(|(_, one, reason)| {
-                matches!(reason, Reason::Consumed | Reason::Expired)
-                    && lives.state(one) == ExpectedState::Stored
-                    && lives.restart_after(one).is_some()
+            && !self.has_unexpected_loss()
+            && self.fates().any(|(message, fate)| {
+                matches!(fate, Fate::Removed(Reason::Consumed | Reason::Expired))
+                    && lives.state(message) == ExpectedState::Stored
+                    && lives.restart_after(message).is_some()
             })
     }
 
@@ -106,13 +107,13 @@ impl StreamCheck<'_> {
 
     /// Whether the next inventory after an event is missing, or the stream had accepted messages long before it.
     fn is_listed_late(&self, event: EventNumber) -> bool {
-        let mut inventories = self.stream.inventories.iter();
-        let Some((events, _)) = inventories.find(|(events, _)| event < events.end) else {
+        let mut listings = self.stream.timeline.listings();
+        let Some(listing) = listings.find(|listing| event < listing.received) else {
             return true;
         };
         let first = (self.stream.acknowledged.iter()).find(|one| event < one.acked_event);
         first.is_some_and(|one| {
-            one.acked_at_us.saturating_add(LAG_US) < self.index.events[events.end].at_us
+            one.acked_at_us.saturating_add(LAG_US) < self.index.events[listing.received].at_us
         })
     }
 }

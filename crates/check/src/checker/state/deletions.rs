@@ -46,20 +46,8 @@ impl<'a> StreamCheck<'a> {
         events.filter(includes).max()
     }
 
-    /// Whether a step that began before an event has purged or deleted a message.
+    /// Whether a step has purged or deleted a message before an event.
     pub(super) fn may_be_purged(&self, message: &AckedMessage<'_>, until: EventNumber) -> bool {
-        let starts = &self.index.step_starts;
-        let next = starts.get(starts.partition_point(|start| *start <= until));
-        let mut all = self.deletions_by_steps(message);
-        all.any(|event| message.sent_event < event && next.is_none_or(|next| event < *next))
-    }
-
-    /// The same for an event between two steps.
-    pub(super) fn may_be_purged_before(
-        &self,
-        message: &AckedMessage<'_>,
-        until: EventNumber,
-    ) -> bool {
         (self.deletions_by_steps(message)).any(|event| message.sent_event < event && event < until)
     }
 
@@ -156,16 +144,6 @@ impl<'a> StreamCheck<'a> {
             ) && rollup.is_none_or(|own| {
                 self.state.lives.state(own) == ExpectedState::Stored || self.is_kept(own.key)
             }) && !self.is_spared(message, event, removal)
-        })
-    }
-
-    /// Whether an inventory lacked a message before anything had removed it, so that a later deletion explains nothing.
-    pub(super) fn is_lost_before_deletion(&self, message: &AckedMessage<'a>) -> bool {
-        self.inventory_without(message).is_some_and(|moment| {
-            !self.may_be_purged(message, moment.until)
-                && !self.stream.is_deleted()
-                && self.state.lives.state(message) == ExpectedState::Stored
-                && self.removal_by(message, moment).is_none()
         })
     }
 

@@ -325,14 +325,14 @@ fn restored(
     };
     if restore.outside.is_some() {
         // Nothing has read the backup. It has every message before the newest one that came back, and may have more.
-        let listed = stream
-            .inventories
-            .iter()
-            .filter(|(events, _)| finished <= events.start);
+        let listings = stream.timeline.listings();
+        let listed = listings
+            .filter(|listing| finished <= listing.requested)
+            .map(|listing| listing.inventory);
         // Servers up to 2.14 save their index last, so it can end with a message that the backup lacks.
         let ends: BTreeMap<_, _> = (listed.clone())
-            .filter(|(_, one)| !one.lacks(one.last_sequence))
-            .filter_map(|(_, one)| Some((one.last_sequence, one.last_time_ns?)))
+            .filter(|inventory| !inventory.lacks(inventory.last_sequence))
+            .filter_map(|inventory| Some((inventory.last_sequence, inventory.last_time_ns?)))
             .collect();
         let was_last = |one: &AckedMessage<'_>| {
             let times = index
@@ -355,7 +355,7 @@ fn restored(
         life.saved_sequence.0 = backup.last_sequence.max(newest);
         let own = (stream.acknowledged.iter())
             .filter(|one| finished <= one.sent_event && one.has_new_sequence());
-        let listed = listed.map(|(_, one)| one.last_sequence.saturating_add(1));
+        let listed = listed.map(|inventory| inventory.last_sequence.saturating_add(1));
         life.first_own = (own.map(|one| one.sequence).chain(listed).min()).filter(|_| is_last);
     } else if is_last || restore.end.is_some() {
         // Without a deletion, the old stream accepts messages until the restore has replaced it.

@@ -3,34 +3,38 @@
 //! It is computed once from the index. All checks and metrics read it. The messages and deliveries of all clients have one
 //! kind of key, so the workload and the applications share their rules.
 //!
-//! Two rules exist in several places, which have to change together. `absence`, `copy_limits` and `moments` each model
-//! retention. `absence`, `witnesses` and `lost_copies` in `checks::removed` each decide that a message is lost, but the
-//! coverage, the list of losses and the recovery point see only the decision of `absence`.
+//! Read `fate` first, which decides what has become of each message. `copy_fates` does that for mirrors and sources, and both
+//! ask `retention` whether a stream may remove a message. No check decides again that a message is lost.
 
-mod absence;
 mod blind_spots;
 mod consumers;
-mod copy_limits;
+mod consumption;
+mod copy_fates;
 mod deletions;
 mod deliveries;
+mod fate;
 mod identity;
 mod lives;
 mod moments;
 mod others;
+mod position;
+mod pressure;
 mod reason;
 mod recoveries;
 mod repeats;
+mod replay;
 mod restarts;
 mod results;
+mod retention;
 mod size_limit;
 mod stream;
-mod witnesses;
 
 pub(crate) use consumers::Consumer;
-pub(crate) use copy_limits::CopyLimits;
 pub(crate) use lives::{ExpectedState, Write};
 pub(crate) use moments::END;
+pub(crate) use position::loss_kinds;
 pub use reason::Reason;
+pub(crate) use reason::{CopyFate, Doubt, Fate, Loss};
 pub(crate) use recoveries::EarlierRecovery;
 pub(crate) use repeats::Repeat;
 pub use stream::Model;

@@ -1,10 +1,8 @@
 //! The moments at which a message is known to be gone. Its reason has to be older, so later writes and limits hide no loss.
 
-use std::collections::BTreeMap;
-
 use super::lives::{ExpectedState, Restart, Write};
 use super::stream::StreamCheck;
-use crate::checker::index::{AckedMessage, EventNumber};
+use crate::checker::index::{AckedMessage, EventNumber, Listing, Occasion, Report, Response};
 use crate::history::Inventory;
 
 pub(crate) const END: EventNumber = EventNumber::MAX;
@@ -20,6 +18,25 @@ pub(crate) struct Moment<'a> {
     pub(super) inventory: Option<&'a Inventory>,
     /// Whether requests can have had their effect before they were recorded.
     pub(super) has_open_requests: bool,
+}
+
+/// A report that lacks a message.
+pub(super) struct Disappearance<'a> {
+    pub(super) moment: Moment<'a>,
+    /// The steps that recorded their deletions before this event can have caused it.
+    pub(super) steps_until: EventNumber,
+    /// Otherwise, the report can have come from a new leader that was still behind.
+    pub(super) is_certain: bool,
+}
+
+/// What a report says about a message.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Testimony {
+    Listed,
+    Absent,
+    /// A new leader can lack the stream or its end for a moment.
+    Doubtful,
+    Silent,
 }
 
 impl From<Restart> for Moment<'_> {
@@ -53,110 +70,141 @@ impl<'a> StreamCheck<'a> {
         !self.state.lives.is_renumbered(event, END) && self.must_keep(event)
     }
 
-    /// Returns the positions of the inventories that show the last life, and the highest sequence that it can have begun with.
-    pub(super) fn last_inventories(&self) -> (Vec<usize>, u64) {
-        let stream = self.stream;
-        let all = stream.inventories.iter().enumerate();
-        let last = all.filter(|(_, (events, _))| self.is_in_last_life(events.start));
-        // While a backup runs, the stream evicts messages for newer ones that the backup can lack.
-        let saved = stream.restores.last().and_then(|restore| {
-            let end = stream.restored_backup().and_then(|backup| backup.end);
-            let sent = stream.acknowledged.iter();
-            let sent = sent.filter(|one| one.sent_event < end.unwrap_or(restore.start));
-            sent.map(|one| one.sequence).max()
-        });
-        (
-            last.map(|(position, _)| position).collect(),
-            saved.unwrap_or(0),
-        )
+    /// The first listing of the last life.
+    pub(super) fn first_current_listing(&self) -> Option<Listing<'a>> {
+        let mut listings = self.stream.timeline.listings();
+        listings.find(|listing| self.is_in_last_life(listing.requested))
     }
 
-    /// Returns the moment of the first inventory that lacks a message.
-    pub(super) fn inventory_without(&self, message: &AckedMessage<'_>) -> Option<Moment<'a>> {
-        let (stream, (positions, saved)) = (self.stream, &self.state.inventories);
-        let is_in_place = message.has_new_sequence()
-            && !stream.has_tail
-            && !stream.is_after_promotion(message.sequence);
-        let mut all = positions
+    /// The highest sequence that the stream had during the backup of its last life. While a backup runs, the stream evicts
+    /// messages for newer ones that the backup can lack.
+    pub(super) fn highest_saved_sequence(&self) -> u64 {
+        let Some(restore) = self.stream.restores.last() else {
+            return 0;
+        };
+        let end = self.stream.restored_backup().and_then(|backup| backup.end);
+        let messages = self.stream.acknowledged.iter();
+        let sent = messages.filter(|message| message.sent_event < end.unwrap_or(restore.start));
+        sent.map(|message| message.sequence).max().unwrap_or(0)
+    }
+
+    /// Follows a message through the timeline. Returns the first report that certainly lacks it, and then an earlier one that
+    /// may.
+    pub(super) fn disappearances_of(&self, message: &AckedMessage<'_>) -> Vec<Disappearance<'a>> {
+        let stream = self.stream;
+        if !message.has_new_sequence()
+            || stream.has_tail
+            || stream.is_after_promotion(message.sequence)
+        {
+            return Vec::new();
+        }
+        let reports = stream.timeline.reports.iter();
+        let mut certain = None;
+        let mut doubtful = None;
+        for report in reports.filter(|report| self.is_binding(report, message)) {
+            match self.testimony(report, message) {
+                Testimony::Absent => {
+                    certain = Some(self.disappearance(report, true));
+                    break;
+                }
+                Testimony::Doubtful => doubtful = doubtful.or(Some(report)),
+                Testimony::Listed => doubtful = None,
+                Testimony::Silent => {}
+            }
+        }
+        let doubtful = doubtful.map(|report| self.disappearance(report, false));
+        certain.into_iter().chain(doubtful).collect()
+    }
+
+    /// Whether a report had to list a message, and nothing can have brought the message back afterwards.
+    fn is_binding(&self, report: &Report<'_>, message: &AckedMessage<'_>) -> bool {
+        let (stream, lives) = (self.stream, &self.state.lives);
+        if report.requested <= message.acked_event {
+            return false;
+        }
+        match report.occasion {
+            Occasion::Command => self.is_in_last_life(report.requested) && !stream.is_deleted(),
+            // Tests clean up at their end, so the life before a deletion counts too.
+            Occasion::Pause => {
+                let mut ends = stream
+                    .restores
+                    .iter()
+                    .map(|restore| restore.end.unwrap_or(END));
+                // Without its configuration, any limit can have removed a message.
+                stream.config().is_some()
+                    && stream.outside_deletion.is_none()
+                    && lives.state(message) == ExpectedState::Stored
+                    && lives.numbering_at(Write::of(message), report.received)
+                        == ExpectedState::Stored
+                    && ends.all(|end| end <= report.requested)
+                    && self
+                        .index
+                        .rollback
+                        .is_none_or(|(start, _)| start <= report.requested)
+            }
+        }
+    }
+
+    fn testimony(&self, report: &Report<'_>, message: &AckedMessage<'_>) -> Testimony {
+        match report.response {
+            Response::Listed(inventory) if inventory.lacks(message.sequence) => Testimony::Absent,
+            Response::Listed(inventory) if message.sequence <= inventory.last_sequence => {
+                Testimony::Listed
+            }
+            Response::Listed(_) if self.state.lives.restart_after(message).is_some() => {
+                Testimony::Absent
+            }
+            // A runbook can be halfway through its work.
+            _ if report.occasion == Occasion::Command => Testimony::Silent,
+            Response::Listed(_) if self.stream_rules.replicas == 1 => Testimony::Absent,
+            Response::Listed(_) if self.reaches_later(message, report.received) => {
+                Testimony::Silent
+            }
+            Response::Listed(_) | Response::NotFound => Testimony::Doubtful,
+            Response::TimedOut => Testimony::Silent,
+        }
+    }
+
+    /// Whether the stream had the sequence of a message after an event. A report with an earlier end then came from a deposed
+    /// leader.
+    fn reaches_later(&self, message: &AckedMessage<'_>, event: EventNumber) -> bool {
+        let listings = self
+            .stream
+            .timeline
+            .reports
             .iter()
-            .map(|position| &stream.inventories[*position]);
-        // A new leader can be behind for a moment, so an earlier end counts only if the sequence was assigned again.
-        let is_reused = self.state.lives.restart_after(message).is_some();
-        let (events, inventory) = all.find(|(events, inventory)| {
-            let is_cut_off = is_reused && inventory.last_sequence < message.sequence;
-            is_in_place
-                && message.acked_event < events.start
-                && (is_cut_off || inventory.lacks(message.sequence))
-        })?;
-        let first = inventory
-            .ranges
-            .first()
-            .map_or(u64::MAX, |(first, _)| *first);
-        Some(Moment {
-            until: events.end,
-            bounds: Some((first, inventory.last_sequence.max(*saved))),
-            inventory: Some(inventory),
-            has_open_requests: true,
+            .filter_map(Report::listing);
+        let ends = listings.map(|listing| (listing.received, listing.inventory.last_sequence));
+        let mut ends = ends.chain(self.bounds().map(|(_, last)| (END, last)));
+        ends.any(|(later, last)| {
+            event < later
+                && message.sequence <= last
+                && !self.state.lives.is_renumbered(event, later)
         })
     }
 
-    /// Returns a function that decides whether the stream can have removed a message of its last life until an event.
-    pub(crate) fn earliest_removals(
-        &self,
-    ) -> impl Fn(&AckedMessage<'a>, EventNumber) -> bool + use<'a> {
-        let (check, stream) = (*self, self.stream);
-        let sent = (stream.acknowledged.iter())
-            .filter(|one| !self.state.lives.is_renumbered(one.sent_event, END));
-        let mut sent: Vec<_> = sent.map(|one| (one.sent_event, one.sequence)).collect();
-        sent.sort_unstable();
-        let mut highest = 0;
-        for (_, sequence) in &mut sent {
-            highest = highest.max(*sequence);
-            *sequence = highest;
-        }
-        let end = self
-            .bounds()
-            .map_or(u64::MAX, |(_, last)| last)
-            .max(highest);
-        let may_be_replaced = self.earliest_replacements();
-        move |message, event| {
-            // A message that is sent later gets a higher sequence than those of unrecorded clients so far.
-            let next = sent.get(sent.partition_point(|(own, _)| *own <= event));
-            let last = next.map_or(end, |(_, own)| *own);
-            let moment = Moment {
-                until: event,
-                bounds: Some((u64::MAX, last)),
-                inventory: None,
+    fn disappearance(&self, report: &Report<'a>, is_certain: bool) -> Disappearance<'a> {
+        let inventory = report.listing().map(|listing| listing.inventory);
+        let bounds = inventory.map(|inventory| {
+            let first = inventory
+                .ranges
+                .first()
+                .map_or(u64::MAX, |(first, _)| *first);
+            (first, inventory.last_sequence.max(self.state.highest_saved))
+        });
+        Disappearance {
+            moment: Moment {
+                until: report.received,
+                bounds,
+                inventory,
                 has_open_requests: true,
-            };
-            let subject = stream.subject_of(message);
-            check.is_evicted(message, moment)
-                || may_be_replaced(&subject, message.sequence, last)
-                || check.may_be_purged(message, event)
-                || (check.removal_at(message, (Some(message.sequence), &subject), moment)).is_some()
-        }
-    }
-
-    /// Returns a function that decides whether the messages up to `last` can have replaced that at `sequence`.
-    /// Each sequence that no other subject is known to have can be a successor.
-    fn earliest_replacements(&self) -> impl Fn(&str, u64, u64) -> bool + use<> {
-        let limit = self.stream_rules.retention.per_subject;
-        let (mut all, mut subjects) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
-        for (subject, sequences) in &self.state.successors {
-            let acknowledged = sequences.iter().filter(|(_, own)| own.due != END);
-            let own = subjects.entry(subject.clone()).or_default();
-            own.extend(acknowledged.map(|(sequence, _)| *sequence));
-            all.extend_from_slice(own);
-        }
-        all.sort_unstable();
-        all.dedup();
-        move |subject, sequence, last| {
-            let between = |all: &Vec<u64>| {
-                let up_to = |end| all.partition_point(|own| *own <= end) as u64;
-                up_to(last).saturating_sub(up_to(sequence))
-            };
-            let unknown = last.saturating_sub(sequence) - between(&all);
-            limit.is_some_and(|limit| unknown + subjects.get(subject).map_or(0, between) >= limit)
+            },
+            // A step records its deletion when it ends.
+            steps_until: match report.occasion {
+                Occasion::Command => self.index.next_step_after(report.received),
+                Occasion::Pause => report.received,
+            },
+            is_certain,
         }
     }
 }

@@ -105,10 +105,10 @@ impl StreamCheck<'_> {
         let is_known = stream.settings.initial.is_empty() && stream.thinned == 0;
         let began = (stream.restores.last().filter(|_| is_known)).map_or(0, |one| one.start);
         let earlier = stream
-            .inventories
-            .iter()
-            .filter(|(events, _)| events.end < began);
-        let Some(listed) = earlier.map(|(_, one)| one.last_sequence).max() else {
+            .timeline
+            .listings()
+            .filter(|listing| listing.received < began);
+        let Some(listed) = earlier.map(|listing| listing.inventory.last_sequence).max() else {
             return 0;
         };
         let own = (stream.acknowledged.iter()).filter(|one| one.sent_event < began);
@@ -134,11 +134,8 @@ impl StreamCheck<'_> {
         let floors = floors_of(unknown, certain.clone());
         let certain: BTreeSet<_> = certain.map(|one| one.sequence).collect();
         let listed = self
-            .state
-            .inventories
-            .0
-            .first()
-            .map(|position| stream.inventories[*position].1);
+            .first_current_listing()
+            .map(|listing| listing.inventory);
         let starts = (certain.first().copied().into_iter())
             .chain(listed.map(|one| self.first_new_sequence(one)));
         let Some((first, last)) = starts

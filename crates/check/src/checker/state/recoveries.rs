@@ -1,10 +1,7 @@
 //! The recoveries by other programs that another restore has followed. The end of a drill shows only the last one.
 
-use std::ops::Range;
-
 use super::stream::StreamCheck;
-use crate::checker::index::{EventNumber, Recovered, Restore, RestoreEvidence};
-use crate::history::Inventory;
+use crate::checker::index::{EventNumber, Listing, Recovered, Restore, RestoreEvidence};
 
 /// What a stream was like between a restore of another program, and its own next restore.
 pub(crate) struct EarlierRecovery<'a> {
@@ -17,7 +14,7 @@ pub(crate) struct EarlierRecovery<'a> {
     pub(crate) disaster: Option<EventNumber>,
     pub(crate) next: &'a Restore<'a>,
     /// The last one before the disaster or the next restore.
-    pub(crate) inventory: Option<&'a (Range<EventNumber>, &'a Inventory)>,
+    pub(crate) listing: Option<Listing<'a>>,
     /// The last comparison with the intended stream.
     pub(crate) recovered: Option<&'a Recovered<'a>>,
 }
@@ -59,7 +56,8 @@ impl<'a> StreamCheck<'a> {
             .filter(|event| (end..=next.start).contains(event))
             .min();
         let until = disaster.unwrap_or(next.start);
-        let (mut inventories, mut recovered) = (stream.inventories.iter(), stream.recovered.iter());
+        let mut listings = stream.timeline.listings();
+        let mut recovered = stream.recovered.iter();
         Some(EarlierRecovery {
             restore,
             is_own: restore.evidence() != RestoreEvidence::Omitted
@@ -67,7 +65,7 @@ impl<'a> StreamCheck<'a> {
             end,
             disaster,
             next,
-            inventory: inventories.rfind(|(events, _)| end <= events.start && events.end < until),
+            listing: listings.rfind(|listing| end <= listing.requested && listing.received < until),
             recovered: recovered.rfind(|one| (end..next.start).contains(&one.event)),
         })
     }
@@ -77,7 +75,7 @@ impl<'a> StreamCheck<'a> {
         let is_hidden = |one: &&EarlierRecovery<'_>| {
             // Commands can restore the files of stopped servers one by one.
             let was_usable =
-                one.inventory.is_some() || one.restore.evidence() == RestoreEvidence::Announced;
+                one.listing.is_some() || one.restore.evidence() == RestoreEvidence::Announced;
             let is_later = self.command_of(one.restore) != self.command_of(one.next);
             one.disaster.is_some() || (one.is_own && was_usable && is_later)
         };

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::reason::Fate;
 use super::stream::StreamCheck;
 use crate::checker::index::{AckedMessage, EventNumber, Restore, RestoreEvidence};
 use crate::history::Inventory;
@@ -33,13 +34,15 @@ impl StreamCheck<'_> {
     /// Whether it was on no server after the backup of a restore, and was not seen again before that began.
     fn was_gone_until(&self, restore: &Restore<'_>) -> bool {
         let (stream, end) = (self.stream, restore.end.unwrap_or(restore.start));
-        let gone = stream.gone.iter().rfind(|event| **event <= end);
+        let gone = stream.timeline.absences().rfind(|event| *event <= end);
         gone.zip(stream.backups.get(restore.backup))
             .is_some_and(|(gone, backup)| {
-                let mut seen = stream.inventories.iter().map(|(events, _)| events);
-                backup.event < *gone
-                    && self.is_first_after(restore, *gone)
-                    && !seen.any(|events| *gone < events.start && events.end <= restore.start)
+                let mut listings = stream.timeline.listings();
+                backup.event < gone
+                    && self.is_first_after(restore, gone)
+                    && !listings.any(|listing| {
+                        gone < listing.requested && listing.received <= restore.start
+                    })
             })
     }
 
@@ -47,12 +50,15 @@ impl StreamCheck<'_> {
     fn is_changed_by(&self, restore: &Restore<'_>) -> bool {
         let (stream, start) = (self.stream, restore.start);
         let next = (stream.restores.iter().map(|one| one.start)).find(|own| start < *own);
-        let before = (stream.inventories.iter()).rfind(|(events, _)| events.end <= start);
-        let before = before.filter(|(events, _)| self.is_first_after(restore, events.end));
-        let after = (stream.inventories.iter())
-            .find(|(events, _)| restore.end.is_some_and(|end| end <= events.end))
-            .filter(|(events, _)| next.is_none_or(|next| events.end <= next));
-        let after = after.map(|(_, inventory)| *inventory);
+        let before = stream
+            .timeline
+            .listings()
+            .rfind(|listing| listing.received <= start);
+        let before = before.filter(|listing| self.is_first_after(restore, listing.received));
+        let after = (stream.timeline.listings())
+            .find(|listing| restore.end.is_some_and(|end| end <= listing.received))
+            .filter(|listing| next.is_none_or(|next| listing.received <= next));
+        let after = after.map(|listing| listing.inventory);
         let earlier = || (stream.acknowledged.iter()).filter(|one| one.acked_event < start);
         let later = (stream.acknowledged.iter()).filter(|one| {
             start <= one.acked_event && next.is_none_or(|next| one.acked_event < next)
@@ -63,10 +69,8 @@ impl StreamCheck<'_> {
                 .map(|one| one.sequence),
         );
         // The end of the drill shows only what its last restore has done.
-        let losses = self
-            .absences()
-            .filter(|one| next.is_none() && one.2.is_loss());
-        let lost = BTreeSet::from_iter(losses.map(|(_, one, _)| one.acked_event));
+        let losses = self.messages_with(Fate::is_loss).filter(|_| next.is_none());
+        let lost = BTreeSet::from_iter(losses.map(|message| message.acked_event));
         let is_kept = |one: &AckedMessage<'_>| {
             let is_listed = after.is_some_and(|own| lists(own, one))
                 && !reused.contains(&one.sequence)
@@ -74,7 +78,9 @@ impl StreamCheck<'_> {
             is_listed || (next.is_none() && self.state.stored.contains(&one.key))
         };
         let was_absent = |one: &AckedMessage<'_>| {
-            before.is_some_and(|(events, own)| one.acked_event < events.start && !lists(own, one))
+            before.is_some_and(|listing| {
+                one.acked_event < listing.requested && !lists(listing.inventory, one)
+            })
         };
         let Some((backup, newest)) = stream
             .backups

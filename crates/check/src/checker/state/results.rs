@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use super::consumers::Consumer;
 use super::lives::ExpectedState;
-use super::reason::Reason;
+use super::reason::{Fate, Reason};
 use super::stream::StreamCheck;
 use crate::checker::index::{AckedMessage, EventNumber};
 
@@ -22,13 +22,12 @@ impl<'a> StreamCheck<'a> {
             .collect();
         let mut lost: Vec<(EventNumber, EventNumber, &str)> = Vec::new();
         for other in (self.model.streams()).filter(|other| other.stream.name != stream.name) {
-            let absent = other.absences().filter(|(_, one, reason)| {
-                reason.is_loss()
-                    && one.app().is_some_and(|(app, _)| apps.contains(app))
-                    && other.state.lives.is_left_out(one)
+            let absent = other.messages_with(Fate::is_loss).filter(|result| {
+                result.app().is_some_and(|(app, _)| apps.contains(app))
+                    && other.state.lives.is_left_out(result)
             });
             lost.extend(
-                absent.map(|(_, one, _)| (one.acked_event, one.sent_event, other.stream.name)),
+                absent.map(|result| (result.acked_event, result.sent_event, other.stream.name)),
             );
         }
         lost.sort_unstable();
@@ -42,12 +41,9 @@ impl<'a> StreamCheck<'a> {
         let passed = (stream.acknowledged.iter()).filter(|one| {
             self.state.stored.contains(&one.key) && Some(one.sequence) <= consumer.floor
         });
-        let consumed = self.absences().filter(|(_, one, reason)| {
-            *reason == Reason::Consumed && lives.state(one) == ExpectedState::Stored
-        });
-        let mut results = passed
-            .chain(consumed.map(|(_, one, _)| one))
-            .filter_map(result_of);
+        let consumed = self.messages_with(|fate| fate == Fate::Removed(Reason::Consumed));
+        let consumed = consumed.filter(|job| lives.state(job) == ExpectedState::Stored);
+        let mut results = passed.chain(consumed).filter_map(result_of);
         let name = results.next()?;
         Some((results.count() as u64 + 1, name))
     }

@@ -6,7 +6,7 @@ use super::consumers::Consumer;
 use super::deliveries::consumers_of;
 use super::identity::{Identities, Origin, key_of};
 use super::lives::Lives;
-use super::reason::Reason;
+use super::reason::{CopyFate, Doubt, Fate};
 use crate::checker::index::{
     AckedMessage, Config, EventNumber, HistoryIndex, Key, Replica, StreamIndex,
 };
@@ -42,12 +42,14 @@ pub(crate) struct StreamState<'a> {
     pub(crate) clock_ns: i64,
     pub(crate) lives: Lives,
     pub(crate) consumers: BTreeMap<&'a str, Consumer<'a>>,
-    /// See [`StreamCheck::last_inventories`].
-    pub(crate) inventories: (Vec<usize>, u64),
+    /// See [`StreamCheck::highest_saved_sequence`].
+    pub(super) highest_saved: u64,
     /// The messages that count for the limit of each subject, by sequence.
     pub(crate) successors: BTreeMap<String, BTreeMap<u64, Successor>>,
-    /// The acknowledged messages that are not stored, by their position in the index. Empty if no replica was read.
-    pub(crate) absences: Vec<(usize, Reason)>,
+    /// The fate of each acknowledged message.
+    pub(super) fates: Vec<Fate>,
+    /// The fate of each of the [`StreamCheck::originals`].
+    pub(super) copy_fates: Vec<CopyFate>,
 }
 
 /// A message that can have replaced older ones of its subject.
@@ -58,6 +60,13 @@ pub(crate) struct Successor {
     /// Whether it is stored, had to be, or was removed for a reason. Otherwise a backup may have missed it, although it had
     /// evicted the oldest value of its key. It then can't explain why the key has no value at all.
     pub(super) is_firm: bool,
+}
+
+/// A message of an upstream in a mirror, or in a stream with sources.
+pub(crate) struct MessageCopy<'a> {
+    pub(crate) upstream: &'a str,
+    pub(crate) original: &'a AckedMessage<'a>,
+    pub(crate) fate: CopyFate,
 }
 
 /// A stream with everything that is known about it.
@@ -151,8 +160,9 @@ impl<'a> Model<'a> {
             keys: identities.found,
             foreign: index.count_foreign(stream),
             successors: BTreeMap::new(),
-            absences: Vec::new(),
-            inventories: (Vec::new(), 0),
+            fates: Vec::new(),
+            copy_fates: Vec::new(),
+            highest_saved: 0,
             rules,
             replicas,
             by_sequence,
@@ -279,12 +289,60 @@ impl<'a> StreamCheck<'a> {
         self.state.stored.contains(&key) || successor().is_some_and(|one| one.stored.contains(&key))
     }
 
-    /// The acknowledged messages that are not stored, each with its position among all and the reason.
-    pub(crate) fn absences(
+    /// What has become of a message that the stream acknowledged.
+    pub(crate) fn fate(&self, message: &AckedMessage<'_>) -> Fate {
+        let messages = &self.stream.acknowledged;
+        let position =
+            messages.binary_search_by_key(&message.acked_event, |other| other.acked_event);
+        position.map_or(Fate::Unknown(Doubt::StreamUnread), |position| {
+            self.state.fates[position]
+        })
+    }
+
+    /// All acknowledged messages with their fates.
+    pub(crate) fn fates(&self) -> impl Iterator<Item = (&'a AckedMessage<'a>, Fate)> + use<'a> {
+        self.stream
+            .acknowledged
+            .iter()
+            .zip(self.state.fates.iter().copied())
+    }
+
+    /// The acknowledged messages whose fate meets a condition.
+    pub(crate) fn messages_with<F: Fn(Fate) -> bool>(
         &self,
-    ) -> impl Iterator<Item = (usize, &'a AckedMessage<'a>, Reason)> + use<'a> {
-        let (all, absences) = (&self.stream.acknowledged, self.state.absences.iter());
-        absences.map(|&(order, reason)| (order, &all[order], reason))
+        condition: F,
+    ) -> impl Iterator<Item = &'a AckedMessage<'a>> + use<'a, F> {
+        self.fates()
+            .filter_map(move |(message, fate)| condition(fate).then_some(message))
+    }
+
+    /// Whether a message is lost that the scenario does not allow to be.
+    pub(crate) fn has_unexpected_loss(&self) -> bool {
+        self.messages_with(Fate::is_violation).next().is_some()
+    }
+
+    /// The acknowledged messages of all upstreams, each after its upstream.
+    pub(super) fn originals(&self) -> impl Iterator<Item = (Self, &'a AckedMessage<'a>)> + use<'a> {
+        self.upstreams().flat_map(|upstream| {
+            let messages = upstream.stream.acknowledged.iter();
+            messages.map(move |message| (upstream, message))
+        })
+    }
+
+    /// What has become of the messages of the upstreams in this stream.
+    pub(crate) fn copies(&self) -> impl Iterator<Item = MessageCopy<'a>> + use<'a> {
+        let fates = self.originals().zip(&self.state.copy_fates);
+        fates.map(|((upstream, original), fate)| MessageCopy {
+            upstream: upstream.stream.name,
+            original,
+            fate: *fate,
+        })
+    }
+
+    /// The messages of the upstreams that only this stream had, and that it has lost.
+    pub(crate) fn lost_copies(&self) -> impl Iterator<Item = &'a AckedMessage<'a>> + use<'a> {
+        let lost = self.copies().filter(|copy| copy.fate == CopyFate::Lost);
+        lost.map(|copy| copy.original)
     }
 
     /// Returns the subjects under which the stream can store a message of itself or of an upstream.

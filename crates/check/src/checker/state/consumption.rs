@@ -1,0 +1,90 @@
+//! Which messages of a work queue or an interest stream its consumers have completed.
+
+use super::consumers::Consumer;
+use super::lives::ExpectedState;
+use super::moments::END;
+use super::stream::StreamCheck;
+use crate::checker::index::{AckedMessage, EventNumber};
+use crate::history::Lookup;
+use lifeboat_archive::model::RetentionPolicy;
+
+impl<'a> StreamCheck<'a> {
+    /// Whether the retention policy allows the stream to delete a message, because consumers have completed it.
+    pub(super) fn is_consumed(
+        &self,
+        message: &AckedMessage<'a>,
+        sequence: Option<u64>,
+        subject: &str,
+    ) -> bool {
+        let is_initial = message.is_initial();
+        let is_done = |consumer: &Consumer<'a>| {
+            let initial = self.stream.settings.initial_positions.get(consumer.name);
+            consumer.is_done_with(message.key)
+                || consumer.dropped.binary_search(&message.acked_event).is_ok()
+                || (is_initial && initial.is_some_and(|own| !own.must_deliver(message.sequence)))
+                || (consumer.is_unrecorded() && self.has_passed(consumer.name, sequence))
+        };
+        let mut matching = self
+            .state
+            .consumers
+            .values()
+            .filter(|one| one.matches(subject));
+        match self.stream_rules.retention.policy {
+            RetentionPolicy::Limits => false,
+            // The consumers of mirrors and sources are not recorded.
+            RetentionPolicy::WorkQueue => {
+                let is_copied = is_initial || self.state.consumers.is_empty();
+                (self.stream.settings.is_unjudged && is_copied) || matching.any(is_done)
+            }
+            RetentionPolicy::Interest => matching
+                .filter(|one| {
+                    one.keeps(message, sequence)
+                        && !self.stream.account.is_consumer_deleted(one.name)
+                })
+                .all(is_done),
+        }
+    }
+
+    /// Whether the final state of a consumer allows that clients have received a message without a record.
+    fn has_passed(&self, consumer: &str, sequence: Option<u64>) -> bool {
+        let stream = self.stream;
+        let Some(Lookup::Exists(state)) = stream.account.consumers.get(consumer) else {
+            return true;
+        };
+        let initial = stream.settings.initial_positions.get(consumer);
+        let initial = initial.map_or(0, |position| position.delivered.consumer);
+        // A consumer that was created again counts from 0.
+        let is_original =
+            !self.state.lives.is_renumbered(0, END) && stream.outside_deletion.is_none();
+        let is_unused = is_original && state.deliveries == Some(initial);
+        !is_unused && sequence.is_none_or(|own| own <= state.delivered)
+    }
+
+    /// Returns for each consumer the messages that it gave up because its deliveries did not arrive, if it missed enough.
+    pub(super) fn dropped_deliveries(&self) -> Vec<Vec<EventNumber>> {
+        let dropped = |consumer: &Consumer<'a>| {
+            let is_queue = self.stream_rules.retention.policy != RetentionPolicy::Limits;
+            let attempts = consumer
+                .attempts()
+                .filter(|_| is_queue && consumer.missed > 0)?;
+            let mut dropped = Vec::new();
+            for origin in self.upstreams().chain([*self]) {
+                let absent = origin.stream.acknowledged.iter().filter(|one| {
+                    !self.state.stored.contains(&one.key)
+                        && !consumer.received.contains_key(&one.key)
+                        && consumer.existed_at(one, one.acked_event)
+                        && (self.subjects_here(origin.stream, one).iter())
+                            .any(|own| consumer.matches(own))
+                        && self.expected_state(one) == ExpectedState::Stored
+                });
+                dropped.extend(absent.map(|message| message.acked_event));
+            }
+            dropped.sort_unstable();
+            ((dropped.len() as u64).saturating_mul(attempts) <= consumer.missed).then_some(dropped)
+        };
+        let consumers = self.state.consumers.values();
+        consumers
+            .map(|one| dropped(one).unwrap_or_default())
+            .collect()
+    }
+}
