@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use async_nats::jetstream::{self, Context, object_store::ObjectStore};
 use bytes::Bytes;
+use futures_util::future::try_join_all;
 use futures_util::{StreamExt as _, TryStreamExt as _};
+use serde::Deserialize;
 use tokio::io::AsyncReadExt as _;
 use tokio::time::timeout;
 
@@ -28,6 +30,14 @@ pub struct BucketEntry {
     pub revision: u64,
     /// The value.
     pub value: Bytes,
+}
+
+/// The part of an object's metadata that all client libraries write alike.
+#[derive(Deserialize)]
+struct ObjectEntry {
+    name: String,
+    #[serde(default)]
+    deleted: bool,
 }
 
 impl Connection {
@@ -82,11 +92,25 @@ impl Connection {
     pub async fn list_objects(&self, bucket: &str) -> Result<Vec<String>> {
         let what = format!("bucket {bucket}");
         with_timeout(&what, OBJECT_TIMEOUT, async {
-            let store = self.object_store(bucket).await?;
-            let list = store.list().await;
-            let list = list.map_err(RequestError::disconnected(&what))?;
-            let names = list.map_ok(|object| object.name).try_collect().await;
-            names.map_err(RequestError::disconnected(&what))
+            // The client library rejects the empty time with which nats-py marks a deleted object.
+            let stream = format!("OBJ_{bucket}");
+            let prefix = format!("$O.{bucket}.M.");
+            let mut pages = self.subject_pages(&stream, 0);
+            let mut names = BTreeSet::new();
+            while let Some(mut subjects) = pages.next().await? {
+                subjects.retain(|subject| subject.starts_with(&prefix));
+                for batch in subjects.chunks(MAX_IN_FLIGHT) {
+                    let requests = batch
+                        .iter()
+                        .map(|subject| self.last_message(&stream, subject));
+                    for message in try_join_all(requests).await?.into_iter().flatten() {
+                        let object: ObjectEntry = serde_json::from_slice(&message.payload)
+                            .map_err(RequestError::unreadable(&what))?;
+                        names.extend((!object.deleted).then_some(object.name));
+                    }
+                }
+            }
+            Ok(Vec::from_iter(names))
         })
         .await
     }
