@@ -43,6 +43,13 @@ pub enum AppEvent {
     Unsubscribed(AppConsumer),
     /// It asked a server to delete a consumer.
     ConsumerDeleted(AppConsumer),
+    /// A server rejected its last request to delete a consumer.
+    DeletionRejected(AppConsumer),
+    /// It asked for an ephemeral consumer that starts at a sequence, as libraries do to continue a watcher.
+    Resuming {
+        /// Name of the stream.
+        stream: String,
+    },
     /// Some of its traffic was not recorded.
     Unrecorded {
         /// Why not.

@@ -20,9 +20,8 @@ use crate::compat::history::parse_event;
 use crate::format::check_format_up_to;
 use lifeboat_archive::files;
 
-/// The newest format of histories. Format 3 adds the headers, streams and consumer sequences of applications, and the
-/// observations of consumers.
-const FORMAT: u64 = 3;
+/// The newest format of histories. `docs/reference/formats.md` says what each one has added.
+const FORMAT: u64 = 4;
 /// Frequent events are written in batches of this size.
 const BUFFER_BYTES: usize = 256 << 10;
 /// After this many lines, the events of messages are packed.

@@ -164,6 +164,20 @@ impl Response {
     }
 }
 
+/// Returns the event of a request that continues a watcher, or another ordered consumer.
+pub(super) fn resumption(request: &[u8]) -> Option<AppEvent> {
+    #[derive(Deserialize)]
+    struct Request {
+        stream_name: String,
+        config: Map<String, Value>,
+    }
+    let request: Request = serde_json::from_slice(request).ok()?;
+    let rules = ConsumerRules::from_config(&request.config);
+    (rules.is_ephemeral && rules.starts_after > Some(0)).then_some(AppEvent::Resuming {
+        stream: request.stream_name,
+    })
+}
+
 /// Returns the consumer that a response describes.
 pub(super) fn found_consumer(payload: &[u8], is_requested: bool) -> Option<AppEvent> {
     #[derive(Deserialize)]

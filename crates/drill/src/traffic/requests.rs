@@ -5,9 +5,9 @@ use std::collections::hash_map::Entry;
 use std::collections::{HashMap, VecDeque};
 
 use super::frames::{FrameError, Message};
-use super::jetstream::{Purpose, Response, configured_stream, found_consumer};
+use super::jetstream::{Purpose, Response, configured_stream, found_consumer, resumption};
 use super::publishes::{Batches, Publish, Sink};
-use crate::history::{AppEvent, AppRemoval, PublishOutcome};
+use crate::history::{AppConsumer, AppEvent, AppRemoval, PublishOutcome};
 
 /// The most bytes of waiting requests.
 pub(super) const MAX_BYTES: usize = 64 << 20;
@@ -45,6 +45,7 @@ enum Kind {
         is_requested: bool,
     },
     ConfigureStream,
+    DeleteConsumer(AppConsumer),
     /// A removal of messages, perhaps with their stream.
     Remove {
         removal: AppRemoval,
@@ -71,7 +72,10 @@ impl Requests {
                 Some((messages, bytes)) => (Kind::Publish(messages), bytes),
                 None => return Ok(()),
             },
-            Purpose::FindConsumer { is_requested } => (Kind::FindConsumer { is_requested }, 0),
+            Purpose::FindConsumer { is_requested } => {
+                resumption(message.payload).into_iter().for_each(&mut *sink);
+                (Kind::FindConsumer { is_requested }, 0)
+            }
             Purpose::ConfigureStream => (Kind::ConfigureStream, 0),
             Purpose::Remove {
                 removal,
@@ -87,8 +91,9 @@ impl Requests {
                 )
             }
             Purpose::DeleteConsumer(consumer) => {
-                sink(AppEvent::ConsumerDeleted(consumer));
-                return Ok(());
+                // A client that shuts down may not wait for the response.
+                sink(AppEvent::ConsumerDeleted(consumer.clone()));
+                (Kind::DeleteConsumer(consumer), message.subject.len())
             }
             Purpose::Other => return Ok(()),
         };
@@ -129,6 +134,11 @@ impl Requests {
             Kind::FindConsumer { is_requested } => found_consumer(message.payload, is_requested)
                 .into_iter()
                 .for_each(sink),
+            Kind::DeleteConsumer(consumer) => {
+                if is_refused || response().is_some_and(|response| response.is_error()) {
+                    sink(AppEvent::DeletionRejected(consumer));
+                }
+            }
             Kind::ConfigureStream => configured_stream(message.payload)
                 .into_iter()
                 .for_each(sink),
@@ -212,7 +222,10 @@ impl Request {
                 removal,
                 with_stream,
             } => remove(removal, with_stream, false, sink),
-            Kind::Publish(_) | Kind::FindConsumer { .. } | Kind::ConfigureStream => {}
+            Kind::Publish(_)
+            | Kind::FindConsumer { .. }
+            | Kind::DeleteConsumer(_)
+            | Kind::ConfigureStream => {}
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::history::{AppConsumer, AppEvent, Backlog, PublishOutcome, Roles};
+use crate::history::{AppConsumer, AppEvent, Backlog, ConsumerRules, PublishOutcome, Roles};
 
 /// An application publishes regularly to a stream if it has sent that many messages, over at least that time.
 const REGULAR_MESSAGES: u64 = 10;
@@ -30,6 +30,8 @@ pub struct Activity {
     /// When the last step ended.
     pub(crate) awaited_us: Option<u64>,
     consumers: BTreeMap<AppConsumer, ConsumerUse>,
+    /// The streams on which it has tried to continue a watcher, so far without success.
+    resuming: BTreeSet<String>,
     /// For each stream: how many of its messages it acknowledged, and when the first and the last one were sent.
     publishes: BTreeMap<String, (u64, u64, u64)>,
 }
@@ -45,7 +47,8 @@ struct ConsumerUse {
     is_ephemeral: bool,
     is_requested: bool,
     is_unsubscribed: bool,
-    is_deleted: bool,
+    /// The requests to delete it that no server has rejected, since it was last found.
+    deletions: u64,
     backlog: Option<Backlog>,
 }
 
@@ -67,6 +70,7 @@ pub struct SilentConsumer {
     pub has_successor: bool,
     /// Whether it has received messages since its last acknowledgement.
     pub owes_acks: bool,
+    pub(crate) is_ephemeral: bool,
     pub(crate) backlog: Option<Backlog>,
 }
 
@@ -77,7 +81,7 @@ impl Activity {
         let read = consumers.filter(|(_, one)| {
             (one.is_requested || one.last_delivery_us.is_some())
                 && !one.is_ephemeral
-                && !one.is_deleted
+                && one.deletions == 0
         });
         read.map(|(name, _)| name.clone()).collect()
     }
@@ -86,6 +90,7 @@ impl Activity {
         match event {
             AppEvent::Started(roles) => {
                 (self.roles, self.is_running, self.has_exited) = (Some(*roles), true, false);
+                self.resuming.clear();
                 // A new process does not continue the ephemeral consumers of the previous one.
                 for consumer in self.consumers.values_mut() {
                     consumer.is_unsubscribed = true;
@@ -123,19 +128,17 @@ impl Activity {
                     consumer.is_unsubscribed = false;
                 });
             }
-            AppEvent::ConsumerFound(name, rules) => self.change(at_us, name, |consumer| {
-                (consumer.is_ephemeral, consumer.is_deleted) = (rules.is_ephemeral, false);
-                consumer.skips_acks = !rules.acks_each;
-                consumer.is_requested |= rules.is_requested;
-            }),
+            AppEvent::ConsumerFound(name, rules) => self.add_consumer(at_us, name, rules),
             AppEvent::Acked(ack) => {
                 self.change(at_us, &ack.consumer, |one| one.last_ack_us = Some(at_us));
             }
             AppEvent::Unsubscribed(name) => {
                 self.change(at_us, name, |consumer| consumer.is_unsubscribed = true);
             }
-            AppEvent::ConsumerDeleted(name) => {
-                self.change(at_us, name, |consumer| consumer.is_deleted = true);
+            AppEvent::ConsumerDeleted(name) => self.count_deletions(name, 1),
+            AppEvent::DeletionRejected(name) => self.count_deletions(name, -1),
+            AppEvent::Resuming { stream } => {
+                self.resuming.insert(stream.clone());
             }
             AppEvent::Backlog(name, backlog) => {
                 self.change(at_us, name, |one| one.backlog = Some(backlog.clone()));
@@ -149,6 +152,24 @@ impl Activity {
             | AppEvent::Removed(_)
             | AppEvent::Unrecorded { .. }
             | AppEvent::StreamFound { .. } => {}
+        }
+    }
+
+    fn add_consumer(&mut self, at_us: u64, name: &AppConsumer, rules: &ConsumerRules) {
+        if rules.is_ephemeral && rules.is_requested {
+            self.resuming.remove(&name.stream);
+        }
+        self.change(at_us, name, |consumer| {
+            consumer.is_ephemeral = rules.is_ephemeral;
+            consumer.deletions = 0;
+            consumer.skips_acks = !rules.acks_each;
+            consumer.is_requested |= rules.is_requested;
+        });
+    }
+
+    fn count_deletions(&mut self, name: &AppConsumer, change: i64) {
+        if let Some(consumer) = self.consumers.get_mut(name) {
+            consumer.deletions = consumer.deletions.saturating_add_signed(change);
         }
     }
 
@@ -235,13 +256,19 @@ impl Activity {
             let is_successor = consumer.is_ephemeral
                 && consumer.first_seen_us == newest_us
                 && delivery_us.is_some_and(|delivery_us| delivery_us < newest_us);
-            let is_given_up = consumer.is_deleted
-                || (consumer.is_ephemeral && (consumer.is_unsubscribed || has_successor));
+            // A library also unsubscribes and deletes before it asks for the next consumer of a watcher.
+            let is_closed = (consumer.is_unsubscribed || consumer.deletions > 0)
+                && !self.resuming.contains(&name.stream);
+            let is_given_up = match consumer.is_ephemeral {
+                true => is_closed || has_successor,
+                false => consumer.deletions > 0,
+            };
             let is_needed = (consumer.last_delivery_us.is_some() || is_successor) && !is_given_up;
             (is_needed && consumer.last_work_us() <= self.awaited_us).then(|| SilentConsumer {
                 name: name.clone(),
                 has_successor,
                 owes_acks: consumer.last_work_us() < consumer.last_delivery_us,
+                is_ephemeral: consumer.is_ephemeral,
                 backlog: consumer.backlog.clone(),
             })
         });

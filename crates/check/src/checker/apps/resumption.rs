@@ -118,6 +118,9 @@ impl<'a> AppCheck<'a> {
                     "is beyond the end of the stream, and skips the next {}",
                     count(number, "message")
                 ),
+                Some(Backlog::Missing) if consumer.is_ephemeral => String::from(
+                    "no longer exists, so the watcher has stopped for good. Restart the application after a recovery, or let it watch again",
+                ),
                 Some(Backlog::Missing) => String::from("no longer exists"),
                 Some(Backlog::Unknown(reason)) => {
                     is_silence_explained = true;

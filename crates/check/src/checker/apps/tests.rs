@@ -1100,3 +1100,73 @@ fn a_gap_is_inconclusive_only_if_the_scenario_forbids_it() {
     assert_eq!(run(except(&["T"])), "undeclared");
     assert_eq!(run(except(&[])), "not-checked undeclared");
 }
+
+impl Run {
+    fn create(self, name: &str, deliver_policy: &str) -> Self {
+        let config = json!({ "durable_name": name, "ack_policy": "explicit", "deliver_policy": deliver_policy });
+        let rules =
+            crate::history::ConsumerRules::with_config(config.as_object().unwrap().clone(), true);
+        self.app(json!({ "consumer-found": [consumer(name), rules] }))
+    }
+
+    fn delete(self, name: &str) -> Self {
+        self.app(json!({ "consumer-deleted": consumer(name) }))
+    }
+
+    fn process(self, name: &str, sequence: u64, payload: &str) -> Self {
+        self.deliver(name, sequence, payload)
+            .ack(name, sequence, true)
+    }
+}
+
+#[test]
+fn a_durable_consumer_is_judged_across_its_lives() {
+    let stored = [(1, "x"), (2, "y"), (3, "z")];
+    let second_life = |policy| {
+        let run = Run::start()
+            .create("c", policy)
+            .publish(1, "x")
+            .process("c", 1, "x");
+        run.publish(2, "y")
+            .delete("c")
+            .create("c", policy)
+            .publish(3, "z")
+    };
+    let continues = second_life("all").process("c", 2, "y").process("c", 3, "z");
+    assert_eq!(continues.violations(&Value::Null, &stored), "");
+    let repeats = second_life("all").process("c", 1, "x");
+    assert_eq!(repeats.violations(&Value::Null, &stored), "redelivered");
+    let skips = || second_life("new").process("c", 3, "z");
+    assert_eq!(skips().violations(&Value::Null, &stored), "undelivered");
+    assert_eq!(
+        skips().violations(&json!({ "retention": "interest" }), &[]),
+        "undelivered"
+    );
+}
+
+#[test]
+fn a_rejected_deletion_explains_no_missing_message() {
+    let interest = json!({ "retention": "interest" });
+    let run = || Run::start().create("c", "all").publish(1, "x").delete("c");
+    assert_eq!(run().violations(&interest, &[]), "");
+    let rejected = run().app(json!({ "deletion-rejected": consumer("c") }));
+    assert_eq!(rejected.violations(&interest, &[]), "app-lost");
+}
+
+#[test]
+fn a_watcher_whose_library_could_not_continue_it_has_stalled() {
+    let closed = || {
+        let run = Run::start().find("w", true).deliver("w", 1, "x");
+        run.app(json!({ "unsubscribed": consumer("w") }))
+            .delete("w")
+    };
+    let resuming = || closed().app(json!({ "resuming": { "stream": "S" } }));
+    let findings = |run: Run| run.awaited().backlog("w", &json!("missing")).findings();
+    assert_eq!(findings(closed()), "");
+    assert_eq!(findings(resuming()), "app-stalled");
+    assert_eq!(
+        findings(resuming().find("next", true).deliver("next", 2, "y")),
+        ""
+    );
+    assert_eq!(findings(resuming().app(json!({ "started": {} }))), "");
+}

@@ -20,7 +20,19 @@ impl<'a> StreamCheck<'a> {
         if self.stream.account.is_consumer_gone(consumer.name) {
             return;
         }
-        self.check_undelivered(consumer, out);
+        // Only a watcher that has continued after a restore can have skipped something by no fault of the server.
+        let may_be_replaced = self.stream.restores.iter().any(|restore| {
+            consumer.since < restore.start
+                && consumer
+                    .deliveries
+                    .last()
+                    .is_some_and(|last| restore.start < last.event)
+        });
+        let mut others = self.state.consumers.values();
+        if !(may_be_replaced && others.any(|other| other.replaces(consumer))) {
+            self.check_undelivered(consumer, out);
+        }
+        self.check_dropped_between_lives(consumer, out);
         if consumer.is_of_workload {
             self.check_position(consumer.name, out);
         }
@@ -97,15 +109,6 @@ impl<'a> StreamCheck<'a> {
         let end = match consumer.floor {
             Some(floor) if consumer.attempts().is_none() => floor,
             floor => newest.max(floor.unwrap_or(0)),
-        };
-        // An application that deletes its consumer chooses where the next one starts.
-        let start = match consumer.deleted.last() {
-            Some(deleted) => {
-                (consumer.deliveries.iter())
-                    .find(|one| one.event > *deleted)?
-                    .sequence
-            }
-            None => start,
         };
         (start <= end).then_some(start..=end)
     }

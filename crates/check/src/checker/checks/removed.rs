@@ -6,9 +6,38 @@ use super::message_loss::describe;
 use crate::checker::draft::Subject;
 use crate::checker::finding::FindingKind;
 use crate::checker::index::{AckedMessage, Client};
-use crate::checker::state::{Consumer, END, ExpectedState, StreamCheck};
+use crate::checker::state::{Consumer, END, ExpectedState, Fate, Reason, StreamCheck};
+use lifeboat_archive::model::RetentionPolicy;
 
 impl<'a> StreamCheck<'a> {
+    /// Checks that an application lost no backlog by deleting its consumer. An interest stream then removes the messages.
+    pub(super) fn check_dropped_between_lives(
+        &self,
+        consumer: &Consumer<'a>,
+        out: &mut Subject<'_>,
+    ) {
+        let is_judged = self.stream_rules.retention.policy == RetentionPolicy::Interest
+            && !consumer.is_ephemeral()
+            && !self.index.apps.has_gaps;
+        let Some(recreated) = consumer.recreated.filter(|_| is_judged) else {
+            return;
+        };
+        let consumed = self.messages_with(|fate| fate == Fate::Removed(Reason::Consumed));
+        let dropped = Vec::from_iter(consumed.filter(|message| {
+            (consumer.since..recreated).contains(&message.sent_event)
+                && consumer.matches(&self.stream.subject_of(message))
+                && !consumer.received.contains_key(&message.key)
+                && self.expected_state(message) == ExpectedState::Stored
+        }));
+        if dropped.len() as u64 > consumer.missed {
+            let messages = describe("message", &dropped);
+            out.fail(
+                FindingKind::Undelivered,
+                &format!("the stream dropped {messages} that no application received"),
+            );
+        }
+    }
+
     /// Checks that a consumer passed no message, from a sequence on, that the stream still had at that time.
     pub(super) fn check_skipped_before_removal(
         &self,

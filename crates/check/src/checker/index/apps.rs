@@ -60,6 +60,11 @@ impl<'a> HistoryIndex<'a> {
             | AppEvent::ConsumerDeleted(name)
             | AppEvent::Backlog(name, Backlog::Missing)
             | AppEvent::AckFloor(name, ..) => name,
+            AppEvent::DeletionRejected(consumer) => {
+                return self
+                    .stream(&consumer.stream)
+                    .take_back_deletion(app, &consumer.name);
+            }
             AppEvent::Published(publish) => {
                 return self.add_app_publish((event, at_us), app, publish);
             }

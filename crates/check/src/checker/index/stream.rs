@@ -207,6 +207,16 @@ impl<'a> StreamIndex<'a> {
         self.backups.get(self.restores.last()?.backup)
     }
 
+    /// Forgets the last request of an application to delete a consumer.
+    pub(super) fn take_back_deletion(&mut self, app: &str, consumer: &str) {
+        let request = self.app_events.iter().rposition(|(_, sender, name, what)| {
+            *sender == app && *name == consumer && matches!(what, AppEvent::ConsumerDeleted(_))
+        });
+        if let Some(position) = request {
+            self.app_events.remove(position);
+        }
+    }
+
     pub(super) fn add_initial(
         &mut self,
         at: (EventNumber, u64),

@@ -50,13 +50,16 @@ pub(crate) struct ConsumerRestore {
     pub(crate) saved: Option<EventNumber>,
 }
 
-/// A consumer. The ephemeral ones by which a library continues an ordered consumer count as one.
+/// A consumer as its clients see it. A durable one that an application deletes and creates again counts as one, and so do the
+/// ephemeral ones by which a library continues a watcher.
 #[derive(Debug, Default)]
 pub(crate) struct Consumer<'a> {
     pub(crate) name: &'a str,
     /// Its settings, if the scenario states them.
     pub(crate) declared: Option<CreatedConsumer<'a>>,
     pub(crate) is_of_workload: bool,
+    /// The application that used it last.
+    pub(super) app: Option<&'a str>,
     /// The settings with which it was first seen, and those that an application requested later.
     pub(super) rules: Vec<ConsumerRules>,
     /// The configurations that applications gave it since one last deleted it.
@@ -69,6 +72,8 @@ pub(crate) struct Consumer<'a> {
     pub(crate) since: EventNumber,
     /// When an application deleted it.
     pub(crate) deleted: Vec<EventNumber>,
+    /// When an application last created it again after such a deletion.
+    pub(crate) recreated: Option<EventNumber>,
     pub(crate) deliveries: Vec<Delivery<'a>>,
     /// The last delivery of each message.
     pub(crate) received: BTreeMap<Key<'a>, Delivery<'a>>,
@@ -95,6 +100,26 @@ impl<'a> Consumer<'a> {
         self.declared.is_none() && self.rules().is_some_and(|rules| rules.is_ephemeral)
     }
 
+    /// Whether it is a watcher that began after another one had ended, and reads the same subjects from their start. It then
+    /// delivers what the other one has skipped.
+    pub(crate) fn replaces(&self, earlier: &Self) -> bool {
+        let Some((rules, earlier_rules)) = self.rules().zip(earlier.rules()) else {
+            return false;
+        };
+        let starts_over =
+            rules.starts_after == Some(0) || (rules.is_selective && earlier_rules.is_selective);
+        self.is_ephemeral()
+            && earlier.is_ephemeral()
+            && starts_over
+            && self.app == earlier.app
+            && rules.filters == earlier_rules.filters
+            && !self.deliveries.is_empty()
+            && earlier
+                .deliveries
+                .last()
+                .is_some_and(|last| last.event < self.since)
+    }
+
     /// Whether only clients without a record can have read it.
     pub(crate) fn is_unrecorded(&self) -> bool {
         self.declared.is_some_and(|own| own.is_external) && self.deliveries.is_empty()
@@ -110,7 +135,7 @@ impl<'a> Consumer<'a> {
     pub(crate) fn wants(&self, subject: &str, sent: impl FnOnce() -> Option<EventNumber>) -> bool {
         let is_selective =
             self.declared.is_none() && self.rules().is_some_and(|own| own.is_selective);
-        self.matches(subject) && (!is_selective || sent() > Some(self.since))
+        self.matches(subject) && (!is_selective || sent() > self.recreated.or(Some(self.since)))
     }
 
     /// After how many deliveries that did not arrive it gives up a message.

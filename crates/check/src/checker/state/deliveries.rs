@@ -121,6 +121,7 @@ fn add_apps<'a>(
             continued.insert(name, *previous);
         }
         let consumer = entry(all, continued.get(name).unwrap_or(&name), event);
+        consumer.app = Some(app);
         add_app_event(consumer, event, what, &mut identify);
     }
 }
@@ -140,6 +141,9 @@ fn add_app_event<'a>(
             match &rules.config {
                 Some(config) if rules.is_requested => consumer.requests.push((event, config)),
                 config => consumer.found = config.as_ref().or(consumer.found),
+            }
+            if rules.is_requested && consumer.deleted.last().copied() > consumer.recreated {
+                consumer.recreated = Some(event);
             }
             consumer.is_missing = false;
             let is_new = rules.is_requested

@@ -5,6 +5,7 @@
 //! server did not count the repeat as a further attempt, and no fault began between seconds 10 and 22.
 
 use super::consumers::{Certainty, Consumer, ConsumerRestore, Delivery};
+use super::lives::{ExpectedState, Write};
 use super::stream::StreamCheck;
 use crate::checker::index::{EventNumber, LAG_US};
 
@@ -14,7 +15,7 @@ const UNSETTLED_US: u64 = 10_000_000;
 /// Why a delivery was repeated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Repeat {
-    /// A restore, a disk rollback, a power failure or the application has undone the acknowledgement.
+    /// A restore, a disk rollback or a power failure has undone the acknowledgement.
     Undone,
     /// It was acknowledged before the backup of another program, which need not have that. An older message was open, and the
     /// backup can have only the ack floor.
@@ -27,36 +28,62 @@ pub(crate) enum Repeat {
 impl<'a> StreamCheck<'a> {
     pub(crate) fn repeats(&self, consumer: &Consumer<'a>) -> Vec<(Delivery<'a>, Repeat)> {
         let deliveries = (consumer.deliveries.iter()).filter(|_| !consumer.is_ephemeral());
-        let repeats = deliveries.filter_map(|delivery| {
-            let earlier = consumer.acks.get(&delivery.key)?.iter().filter(|(event, _)| *event < delivery.event);
-            let arrived = earlier.clone().rfind(|(event, how)| self.has_arrived(*event, *how, delivery));
-            let Some(&(acked, _)) = arrived else {
-                let &(sent, how) = earlier.clone().next_back()?;
-                let is_saved = |one: &ConsumerRestore| Some(sent) < one.saved && one.start < delivery.event;
-                let is_unclear = matches!(how, Certainty::Sent(attempt) if delivery.attempt <= attempt)
-                    && consumer.deleted.is_empty()
-                    && consumer.restores.last().is_some_and(is_saved);
-                return is_unclear.then_some((*delivery, Repeat::Unconfirmed));
+        deliveries
+            .filter_map(|delivery| Some((*delivery, self.repeat(consumer, delivery)?)))
+            .collect()
+    }
+
+    /// Returns nothing unless a delivery repeats a message that its client had completed.
+    fn repeat(&self, consumer: &Consumer<'a>, delivery: &Delivery<'a>) -> Option<Repeat> {
+        let acks = consumer.acks.get(&delivery.key)?.iter();
+        let earlier = acks.filter(|(event, _)| *event < delivery.event);
+        // A new consumer repeats a message whether or not the old one had got the acknowledgement.
+        let completed = earlier.clone().rfind(|(event, certainty)| {
+            self.has_arrived(*event, *certainty, delivery)
+                || self.is_deleted_between(consumer, *event, delivery.event)
+        });
+        let Some(&(acked, _)) = completed else {
+            let &(sent, certainty) = earlier.clone().next_back()?;
+            let is_saved = |restore: &ConsumerRestore| {
+                Some(sent) < restore.saved && restore.start < delivery.event
             };
-            let mut restores = consumer.restores.iter().filter(|restore| {
-                acked < restore.end
-                    && restore.start < delivery.event
-                    && restore.position.must_deliver(delivery.sequence)
-            });
-            let is_requested =
-                (consumer.deleted.iter()).any(|event| (acked..delivery.event).contains(event));
-            let cause = if is_requested || self.state.lives.is_rolled_back(acked, delivery.event) {
+            let is_unclear = matches!(certainty, Certainty::Sent(attempt) if delivery.attempt <= attempt)
+                && consumer.deleted.is_empty()
+                && consumer.restores.last().is_some_and(is_saved);
+            return is_unclear.then_some(Repeat::Unconfirmed);
+        };
+        let mut restores = consumer.restores.iter().filter(|restore| {
+            acked < restore.end
+                && restore.start < delivery.event
+                && restore.position.must_deliver(delivery.sequence)
+        });
+        // Each life of such a consumer is meant to begin with the current values.
+        let is_requested = consumer.rules().is_some_and(|rules| rules.is_selective)
+            && self.is_deleted_between(consumer, acked, delivery.event);
+        Some(
+            if is_requested || self.state.lives.is_rolled_back(acked, delivery.event) {
                 Repeat::Undone
             } else if restores.clone().next().is_none() {
                 Repeat::Unexplained
-            } else if restores.all(|one| Some(acked) < one.saved) {
+            } else if restores.all(|restore| Some(acked) < restore.saved) {
                 Repeat::Unclear
             } else {
                 Repeat::Undone
-            };
-            Some((*delivery, cause))
-        });
-        repeats.collect()
+            },
+        )
+    }
+
+    /// Whether an application deleted a consumer between two events, and no restore has undone that.
+    fn is_deleted_between(
+        &self,
+        consumer: &Consumer<'a>,
+        from: EventNumber,
+        to: EventNumber,
+    ) -> bool {
+        consumer.deleted.iter().any(|deletion| {
+            (from..to).contains(deletion)
+                && self.state.lives.state_at(Write::at(*deletion), to) == ExpectedState::Stored
+        })
     }
 
     /// Whether the server had an acknowledgement before a later delivery. Without a confirmation, the attempts show that: after
