@@ -84,6 +84,21 @@ pub enum AccountFact {
         /// Whether it is left to other clients than the workload.
         is_external: bool,
     },
+    /// A step asked for other settings of a consumer.
+    #[doc(hidden)]
+    ConsumerUpdated {
+        stream: String,
+        consumer: String,
+        config: Map<String, Value>,
+        /// The former settings can apply to the messages up to this sequence. Not set if no server confirmed the update.
+        last_sequence: Option<u64>,
+    },
+    /// A step is about to delete a consumer.
+    #[doc(hidden)]
+    ConsumerDeleted { stream: String, consumer: String },
+    /// A work queue or interest stream still had messages after the time in which servers remove completed ones.
+    #[doc(hidden)]
+    CleanupTimedOut { stream: String },
     /// A stream starts with this message of a backup.
     InitialMessage {
         /// Name of the stream.

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::app::AppRemoval;
 use lifeboat_archive::model::Digest;
 
 /// An event of conditional publishes, atomic batches or workers.
@@ -50,6 +51,15 @@ pub enum ClientEvent {
     CopiesPurged {
         /// The ids of the messages that the purge removes.
         ids: Vec<String>,
+    },
+    /// A rollup or the purge of a subject may have removed messages.
+    Removed(AppRemoval),
+    /// A message is about to be sent with the header `Nats-TTL`.
+    Lifetime {
+        /// Message id.
+        id: String,
+        /// The value of the header.
+        ttl: String,
     },
     /// A worker is about to give up a job, which the server has to deliver again.
     JobReturned {

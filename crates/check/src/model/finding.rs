@@ -70,7 +70,7 @@ findings! {
     Altered, "altered", Always,
         "A stored message differs from the published one in subject, headers, payload or time.";
     Unexpected, "unexpected", No,
-        "The stream holds messages that were rejected, never published, or deleted. Or a stream or consumer exists that should stay deleted.";
+        "The stream holds messages that were rejected, never published, deleted or completed, or more than its limits allow. A consumer delivers a message outside its filters. Or a stream or consumer exists that should stay deleted.";
     WrongRead, "wrong-read", Always,
         "A client read a value from a bucket, and it was not the last acknowledged value.";
     Redelivered, "redelivered", Always,

@@ -11,6 +11,7 @@ use super::account_read::{CorrectStream, record};
 use super::consumer_probe::probe_consumer;
 use super::drain::MAX_MIRROR_PATIENCE;
 use super::final_read::{PATIENCE, SettledStream, record_bounds};
+use super::subject_probe::probe_subjects;
 use crate::environment::{DrillContext, have_same_end, replicas_equal};
 use crate::history::{AccountFact, ProbeOutcome, PubAck};
 use crate::probe::{NAME, ProbeError, ProbeMessage, RESPONSE_TIMEOUT, receive};
@@ -51,6 +52,8 @@ pub(super) async fn probe_account(
         all,
         streams: &streams,
     };
+    let settled = streams.iter().filter(|stream| stream.settled.is_settled);
+    join_all(settled.map(|stream| prober.try_subjects(stream))).await;
     let origins = streams
         .iter()
         .filter(|one| upstreams_of(context, one.settled).is_empty());
@@ -104,6 +107,12 @@ struct Prober<'p, 'a> {
 impl Prober<'_, '_> {
     fn connection(&self, stream: &CorrectStream<'_>) -> &Connection {
         &self.connections[stream.settled.spec.details.account]
+    }
+
+    async fn try_subjects(&self, stream: &CorrectStream<'_>) {
+        if let Err(error) = probe_subjects(self.connection(stream), &stream.intended.config).await {
+            record_probe(self.context, stream, None, outcome_of(error));
+        }
     }
 
     /// Returns the digest of the probe message, if one was sent.

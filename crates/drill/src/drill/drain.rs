@@ -38,7 +38,10 @@ pub(super) async fn drain_consumers(context: &DrillContext<'_>, steps_took: Dura
     join_all(catching_up).await;
     // In parallel, because a consumer without a leader takes the whole time.
     let consumers = streams.iter().flat_map(|stream| {
-        let names = stream.consumers.iter();
+        let names = stream
+            .consumers
+            .iter()
+            .filter(|name| context.intent.lock().has_consumer(&stream.name, name));
         names.map(move |name| (stream.name.as_str(), name.as_str()))
     });
     let draining = consumers.map(async |(stream, name)| {
@@ -65,9 +68,14 @@ async fn drain_consumer(
     let connection = context.connection_to(stream).await;
     let connection = connection.map_err(|error| error.reason().to_owned())?;
     let consumer = connection.consumer(stream, name);
-    let spec = context.stream(stream).ok();
-    let settings =
-        (spec.filter(|spec| spec.has_settings(name))).map(|spec| spec.consumer_fields(name));
+    let intent = context.intent.lock().consumer(stream, name);
+    let updated_at = intent.as_ref().and_then(|intent| intent.updated_at);
+    let spec = context
+        .stream(stream)
+        .map_err(|error| error.reason().to_owned())?;
+    let settings = intent
+        .map(|intent| intent.requested)
+        .filter(|fields| spec.has_settings(name) || *fields != spec.consumer_fields(name));
     let rules = settings.as_ref().map(ConsumerRules);
     let event = |position, undelivered, last_sequence| Event::ConsumerPosition {
         stream: stream.to_owned(),
@@ -81,7 +89,8 @@ async fn drain_consumer(
             let ends = last_sequences(&connection, stream, rules).await;
             match (ends, consumer.position().await) {
                 (Ok((last, last_due)), Ok((position, unacknowledged, undelivered))) => {
-                    // A consumer that was just assigned reports for a moment that nothing is pending, so it also has
+                    let last_due = if Some(last_due) > updated_at { last_due } else { 0 };
+// A consumer that was just assigned reports for a moment that nothing is pending, so it also has
                     // to be at the end of the stream.
                     let floor = position.ack_floor.stream;
                     let reached = rules.map_or(floor, |_| position.delivered.stream);

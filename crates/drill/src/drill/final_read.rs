@@ -6,9 +6,10 @@ use lifeboat_harness::{Error as HarnessError, Node, NodeState};
 use lifeboat_wait::{Probe, until};
 
 use super::absence::is_stream_absent;
+use super::cleanup::{CLEANUP_PATIENCE, wait_until_consumed};
 use crate::environment::{
-    DrillContext, have_same_end, holders, is_complete, is_on_no_server, leader_state,
-    newest_in_first_cluster, replicas_equal, running_members,
+    DrillContext, have_same_end, holders, is_complete, is_on_no_server, newest_in_first_cluster,
+    replicas_equal, running_members,
 };
 use crate::history::Event;
 use crate::spec::StreamSpec;
@@ -17,11 +18,6 @@ use lifeboat_archive::model::RetentionPolicy;
 /// How long replicas may take to become equal at the end, and consumers may make no progress. Elections and catching up take
 /// less, even on a busy machine.
 pub(super) const PATIENCE: Duration = Duration::from_secs(45);
-/// How long a replica may keep messages that all consumers have acknowledged. Servers remove those that they missed every
-/// 120 to 150 seconds (`defaultCheckInterestStateT` in their `stream.go`).
-const CLEANUP_PATIENCE: Duration = Duration::from_secs(160);
-/// How long a mirror or source may take to acknowledge the messages that it has copied.
-const ACKNOWLEDGED_WITHIN: Duration = Duration::from_secs(10);
 const STREAM_NOT_FOUND: u32 = 10059;
 
 /// A stream after the drill has waited for its replicas.
@@ -33,19 +29,6 @@ pub(super) struct SettledStream {
     pub(super) is_settled: bool,
     /// Whether the running servers show that it does not exist.
     pub(super) is_missing: bool,
-}
-
-/// Waits for the last acknowledgements that remove messages from a stream. They would otherwise reach only some
-/// replicas while the servers stop.
-async fn wait_until_consumed(context: &DrillContext<'_>, stream: &StreamSpec) {
-    let is_empty = async || match leader_state(context.cluster(), &stream.name).await {
-        Ok(state) if state.messages == 0 => Probe::Ready(()),
-        Ok(state) => Probe::Pending(format!("{} messages", state.messages)),
-        Err(error) => Probe::Pending(error),
-    };
-    if let Err(timed_out) = until(ACKNOWLEDGED_WITHIN, is_empty).await {
-        context.note(format!("{} did not become empty: {timed_out}", stream.name));
-    }
 }
 
 /// Waits until the replicas of each stream are equal, and returns which nodes hold them. If they do not become equal
@@ -108,11 +91,7 @@ async fn wait_until_equal(context: &DrillContext<'_>, stream: &StreamSpec) -> bo
     };
     let is_consumed =
         stream.retention.policy != RetentionPolicy::Limits && !stream.consumers.is_empty();
-    // A work queue keeps the messages that match no filter.
-    let can_keep = stream.all_consumers().count() > stream.consumers.len()
-        || stream.retention.policy == RetentionPolicy::WorkQueue
-            && stream.consumers.iter().any(|name| stream.is_filtered(name));
-    if is_consumed && !can_keep {
+    if is_consumed {
         wait_until_consumed(context, stream).await;
     }
     let mut settled = until(PATIENCE, is_settled).await;

@@ -5,6 +5,7 @@ mod absence;
 mod account_probe;
 mod account_read;
 mod app_end;
+mod cleanup;
 mod consumer_probe;
 mod drain;
 mod final_read;
@@ -23,6 +24,7 @@ mod run;
 mod script;
 mod stage;
 mod step_sequence;
+mod subject_probe;
 mod task_scope;
 
 #[cfg(feature = "kubernetes")]

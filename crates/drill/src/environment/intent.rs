@@ -43,9 +43,20 @@ struct StreamIntent {
     backups: BTreeSet<String>,
     /// The settings of the restore in progress.
     restoring: Option<Settings>,
-    consumers: BTreeMap<String, Config>,
+    consumers: BTreeMap<String, ConsumerIntent>,
     /// Whether a promoted mirror has its subjects.
     is_replaced: bool,
+}
+
+/// A consumer as the last step has left it.
+#[derive(Clone)]
+pub(crate) struct ConsumerIntent {
+    pub(crate) requested: Config,
+    /// The configuration with the defaults of the server.
+    pub(crate) config: Config,
+    /// The last sequence of the stream at its last update. It can have passed those messages with other filters.
+    pub(crate) updated_at: Option<u64>,
+    pub(crate) is_deleted: bool,
 }
 
 #[derive(Default, Clone)]
@@ -142,13 +153,26 @@ impl Intent {
     }
 
     pub(crate) fn has_consumer(&self, stream: &str, name: &str) -> bool {
-        (self.streams.get(stream)).is_some_and(|stream| stream.consumers.contains_key(name))
+        self.consumer(stream, name)
+            .is_some_and(|consumer| !consumer.is_deleted)
     }
 
-    /// Adds a new consumer with the configuration that the server returned.
-    pub(crate) fn create_consumer(&mut self, stream: &str, name: &str, config: Config) {
-        let consumers = &mut self.stream(stream).consumers;
-        consumers.insert(name.to_owned(), config);
+    /// Returns a consumer that was created, also if a step has deleted it since.
+    pub(crate) fn consumer(&self, stream: &str, name: &str) -> Option<ConsumerIntent> {
+        self.streams.get(stream)?.consumers.get(name).cloned()
+    }
+
+    pub(crate) fn set_consumer(&mut self, stream: &str, name: &str, consumer: ConsumerIntent) {
+        self.stream(stream)
+            .consumers
+            .insert(name.to_owned(), consumer);
+    }
+
+    /// Whether a stream was neither deleted nor restored.
+    pub(crate) fn is_original(&self, stream: &str) -> bool {
+        self.streams
+            .get(stream)
+            .is_some_and(|stream| stream.presence.is_none())
     }
 
     /// The intended value of a field of a stream.
@@ -311,9 +335,9 @@ impl Intent {
         settings.config.extend(expect.config.clone());
         let configured = settings.config.get("num_replicas").and_then(Value::as_u64);
         let consumers = stream.consumers.iter();
-        let consumers = consumers.map(|(name, config)| {
-            let presence = presence(!expect.deleted_consumers.contains(name));
-            let mut consumer = IntendedConsumer::new(name.clone(), presence, config.clone());
+        let consumers = consumers.map(|(name, intent)| {
+            let presence = presence(!intent.is_deleted && !expect.deleted_consumers.contains(name));
+            let mut consumer = IntendedConsumer::new(name.clone(), presence, intent.config.clone());
             consumer.is_idle = spec.idle_consumers.contains(name);
             consumer.is_restored = spec.details.has_data;
             consumer

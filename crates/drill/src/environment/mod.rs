@@ -9,6 +9,7 @@ mod backups;
 mod clusters;
 mod commands;
 mod config_check;
+mod consumer_requests;
 mod context;
 #[cfg_attr(not(feature = "repository"), path = "no_continuous_backup.rs")]
 mod continuous_backup;
@@ -44,6 +45,7 @@ pub use commands::{CliContext, write_contexts};
 pub use config_check::{ConfigCheckError, check_configs, checked_config};
 pub use workload::{LoadCounters, ProgressListener, Silent, Throughput};
 
+pub(crate) use consumer_requests::ConsumerRequests;
 pub(crate) use context::DrillContext;
 pub(crate) use faults::{freeze, names_of, thaw};
 pub(crate) use intent::changed_fields;
@@ -60,7 +62,7 @@ pub(crate) use server_config::{ConfiguredSetup, another_key, encryption_key, sto
 pub use settings::DrillSettings;
 pub(crate) use state::NamedBackup;
 pub(crate) use step_error::{Outcome, StepError, failed, not_run};
-pub(crate) use stream_creation::{add_consumer, create_stream, create_streams};
+pub(crate) use stream_creation::{create_stream, create_streams};
 pub(crate) use stream_update::{change_stream, change_unavailable_stream, set_field};
 pub(crate) use workload::ConsumerReader;
 pub(crate) use workload::{

@@ -3,15 +3,15 @@
 use std::time::Duration;
 
 use lifeboat_harness::Cluster;
-use lifeboat_wait::{Probe, until};
 use serde_json::{Map, Value, json};
 
 use super::clusters::{placement_tag, upstream_in_first_cluster};
+use super::consumer_requests::ConsumerRequests;
 use super::context::DrillContext;
 use super::initial_data::restore_initial;
+use super::stream_update::repeat;
 use super::workload::connect;
 use crate::history::{AccountFact, Event};
-use crate::model::ConsumerRules;
 use crate::spec::StreamSpec;
 use lifeboat_engine::jetstream::{Connection, RequestError};
 
@@ -21,8 +21,6 @@ const CREATED_WITHIN: Duration = Duration::from_secs(30);
 /// The error codes of a stream configuration that no further attempt can create: a bad request, invalid JSON, an invalid
 /// configuration, and overlapping subjects.
 const INVALID_STREAM: [u32; 4] = [10003, 10025, 10052, 10065];
-/// The status of a request that is wrong in itself.
-const BAD_REQUEST: u16 = 400;
 
 type Config = Map<String, Value>;
 
@@ -82,7 +80,14 @@ pub(crate) async fn create_stream(
     }
     context.intent.lock().create_stream(&stream.name, config);
     for name in stream.initial_consumers() {
-        add_consumer(context, connection, (stream, name), within).await?;
+        let requests = ConsumerRequests {
+            context,
+            connection: connection.clone(),
+            stream,
+            name,
+            within,
+        };
+        requests.create(stream.consumer_fields(name)).await?;
     }
     if let Some(cluster) = context.clusters.standby_of(stream) {
         create_standby(cluster, stream).await?;
@@ -91,70 +96,6 @@ pub(crate) async fn create_stream(
         publisher.enable();
     }
     Ok(())
-}
-
-/// Creates a consumer of a stream.
-pub(crate) async fn add_consumer(
-    context: &DrillContext<'_>,
-    connection: &Connection,
-    (stream, name): (&StreamSpec, &str),
-    within: Duration,
-) -> Result<(), String> {
-    let fields = stream.consumer_fields(name);
-    let rules = ConsumerRules(&fields);
-    let create = || async {
-        let config = Value::Object(fields.clone());
-        connection.create_consumer(&stream.name, &config).await?;
-        let created = connection.consumer(&stream.name, name).info().await?;
-        // Later messages were stored after the consumer had chosen its start.
-        let starts_after = match rules.deliver_policy() {
-            "new" | "last" | "last_per_subject" => {
-                connection.stream_info(&stream.name).await?.state.last_seq
-            }
-            _ => rules.skipped_sequences(),
-        };
-        Ok((created.config, starts_after))
-    };
-    // Servers also respond with this status while they cannot place a consumer.
-    let is_invalid = |error: &RequestError| {
-        stream.has_settings(name)
-            && matches!(error, RequestError::Rejected { code: BAD_REQUEST, description, .. }
-                if !description.contains("peers") && !description.contains("insufficient"))
-    };
-    let created = repeat(within, create, is_invalid).await;
-    let (config, starts_after) = created.map_err(|error| {
-        format!(
-            "consumer {name} of {} was not created: {error}",
-            stream.name
-        )
-    })?;
-    (context.intent.lock()).create_consumer(&stream.name, name, config);
-    if !stream.is_plain() {
-        let fact = AccountFact::ConsumerCreated {
-            stream: stream.name.clone(),
-            consumer: name.to_owned(),
-            config: fields,
-            starts_after,
-            is_external: stream.external_consumers.iter().any(|one| one == name),
-        };
-        record(context, fact);
-    }
-    Ok(())
-}
-
-/// Repeats a request, because a new cluster may need several attempts.
-async fn repeat<T, F: Future<Output = Result<T, RequestError>>>(
-    within: Duration,
-    request: impl Fn() -> F,
-    is_final: impl Fn(&RequestError) -> bool,
-) -> Result<T, String> {
-    let response = until(within, || async {
-        match request().await {
-            Err(error) if !is_final(&error) => Probe::Pending(error.to_string()),
-            response => Probe::Ready(response.map_err(|error| error.to_string())),
-        }
-    });
-    response.await.map_err(|timed_out| timed_out.to_string())?
 }
 
 /// Creates a stream in a cluster with that many nodes. Returns its configuration with the defaults of the server.

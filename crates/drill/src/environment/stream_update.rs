@@ -55,3 +55,18 @@ pub(crate) async fn change_unavailable_stream(
     let update = connection.put_stream(&stream.name, &config, false);
     let _unanswered = tokio::time::timeout(RESPONSE_WITHIN, update).await;
 }
+
+/// Repeats a request, because a new cluster may need several attempts.
+pub(super) async fn repeat<T, F: Future<Output = Result<T, RequestError>>>(
+    within: Duration,
+    request: impl Fn() -> F,
+    is_final: impl Fn(&RequestError) -> bool,
+) -> Result<T, String> {
+    let response = until(within, || async {
+        match request().await {
+            Err(error) if !is_final(&error) => Probe::Pending(error.to_string()),
+            response => Probe::Ready(response.map_err(|error| error.to_string())),
+        }
+    });
+    response.await.map_err(|timed_out| timed_out.to_string())?
+}

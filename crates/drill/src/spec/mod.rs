@@ -11,6 +11,7 @@ mod definitions;
 mod diagnostic;
 mod existing_stream;
 mod expect;
+mod message_form;
 mod node_selector;
 mod release;
 mod scope;
@@ -33,12 +34,16 @@ pub(crate) use definitions::{DEFINITIONS_COPY, Definitions, Paths};
 pub use diagnostic::Diagnostic;
 pub(crate) use existing_stream::ExistingStream;
 pub(crate) use expect::{ExpectTable, Expectations};
+pub(crate) use message_form::MessageForm;
 pub(crate) use node_selector::{NodeSelector, Nodes};
 #[cfg(feature = "kubernetes")]
 pub(crate) use release::ReleaseSpec;
 pub(crate) use release::{ChartSpec, PODS_WITHIN, ReleaseTable, check_chart_name};
 pub(crate) use scope::{Effects, RELEASE_STEPS, SHARED_STEPS, Scope};
-pub(crate) use stream::{StreamTable, import_prefixes, resolve_streams};
+pub(crate) use stream::{
+    StreamTable, change_consumer_fields, example_subject, import_prefixes, resolve_streams,
+    subjects_of,
+};
 pub(crate) use stream_config::{Config, FIELDS as CONFIG_FIELDS, Place, config_fields, fields_of};
 pub(crate) use values::{ServerVersion, Size, Time, Within};
 pub(crate) use workers::{Reaction, Workers};

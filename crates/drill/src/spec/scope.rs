@@ -23,7 +23,7 @@ use serde_json::{Map, Value};
 use super::Setup;
 use super::at::{At, Result, SpecError};
 use super::node_selector::{NodeSelector, Nodes};
-use super::stream::{StreamSpec, choose_subjects};
+use super::stream::{StreamSpec, choose_subjects, example_subject, subjects_of};
 use super::stream_config::{Config, Place, add_retention, check_evicts_nothing, config_fields};
 use crate::model::StreamSource;
 use lifeboat_archive::model::did_you_mean;
@@ -71,6 +71,8 @@ pub(crate) struct Scope {
     configs: BTreeMap<String, Map<String, Value>>,
     /// The streams that steps have named.
     used_streams: RefCell<BTreeSet<String>>,
+    /// The consumers that steps have created, updated or deleted, by stream and name, and whether they exist.
+    consumers: BTreeMap<(String, String), bool>,
     /// The streams that the clients of a lab have created.
     client_streams: BTreeSet<String>,
     /// The kinds of the steps so far.
@@ -97,6 +99,7 @@ impl Scope {
             promoted: BTreeSet::new(),
             transfers: BTreeMap::new(),
             disk_copies: BTreeMap::new(),
+            consumers: BTreeMap::new(),
             used_streams: RefCell::default(),
             client_streams,
             steps: Vec::new(),
@@ -206,6 +209,8 @@ impl Scope {
         if !spec.source.is_published() {
             check_evicts_nothing(&spec.source, changes)?;
         }
+        let subjects = subjects_of(&fields).filter_map(example_subject);
+        spec.details.subjects_of_steps.extend(subjects);
         if let Some(config) = self.configs.get_mut(stream) {
             config.extend(fields);
             add_retention(&mut spec.retention, config);

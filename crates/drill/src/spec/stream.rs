@@ -3,12 +3,16 @@
 mod account;
 mod consumer;
 mod defined;
+mod entry;
 mod object_bucket;
 mod subjects;
+mod upstream;
 
 pub(crate) use account::import_prefixes;
+pub(crate) use consumer::change_consumer_fields;
 pub(crate) use defined::resolve_streams;
 pub(super) use subjects::choose_subjects;
+pub(crate) use subjects::{example_subject, subjects_of};
 
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -21,9 +25,9 @@ use super::definitions::Definitions;
 use super::stream_config::{Config, Place, config_fields};
 use super::stream_expect::{StreamExpectTable, StreamExpectation};
 use crate::model::{Routing, StreamSource};
-use consumer::ConsumerEntry;
 use defined::{StreamDetails, adapt};
-use lifeboat_archive::model::{Retention, did_you_mean};
+use entry::NamedEntry;
+use lifeboat_archive::model::Retention;
 use subjects::{MAX_KEYS, Subjects};
 
 /// A stream. Its messages come from the workload, from steps, or from other streams.
@@ -42,10 +46,10 @@ pub(crate) struct StreamTable {
     /// Whether the stream is an object bucket, filled by `put_objects`
     #[serde(default)]
     objects: bool,
-    /// Stream to mirror
-    mirror: Option<At<String>>,
-    /// Streams to source
-    sources: Option<At<Vec<At<String>>>>,
+    /// Stream to mirror: a name, or a table with `name` and either `filter_subject` or `subject_transforms`
+    mirror: Option<At<NamedEntry>>,
+    /// Streams to source, each like `mirror`
+    sources: Option<At<Vec<At<NamedEntry>>>>,
     /// Number of replicas [default: 1]
     #[schemars(range(min = 1, max = MAX_REPLICAS))]
     replicas: Option<At<u64>>,
@@ -53,13 +57,13 @@ pub(crate) struct StreamTable {
     nodes: Option<At<Vec<At<String>>>>,
     /// Durable consumers, which the workload reads. Each is a name, or a table with `name` and other fields as the server names them
     #[serde(default)]
-    consumers: Vec<At<ConsumerEntry>>,
+    consumers: Vec<At<NamedEntry>>,
     /// Durable consumers without a client
     #[serde(default)]
-    idle_consumers: Vec<At<ConsumerEntry>>,
+    idle_consumers: Vec<At<NamedEntry>>,
     /// Durable consumers that your application reads; they are only created and compared
     #[serde(default)]
-    external_consumers: Vec<At<ConsumerEntry>>,
+    external_consumers: Vec<At<NamedEntry>>,
     /// Mirror the stream in the recovery cluster, under the same name. Leaf nodes then connect both clusters
     standby: Option<At<bool>>,
     /// Number of replicas of the consumers [default: as the stream]
@@ -253,8 +257,8 @@ impl StreamTable {
             (Some(mirror), Some(_)) => {
                 return Err(mirror.error("a stream can't have both `mirror` and `sources`"));
             }
-            (Some(upstream), None) => StreamSource::Mirror(check_upstream(upstream, earlier)?),
-            (None, Some(sources)) => StreamSource::Sources(upstreams(sources, earlier)?),
+            (Some(upstream), None) => upstream::add_mirror(upstream, earlier, config)?,
+            (None, Some(sources)) => upstream::add_sources(sources, earlier, config)?,
         };
         let from_publishers = [
             self.subjects
@@ -269,14 +273,6 @@ impl StreamTable {
             );
             return Err(SpecError { message, ..error });
         }
-        let named = |upstream: &String| json!({ "name": upstream });
-        let (field, value) = match &source {
-            StreamSource::Mirror(upstream) => ("mirror", named(upstream)),
-            StreamSource::Publishers | StreamSource::Objects | StreamSource::Sources(_) => {
-                ("sources", source.upstreams().iter().map(named).collect())
-            }
-        };
-        config.insert(String::from(field), value);
         Ok((source, Subjects::default()))
     }
 
@@ -288,35 +284,6 @@ impl StreamTable {
         config.insert(String::from("subjects"), json!(**subjects));
         Subjects::of(subjects, self.keys.as_ref())
     }
-}
-
-fn upstreams(sources: &At<Vec<At<String>>>, earlier: &[StreamSpec]) -> Result<Vec<String>> {
-    let mut upstreams = Vec::new();
-    for source in sources.iter() {
-        let upstream = check_upstream(source, earlier)?;
-        if upstreams.contains(&upstream) {
-            return Err(source.error(format!("duplicate source `{upstream}`")));
-        }
-        upstreams.push(upstream);
-    }
-    if upstreams.is_empty() {
-        return Err(sources.error("`sources` is empty"));
-    }
-    Ok(upstreams)
-}
-
-/// Checks an upstream: an earlier stream that publishers write to.
-fn check_upstream(name: &At<String>, earlier: &[StreamSpec]) -> Result<String> {
-    let Some(upstream) = earlier.iter().find(|stream| stream.name == **name) else {
-        let names: Vec<_> = earlier.iter().map(|stream| &stream.name).collect();
-        let hint = did_you_mean(name, &names);
-        return Err(name.error(format!("no earlier stream is named `{name}`{hint}")));
-    };
-    if !upstream.source.is_published() {
-        let message = format!("`{name}` has no publishers itself; name a stream that has");
-        return Err(name.error(message));
-    }
-    Ok((**name).clone())
 }
 
 fn as_usize(count: u64) -> usize {

@@ -6,7 +6,7 @@ use serde_json::{Map, Value};
 
 use super::at::{At, Result};
 use crate::model::StreamSource;
-use lifeboat_archive::model::{Retention, SizeUnits, did_you_mean, parse_size};
+use lifeboat_archive::model::{Retention, SizeUnits, SubjectPattern, did_you_mean, parse_size};
 
 /// Fields of a stream configuration, as the server names them.
 pub(crate) type Config = BTreeMap<At<String>, Value>;
@@ -136,7 +136,12 @@ fn check_field(key: &At<String>, place: Place) -> Result<()> {
     };
     let reason = if has_own_key {
         "use the key outside of `config`"
-    } else if IDENTITY.contains(&name) && (place, name) != (Place::Stream, "subject_transform") {
+    } else if IDENTITY.contains(&name)
+        && !matches!(
+            (place, name),
+            (Place::Stream, "subject_transform") | (Place::Update, "subjects")
+        )
+    {
         "the checkers identify messages by stream and subject"
     } else if place != Place::Stream && FIXED.contains(&name) {
         "it has to stay the same during a drill; set it in [[stream]]"
@@ -163,6 +168,9 @@ fn check_value(key: &At<String>, value: &Value) -> Result<()> {
         let hint = did_you_mean(choice, choices);
         return Err(key.error(format!("`{name}` is one of {known}{hint}")));
     }
+    if name == "subjects" && !is_subject_list(value) {
+        return Err(key.error(r#"`subjects` is a list such as ["orders.>", "returns.>"]"#));
+    }
     if NUMBERS.contains(&name) && !value.is_i64() {
         return Err(key.error(format!("`{name}` is a number")));
     }
@@ -175,6 +183,16 @@ fn check_value(key: &At<String>, value: &Value) -> Result<()> {
         return Err(key.error(message));
     }
     Ok(())
+}
+
+fn is_subject_list(value: &Value) -> bool {
+    let is_subject = |item: &Value| {
+        item.as_str()
+            .is_some_and(|text| text.parse::<SubjectPattern>().is_ok())
+    };
+    value
+        .as_array()
+        .is_some_and(|items| !items.is_empty() && items.iter().all(is_subject))
 }
 
 /// Checks that fields leave every message in a stream that has no publishers: its content is compared with the

@@ -1,10 +1,12 @@
 //! Creates a consumer.
 
 use super::prelude::*;
-use crate::environment::add_consumer;
+use crate::environment::ConsumerRequests;
 use crate::spec::Config;
 
-/// Create a consumer of a stream, which has to be one of its `consumers`. It does not exist before this step
+/// Create a consumer, which does not exist before this step
+///
+/// The workload reads the consumer, unless the stream lists it as idle or external. After `delete_consumer`, it gets its former settings, changed by `config`.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CreateConsumer {
@@ -33,13 +35,7 @@ impl Action for CreateConsumer {
     }
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
-        let stream = context.stream(&self.stream)?;
-        let connection = context.connection_to(&self.stream).await?;
-        let existing = connection.consumer_config(&self.stream, &self.consumer);
-        if existing.await.map_err(not_run)?.is_some() {
-            return Err(not_run(format!("{} exists already", self.consumer)));
-        }
-        let created = add_consumer(context, &connection, (stream, &self.consumer), *self.within);
-        created.await.map_err(failed)
+        let requests = ConsumerRequests::new(context, &self.stream, &self.consumer, *self.within);
+        requests.await?.add(&self.config).await
     }
 }

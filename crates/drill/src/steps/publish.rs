@@ -1,6 +1,6 @@
 //! Publishes messages in addition to the workload.
 
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
@@ -9,7 +9,7 @@ use tokio::time::timeout;
 
 use super::prelude::*;
 use crate::environment::{ANSWER_WITHIN, BULK_IN_FLIGHT, MAX_REPUBLISHED, Publisher, RETRY_DELAY};
-use crate::spec::PublishMode;
+use crate::spec::{Config, MessageForm, PublishMode};
 use lifeboat_engine::jetstream::OutgoingMessage;
 
 const MAX_MESSAGES: u64 = 10_000_000;
@@ -35,6 +35,29 @@ pub struct Publish {
     /// Publish atomic batches of this many messages; `messages` is rounded up to whole ones [default: as in `[workload]`]
     #[schemars(range(min = 2, max = 1000))]
     batch: Option<At<u64>>,
+    /// Subject of the messages; each `*` stands for `a`, `b` and `c` in turn [default: those of the workload]
+    subject: Option<At<String>>,
+    /// Headers of each message: your own, `Nats-Rollup`, `Nats-TTL` and `Nats-Expected-*`
+    #[serde(default)]
+    headers: Config,
+    /// The stream has to reject a message
+    #[serde(default)]
+    fails: bool,
+}
+
+impl Publish {
+    fn form(&self) -> Result<MessageForm> {
+        MessageForm::new(self.subject.as_ref(), &self.headers)
+    }
+
+    /// Whether the messages are sent singly, and a rejection ends the step.
+    fn takes_no_rejection(&self) -> bool {
+        self.fails || !self.headers.is_empty()
+    }
+
+    fn header_names(&self) -> String {
+        Vec::from_iter(self.headers.keys().map(|name| name.as_str())).join(", ")
+    }
 }
 
 impl fmt::Display for Publish {
@@ -44,6 +67,12 @@ impl fmt::Display for Publish {
             write!(f, "publish the first {messages} messages to {stream} again")
         } else {
             write!(f, "publish {messages} messages to {stream}")?;
+            if let Some(subject) = &self.subject {
+                write!(f, " on {subject}")?;
+            }
+            if !self.headers.is_empty() {
+                write!(f, " with {}", self.header_names())?;
+            }
             match &self.batch {
                 Some(batch) => write!(f, " in batches of {batch}"),
                 None if self.compare_and_set => f.write_str(" with compare-and-set"),
@@ -67,32 +96,59 @@ impl Action for Publish {
             let message = "`again` repeats ordinary messages: remove `compare_and_set` and `batch`";
             return Err(self.messages.error(message));
         }
+        if self.takes_no_rejection() && (self.again || self.compare_and_set || self.batch.is_some())
+        {
+            let message = "`headers` and `fails` apply to ordinary messages: remove `again`, `compare_and_set` and `batch`";
+            return Err(self.messages.error(message));
+        }
         scope.published_stream(&self.stream)?;
+        let form = self.form()?;
+        scope.effects.deletes_messages |= form.removes_messages();
+        if let Some(subject) = &self.subject {
+            scope.publish_to(&self.stream, subject, &form.subjects)?;
+        }
         scope.publish_mode(&self.stream, self.compare_and_set, self.batch.as_ref())
     }
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
-        let publisher = context.publisher(&self.stream)?;
+        let mut publisher = context.publisher(&self.stream)?.clone();
+        publisher.customization.form =
+            Arc::new(self.form().map_err(|error| not_run(error.message))?);
         let messages = *self.messages;
         if self.again {
             let messages = usize::try_from(messages).unwrap_or(MAX_REPUBLISHED);
-            return publish_again(context, publisher, messages).await;
+            return publish_again(context, &publisher, messages).await;
         }
         let mode = PublishMode::resolve(self.compare_and_set, self.batch.as_ref(), 0);
         let mode = mode.ok().filter(|mode| *mode != PublishMode::Append);
-        let mode = mode.unwrap_or_else(|| publisher.mode());
+        let mut mode = mode.unwrap_or_else(|| publisher.mode());
+        if self.takes_no_rejection() {
+            mode = PublishMode::Append;
+            publisher.customization.stop_at_rejection();
+        }
         if matches!(mode, PublishMode::Batch(_)) {
             publisher.check_batch_support().map_err(not_run)?;
         }
         // Large numbers get a second for each thousand.
         let within = WITHIN.max(Duration::from_millis(messages));
         let acknowledged = publisher.publish_many(mode, messages, within).await;
+        if let Some(reason) = publisher.customization.rejection() {
+            return Err(failed(reason));
+        }
         if acknowledged >= messages {
             return Ok(());
         }
         Err(not_run(format!(
             "{acknowledged} of {messages} messages were acknowledged within {within:?}"
         )))
+    }
+
+    fn must_fail(&self) -> bool {
+        self.fails
+    }
+
+    fn fault(&self) -> Option<String> {
+        (!self.headers.is_empty()).then(|| format!("publish {}", self.header_names()))
     }
 
     fn draw(plan: &mut ClusterPlan) -> Option<String> {

@@ -3,9 +3,10 @@
 use futures_util::StreamExt as _;
 
 use super::prelude::*;
-use crate::history::ClientEvent;
+use crate::history::{AppRemoval, ClientEvent};
 use crate::model::StreamSource;
-use lifeboat_engine::jetstream::{Connection, read_messages};
+use lifeboat_archive::model::SubjectPattern;
+use lifeboat_engine::jetstream::{Connection, RequestError, read_messages};
 
 const MAX_KEPT: u64 = 10_000_000;
 
@@ -18,11 +19,16 @@ pub struct Purge {
     /// Number of newest messages to keep [default: 0]
     #[schemars(range(min = 1, max = MAX_KEPT))]
     keep: Option<At<u64>>,
+    /// Purge only the subjects that match this filter; not for a stream with sources
+    subject: Option<At<String>>,
 }
 
 impl fmt::Display for Purge {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "purge {}", self.stream)?;
+        if let Some(subject) = &self.subject {
+            write!(f, " of {subject}")?;
+        }
         match &self.keep {
             Some(keep) => write!(f, ", except for {keep} messages"),
             None => Ok(()),
@@ -37,7 +43,11 @@ impl Action for Purge {
         if let Some(keep) = &self.keep {
             keep.in_range(1..=MAX_KEPT, "messages")?;
         }
-        if matches!(scope.stream(&self.stream)?.source, StreamSource::Sources(_)) {
+        if let Some(subject) = &self.subject {
+            subject
+                .parse::<SubjectPattern>()
+                .map_err(|message| subject.error(message))?;
+        } else if matches!(scope.stream(&self.stream)?.source, StreamSource::Sources(_)) {
             scope.effects.deletes_messages = true;
             return Ok(());
         }
@@ -48,6 +58,9 @@ impl Action for Purge {
         let stream = &*self.stream;
         let keep = self.keep.as_deref().copied().unwrap_or_default();
         let connection = context.connection_to(stream).await?;
+        if let Some(filter) = &self.subject {
+            return self.purge_subject(context, &connection, filter).await;
+        }
         let before = connection.stream_info(stream).await.map_err(not_run)?.state;
         let below = match context.stream(stream)?.source.is_published() {
             true => None,
@@ -95,10 +108,43 @@ impl Action for Purge {
         Ok(())
     }
 
+    fn fault(&self) -> Option<String> {
+        self.subject.as_ref().map(|_| String::from("purge subject"))
+    }
+
     fn draw(plan: &mut ClusterPlan) -> Option<String> {
         plan.require_quorum()?;
         let keep = plan.choose(&["", ", keep = 100"]);
         Some(format!(r#"{{ stream = "{}"{keep} }}"#, ClusterPlan::STREAM))
+    }
+}
+
+impl Purge {
+    async fn purge_subject(
+        &self,
+        context: &DrillContext<'_>,
+        connection: &Connection,
+        filter: &str,
+    ) -> Outcome {
+        let stream = (*self.stream).clone();
+        let keep = self.keep.as_deref().copied();
+        let sent_at_us = context.recorder.history.now_us();
+        let response = connection
+            .purge_subject(&stream, filter, keep.unwrap_or(0))
+            .await;
+        if !response.as_ref().is_err_and(RequestError::is_rejection) {
+            let what = ClientEvent::Removed(AppRemoval {
+                stream: stream.clone(),
+                filter: Some(filter.to_owned()),
+                first: 0,
+                last: u64::MAX,
+                is_rollup: false,
+                certain_until_us: response.is_ok().then_some(sent_at_us),
+                keep,
+            });
+            context.record(Event::Client { stream, what });
+        }
+        response.map_err(failed)
     }
 }
 

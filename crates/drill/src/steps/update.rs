@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::prelude::*;
 use crate::environment::{change_unavailable_stream, changed_fields};
-use crate::spec::{Config, Place, config_fields, fields_of};
+use crate::spec::{Config, Place, config_fields, fields_of, subjects_of};
 use lifeboat_engine::jetstream::RequestError;
 
 /// An election takes up to nine seconds, and can fail.
@@ -19,7 +19,7 @@ const UPDATED_WITHIN: Duration = Duration::from_secs(30);
 pub struct Update {
     /// Stream to update
     stream: At<String>,
-    /// Fields to change, as the server names them
+    /// Fields to change, as the server names them, such as `max_age` or `subjects`
     config: Config,
     /// The servers have to reject the request
     #[serde(default)]
@@ -101,16 +101,23 @@ impl Action for Update {
         let mut changes = fields_of(&self.config);
         changes.extend(changed_fields(&config, &updated));
         context.intent.lock().change(stream, changes);
+        let requested = fields_of(&self.config);
+        if requested.contains_key("subjects")
+            && let Ok(publisher) = context.publisher(stream)
+        {
+            let subjects = subjects_of(&requested).map(str::to_owned);
+            publisher.customization.update_subjects(subjects.collect());
+        }
         // Older servers ignore fields that they do not know.
         let is_scalar = |value: &Value| !value.is_object() && !value.is_array();
-        let mut scalars = self.config.iter().filter(|(_, value)| is_scalar(value));
+        let mut scalars = requested.iter().filter(|(_, value)| is_scalar(value));
         let ignored = scalars.find(|(field, value)| {
-            let actual = updated.get(&***field);
+            let actual = updated.get(*field);
             actual != Some(value) && !(is_default(value) && actual.is_none_or(is_default))
         });
         match ignored {
             Some((field, value)) => {
-                let actual = updated.get(&**field).unwrap_or(&Value::Null);
+                let actual = updated.get(field).unwrap_or(&Value::Null);
                 Err(failed(format!(
                     "{field} is {actual} after the update, not {value}"
                 )))

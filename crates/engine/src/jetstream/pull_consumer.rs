@@ -121,6 +121,20 @@ impl PullConsumer {
         self.connection.command(&call, &body).await
     }
 
+    /// Deletes the consumer.
+    #[doc(hidden)]
+    pub async fn delete(&self) -> Result<()> {
+        let call = format!("CONSUMER.DELETE.{}.{}", self.stream, self.name);
+        self.connection.command(&call, &json!({})).await
+    }
+
+    /// Asks the leader of the consumer to step down.
+    #[doc(hidden)]
+    pub async fn step_down(&self) -> Result<()> {
+        let call = format!("CONSUMER.LEADER.STEPDOWN.{}.{}", self.stream, self.name);
+        self.connection.command(&call, &json!({})).await
+    }
+
     /// Pulls up to `count` messages. The server ends the pull after `expires`.
     ///
     /// # Errors

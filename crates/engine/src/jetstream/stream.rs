@@ -320,6 +320,13 @@ impl Connection {
             .await
     }
 
+    /// Removes the messages whose subjects match a filter, except the newest ones.
+    #[doc(hidden)]
+    pub async fn purge_subject(&self, name: &str, filter: &str, keep: u64) -> Result<()> {
+        let body = json!({ "filter": filter, "keep": keep });
+        self.command(&format!("STREAM.PURGE.{name}"), &body).await
+    }
+
     /// Deletes one message.
     ///
     /// # Errors

@@ -16,6 +16,7 @@ impl<'a> StreamCheck<'a> {
     pub(super) fn check_consumer(&self, consumer: &Consumer<'a>, out: &mut Subject<'_>) {
         self.check_requested(consumer, out);
         self.check_repeats(consumer, out);
+        self.check_filters(consumer, out);
         self.check_initial_position(consumer, out);
         if self.stream.account.is_consumer_gone(consumer.name) {
             return;
@@ -34,6 +35,7 @@ impl<'a> StreamCheck<'a> {
         }
         self.check_dropped_between_lives(consumer, out);
         if consumer.is_of_workload {
+            self.check_last_messages(consumer, out);
             self.check_position(consumer.name, out);
         }
     }

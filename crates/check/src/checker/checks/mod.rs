@@ -7,7 +7,9 @@ mod configuration;
 mod consumers;
 mod copies;
 mod earlier_restores;
+mod filters;
 mod kv_bucket;
+mod leftovers;
 mod message_loss;
 mod mirrors;
 mod object_store;
@@ -42,8 +44,11 @@ pub(crate) fn check(model: &Model<'_>, report: &mut Draft) {
     kv_bucket::check_reads(model, report);
     account::check(model.index, report);
     if (report.findings.iter()).all(|finding| finding.result != TestResult::Fail) {
-        for one in model.streams() {
-            one.check_copies(&mut Subject::stream(report, one.stream.name));
+        for stream in model.streams() {
+            let out = &mut Subject::stream(report, stream.stream.name);
+            stream.check_copies(out);
+            stream.check_completed_jobs(out);
+            stream.check_limits(out);
         }
     }
 }

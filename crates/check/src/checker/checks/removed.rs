@@ -82,7 +82,9 @@ impl<'a> StreamCheck<'a> {
             .is_renumbered(0, END)
             .then(|| own.map(|one| one.key).collect());
         let (mut furthest, mut advances) = (0, Vec::new());
+        let began = self.start_of_last_life(consumer);
         for one in (consumer.deliveries.iter())
+            .filter(|delivery| began <= delivery.event)
             .filter(|one| own.as_ref().is_none_or(|own| own.contains(&one.key)))
         {
             advances.extend((one.sequence > furthest).then_some((one.sequence, one.event)));

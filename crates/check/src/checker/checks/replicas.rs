@@ -134,7 +134,9 @@ impl<'a> StreamCheck<'a> {
         };
         let mut replicas = self.replicas.iter().map(|(node, replica)| {
             let messages = replica.messages.iter().copied();
-            let messages = messages.filter(|message| message.sequence >= start);
+            let messages = messages.filter(|message| {
+                message.sequence >= start && self.index.ttl_of(&message.id).is_none()
+            });
             (node, messages.collect::<Vec<_>>())
         });
         let Some((first_node, expected)) = replicas.next() else {
@@ -166,7 +168,8 @@ impl<'a> StreamCheck<'a> {
             };
             // The first sequence of an empty stream can differ, and so can the last one if the last message was
             // deleted. Messages can expire between the report and the read.
-            let expires = self.stream_rules.retention.age_ns.is_some();
+            let expires = self.stream_rules.retention.age_ns.is_some()
+                || !self.stream.clients.ttls.is_empty();
             let differs = (!expires && reported.messages != read.messages)
                 || (read.messages > 0
                     && ((!expires && reported.first != read.first) || reported.last < read.last));

@@ -24,6 +24,17 @@ impl<'a> StreamCheck<'a> {
         let Some(jobs) = stream.clients.returned.get(consumer) else {
             return;
         };
+        let began = self.start_of_last_life(own);
+        let is_due = |job: &ReturnedJob<'a>| {
+            let delivery = own.received.get(&Key::Id(job.id));
+            began <= job.event
+                && delivery.is_none_or(|last| {
+                    stream
+                        .settings
+                        .always_matches(consumer, last.sequence, last.subject)
+                })
+        };
+        let jobs = &Vec::from_iter(jobs.iter().copied().filter(is_due));
         let rules = own.declared.map(|one| one.rules);
         let limit = rules.and_then(|rules| rules.limit("max_deliver"));
         let mut attempts = Attempts::new();

@@ -15,6 +15,8 @@ pub(crate) struct AccountIndex<'a> {
     pub(crate) consumers: BTreeMap<&'a str, &'a Lookup<ConsumerState>>,
     /// The durable consumers that neither the scenario nor an application uses.
     pub(crate) undeclared: &'a [String],
+    /// Whether it kept messages for longer than servers take to remove completed ones.
+    pub(crate) has_leftovers: bool,
     /// The probes of the stream, and of its consumers with their names.
     pub(crate) probes: Vec<(EventNumber, Option<&'a str>, &'a ProbeOutcome)>,
 }

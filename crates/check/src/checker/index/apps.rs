@@ -159,7 +159,7 @@ impl<'a> HistoryIndex<'a> {
     /// The age at which a stream removes a message because of its header `Nats-TTL` or its schedule.
     pub(crate) fn lifetime_us(&self, message: &AckedMessage<'_>) -> Option<u64> {
         let (ttl, due) = match message.client {
-            Client::Workload => return None,
+            Client::Workload => (self.ttl_of(message.id), None),
             Client::App(_, publish) => (publish.ttl.as_deref(), publish.due.as_deref()),
             Client::Initial { ttl, .. } => (ttl, None),
         };

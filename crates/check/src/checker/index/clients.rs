@@ -18,6 +18,8 @@ pub(crate) struct ClientIndex<'a> {
     pub(crate) returned: BTreeMap<&'a str, Vec<ReturnedJob<'a>>>,
     /// The purges of a stream with sources, by the id of each message.
     pub(crate) purged: BTreeMap<&'a str, EventNumber>,
+    /// The headers `Nats-TTL`, by message id.
+    pub(crate) ttls: BTreeMap<&'a str, &'a str>,
     mirrored_headers: BTreeMap<&'a str, Digest>,
 }
 
@@ -57,7 +59,10 @@ impl<'a> ClientIndex<'a> {
             ClientEvent::CopiesPurged { ids } => self
                 .purged
                 .extend(ids.iter().map(|id| (id.as_str(), event))),
-            ClientEvent::PointExported { .. } => {}
+            ClientEvent::Lifetime { id, ttl } => {
+                self.ttls.insert(id, ttl);
+            }
+            ClientEvent::PointExported { .. } | ClientEvent::Removed(_) => {}
             ClientEvent::JobReturned {
                 consumer,
                 id,

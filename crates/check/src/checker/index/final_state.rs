@@ -68,6 +68,10 @@ impl<'a> HistoryIndex<'a> {
     }
 
     /// Adds the settings and the final state of the account.
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "the other facts are settings"
+    )]
     pub(super) fn add_account_fact(&mut self, number: EventNumber, fact: &'a AccountFact) {
         match fact {
             AccountFact::Intended(stream) => {
@@ -106,11 +110,27 @@ impl<'a> HistoryIndex<'a> {
                 self.observed_consumers.insert(number, consumers);
             }
             AccountFact::OutOfScope { text } => self.add_out_of_scope(text),
+            AccountFact::CleanupTimedOut { stream } => {
+                self.stream(stream).account.has_leftovers = true;
+            }
+            other => self.add_setting(number, other),
+        }
+    }
+
+    /// Adds the settings and the initial messages of streams and consumers.
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "the caller has added the other facts"
+    )]
+    fn add_setting(&mut self, number: EventNumber, fact: &'a AccountFact) {
+        match fact {
             AccountFact::StreamCreated { stream, config, .. } => {
                 self.stream(stream).set_routing(config);
                 self.stream(stream).settings.add(number, fact);
             }
             AccountFact::ConsumerCreated { stream, .. }
+            | AccountFact::ConsumerUpdated { stream, .. }
+            | AccountFact::ConsumerDeleted { stream, .. }
             | AccountFact::InitialConsumer { stream, .. }
             | AccountFact::DeliveryGap { stream, .. } => {
                 self.stream(stream).settings.add(number, fact);
@@ -135,6 +155,7 @@ impl<'a> HistoryIndex<'a> {
                 let at = (number, self.events[number].at_us);
                 (self.stream(stream)).add_initial(at, message, *age_us, ttl.as_deref());
             }
+            _ => {}
         }
     }
 

@@ -15,6 +15,13 @@ impl HistoryIndex<'_> {
             .filter_map(move |one| one.sent.get(id))
     }
 
+    /// Returns the header `Nats-TTL` of a message of the workload.
+    pub(crate) fn ttl_of(&self, id: &str) -> Option<&str> {
+        self.streams
+            .values()
+            .find_map(|stream| stream.clients.ttls.get(id).copied())
+    }
+
     /// Whether another client published a message. The workload numbers its ids, and an id of that form is never foreign:
     /// if the workload did not send it, a server has altered or invented it.
     pub(crate) fn is_foreign(&self, message: &Fingerprint) -> bool {

@@ -12,6 +12,9 @@ impl<'a> StreamIndex<'a> {
         what: &'a ClientEvent,
     ) {
         self.clients.add(number, what);
+        if let ClientEvent::Removed(removal) = what {
+            self.removals.add(number, removal);
+        }
         if let ClientEvent::PointExported {
             backup,
             began_us_ago,

@@ -16,6 +16,10 @@ pub(crate) struct SettingsIndex<'a> {
     pub(crate) routing: Routing,
     pub(crate) payload_bytes: Option<u64>,
     pub(crate) consumers: BTreeMap<&'a str, CreatedConsumer<'a>>,
+    /// The settings that steps have replaced, by consumer.
+    pub(crate) former: BTreeMap<&'a str, Vec<FormerSettings<'a>>>,
+    /// The consumers that steps have deleted, at least for a while.
+    pub(crate) deleted: BTreeSet<&'a str>,
     /// The gaps in the consumer sequences that each consumer received.
     pub(crate) gaps: BTreeMap<&'a str, Vec<Gap>>,
     /// Whether its messages cannot be checked.
@@ -30,12 +34,28 @@ pub(crate) struct SettingsIndex<'a> {
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct CreatedConsumer<'a> {
-    /// When it was first created.
+    /// When it was first created, or created again after a step had deleted it.
     pub(crate) event: EventNumber,
     pub(crate) rules: ConsumerRules<'a>,
     /// It does not have to deliver the messages up to this sequence.
     pub(crate) starts_after: u64,
     pub(crate) is_external: bool,
+}
+
+/// Settings that a consumer no longer has. Suppose a step changes the filter from `a` to `b` while the stream ends at sequence
+/// 50. Up to 50, the consumer may deliver both subjects and owes neither. After 50, it has to deliver exactly `b`.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct FormerSettings<'a> {
+    rules: ConsumerRules<'a>,
+    reach: Reach,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Reach {
+    /// They were updated, and can apply to the messages up to this sequence.
+    Sequence(u64),
+    /// They belong to an earlier life, and can apply to the deliveries before this event.
+    Event(EventNumber),
 }
 
 /// Two consumer sequences that arrived one after the other. After the last delivery, `next` is not set.
@@ -70,14 +90,24 @@ impl<'a> SettingsIndex<'a> {
             ..
         } = fact
         {
-            let earlier = self.consumers.get(consumer.as_str());
             let created = CreatedConsumer {
-                event: earlier.map_or(event, |earlier| earlier.event),
+                event,
                 rules: ConsumerRules(config),
                 starts_after: *starts_after,
                 is_external: *is_external,
             };
-            self.consumers.insert(consumer, created);
+            self.add_consumer(consumer, created);
+        } else if let AccountFact::ConsumerUpdated {
+            consumer,
+            config,
+            last_sequence,
+            ..
+        } = fact
+        {
+            let reach = Reach::Sequence(last_sequence.unwrap_or(u64::MAX));
+            self.replace_rules(consumer, ConsumerRules(config), reach);
+        } else if let AccountFact::ConsumerDeleted { consumer, .. } = fact {
+            self.deleted.insert(consumer);
         } else if let AccountFact::DeliveryGap {
             consumer,
             last,
@@ -90,6 +120,52 @@ impl<'a> SettingsIndex<'a> {
         } else if let AccountFact::InitialConsumer { position, .. } = fact {
             self.initial_positions.insert(&position.name, position);
         }
+    }
+
+    fn add_consumer(&mut self, name: &'a str, mut created: CreatedConsumer<'a>) {
+        let reach = Reach::Event(created.event);
+        self.replace_rules(name, created.rules, reach);
+        for former in self.former.get_mut(name).into_iter().flatten() {
+            former.reach = reach;
+        }
+        if let Some(earlier) = self.consumers.get(name)
+            && !self.deleted.contains(name)
+        {
+            created.event = earlier.event;
+        }
+        self.consumers.insert(name, created);
+    }
+
+    fn replace_rules(&mut self, name: &'a str, rules: ConsumerRules<'a>, reach: Reach) {
+        if let Some(consumer) = self.consumers.get_mut(name) {
+            let rules = std::mem::replace(&mut consumer.rules, rules);
+            self.former
+                .entry(name)
+                .or_default()
+                .push(FormerSettings { rules, reach });
+        }
+    }
+
+    /// The settings by which a consumer can have judged a sequence, from an event on.
+    pub(crate) fn rules_for(
+        &self,
+        consumer: &str,
+        sequence: u64,
+        event: EventNumber,
+    ) -> impl Iterator<Item = ConsumerRules<'a>> {
+        let former = self.former.get(consumer).into_iter().flatten();
+        let former = former.filter(move |former| match former.reach {
+            Reach::Sequence(last) => sequence <= last,
+            Reach::Event(end) => event < end,
+        });
+        let current = self.consumers.get(consumer).map(|created| created.rules);
+        former.map(|former| former.rules).chain(current)
+    }
+
+    /// Whether all filters select a message that the last life of a consumer can have applied to it.
+    pub(crate) fn always_matches(&self, consumer: &str, sequence: u64, subject: &str) -> bool {
+        self.rules_for(consumer, sequence, EventNumber::MAX)
+            .all(|rules| rules.matches(subject))
     }
 
     /// Whether a message is from the backup with which the stream starts.
@@ -117,10 +193,10 @@ impl<'a> SettingsIndex<'a> {
     ) -> bool {
         let restored = self.initial_positions.get(consumer);
         let restored = restored.map(|position| position.delivered.stream);
-        self.consumers.get(consumer).is_none_or(|consumer| {
-            sequence > restored.unwrap_or(consumer.starts_after)
-                && consumer.rules.matches(subject)
-                && !consumer.rules.skips_time(time_ns)
+        self.consumers.get(consumer).is_none_or(|created| {
+            sequence > restored.unwrap_or(created.starts_after)
+                && self.always_matches(consumer, sequence, subject)
+                && !created.rules.skips_time(time_ns)
         })
     }
 

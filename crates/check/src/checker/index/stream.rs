@@ -42,7 +42,7 @@ pub struct StreamIndex<'a> {
     pub acks: Vec<(EventNumber, &'a str, &'a str, AckOutcome)>,
     /// What applications did with its consumers, each event after the names of the application and the consumer.
     pub(crate) app_events: Vec<(EventNumber, &'a str, &'a str, &'a AppEvent)>,
-    /// What applications asked it to remove.
+    /// What applications asked it to remove, and the rollups and filtered purges of steps.
     pub(crate) removals: Removals<'a>,
     /// The configurations that applications gave it.
     pub(crate) requests: Vec<(EventNumber, &'a Config)>,
@@ -196,10 +196,13 @@ impl<'a> StreamIndex<'a> {
         }
     }
 
-    /// Whether a step or an application purged the stream or deleted messages, or tried to.
+    /// Whether a step or an application purged the stream or deleted messages, tried to, or let them expire.
     pub(crate) fn has_deletions(&self) -> bool {
         let is_confirmed = !self.purges.is_empty() || !self.deletions.is_empty();
-        is_confirmed || !self.uncertain_deletions.is_empty() || !self.removals.is_empty()
+        is_confirmed
+            || !self.uncertain_deletions.is_empty()
+            || !self.removals.is_empty()
+            || !self.clients.ttls.is_empty()
     }
 
     /// Returns the backup from which the stream was restored last.

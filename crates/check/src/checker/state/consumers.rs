@@ -21,6 +21,7 @@ pub(crate) struct Delivery<'a> {
     pub(crate) attempt: u64,
     /// The id of a message of the workload, or else its subject.
     pub(crate) name: &'a str,
+    pub(crate) subject: &'a str,
 }
 
 impl fmt::Display for Delivery<'_> {
@@ -128,6 +129,23 @@ impl<'a> Consumer<'a> {
     pub(crate) fn matches(&self, subject: &str) -> bool {
         let mut filters = self.rules.iter().map(|rules| &rules.filters);
         filters.all(|all| all.is_empty() || all.iter().any(|one| matches(one, subject)))
+    }
+
+    /// Whether any filter that it can have had at an event selects a message. Unknown filters select everything.
+    pub(crate) fn may_match(
+        &self,
+        stream: &StreamIndex<'_>,
+        subject: &str,
+        sequence: u64,
+        event: EventNumber,
+    ) -> bool {
+        let mut of_steps = stream.settings.rules_for(self.name, sequence, event);
+        let mut of_clients = self.rules.iter().map(|rules| &rules.filters);
+        self.rules.is_empty()
+            || of_steps.any(|rules| rules.matches(subject))
+            || of_clients.any(|filters| {
+                filters.is_empty() || filters.iter().any(|filter| matches(filter, subject))
+            })
     }
 
     /// Whether it has to deliver a message that was sent at an event. If it starts with the last message of each subject, and

@@ -24,25 +24,50 @@ impl<'a> StreamCheck<'a> {
                 || (is_initial && initial.is_some_and(|own| !own.must_deliver(message.sequence)))
                 || (consumer.is_unrecorded() && self.has_passed(consumer.name, sequence))
         };
-        let mut matching = self
-            .state
-            .consumers
-            .values()
-            .filter(|one| one.matches(subject));
+        let stream = self.stream;
+        let consumers = self.state.consumers.values();
+        // The sequence of a sourced message is unknown, so all former filters count.
+        let position = sequence.unwrap_or(0);
         match self.stream_rules.retention.policy {
             RetentionPolicy::Limits => false,
-            // The consumers of mirrors and sources are not recorded.
             RetentionPolicy::WorkQueue => {
-                let is_copied = is_initial || self.state.consumers.is_empty();
-                (self.stream.settings.is_unjudged && is_copied) || matching.any(is_done)
+                let mut workers = consumers
+                    .filter(|consumer| consumer.may_match(stream, subject, position, 0))
+                    .peekable();
+                let may_be_copied = is_initial || self.state.consumers.is_empty();
+                (stream.settings.is_unjudged && may_be_copied)
+                    || (workers.peek().is_none() && self.is_taken_by_copy(message))
+                    || workers.any(is_done)
             }
-            RetentionPolicy::Interest => matching
-                .filter(|one| {
-                    one.keeps(message, sequence)
-                        && !self.stream.account.is_consumer_deleted(one.name)
+            RetentionPolicy::Interest => consumers
+                .filter(|consumer| {
+                    consumer.matches(subject)
+                        && stream
+                            .settings
+                            .always_matches(consumer.name, position, subject)
+                        && consumer.keeps(message, sequence)
+                        && !stream.account.is_consumer_deleted(consumer.name)
                 })
                 .all(is_done),
         }
+    }
+
+    /// When a step last created a consumer that an earlier step had deleted, or else 0.
+    pub(crate) fn start_of_last_life(&self, consumer: &Consumer<'_>) -> EventNumber {
+        match self.stream.settings.deleted.contains(consumer.name) {
+            true => consumer.since,
+            false => 0,
+        }
+    }
+
+    /// Whether a mirror or a source has taken a job. Their consumers are not recorded, so the copy has to show it.
+    fn is_taken_by_copy(&self, message: &AckedMessage<'a>) -> bool {
+        self.downstreams().any(|copy| {
+            let may_remove =
+                copy.stream_rules.retention.removes_messages() || copy.stream.has_deletions();
+            !copy.subjects_here(self.stream, message).is_empty()
+                && (may_remove || copy.state.stored.contains(&message.key))
+        })
     }
 
     /// Whether the final state of a consumer allows that clients have received a message without a record.

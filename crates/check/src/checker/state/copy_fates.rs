@@ -82,12 +82,23 @@ impl<'a> Holdings<'a> {
         if subjects.is_empty() {
             CopyFate::Excluded
         } else if copy.stream.clients.purged.contains_key(message.id)
+            || self.is_rolled_up(message)
             || subjects.iter().any(is_removed)
         {
             CopyFate::Removed
         } else {
             CopyFate::Lacking
         }
+    }
+
+    /// Whether a later message has replaced this one in the upstream. A copy carries out the same rollup.
+    fn is_rolled_up(&self, message: &AckedMessage<'a>) -> bool {
+        let subject = self.upstream.subject_of(message);
+        let mut removals = self
+            .upstream
+            .removals
+            .including(Some(message.sequence), &subject);
+        removals.any(|(event, removal)| removal.is_rollup && message.sent_event < event)
     }
 
     fn pressure(&self, message: &AckedMessage<'_>, subject: &str) -> Pressure {

@@ -40,7 +40,15 @@ pub(crate) fn consumers_of<'a>(
             .push(ConsumerRules::from_config(declared.rules.0));
     }
     for name in of_workload.iter().flat_map(|rules| &rules.consumers) {
-        entry(&mut all, name, 0).is_of_workload = true;
+        // A drill can end before the step that creates a consumer.
+        let is_due = stream.account.intended.is_none()
+            || stream
+                .account
+                .intended_consumers()
+                .any(|consumer| consumer.name == *name);
+        if is_due {
+            entry(&mut all, name, 0).is_of_workload = true;
+        }
     }
     let mut identify =
         |seen: Sighting<'a>| identities.delivered(seen, stored.get(&seen.sequence).copied());
@@ -64,6 +72,7 @@ pub(crate) fn consumers_of<'a>(
             sequence: message.sequence,
             attempt: one.attempt,
             name: key.name(message),
+            subject: &message.subject,
         };
         // The workload records acknowledgements by id, which messages of other clients can lack or share.
         entry(&mut all, one.consumer, 0).deliver(delivery, is_foreign);
@@ -169,6 +178,7 @@ fn add_app_event<'a>(
                 sequence: one.sequence,
                 attempt: one.attempt,
                 name: &one.subject,
+                subject: &one.subject,
             };
             consumer.deliver(delivery, false);
             consumer.open.insert(one.sequence, delivery);

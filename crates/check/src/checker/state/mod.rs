@@ -29,7 +29,7 @@ mod retention;
 mod size_limit;
 mod stream;
 
-pub(crate) use consumers::Consumer;
+pub(crate) use consumers::{Certainty, Consumer};
 pub(crate) use lives::{ExpectedState, Write};
 pub(crate) use moments::END;
 pub(crate) use position::loss_kinds;

@@ -274,6 +274,18 @@ impl<'a> StreamCheck<'a> {
         names.filter_map(|name| model.stream(name))
     }
 
+    /// The mirrors of the stream, and the streams that source it.
+    pub(crate) fn downstreams(&self) -> impl Iterator<Item = Self> + use<'a> {
+        let name = self.stream.name;
+        self.model.streams().filter(move |copy| {
+            copy.stream_rules
+                .source
+                .upstreams()
+                .iter()
+                .any(|upstream| upstream == name)
+        })
+    }
+
     /// The messages of the completely read replicas, one replica after the other.
     pub(crate) fn stored(&self) -> impl Iterator<Item = &'a Fingerprint> + use<'a> {
         (self.replicas.values()).flat_map(|replica| replica.messages.iter().copied())

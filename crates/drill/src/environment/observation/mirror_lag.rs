@@ -163,7 +163,11 @@ async fn find_lag(
     }
     // If the upstream was rolled back, its sequences now belong to other messages.
     let upstream_message = origin.message_at(upstream, sequence).await?;
-    let is_same = upstream_message.is_some_and(|message| message.id() == own.id());
+    let is_same = match upstream_message {
+        Some(message) => message.id() == own.id(),
+        // The upstream has deleted the message since.
+        None => sequence <= origin.stream_info(upstream).await?.state.last_seq,
+    };
     Ok((!is_same).then(|| {
         let id = own.id();
         format!("{name} has message {id}, and sequence {sequence} of {upstream} is another one")

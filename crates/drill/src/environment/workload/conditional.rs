@@ -17,7 +17,7 @@ impl Publisher {
         let rival = usize::try_from(round)
             .unwrap_or(0)
             .checked_rem(clients.len());
-        let subject = self.stream.subject_of(round);
+        let subject = self.customization.subject(&self.stream, round);
         let both = std::iter::once(client).chain(rival.map(|rival| &clients[rival]));
         let updates = both.map(|client| self.compare_and_set(client, &subject));
         join_all(updates).await.into_iter().map(u64::from).sum()

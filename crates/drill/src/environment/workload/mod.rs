@@ -9,6 +9,7 @@ mod batches;
 mod clients;
 mod conditional;
 mod consumer;
+mod customization;
 mod outcome;
 mod progress;
 mod publisher;
@@ -16,6 +17,7 @@ mod reader;
 mod recorder;
 mod running;
 mod switches;
+mod turns;
 
 pub(crate) use clients::{ClientSet, Clients, connect, connect_as, connect_settings};
 pub use progress::{LoadCounters, ProgressListener, Silent, Throughput};

@@ -7,14 +7,16 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use futures_util::StreamExt as _;
 use lifeboat_wait::pause_for;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval};
 
 use super::clients::Clients;
+use super::customization::Customization;
 use super::outcome::{publish_outcome, wait_for_connection};
 use super::progress::LoadCounters;
 use super::recorder::{ANSWER_WITHIN, RETRY_DELAY, Recorder};
+use super::turns::Turns;
 use crate::history::{ClientEvent, Event, PublishOutcome};
 use crate::spec::{PublishMode, StreamSpec, Workload};
 use lifeboat_archive::model::Digest;
@@ -48,6 +50,7 @@ pub(crate) struct Publisher {
     counters: Arc<LoadCounters>,
     first: Arc<Mutex<FirstMessages>>,
     last_failure: Arc<Mutex<Option<String>>>,
+    pub(crate) customization: Customization,
 }
 
 /// The first acknowledged messages, which a step can publish again.
@@ -71,6 +74,7 @@ impl Publisher {
             counters: Arc::default(),
             first: Arc::default(),
             last_failure: Arc::default(),
+            customization: Customization::default(),
         }
     }
 
@@ -139,12 +143,26 @@ impl Publisher {
     /// Publishes one message and records the outcome. Returns whether it was acknowledged.
     pub(crate) async fn publish(&self, client: &Connection) -> bool {
         let number = self.next_number();
-        let (id, payload, message) = self.message(number);
+        let (id, payload, mut message) = self.message(number);
+        self.customize(&id, &mut message);
+        let sent_at_us = self.recorder.history.now_us();
         let region = self.begin(client, &id, payload, &message);
         let outcome = match wait_for_connection(client).await {
-            Ok(()) => publish_outcome(client.publish(&message, ANSWER_WITHIN).await, self.stream()),
+            Ok(()) => {
+                let response = client.publish(&message, ANSWER_WITHIN).await;
+                publish_outcome(
+                    response.inspect_err(|error| self.customization.add_error(error)),
+                    self.stream(),
+                )
+            }
             Err(reason) => PublishOutcome::Unknown { reason },
         };
+        if let Some(removal) =
+            self.customization
+                .rollup(&self.stream, &message.subject, sent_at_us, &outcome)
+        {
+            self.record(ClientEvent::Removed(removal));
+        }
         let is_acknowledged = self.finish(id, region, outcome);
         if is_acknowledged {
             let mut first = self.first.lock().unwrap_or_else(PoisonError::into_inner);
@@ -154,6 +172,25 @@ impl Publisher {
             }
         }
         is_acknowledged
+    }
+
+    /// Adds the headers of a step.
+    fn customize(&self, id: &str, message: &mut OutgoingMessage) {
+        let form = &self.customization.form;
+        message.headers.extend(form.headers.iter().cloned());
+        if !form.conditions.is_empty() {
+            let conditions = form
+                .conditions
+                .iter()
+                .map(|(name, value)| (name.as_str(), value.clone()));
+            self.add_headers(id, message, conditions);
+        }
+        if let Some(ttl) = form.ttl() {
+            self.record(ClientEvent::Lifetime {
+                id: id.to_owned(),
+                ttl: ttl.to_owned(),
+            });
+        }
     }
 
     pub(super) fn record(&self, what: ClientEvent) {
@@ -243,7 +280,7 @@ impl Publisher {
         let id = format!("{}-{number}", self.stream.name);
         let digest = Digest::of(&payload);
         let message = OutgoingMessage {
-            subject: self.stream.subject_of(number),
+            subject: self.customization.subject(&self.stream, number),
             headers: vec![
                 (String::from("Nats-Msg-Id"), id.clone()),
                 (String::from("Lifeboat-Payload"), digest.to_string()),
@@ -275,15 +312,16 @@ impl Publisher {
         let mut clients = clients.iter().cycle();
         let mut max_batch = usize::MAX;
         let started = Instant::now();
-        let has_time = || started.elapsed() < within;
-        while acknowledged < count && has_time() {
+        let may_continue =
+            || started.elapsed() < within && self.customization.rejection().is_none();
+        while acknowledged < count && may_continue() {
             let missing = (count - acknowledged).div_ceil(mode.messages().into());
             let missing = usize::try_from(missing).unwrap_or(usize::MAX);
             // Publishes that have begun are completed, so that their outcome is recorded.
             let turns = clients
                 .by_ref()
                 .take(missing.min(max_batch))
-                .take_while(|_| has_time());
+                .take_while(|_| may_continue());
             let mut batch = futures_util::stream::iter(turns)
                 .map(|client| self.publish_as(mode, client))
                 .buffer_unordered(
@@ -341,34 +379,5 @@ impl Publisher {
             });
         }
         while in_flight.join_next().await.is_some() {}
-    }
-}
-
-/// Clients that take turns, each with a limit of concurrent publishes.
-struct Turns {
-    clients: Vec<(Connection, Arc<Semaphore>)>,
-    next: usize,
-}
-
-impl Turns {
-    fn of(clients: &[Connection], total: usize) -> Self {
-        let limit = (total / clients.len().max(1)).max(1);
-        let limited = |client: &Connection| (client.clone(), Arc::new(Semaphore::new(limit)));
-        Self {
-            clients: clients.iter().map(limited).collect(),
-            next: 0,
-        }
-    }
-
-    /// The next client below its limit. Clients of a hanging node are skipped.
-    fn next(&mut self) -> Option<(Connection, OwnedSemaphorePermit)> {
-        for _ in 0..self.clients.len() {
-            let (client, limit) = &self.clients[self.next % self.clients.len()];
-            self.next = self.next.wrapping_add(1);
-            if let Ok(permit) = Arc::clone(limit).try_acquire_owned() {
-                return Some((client.clone(), permit));
-            }
-        }
-        None
     }
 }

@@ -66,6 +66,14 @@ impl Switches {
         }
     }
 
+    /// Keeps the consumers off until the result is dropped, unless a step has turned them off anyway.
+    pub(crate) async fn pause_consumers(&self) -> Option<OwnedRwLockWriteGuard<()>> {
+        if self.consumers.off().is_some() {
+            return None;
+        }
+        Some(Arc::clone(&self.consumers.lock).write_owned().await)
+    }
+
     pub(crate) fn turn_on(&self, only: Option<ClientKind>) {
         for switch in self.of(only) {
             *switch.off() = None;

@@ -1,4 +1,4 @@
-//! Streams and consumers that steps create.
+//! Streams and consumers that steps create, change and delete.
 
 use super::Scope;
 use crate::spec::at::{At, Result};
@@ -6,7 +6,7 @@ use crate::spec::stream::StreamSpec;
 use crate::spec::stream_config::Config;
 
 impl Scope {
-    fn stream_mut(&mut self, name: &str) -> Option<&mut StreamSpec> {
+    pub(super) fn stream_mut(&mut self, name: &str) -> Option<&mut StreamSpec> {
         let mut streams = self.setup.streams.iter_mut();
         streams.find(|spec| spec.name == name)
     }
@@ -18,13 +18,51 @@ impl Scope {
         name: &At<String>,
         config: &Config,
     ) -> Result<()> {
-        self.find_consumer(stream, name, name)?;
-        let spec = self.stream_mut(stream);
-        let Some(spec) = spec.filter(|spec| !spec.later_consumers.contains(name)) else {
-            return Err(name.error(format!("an earlier step creates `{name}`")));
+        let existed = self
+            .consumers
+            .insert((stream.to_owned(), (**name).clone()), true);
+        let Some(spec) = self.stream_mut(stream) else {
+            return Ok(());
         };
-        spec.later_consumers.push((**name).clone());
-        spec.configure_consumer(name, config)
+        match existed {
+Some(true) => Err(name.error(format!("an earlier step creates or changes `{name}`; use `update_consumer`, or delete it first"))),
+Some(false) => spec.change_consumer(name, config),
+None => {
+if !spec.all_consumers().any(|known| *known == **name) {
+name.check_name("consumer name")?;
+spec.add_reader(name);
+}
+spec.later_consumers.push((**name).clone());
+spec.configure_consumer(name, config)
+}
+}
+    }
+
+    pub(crate) fn update_consumer(
+        &mut self,
+        stream: &str,
+        name: &At<String>,
+        changes: &Config,
+    ) -> Result<()> {
+        self.find_consumer(stream, name, name)?;
+        if self
+            .consumers
+            .insert((stream.to_owned(), (**name).clone()), true)
+            == Some(false)
+        {
+            return Err(name.error(format!(
+                "an earlier step deletes `{name}`; add `create_consumer`"
+            )));
+        }
+        self.stream_mut(stream)
+            .map_or(Ok(()), |spec| spec.change_consumer(name, changes))
+    }
+
+    pub(crate) fn delete_consumer(&mut self, stream: &str, name: &At<String>) -> Result<()> {
+        self.update_consumer(stream, name, &Config::new())?;
+        self.consumers
+            .insert((stream.to_owned(), (**name).clone()), false);
+        Ok(())
     }
 
     /// Records that a stream does not exist before this step.

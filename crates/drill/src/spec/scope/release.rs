@@ -9,11 +9,13 @@ pub(crate) const RELEASE_STEPS: [&str; 4] =
     ["delete_pod", "scale", "restart_rollout", "helm_upgrade"];
 
 /// The other steps that work on Kubernetes: `kill`, and those that need only clients.
-pub(crate) const SHARED_STEPS: [&str; 33] = [
+pub(crate) const SHARED_STEPS: [&str; 35] = [
     "apply_config",
     "backup",
     "backup_account",
     "create_consumer",
+    "update_consumer",
+    "delete_consumer",
     "create_stream",
     "delete_messages",
     "delete_stream",

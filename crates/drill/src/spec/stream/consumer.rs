@@ -1,12 +1,5 @@
 //! The consumers of a stream: their configurations, and who reads them.
 
-use std::borrow::Cow;
-use std::fmt;
-
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
-use serde::de::value::MapAccessDeserializer;
-use serde::de::{Error as _, MapAccess, Visitor};
-use serde::{Deserialize, Deserializer};
 use serde_json::{Map, Value, json};
 
 use super::{StreamSpec, StreamTable, as_usize};
@@ -17,6 +10,19 @@ use crate::spec::stream_config::Config;
 use lifeboat_archive::model::{Retention, RetentionPolicy, SubjectPattern};
 use lifeboat_engine::config_files::consumer_field;
 
+/// Fields on which the client of the workload or the checkers rely for the whole drill.
+const FIXED: [&str; 10] = [
+    "ack_policy",
+    "deliver_group",
+    "deliver_subject",
+    "headers_only",
+    "max_batch",
+    "max_deliver",
+    "max_expires",
+    "pause_until",
+    "priority_groups",
+    "rate_limit_bps",
+];
 /// Fields that the workload and the checkers interpret, and their values.
 const CHOICES: [(&str, &[&str]); 3] = [
     ("ack_policy", &["explicit", "all", "none"]),
@@ -34,19 +40,16 @@ const CHOICES: [(&str, &[&str]); 3] = [
     ("replay_policy", &["instant", "original"]),
 ];
 
-/// A consumer in a scenario file: its name, or a table with its name and other fields.
-#[derive(Debug, Clone)]
-pub(super) struct ConsumerEntry {
-    name: String,
-    config: Config,
-}
-
 /// The fields of a consumer that is more than a name.
 #[derive(Debug, Clone, Default)]
 pub(super) struct ConsumerSettings {
     pub(super) fields: Map<String, Value>,
     /// Whether the definitions have it. It then gets the defaults of the server, not those of the workload.
     is_defined: bool,
+    /// Whether a step updates or deletes it.
+    is_changed: bool,
+    /// The filters that steps give it.
+    pub(super) later_filters: Vec<String>,
 }
 
 impl StreamTable {
@@ -147,6 +150,14 @@ impl StreamSpec {
         own.chain(&self.external_consumers)
     }
 
+    /// Adds a consumer that only a step names. The workload reads it, if it knows the messages of the stream.
+    pub(crate) fn add_reader(&mut self, name: &str) {
+        match self.source == StreamSource::Objects || self.details.unjudged.is_some() {
+            true => self.external_consumers.push(name.to_owned()),
+            false => self.consumers.push(name.to_owned()),
+        }
+    }
+
     /// The consumers that exist before the first step.
     pub fn initial_consumers(&self) -> impl Iterator<Item = &String> {
         let consumers = self.all_consumers();
@@ -177,6 +188,7 @@ impl StreamSpec {
         let ConsumerSettings {
             mut fields,
             is_defined,
+            ..
         } = settings.cloned().unwrap_or_default();
         fields.insert(String::from("durable_name"), json!(name));
         if !is_defined && fields.entry("ack_policy").or_insert(json!("explicit")) != "none" {
@@ -204,7 +216,13 @@ impl StreamSpec {
 
     /// An idle consumer never acknowledges, so all messages stay if it has to deliver all.
     fn update_policy(&mut self) {
-        let mut idle = self.idle_consumers.iter();
+        let is_changed = |name: &String| {
+            self.details
+                .consumers
+                .get(name)
+                .is_some_and(|settings| settings.is_changed)
+        };
+        let mut idle = self.idle_consumers.iter().filter(|name| !is_changed(name));
         let keeps_all = idle.any(|name| ConsumerRules(&self.consumer_fields(name)).delivers_all());
         self.retention.policy = match keeps_all && !self.details.has_data {
             true => RetentionPolicy::Limits,
@@ -234,8 +252,27 @@ impl StreamSpec {
         let settings = ConsumerSettings {
             fields,
             is_defined: true,
+            ..ConsumerSettings::default()
         };
         self.details.consumers.insert(name.to_owned(), settings);
+    }
+
+    /// Checks the fields that a step changes in a consumer. The workload publishes to the new filters too.
+    pub(crate) fn change_consumer(&mut self, name: &str, changes: &Config) -> Result<()> {
+        if let Some(field) = changes.keys().find(|field| FIXED.contains(&field.as_str())) {
+            return Err(field.error(format!(
+                "`{field}` can't change during a drill; create a consumer with another name instead"
+            )));
+        }
+        let mut fields = Map::new();
+        change_consumer_fields(&mut fields, changes)?;
+        let settings = self.details.consumers.entry(name.to_owned()).or_default();
+        settings
+            .later_filters
+            .extend(ConsumerRules(&fields).filters().map(str::to_owned));
+        settings.is_changed = true;
+        self.update_policy();
+        Ok(())
     }
 
     /// Sets fields of a consumer, and checks that the workload can read it if it has to.
@@ -261,6 +298,27 @@ impl StreamSpec {
     }
 }
 
+/// Applies the `config` of a step to the fields of a consumer.
+pub(crate) fn change_consumer_fields(
+    fields: &mut Map<String, Value>,
+    changes: &Config,
+) -> Result<()> {
+    // Servers reject a consumer with both kinds of filters, or with the start of another policy.
+    for (changed, dropped) in [
+        ("filter_subject", "filter_subject"),
+        ("deliver_policy", "opt_start_"),
+    ] {
+        if changes.keys().any(|key| key.starts_with(changed)) {
+            fields.retain(|field, _| !field.starts_with(dropped));
+        }
+    }
+    for (key, value) in changes {
+        let value = check_field(key, value).map_err(|why| key.error(format!("`{key}`: {why}")))?;
+        fields.insert((**key).clone(), value);
+    }
+    Ok(())
+}
+
 /// Returns the value as the server takes it.
 fn check_field(field: &str, value: &Value) -> Result<Value, String> {
     if ["name", "durable_name"].contains(&field) {
@@ -277,47 +335,4 @@ fn check_field(field: &str, value: &Value) -> Result<Value, String> {
         filter.parse::<SubjectPattern>()?;
     }
     Ok(value)
-}
-
-impl<'de> Deserialize<'de> for ConsumerEntry {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct NameOrTable;
-
-        impl<'de> Visitor<'de> for NameOrTable {
-            type Value = ConsumerEntry;
-
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("the name of a consumer, or a table with its name and other fields")
-            }
-
-            fn visit_str<E>(self, name: &str) -> Result<ConsumerEntry, E> {
-                let (name, config) = (name.to_owned(), Config::new());
-                Ok(ConsumerEntry { name, config })
-            }
-
-            fn visit_map<A: MapAccess<'de>>(self, fields: A) -> Result<ConsumerEntry, A::Error> {
-                let mut config = Config::deserialize(MapAccessDeserializer::new(fields))?;
-                let name = config.iter().find(|(key, _)| ***key == "name");
-                let name = name.and_then(|(_, name)| name.as_str()).map(str::to_owned);
-                let name = name.ok_or_else(|| A::Error::custom("a consumer needs a `name`"))?;
-                config.retain(|key, _| **key != "name");
-                Ok(ConsumerEntry { name, config })
-            }
-        }
-
-        deserializer.deserialize_any(NameOrTable)
-    }
-}
-
-impl JsonSchema for ConsumerEntry {
-    fn schema_name() -> Cow<'static, str> {
-        Cow::Borrowed("Consumer")
-    }
-
-    fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        let name = json!({ "type": "string" });
-        let table =
-            json!({ "type": "object", "required": ["name"], "properties": { "name": name } });
-        json_schema!({ "anyOf": [name, table] })
-    }
 }

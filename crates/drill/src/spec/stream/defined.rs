@@ -1,6 +1,6 @@
 //! Adapts the streams of `definitions` to a drill, and names what the drill cannot judge.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Map, Value, json};
 
@@ -35,6 +35,8 @@ pub struct StreamDetails {
     pub(crate) is_later: bool,
     /// The subjects that the workload publishes to in turn. Empty if the first subject of the stream is enough.
     pub(crate) subjects: Vec<String>,
+    /// The other subjects that steps publish to.
+    pub(crate) subjects_of_steps: BTreeSet<String>,
     /// The largest payload that the stream and its copies accept.
     pub(crate) max_payload: Option<usize>,
     pub(crate) routing: Routing,
@@ -56,6 +58,7 @@ impl StreamSpec {
             && details.consumers.is_empty()
             && details.routing.is_identity()
             && self.external_consumers.is_empty()
+            && self.later_consumers.is_empty()
     }
 
     /// Whether the workload leaves some of its messages or consumers unchecked.

@@ -13,7 +13,7 @@ pub(super) const MAX_KEYS: u64 = 100_000;
 /// How many values of the wildcards are tried. A partition depends on their hash.
 const ATTEMPTS: usize = 512;
 
-pub(super) fn subjects_of(config: &Map<String, Value>) -> impl Iterator<Item = &str> {
+pub(crate) fn subjects_of(config: &Map<String, Value>) -> impl Iterator<Item = &str> {
     let subjects = config.get("subjects").and_then(Value::as_array);
     subjects.into_iter().flatten().filter_map(Value::as_str)
 }
@@ -22,6 +22,11 @@ pub(super) fn subjects_of(config: &Map<String, Value>) -> impl Iterator<Item = &
 pub(super) fn is_reserved(pattern: &str) -> bool {
     let prefixes = ["$JS.", "$JSC.", "$MQTT.", "$NRG.", "$SYS."];
     prefixes.iter().any(|prefix| pattern.starts_with(prefix))
+}
+
+/// Returns a subject that matches a pattern, unless only servers publish to it.
+pub(crate) fn example_subject(pattern: &str) -> Option<String> {
+    (!is_reserved(pattern)).then(|| with_wildcards_as(pattern, "load"))
 }
 
 /// Returns a subject that matches a pattern.
@@ -87,14 +92,18 @@ impl StreamSpec {
         let subjects = self.details.subjects.iter().map(String::as_str);
         let first = subjects_of(&self.config).next();
         let first = first.filter(|_| self.keys.is_some() || self.details.subjects.is_empty());
-        let patterns = first.into_iter().chain(subjects);
+        let patterns = first
+            .into_iter()
+            .chain(subjects)
+            .chain(self.details.subjects_of_steps.iter().map(String::as_str));
         (patterns.map(|one| self.details.routing.stored(one))).collect()
     }
 
     /// The filters of all consumers, each after the name of its consumer.
     fn filters(&self) -> impl Iterator<Item = (&String, &str)> {
         self.details.consumers.iter().flat_map(|(name, settings)| {
-            let filters = ConsumerRules(&settings.fields).filters();
+            let later = settings.later_filters.iter().map(String::as_str);
+            let filters = ConsumerRules(&settings.fields).filters().chain(later);
             filters.map(move |filter| (name, filter))
         })
     }

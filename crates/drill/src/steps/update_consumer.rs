@@ -1,0 +1,43 @@
+//! Updates the configuration of a consumer.
+
+use super::prelude::*;
+use crate::environment::ConsumerRequests;
+use crate::spec::Config;
+
+/// Update the configuration of a consumer
+///
+/// New filters are checked exactly for the messages after this step. An earlier message is due only if the old and the new filters match it.
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct UpdateConsumer {
+    /// Stream
+    stream: At<String>,
+    /// Consumer to update
+    consumer: At<String>,
+    /// Fields to change, as the server names them
+    config: Config,
+    /// Time limit [default: 60s]
+    #[serde(default)]
+    within: Within,
+}
+
+impl fmt::Display for UpdateConsumer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "update consumer {} of {}", self.consumer, self.stream)
+    }
+}
+
+impl Action for UpdateConsumer {
+    fn check(&self, scope: &mut Scope) -> Result<()> {
+        scope.stream(&self.stream)?;
+        if self.config.is_empty() {
+            return Err(self.consumer.error("`config` is empty"));
+        }
+        scope.update_consumer(&self.stream, &self.consumer, &self.config)
+    }
+
+    async fn run(&self, context: &DrillContext<'_>) -> Outcome {
+        let requests = ConsumerRequests::new(context, &self.stream, &self.consumer, *self.within);
+        requests.await?.update(&self.config).await
+    }
+}
