@@ -4,6 +4,7 @@
 //! `index` groups the events, `state` replays them into a model, and `checks`, `apps`, `metrics` and `coverage` read that.
 
 mod apps;
+mod causes;
 mod checks;
 mod coverage;
 mod draft;

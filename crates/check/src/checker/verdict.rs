@@ -12,13 +12,13 @@ use serde::{Deserialize, Serialize};
 
 use super::apps::AppMetrics;
 use super::coverage::Coverage;
-use super::draft::{Draft, DraftFinding};
+use super::draft::{Draft, DraftFinding, Part};
 use super::finding::{CheckReport, FindingKind};
 use super::index::HistoryIndex;
 use super::metrics::RecoveryMetrics;
 use super::rules::Rules;
 use super::state::{Model, StreamCheck};
-use super::{apps, checks, coverage, metrics};
+use super::{apps, causes, checks, coverage, metrics};
 use crate::history::{Event, LossScope, StepResult, TimedEvent};
 use crate::model::{Safety, TestResult};
 use lifeboat_archive::model::count;
@@ -62,8 +62,10 @@ pub fn judge(model: &Model<'_>) -> Checked {
     if model.index.has_ended_early() {
         ignore_liveness(model.rules.lost, &mut report.findings);
     }
+    ignore_lag(&model.index.not_awaited, &mut report.findings);
     let coverage = coverage::check(model, &mut report);
     report.sort();
+    causes::put_first(model, &mut report);
     (
         report.finish(),
         Details {
@@ -122,6 +124,25 @@ fn ignore_liveness(lost: LossScope, findings: &mut [DraftFinding]) {
         };
         if !is_safety && finding.result == TestResult::Fail {
             finding.result = TestResult::Inconclusive;
+        }
+    }
+}
+
+/// Makes the lag of mirrors and consumers inconclusive if the drill has not waited for them.
+fn ignore_lag(not_awaited: &[Part], findings: &mut [DraftFinding]) {
+    const LAGS: [FindingKind; 3] = [
+        FindingKind::MirrorBehind,
+        FindingKind::Undelivered,
+        FindingKind::Position,
+    ];
+    for finding in findings {
+        if LAGS.contains(&finding.kind)
+            && finding.parts.iter().any(|part| not_awaited.contains(part))
+        {
+            finding.result = TestResult::Inconclusive;
+            finding
+                .text
+                .push_str("; the drill did not wait, because a step had failed");
         }
     }
 }

@@ -99,6 +99,12 @@ pub enum AccountFact {
     /// A work queue or interest stream still had messages after the time in which servers remove completed ones.
     #[doc(hidden)]
     CleanupTimedOut { stream: String },
+    /// After a failed step, the drill did not wait until a mirror or a consumer had caught up.
+    #[doc(hidden)]
+    NotAwaited {
+        stream: String,
+        consumer: Option<String>,
+    },
     /// A stream starts with this message of a backup.
     InitialMessage {
         /// Name of the stream.

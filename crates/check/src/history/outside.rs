@@ -68,6 +68,9 @@ pub enum OutsideOperation {
     /// The servers did not find the stream before a command with a restore, or a release has lost the files of all of them.
     #[doc(hidden)]
     Gone,
+    /// The servers announced that they have loaded a backup of the stream, or the drill could not hear them.
+    #[doc(hidden)]
+    Uploaded,
     /// While a command ran, a client purged or deleted messages.
     #[doc(hidden)]
     Removal,

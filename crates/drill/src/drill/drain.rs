@@ -4,11 +4,12 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use lifeboat_wait::{Probe, until};
+use tokio::time::{Instant, timeout_at};
 
 use super::absence::{is_consumer_absent, is_stream_absent};
-use super::final_read::PATIENCE;
-use crate::environment::{DrillContext, is_caught_up, is_on_no_server};
-use crate::history::Event;
+use super::final_read::{PATIENCE, PATIENCE_AFTER_FAILURE};
+use crate::environment::{ANSWER_WITHIN, DrillContext, is_caught_up, is_on_no_server};
+use crate::history::{AccountFact, Event};
 use crate::model::ConsumerRules;
 use lifeboat_archive::model::ConsumerPosition;
 use lifeboat_engine::jetstream::{Connection, RequestError};
@@ -23,6 +24,8 @@ const MAX_ROUNDS: usize = 20;
 /// outage was longer.
 pub(super) async fn drain_consumers(context: &DrillContext<'_>, steps_took: Duration) {
     let mirror_patience = (PATIENCE + steps_took).min(MAX_MIRROR_PATIENCE);
+    let has_failed = context.intent.lock().has_failed_step();
+    let deadline = || has_failed.then(|| Instant::now() + PATIENCE_AFTER_FAILURE);
     // The consumers of mirrors are still missing what the mirrors are missing.
     let streams = &context.setup.streams;
     let mirrors = streams.iter().filter(|one| !one.source.is_published());
@@ -30,9 +33,13 @@ pub(super) async fn drain_consumers(context: &DrillContext<'_>, steps_took: Dura
         if is_stream_absent(context, &stream.name).await {
             return;
         }
-        let caught_up = until(mirror_patience, || is_caught_up(context, stream)).await;
-        if let Err(timed_out) = caught_up {
-            context.note(format!("{} did not catch up: {timed_out}", stream.name));
+        let caught_up = until(mirror_patience, || is_caught_up(context, stream));
+        match finish_by(deadline(), caught_up).await {
+            Some(Ok(())) => {}
+            Some(Err(timed_out)) => {
+                context.note(format!("{} did not catch up: {timed_out}", stream.name))
+            }
+            None => record_not_awaited(context, &stream.name, None),
         }
     });
     join_all(catching_up).await;
@@ -45,18 +52,35 @@ pub(super) async fn drain_consumers(context: &DrillContext<'_>, steps_took: Dura
         names.map(move |name| (stream.name.as_str(), name.as_str()))
     });
     let draining = consumers.map(async |(stream, name)| {
-        let drained = drain_consumer(context, stream, name).await;
+        let drained = finish_by(deadline(), drain_consumer(context, stream, name)).await;
         (stream, name, drained)
     });
     for (stream, name, drained) in join_all(draining).await {
         match drained {
-            Ok(event) => context.record(event),
-            Err(reason) => {
+            None => record_not_awaited(context, stream, Some(name)),
+            Some(Ok(event)) => context.record(event),
+            Some(Err(reason)) => {
                 context.stuck.add(stream, name);
                 context.note(format!("{name} of {stream}: {reason}"));
             }
         }
     }
+}
+
+/// Returns nothing if there is a deadline, and it passes.
+async fn finish_by<T>(deadline: Option<Instant>, work: impl Future<Output = T>) -> Option<T> {
+    match deadline {
+        Some(deadline) => timeout_at(deadline, work).await.ok(),
+        None => Some(work.await),
+    }
+}
+
+fn record_not_awaited(context: &DrillContext<'_>, stream: &str, consumer: Option<&str>) {
+    let fact = AccountFact::NotAwaited {
+        stream: stream.to_owned(),
+        consumer: consumer.map(str::to_owned),
+    };
+    context.record(Event::Account { fact });
 }
 
 /// Waits for a consumer as long as it makes progress. Returns its position.
@@ -67,7 +91,6 @@ async fn drain_consumer(
 ) -> Result<Event, String> {
     let connection = context.connection_to(stream).await;
     let connection = connection.map_err(|error| error.reason().to_owned())?;
-    let consumer = connection.consumer(stream, name);
     let intent = context.intent.lock().consumer(stream, name);
     let updated_at = intent.as_ref().and_then(|intent| intent.updated_at);
     let spec = context
@@ -77,54 +100,21 @@ async fn drain_consumer(
         .map(|intent| intent.requested)
         .filter(|fields| spec.has_settings(name) || *fields != spec.consumer_fields(name));
     let rules = settings.as_ref().map(ConsumerRules);
-    let event = |position, undelivered, last_sequence| Event::ConsumerPosition {
-        stream: stream.to_owned(),
-        position,
-        undelivered,
-        last_sequence,
+    let drain = Drain {
+        context,
+        connection,
+        stream,
+        name,
+        rules,
+        updated_at,
     };
     let mut last_floor = None;
     for _ in 0..MAX_ROUNDS {
-        let drained = until(PATIENCE, || async {
-            let ends = last_sequences(&connection, stream, rules).await;
-            match (ends, consumer.position().await) {
-                (Ok((last, last_due)), Ok((position, unacknowledged, undelivered))) => {
-                    let last_due = if Some(last_due) > updated_at { last_due } else { 0 };
-// A consumer that was just assigned reports for a moment that nothing is pending, so it also has
-                    // to be at the end of the stream.
-                    let floor = position.ack_floor.stream;
-                    let reached = rules.map_or(floor, |_| position.delivered.stream);
-                    let is_awaited = !rules.is_some_and(ConsumerRules::redelivers_late);
-                    let has_floor = floor >= last_due || is_floor_final(&position, rules);
-                    let is_acked = (unacknowledged == 0 && has_floor) || !is_awaited;
-                    if undelivered == 0 && is_acked && reached >= last_due {
-                        return Probe::Ready(Some((position, last)));
-                    }
-                    Probe::Pending(format!(
-                        "{undelivered} undelivered, {unacknowledged} unacknowledged, ack floor {floor} of {last}"
-                    ))
-                }
-                (Err(error), _)
-                    if error.is_stream_not_found() && is_stream_absent(context, stream).await =>
-                {
-                    Probe::Ready(None)
-                }
-                (_, Err(error))
-                    if error.is_consumer_not_found()
-                        && is_consumer_absent(context, &connection, stream, name).await =>
-                {
-                    Probe::Ready(None)
-                }
-                (Err(error), _) | (_, Err(error)) => Probe::Pending(error.to_string()),
-            }
-        })
-        .await;
-        let timed_out = match drained {
-            Ok(Some((position, last))) => return Ok(event(position, 0, Some(last))),
-            Ok(None) => return Err(String::from("it does not exist")),
+        let timed_out = match until(drain.patience(), || drain.probe()).await {
+            Ok(position) => return position.ok_or_else(|| String::from("it does not exist")),
             Err(timed_out) => timed_out,
         };
-        let response = consumer.position().await;
+        let response = drain.connection.consumer(stream, name).position().await;
         // A consumer that does not respond twice in a row makes no progress either.
         let floor = response
             .as_ref()
@@ -136,12 +126,97 @@ async fn drain_consumer(
                 response.map_err(|error| format!("its position is unknown: {error}"))?;
             context.stuck.add(stream, name);
             context.note(format!("{name} of {stream} did not finish: {timed_out}"));
-            return Ok(event(position, undelivered, None));
+            return Ok(Event::ConsumerPosition {
+                stream: stream.to_owned(),
+                position,
+                undelivered,
+                last_sequence: None,
+            });
         }
     }
     Err(String::from(
         "it was still receiving messages when the drill ended",
     ))
+}
+
+/// A consumer that has to catch up.
+struct Drain<'c, 'a> {
+    context: &'c DrillContext<'a>,
+    connection: Connection,
+    stream: &'c str,
+    name: &'c str,
+    /// Not set for a consumer that is only a name.
+    rules: Option<ConsumerRules<'c>>,
+    /// It can have passed the messages up to this sequence with other filters.
+    updated_at: Option<u64>,
+}
+
+impl Drain<'_, '_> {
+    /// How long it may make no progress. A single server has no elections, so only two redeliveries in a row can delay it.
+    fn patience(&self) -> Duration {
+        let is_single = self.context.cluster().nodes().len() == 1;
+        let redelivery = self
+            .rules
+            .filter(|_| is_single)
+            .and_then(|rules| rules.redelivery_delays().max());
+        redelivery.map_or(PATIENCE, |delay| {
+            (delay * 2 + ANSWER_WITHIN * 2).min(PATIENCE)
+        })
+    }
+
+    /// Is ready with the final position, or with nothing if the consumer does not exist.
+    async fn probe(&self) -> Probe<Option<Event>> {
+        let Self {
+            context,
+            connection,
+            stream,
+            name,
+            ..
+        } = self;
+        let ends = last_sequences(connection, stream, self.rules).await;
+        match (ends, connection.consumer(stream, name).position().await) {
+            (Ok((last, last_due)), Ok((position, unacknowledged, undelivered))) => {
+                if undelivered == 0 && self.has_reached(&position, unacknowledged, last_due) {
+                    return Probe::Ready(Some(Event::ConsumerPosition {
+                        stream: (*stream).to_owned(),
+                        position,
+                        undelivered,
+                        last_sequence: Some(last),
+                    }));
+                }
+                let floor = position.ack_floor.stream;
+                Probe::Pending(format!(
+                    "{undelivered} undelivered, {unacknowledged} unacknowledged, ack floor {floor} of {last}"
+                ))
+            }
+            (Err(error), _)
+                if error.is_stream_not_found() && is_stream_absent(context, stream).await =>
+            {
+                Probe::Ready(None)
+            }
+            (_, Err(error))
+                if error.is_consumer_not_found()
+                    && is_consumer_absent(context, connection, stream, name).await =>
+            {
+                Probe::Ready(None)
+            }
+            (Err(error), _) | (_, Err(error)) => Probe::Pending(error.to_string()),
+        }
+    }
+
+    /// A consumer that was just assigned reports for a moment that nothing is pending, so it also has to be at its last message.
+    fn has_reached(&self, position: &ConsumerPosition, unacknowledged: u64, last_due: u64) -> bool {
+        let last_due = if Some(last_due) > self.updated_at {
+            last_due
+        } else {
+            0
+        };
+        let floor = position.ack_floor.stream;
+        let reached = self.rules.map_or(floor, |_| position.delivered.stream);
+        let is_awaited = !self.rules.is_some_and(ConsumerRules::redelivers_late);
+        let has_floor = floor >= last_due || is_floor_final(position, self.rules);
+        reached >= last_due && ((unacknowledged == 0 && has_floor) || !is_awaited)
+    }
 }
 
 /// Whether the ack floor need not rise. A replicated consumer reports a delivery before it counts it as pending.

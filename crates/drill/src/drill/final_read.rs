@@ -1,7 +1,8 @@
 //! Prepares the final read: waits until the replicas of each stream are equal, and finds their nodes.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
+use futures_util::StreamExt as _;
 use lifeboat_harness::{Error as HarnessError, Node, NodeState};
 use lifeboat_wait::{Probe, until};
 
@@ -18,6 +19,11 @@ use lifeboat_archive::model::RetentionPolicy;
 /// How long replicas may take to become equal at the end, and consumers may make no progress. Elections and catching up take
 /// less, even on a busy machine.
 pub(super) const PATIENCE: Duration = Duration::from_secs(45);
+/// The same after a failed step, which has had its own time limit, and has decided the result.
+pub(super) const PATIENCE_AFTER_FAILURE: Duration = Duration::from_secs(10);
+/// The time for a stream whose turn comes after the others have used up the patience.
+const LAST_CHANCE: Duration = Duration::from_secs(5);
+const STREAMS_AT_ONCE: usize = 8;
 const STREAM_NOT_FOUND: u32 = 10059;
 
 /// A stream after the drill has waited for its replicas.
@@ -37,64 +43,90 @@ pub(super) async fn settle(
     context: &DrillContext<'_>,
     streams: &[StreamSpec],
 ) -> Vec<SettledStream> {
-    let mut settled = Vec::new();
+    let has_failed = context.intent.lock().has_failed_step();
+    let deadline = Instant::now()
+        + if has_failed {
+            PATIENCE_AFTER_FAILURE
+        } else {
+            PATIENCE
+        };
     // A drill can end before the step that creates a stream.
-    for stream in (streams.iter()).filter(|stream| context.intent.lock().has_stream(&stream.name)) {
-        let name = &stream.name;
-        let is_absent = is_stream_absent(context, name).await;
-        // Stopped servers change nothing, however long the drill waits.
-        let can_settle = !is_absent && !context.cluster().running().is_empty();
-        let is_settled = can_settle && wait_until_equal(context, stream).await;
-        record_bounds(context, name).await;
-        if stream.has_standby {
-            record_first_cluster(context, stream).await;
-        }
-        let members = match context.cluster().stream_members(name).await {
-            Ok(members) => Some(running_members(context.cluster(), &members)),
-            Err(HarnessError::Rejected { err_code, .. }) if err_code == STREAM_NOT_FOUND => None,
-            Err(error) => {
-                context.note(format!("the replicas of {name} are unknown: {error}"));
-                Some(find_copies(context, name).await)
-            }
-        };
-        let is_missing = match &members {
-            Some(nodes) => nodes.is_empty() && is_in_no_memory(context, stream).await,
-            None => true,
-        };
-        if is_missing {
-            let stream = name.clone();
-            context.record(Event::StreamMissing { stream });
-        }
-        let nodes = members.unwrap_or_default();
-        let mut others = holders(context.cluster(), name).await.unwrap_or_default();
-        others.retain(|node| !nodes.contains(node));
-        if !others.is_empty() {
-            let others = others.join(", ");
-            context.note(format!("{others} have copies of {name} but are no members"));
-        }
-        settled.push(SettledStream {
-            spec: stream.clone(),
-            nodes,
-            is_settled,
-            is_missing,
-        });
+    let created = streams
+        .iter()
+        .filter(|stream| context.intent.lock().has_stream(&stream.name));
+    let settling = created.map(|stream| Box::pin(settle_stream(context, stream, deadline)));
+    futures_util::stream::iter(settling)
+        .buffered(STREAMS_AT_ONCE)
+        .collect()
+        .await
+}
+
+async fn settle_stream(
+    context: &DrillContext<'_>,
+    stream: &StreamSpec,
+    deadline: Instant,
+) -> SettledStream {
+    let patience = deadline
+        .saturating_duration_since(Instant::now())
+        .max(LAST_CHANCE);
+    let name = &stream.name;
+    let is_absent = is_stream_absent(context, name).await;
+    // Stopped servers change nothing, however long the drill waits.
+    let can_settle = !is_absent && !context.cluster().running().is_empty();
+    let is_settled = can_settle && wait_until_equal(context, stream, patience).await;
+    record_bounds(context, name).await;
+    if stream.has_standby {
+        record_first_cluster(context, stream).await;
     }
-    settled
+    let members = match context.cluster().stream_members(name).await {
+        Ok(members) => Some(running_members(context.cluster(), &members)),
+        Err(HarnessError::Rejected { err_code, .. }) if err_code == STREAM_NOT_FOUND => None,
+        Err(error) => {
+            context.note(format!("the replicas of {name} are unknown: {error}"));
+            Some(find_copies(context, name).await)
+        }
+    };
+    let is_missing = match &members {
+        Some(nodes) => nodes.is_empty() && is_in_no_memory(context, stream).await,
+        None => true,
+    };
+    if is_missing {
+        let stream = name.clone();
+        context.record(Event::StreamMissing { stream });
+    }
+    let nodes = members.unwrap_or_default();
+    let mut others = holders(context.cluster(), name).await.unwrap_or_default();
+    others.retain(|node| !nodes.contains(node));
+    if !others.is_empty() {
+        let others = others.join(", ");
+        context.note(format!("{others} have copies of {name} but are no members"));
+    }
+    SettledStream {
+        spec: stream.clone(),
+        nodes,
+        is_settled,
+        is_missing,
+    }
 }
 
 /// Returns whether the replicas of a stream became complete and equal.
-async fn wait_until_equal(context: &DrillContext<'_>, stream: &StreamSpec) -> bool {
+async fn wait_until_equal(
+    context: &DrillContext<'_>,
+    stream: &StreamSpec,
+    patience: Duration,
+) -> bool {
     let name = &stream.name;
     let is_settled = async || match is_complete(context, stream, stream.replicas).await {
         Probe::Ready(()) => replicas_equal(context.cluster(), name).await,
         pending @ Probe::Pending(_) => pending,
     };
-    let is_consumed =
-        stream.retention.policy != RetentionPolicy::Limits && !stream.consumers.is_empty();
+    let is_consumed = stream.retention.policy != RetentionPolicy::Limits
+        && !stream.consumers.is_empty()
+        && !context.intent.lock().has_failed_step();
     if is_consumed {
         wait_until_consumed(context, stream).await;
     }
-    let mut settled = until(PATIENCE, is_settled).await;
+    let mut settled = until(patience, is_settled).await;
     if settled.is_err() && is_consumed && have_same_end(context.cluster(), stream).await {
         context.note(format!(
             "waiting for the servers to remove the consumed messages of {name}"

@@ -22,6 +22,7 @@ pub(crate) struct Intent {
     streams: BTreeMap<String, StreamIntent>,
     /// Whether a step did not succeed, so that the account is not as the scenario intends.
     is_unfinished: bool,
+    has_failed_step: bool,
 }
 
 #[derive(Default)]
@@ -242,7 +243,14 @@ impl Intent {
     pub(super) fn observe(&mut self, event: &Event) {
         match event {
             Event::StepFinished {
-                result: StepResult::Failed { .. } | StepResult::NotRun { .. },
+                result: StepResult::Failed { .. },
+                ..
+            } => {
+                self.is_unfinished = true;
+                self.has_failed_step = true;
+            }
+            Event::StepFinished {
+                result: StepResult::NotRun { .. },
                 ..
             }
             | Event::DrillAborted { .. } => self.is_unfinished = true,
@@ -307,6 +315,11 @@ impl Intent {
     pub(super) fn may_be_deleted(&self, stream: &str) -> bool {
         let presence = self.streams.get(stream).and_then(|stream| stream.presence);
         presence.is_some_and(|presence| presence != Presence::Present)
+    }
+
+    /// Whether the drill fails, whatever its end shows.
+    pub(crate) fn has_failed_step(&self) -> bool {
+        self.has_failed_step
     }
 
     /// Whether all steps succeeded.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::part::{Coverage, UNKNOWN_CONFIGURATION};
-use crate::checker::state::{Reason, StreamCheck};
+use crate::checker::state::{Reason, StreamCheck, stricter_setting};
 use crate::history::OBSERVED;
 use crate::model::StreamSource;
 use lifeboat_archive::model::count;
@@ -92,7 +92,19 @@ fn recovery_gaps(check: StreamCheck<'_>) -> impl Iterator<Item = String> {
     });
     let gaps = gaps.into_iter().filter(|(applies, _)| *applies);
     let gaps = gaps.map(|(_, text)| String::from(text));
-    gaps.chain(idle).chain(check.earlier_recovery_gap())
+    gaps.chain(idle)
+        .chain(check.earlier_recovery_gap())
+        .chain(archive_gap(check))
+}
+
+/// In a short drill, an upstream still has all messages, so its archive looks complete after a new start. In production it is not.
+fn archive_gap(check: StreamCheck<'_>) -> Option<String> {
+    let mut upstreams = check.upstreams().filter(|_| check.is_left_out_of_restore());
+    upstreams.find_map(|upstream| {
+let setting = stricter_setting(&upstream.stream_rules.retention, &check.stream_rules.retention)?;
+let (name, upstream) = (check.stream.name, upstream.stream.name);
+Some(format!("the messages that only {name} keeps, because the runbook has created it again, and {upstream} removes messages by {setting}; restore {name} from a backup"))
+})
 }
 
 /// Describes what was compared of a stream. `foreign` is the number of its other messages, if it has copies of upstreams.

@@ -2,6 +2,7 @@
 
 use super::HistoryIndex;
 use super::events::{EventNumber, Replica, ReplicaState};
+use crate::checker::draft::Part;
 use crate::history::{AccountFact, Event};
 
 impl<'a> HistoryIndex<'a> {
@@ -110,6 +111,10 @@ impl<'a> HistoryIndex<'a> {
                 self.observed_consumers.insert(number, consumers);
             }
             AccountFact::OutOfScope { text } => self.add_out_of_scope(text),
+            AccountFact::NotAwaited { stream, consumer } => self.not_awaited.push(match consumer {
+                Some(name) => Part::consumer(stream, name),
+                None => Part::Stream(stream.clone()),
+            }),
             AccountFact::CleanupTimedOut { stream } => {
                 self.stream(stream).account.has_leftovers = true;
             }

@@ -32,6 +32,7 @@ pub(crate) use settings::CreatedConsumer;
 pub use stream::StreamIndex;
 pub(crate) use timeline::{Listing, Occasion, Report, Response};
 
+use crate::checker::draft::Part;
 use crate::history::{Event, Observation, StepResult, TimedEvent};
 use apps::AppIndex;
 use events::{Backup, Delivery, FinalPosition};
@@ -73,6 +74,8 @@ pub struct HistoryIndex<'a> {
     /// The most messages that the recovery may destroy.
     pub(crate) max_destroyed: Option<u64>,
     pub(crate) allows_repeats: bool,
+    /// The mirrors and consumers that got too little time to catch up.
+    pub(crate) not_awaited: Vec<Part>,
     /// Set if everything has to be checked but these streams.
     pub(crate) must_check_except: Option<&'a [String]>,
     /// What the drill does not judge.

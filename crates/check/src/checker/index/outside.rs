@@ -119,6 +119,7 @@ impl<'a> HistoryIndex<'a> {
                 differences,
                 consumers,
             }),
+            OutsideOperation::Uploaded => self.stream(name).is_uploaded = true,
             OutsideOperation::Removal => self.stream(name).outside_removals.push(number),
             OutsideOperation::OtherBackup => {
                 self.stream(name).other_backup.get_or_insert(number);

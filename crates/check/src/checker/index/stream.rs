@@ -63,6 +63,8 @@ pub struct StreamIndex<'a> {
     /// The last deletion by another program. Unlike that of a step, it excuses nothing.
     pub(crate) outside_deletion: Option<EventNumber>,
     pub(crate) restores: Vec<Restore<'a>>,
+    /// Whether another program has sent a backup of it to the servers.
+    pub(crate) is_uploaded: bool,
     pub(crate) timeline: Timeline<'a>,
     pub(crate) recovered: Vec<Recovered<'a>>,
     /// The purges and deletions of messages during commands, also those of applications.

@@ -40,9 +40,15 @@ pub(crate) fn check(model: &Model<'_>, report: &mut Draft) -> RecoveryMetrics {
     if let Some(limit) = index.max_destroyed {
         let destroyed = measured.destroyed_in_recovery;
         if destroyed > limit {
+            // The finding of an unexpected loss has its own cause.
+            let advice = match model.streams().any(|stream| stream.has_unexpected_loss()) {
+                true => "",
+                false => {
+                    ". Restore only the lost streams, and stop the publishers until the restore has finished"
+                }
+            };
             let text = format!(
-                "the recovery destroyed {} that a stream still had, or had acknowledged after the fault; the limit is \
-                 {limit}. Restore only the lost streams, and stop the publishers until the restore has finished",
+                "the recovery destroyed {} that a stream still had, or had acknowledged after the fault; the limit is {limit}{advice}",
                 count(destroyed, "message")
             );
             report.drill().fail(FindingKind::Destroyed, &text);

@@ -88,7 +88,7 @@ impl StreamCheck<'_> {
     }
 
     /// Returns the removals during commands for which no request of an application is near.
-    fn removals_by_scripts(&self) -> Vec<EventNumber> {
+    pub(crate) fn removals_by_scripts(&self) -> Vec<EventNumber> {
         let at_us = |event: EventNumber| self.index.events[event].at_us;
         let mut of_apps: Vec<_> = self.stream.removals.requests().map(at_us).collect();
         of_apps.sort_unstable();

@@ -22,6 +22,8 @@ pub(crate) struct Delivery<'a> {
     /// The id of a message of the workload, or else its subject.
     pub(crate) name: &'a str,
     pub(crate) subject: &'a str,
+    /// When the stream stored the message.
+    pub(crate) time_ns: Option<i64>,
 }
 
 impl fmt::Display for Delivery<'_> {

@@ -73,6 +73,7 @@ pub(crate) fn consumers_of<'a>(
             attempt: one.attempt,
             name: key.name(message),
             subject: &message.subject,
+            time_ns: Some(message.time_ns),
         };
         // The workload records acknowledgements by id, which messages of other clients can lack or share.
         entry(&mut all, one.consumer, 0).deliver(delivery, is_foreign);
@@ -179,6 +180,7 @@ fn add_app_event<'a>(
                 attempt: one.attempt,
                 name: &one.subject,
                 subject: &one.subject,
+                time_ns: one.time_ns,
             };
             consumer.deliver(delivery, false);
             consumer.open.insert(one.sequence, delivery);

@@ -234,6 +234,11 @@ impl Lives {
         lives.any(|life| life.start < to && life.renumbers_until.is_some_and(|end| from < end))
     }
 
+    /// Whether the stream has assigned a sequence again whose message it had to keep.
+    pub(crate) fn has_restarted(&self) -> bool {
+        !self.restarts.is_empty()
+    }
+
     /// Returns the proof that the stream no longer had a message. What happened afterwards does not explain its absence.
     pub(crate) fn restart_after(&self, message: &AckedMessage<'_>) -> Option<Restart> {
         let mut restarts = self.restarts.iter().copied();

@@ -37,5 +37,6 @@ pub use reason::Reason;
 pub(crate) use reason::{CopyFate, Doubt, Fate, Loss};
 pub(crate) use recoveries::EarlierRecovery;
 pub(crate) use repeats::Repeat;
+pub(crate) use retention::stricter_setting;
 pub use stream::Model;
 pub(crate) use stream::StreamCheck;

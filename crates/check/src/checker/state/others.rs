@@ -8,6 +8,9 @@ use super::stream::StreamCheck;
 use crate::checker::index::{AckedMessage, Key, UnknownPublish};
 use crate::history::Inventory;
 
+/// A runbook can end with a few messages that show whether a stream works. More come from a client that the drill should record.
+const MAX_TEST_MESSAGES: usize = 10;
+
 impl StreamCheck<'_> {
     /// Counts them, also if the stream has removed them since. Each publish without a response explains at most one.
     pub(crate) fn messages_of_others(&self) -> u64 {
@@ -42,7 +45,64 @@ impl StreamCheck<'_> {
             let earlier = self.earlier_messages().max(self.listed_beyond_own());
             all = all.max(earlier.saturating_sub(unknown.count() as u64));
         }
-        all
+        all.saturating_sub(self.count_test_messages())
+    }
+
+    /// Counts those that were published after the last fault and restore, if they are few, and have replaced no value.
+    fn count_test_messages(&self) -> u64 {
+        let stream = self.stream;
+        let fault = self.index.faults.last().map(|fault| fault.start_event);
+        let Some(disruption) = stream
+            .restores
+            .last()
+            .map(|restore| restore.start)
+            .max(fault)
+        else {
+            return 0;
+        };
+        // A restore starts at the first event after its time.
+        let disrupted_ns = self
+            .index
+            .wall_time_ns(self.index.events[disruption.saturating_sub(1)].at_us);
+        let Some(disrupted_ns) = disrupted_ns else {
+            return 0;
+        };
+        let stored = self.state.by_sequence.values().map(|message| {
+            (
+                self.key_of(message),
+                message.subject.as_str(),
+                message.time_ns,
+            )
+        });
+        let deliveries = self
+            .state
+            .consumers
+            .values()
+            .flat_map(|consumer| &consumer.deliveries);
+        let delivered = deliveries
+            .filter_map(|delivery| Some((delivery.key, delivery.subject, delivery.time_ns?)));
+        let unanswered = &self.index.apps.unknown;
+        let mut late = BTreeMap::new();
+        for (key, subject, time_ns) in stored.chain(delivered) {
+            if matches!(key, Key::Foreign(_, payload) if !unanswered.contains_key(&payload))
+                && time_ns.saturating_sub(self.state.clock_ns) > disrupted_ns
+            {
+                late.insert(key, subject);
+            }
+        }
+        if late.len() > MAX_TEST_MESSAGES {
+            return 0;
+        }
+        let replaces_value = |subject: &str| {
+            self.stream_rules.retention.per_subject.is_some()
+                && stream
+                    .acknowledged
+                    .iter()
+                    .any(|message| stream.subject_of(message) == subject)
+        };
+        late.into_values()
+            .filter(|subject| !replaces_value(subject))
+            .count() as u64
     }
 
     fn is_stored_by_id(&self, publish: &UnknownPublish<'_>) -> bool {

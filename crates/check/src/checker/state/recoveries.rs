@@ -34,6 +34,23 @@ impl<'a> StreamCheck<'a> {
         )
     }
 
+    /// Whether the stream was lost, and the runbook has restored other streams and not this one.
+    pub(crate) fn is_left_out_of_restore(&self) -> bool {
+        let stream = self.stream;
+        let is_restored = stream.is_uploaded
+            || stream.restores.iter().any(|restore| {
+                restore.outside.is_none() || restore.evidence() == RestoreEvidence::Files
+            });
+        let was_lost = stream.timeline.absences().next().is_some()
+            || !stream.restores.is_empty()
+            || stream.is_missing
+            || self.state.lives.has_restarted();
+        was_lost
+            && !is_restored
+            && !stream.is_deleted()
+            && self.model.streams().any(|other| other.stream.is_uploaded)
+    }
+
     pub(crate) fn earlier_recoveries(&self) -> Vec<EarlierRecovery<'a>> {
         let all = self.model.streams().flat_map(|one| &one.stream.restores);
         let outside = all.filter(|one| one.outside.is_some());

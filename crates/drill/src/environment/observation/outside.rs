@@ -101,6 +101,7 @@ impl DrillContext<'_> {
             self.record_outside(stream, operation);
         }
         if advisory.operation == StreamOperation::RestoreEnded {
+            self.record_outside(stream, OutsideOperation::Uploaded);
             self.request_inventories([stream.clone()]);
         }
     }
@@ -261,6 +262,9 @@ impl DrillContext<'_> {
                 changed.get(stream).copied().flatten().unwrap_or(now),
             );
             self.record_outside(stream, operation);
+            if is_unobserved {
+                self.record_outside(stream, OutsideOperation::Uploaded);
+            }
             if changed.is_empty() || changed.contains_key(stream) || is_unobserved {
                 self.outside.lock().uncompared.insert(stream.clone());
             } else {

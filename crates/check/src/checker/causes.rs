@@ -1,0 +1,142 @@
+//! Names the cause of a failure and the next step, before its symptoms. A cause changes no result.
+
+use std::fmt;
+
+use super::draft::{Draft, Part};
+use super::finding::FindingKind;
+use super::state::{Consumer, Fate, Model, StreamCheck, stricter_setting};
+use crate::history::{Lookup, OBSERVED};
+use crate::model::TestResult;
+use lifeboat_archive::model::Retention;
+
+/// What a stream shows after it has lost messages.
+const LOSSES: [FindingKind; 6] = [
+    FindingKind::LostPrefix,
+    FindingKind::LostMiddle,
+    FindingKind::LostSuffix,
+    FindingKind::AppLost,
+    FindingKind::ReplicaCount,
+    FindingKind::SequenceReused,
+];
+/// What a consumer shows after it has lost its position.
+const JUMPS: [FindingKind; 2] = [FindingKind::Undelivered, FindingKind::Redelivered];
+
+enum Cause<'a> {
+    NotSaved {
+        stream: &'a str,
+    },
+    NotRestored {
+        stream: &'a str,
+    },
+    Purged {
+        stream: &'a str,
+        step: usize,
+    },
+    Limited {
+        stream: &'a str,
+        setting: &'static str,
+    },
+    InMemory {
+        stream: &'a str,
+    },
+    ConsumerRecreated,
+    WatcherContinued,
+}
+
+impl fmt::Display for Cause<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+Self::NotSaved { stream } => write!(f, "{stream} is not in the backup. Add it to the backup and to the restore"),
+Self::NotRestored { stream } => write!(f, "the runbook did not restore {stream}. Add it to the restore, and replace the stream if a client has created it again"),
+Self::Purged { stream, step } => write!(f, "step {step} purged or deleted messages of {stream}. Remove that command from the runbook"),
+Self::Limited { stream, setting } => write!(f, "{stream} has a stricter {setting} than intended. Let the runbook keep the original setting"),
+Self::InMemory { stream } => write!(f, "{stream} is now stored in memory, which a restart clears. Let the runbook keep file storage"),
+Self::ConsumerRecreated => f.write_str("the application deleted the consumer and created it again. Keep it across restarts; in nats.go, subscribe with `Bind`, so that `Unsubscribe` and `Drain` do not delete it"),
+Self::WatcherContinued => f.write_str("a watcher continued at its position from before the restore. Restart the application after a restore"),
+}
+    }
+}
+
+/// Begins the worst finding of each part with its cause, and moves it to the front. The findings have to be sorted.
+pub(super) fn put_first(model: &Model<'_>, report: &mut Draft) {
+    let mut explained = 0;
+    let mut explain = |part: Part, symptoms: &[FindingKind], cause: Cause<'_>| {
+        let others = &mut report.findings[explained..];
+        let worst = others.iter().position(|finding| {
+            finding.result == TestResult::Fail
+                && symptoms.contains(&finding.kind)
+                && finding.parts.contains(&part)
+        });
+        if let Some(position) = worst {
+            others[position].text = format!("{cause}. Evidence: {}", others[position].text);
+            others[..=position].rotate_right(1);
+            explained += 1;
+        }
+    };
+    for check in model.streams() {
+        let stream = check.stream.name;
+        if let Some(cause) = omission(check).or_else(|| removal(check)) {
+            explain(Part::Stream(stream.to_owned()), &LOSSES, cause);
+            continue;
+        }
+        for consumer in check.state.consumers.values() {
+            if let Some(cause) = jump(check, consumer) {
+                explain(Part::consumer(stream, consumer.name), &JUMPS, cause);
+            }
+        }
+    }
+}
+
+fn omission(check: StreamCheck<'_>) -> Option<Cause<'_>> {
+    let stream = check.stream.name;
+    let has_snapshot = |check: StreamCheck<'_>| check.stream.backups.contains_key(OBSERVED);
+    // A stream in memory can be saved without a snapshot.
+    let is_unsaved = !has_snapshot(check)
+        && !is_meant_for_memory(check)
+        && check.model.streams().any(has_snapshot);
+    check.is_left_out_of_restore().then_some(match is_unsaved {
+        true => Cause::NotSaved { stream },
+        false => Cause::NotRestored { stream },
+    })
+}
+
+fn removal(check: StreamCheck<'_>) -> Option<Cause<'_>> {
+    let stream = check.stream.name;
+    let oldest = check.messages_with(Fate::is_violation).next()?;
+    let purge = check
+        .removals_by_scripts()
+        .into_iter()
+        .rfind(|event| oldest.sent_event < *event);
+    if let Some(step) = purge.and_then(|event| check.index.step_at(event)) {
+        return Some(Cause::Purged { stream, step });
+    }
+    let Some(Lookup::Exists(found)) = check.stream.account.found else {
+        return None;
+    };
+    let intended = Retention::from_config(check.stream.config()?);
+    if let Some(setting) = stricter_setting(&Retention::from_config(found), &intended) {
+        return Some(Cause::Limited { stream, setting });
+    }
+    let is_in_memory = found
+        .get("storage")
+        .is_some_and(|storage| storage == "memory");
+    (is_in_memory && !is_meant_for_memory(check) && check.state.lives.has_restarted())
+        .then_some(Cause::InMemory { stream })
+}
+
+fn is_meant_for_memory(check: StreamCheck<'_>) -> bool {
+    let storage = check
+        .stream
+        .config()
+        .and_then(|config| config.get("storage"));
+    storage.is_some_and(|storage| storage == "memory")
+}
+
+fn jump(check: StreamCheck<'_>, consumer: &Consumer<'_>) -> Option<Cause<'static>> {
+    if !consumer.is_ephemeral() {
+        return consumer.recreated.map(|_| Cause::ConsumerRecreated);
+    }
+    let restore = check.stream.restores.last()?.start;
+    (consumer.since < restore && restore < consumer.deliveries.last()?.event)
+        .then_some(Cause::WatcherContinued)
+}
