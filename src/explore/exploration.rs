@@ -306,7 +306,7 @@ mod tests {
     fn a_failure_is_repeated_with_its_skipped_steps_before_it_counts_as_rare() {
         let mut found = Exploration::new(1, Mode::Strict);
         let catalog = Catalog::built_in().unwrap();
-        let drawn = Schedule::draw(Rng::with_seed(1), Mode::Strict, None);
+        let drawn = Schedule::draw_cluster(Rng::with_seed(1), Mode::Strict, None);
         let mut failure = lost_after_kill(3, "max_msgs = 1000");
         failure.with_skipped = Some(drawn.clone());
         found.add_failure(failure);
@@ -352,7 +352,7 @@ mod tests {
 
     #[test]
     fn defects_explain_failures_only_on_servers_that_have_them() {
-        let schedule = Schedule::draw(Rng::with_seed(1), Mode::Strict, None);
+        let schedule = Schedule::draw_cluster(Rng::with_seed(1), Mode::Strict, None);
         let failure =
             |server| Failure::example(schedule.clone(), server, &[FindingKind::LostMiddle]);
         let rate = |failed| Rate { failed, runs: 4 };

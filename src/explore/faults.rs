@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 use crate::steps::Step;
 
 /// Steps that don't cause a defect, but let it show.
-pub(super) const SUPPORTING_STEPS: [&str; 18] = [
+pub(super) const SUPPORTING_STEPS: [&str; 20] = [
+    "stop_workload",
+    "start_workload",
     "publish",
     "run",
     "wait_replicas",
@@ -31,7 +33,7 @@ const KILL: &str = "kill";
 /// Returns what can cause a defect, in order. How nodes stop, and how many, makes no difference here.
 pub(super) fn faults(steps: &[Step]) -> Vec<String> {
     let steps = steps.iter();
-    let faults = steps.filter(|step| !SUPPORTING_STEPS.contains(&step.name()));
+    let faults = steps.filter(|step| !SUPPORTING_STEPS.contains(&step.fault().as_str()));
     let faults = faults.flat_map(|step| match step.name() {
         "kill_all" | "stop" | "lame_duck" => vec![String::from(KILL)],
         // They cause the defects of a kill, too.

@@ -32,6 +32,14 @@ pub(super) fn features(setup: &Setup) -> BTreeSet<String> {
     if modes.any(|mode| mode == PublishMode::CompareAndSet) {
         features.insert(String::from("compare_and_set"));
     }
+    for stream in &setup.streams {
+        let mut configs = stream
+            .initial_consumers()
+            .map(|name| stream.consumer_config(name));
+        if configs.any(|config| config.get("filter_subjects").is_some()) {
+            features.insert(String::from("filter_subjects"));
+        }
+    }
     features
 }
 

@@ -5,6 +5,7 @@
 //! (`spec::cluster_plan`), which also knows the steps that depend on others. Steps that can't run are skipped.
 
 mod compare_versions;
+mod drawing;
 mod exploration;
 mod faults;
 mod features;
@@ -18,6 +19,7 @@ mod schedule;
 mod session;
 mod settings;
 mod short_timers;
+mod subject_settings;
 mod summary;
 mod trial;
 
@@ -40,7 +42,7 @@ pub(crate) enum Mode {
     Strict,
     /// Any disk can be lost: replicas still have to agree at the end
     BeyondQuorum,
-    /// Only normal operation: publishing, deleting, scaling, upgrades
+    /// Only normal operation: publishing, filters, deleting, scaling, upgrades
     NoFaults,
 }
 

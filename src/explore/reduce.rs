@@ -230,7 +230,8 @@ mod tests {
     }
 
     fn failing_schedules() -> impl Iterator<Item = Schedule> {
-        let drawn = (0..).map(|seed| Schedule::draw(Rng::with_seed(seed), Mode::Strict, None));
+        let drawn =
+            (0..).map(|seed| Schedule::draw_cluster(Rng::with_seed(seed), Mode::Strict, None));
         drawn.filter(|one| has_cause(one) && one.with_busy_workload().is_some())
     }
 

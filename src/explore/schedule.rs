@@ -1,25 +1,18 @@
-//! Random drills: how they are drawn, written as scenario files, and simplified.
+//! Random drills: how they are written as scenario files, and simplified.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::path::PathBuf;
 
-use fastrand::Rng;
-use lifeboat_harness::Runtime;
-use semver::Version;
 use serde::{Deserialize, Serialize};
 
-use super::Mode;
 use super::faults::SUPPORTING_STEPS;
-use super::settings::{BUSY_WORKLOAD, Setting, Table, busy_workload, cluster_lines, draw_settings};
+use super::settings::{BUSY_WORKLOAD, Setting, Table, busy_workload, cluster_lines};
 use crate::drill::SkipRule;
 use crate::scenario::{Source, load};
 use crate::spec::{ClusterPlan, Diagnostic, PlannedState, PlannedStep};
-use crate::steps::{STEPS, Step, StepKind};
+use crate::steps::Step;
 
-/// The number of steps before the recovery. Most known defects need fewer, but starting and reading a cluster takes more
-/// CPU time than the steps.
-const STEP_COUNTS: std::ops::RangeInclusive<usize> = 6..=14;
 /// Messages per second. With 20, a drill takes a quarter more CPU time, because each message wakes all servers.
 const RATE: u32 = 5;
 /// Published first, so that faults meet a stream with messages.
@@ -45,67 +38,39 @@ pub(crate) struct Schedule {
     /// Whether it begins with [`FEW_MESSAGES`].
     #[serde(default)]
     has_few_messages: bool,
+    #[serde(default)]
+    focus: Focus,
+}
+
+/// What a random drill varies.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Focus {
+    /// Nodes, disks and replicas, under a steady workload.
+    #[default]
+    Cluster,
+    /// Subjects, filters and consumers. Only steps publish, so a drill takes seconds.
+    Subjects,
 }
 
 impl Schedule {
-    /// Draws a drill. Its nodes can change to the next server version, if there is one.
-    pub(crate) fn draw(mut random: Rng, mode: Mode, next_server: Option<Version>) -> Self {
-        // A single server starts quickly, and shows other defects.
-        let nodes = *random.choice(&[1, 1, 3, 3, 3, 3, 4, 5]).unwrap_or(&3);
-        let has_r1_consumer = nodes > 1 && random.u8(..8) == 0;
-        let max_damaged = match mode {
-            Mode::NoFaults => 0,
-            Mode::Strict | Mode::BeyondQuorum if nodes == 1 => 0,
-            Mode::Strict => usize::from(!has_r1_consumer),
-            Mode::BeyondQuorum => ClusterPlan::MAX_NODES,
+    pub(super) fn new(
+        nodes: usize,
+        replicas: usize,
+        settings: Vec<Setting>,
+        plan: &ClusterPlan,
+    ) -> Self {
+        let focus = match plan.subjects {
+            Some(_) => Focus::Subjects,
+            None => Focus::Cluster,
         };
-        let mut plan = ClusterPlan::new(random.fork(), nodes, max_damaged, next_server);
-        let mut replicas = nodes.min(ClusterPlan::REPLICAS);
-        if nodes > 4 && random.bool() {
-            replicas = nodes;
-            plan.set_replicas(nodes);
-        }
-        if has_r1_consumer {
-            plan.add_r1_consumer();
-        }
-        let is_in_memory = random.u8(..10) == 0;
-        if is_in_memory {
-            plan.store_in_memory();
-        }
-        let count = random.usize(STEP_COUNTS);
-        let kinds = STEPS.iter();
-        let kinds: Vec<_> = kinds
-            .filter(|kind| mode != Mode::NoFaults || !kind.is_fault)
-            .filter(|kind| {
-                let mut required = kind.requires.iter();
-                required.all(|one| Runtime::Process.check_capability(*one).is_ok())
-            })
-            .flat_map(|kind| std::iter::repeat_n(kind, kind.weight))
-            .collect();
-        while plan.steps().len() < count {
-            let Some(kind) = random.choice(&kinds) else {
-                break;
-            };
-            add_step(&mut plan, kind);
-        }
-        let end = plan.missing_end();
-        if let Some(kind) = kinds.iter().find(|kind| Some(kind.name) == end) {
-            add_step(&mut plan, kind);
-        }
-        let is_restored = has_restore(plan.steps());
-        let mut settings = draw_settings(&mut random, is_restored, has_r1_consumer);
-        if is_in_memory {
-            settings.push(Setting {
-                table: Table::Config,
-                line: String::from("storage = \"memory\""),
-            });
-        }
         Self {
             nodes,
             replicas,
             settings,
             steps: plan.steps().to_vec(),
-            has_few_messages: false,
+            has_few_messages: focus == Focus::Subjects,
+            focus,
         }
     }
 
@@ -119,7 +84,9 @@ impl Schedule {
     /// Whether it is valid, and has steps that can cause a defect.
     pub(crate) fn can_show_defect(&self) -> bool {
         let mut steps = self.steps.iter();
-        steps.any(|step| !SUPPORTING_STEPS.contains(&&*step.name))
+        // Filters and headers need no other step than a publish.
+        (self.focus == Focus::Subjects
+            || steps.any(|step| !SUPPORTING_STEPS.contains(&&*step.name)))
             && self.source("simpler", "x").is_ok()
     }
 
@@ -146,7 +113,11 @@ impl Schedule {
             .filter(|one| one.line != BUSY_WORKLOAD);
         self.nodes >= other.nodes
             && (self.replicas > 1) == (other.replicas > 1)
-            && settings.all(|setting| self.settings.contains(setting))
+            && settings.all(|setting| {
+                self.settings
+                    .iter()
+                    .any(|candidate| candidate.resembles(setting))
+            })
     }
 
     /// When each step is skipped.
@@ -157,7 +128,8 @@ impl Schedule {
             // A restore that ended halfway may have deleted the stream. A node may still have its other name, and a
             // stream its other number of replicas.
             must_succeed: RESTORES.contains(&&*step.name)
-                || matches!(&*step.name, "delete_stream" | "rename_node" | "update"),
+                || matches!(&*step.name, "delete_stream" | "rename_node" | "update")
+                || step.name.ends_with("_consumer"),
         });
         // After `recover`, the recovery only undoes the last update.
         let update = self.steps.iter().rposition(|step| step.name == "update");
@@ -323,15 +295,15 @@ impl Schedule {
         }
         add("\n[workload]");
         if !lines(Table::Workload).any(|line| line == BUSY_WORKLOAD) {
-            add(&format!("rate = {RATE}"));
+            let rate = if self.focus == Focus::Cluster {
+                RATE
+            } else {
+                0
+            };
+            add(&format!("rate = {rate}"));
         }
         lines(Table::Workload).for_each(&mut add);
-        let messages = if self.has_few_messages {
-            FEW_MESSAGES
-        } else {
-            FIRST_MESSAGES
-        };
-        let first = format!("{{ stream = \"{stream}\", messages = {messages} }}");
+        let first = self.first_publish();
         let own = self.steps.iter().map(|step| (&*step.name, &*step.value));
         let recovery = self.recovery();
         let recovery = recovery.iter().map(|(name, value)| (*name, &**value));
@@ -349,7 +321,20 @@ impl Schedule {
             "nothing"
         };
         add(&format!("\n[expect]\nlost = \"{lost}\""));
+        if self.focus == Focus::Subjects {
+            // Purges and filters can rightly leave a copy with little to compare.
+            add("min_acknowledged = 1");
+        }
         text
+    }
+
+    fn first_publish(&self) -> String {
+        let fields = match self.focus {
+            Focus::Subjects => String::from(r#"subject = "orders.*.*", messages = 27"#),
+            Focus::Cluster if self.has_few_messages => format!("messages = {FEW_MESSAGES}"),
+            Focus::Cluster => format!("messages = {FIRST_MESSAGES}"),
+        };
+        format!(r#"{{ stream = "{}", {fields} }}"#, ClusterPlan::STREAM)
     }
 
     /// The steps after which the cluster has to become complete. The drill then waits for that.
@@ -373,29 +358,25 @@ impl Schedule {
     }
 }
 
-/// Adds a random step of this kind, if one makes sense.
-fn add_step(plan: &mut ClusterPlan, kind: &StepKind) {
-    match (kind.draw)(plan) {
-        Some(value) => {
-            plan.add(kind.name, value);
-        }
-        None => plan.discard(),
-    }
-}
-
-fn has_restore(steps: &[PlannedStep]) -> bool {
+pub(super) fn has_restore(steps: &[PlannedStep]) -> bool {
     let mut steps = steps.iter();
     steps.any(|step| RESTORES.contains(&&*step.name))
 }
 
 #[cfg(test)]
 mod tests {
+    use fastrand::Rng;
+    use semver::Version;
+
+    use super::super::Mode;
+
     use super::*;
     use crate::spec::StateChange;
 
     fn schedules(mode: Mode) -> impl Iterator<Item = Schedule> {
-        (0..500).map(move |seed| {
-            Schedule::draw(Rng::with_seed(seed), mode, Some(Version::new(9, 0, 0)))
+        (0..500).flat_map(move |seed| {
+            [Schedule::draw, Schedule::draw_cluster]
+                .map(|draw| draw(Rng::with_seed(seed), mode, Some(Version::new(9, 0, 0))))
         })
     }
 
@@ -406,6 +387,7 @@ mod tests {
             settings: Vec::new(),
             steps,
             has_few_messages: false,
+            focus: Focus::Cluster,
         }
     }
 
@@ -444,6 +426,10 @@ mod tests {
             "heal",
             "lame_duck",
             "bandwidth",
+            "create_consumer",
+            "update_consumer",
+            "delete_consumer",
+            "meta_snapshot",
         ] {
             assert!(drawn.contains(name), "{name} is missing: {drawn:?}");
         }

@@ -21,6 +21,19 @@ pub(super) struct Setting {
     pub(super) line: String,
 }
 
+impl Setting {
+    /// Whether both differ at most in their subjects, which are rarely drawn twice.
+    pub(super) fn resembles(&self, other: &Self) -> bool {
+        let shape = |line: &str| {
+            let words = line
+                .split(['"', ' ', ','])
+                .filter(|word| !word.contains('.'));
+            String::from_iter(words)
+        };
+        self.table == other.table && shape(&self.line) == shape(&other.line)
+    }
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Table {

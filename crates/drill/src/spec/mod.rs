@@ -25,7 +25,7 @@ mod workload;
 pub(crate) use app::{AppSpec, AppTable};
 pub(crate) use at::{At, Result, SpecError};
 pub(crate) use cluster::{ClusterSpec, ClusterTable};
-pub use cluster_plan::{ClusterPlan, PlannedState, PlannedStep, StateChange};
+pub use cluster_plan::{ClusterPlan, PlannedState, PlannedStep, StateChange, SubjectPlan};
 pub use stream::StreamSpec;
 pub use workload::PublishMode;
 

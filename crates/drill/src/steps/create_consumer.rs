@@ -38,4 +38,30 @@ impl Action for CreateConsumer {
         let requests = ConsumerRequests::new(context, &self.stream, &self.consumer, *self.within);
         requests.await?.add(&self.config).await
     }
+
+    fn fault(&self) -> Option<String> {
+        let kinds = self
+            .config
+            .iter()
+            .filter_map(|(field, value)| match field.as_str() {
+                "filter_subjects" => Some("filters"),
+                "deliver_policy" => value.as_str(),
+                _ => None,
+            });
+        Some(Vec::from_iter(["create_consumer"].into_iter().chain(kinds)).join(" "))
+    }
+
+    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+        let stream = ClusterPlan::STREAM;
+        if plan.choose(&[true, false])
+            && let Some(name) = plan.set_consumer_exists(true)
+        {
+            return Some(format!(r#"{{ stream = "{stream}", consumer = "{name}" }}"#));
+        }
+        let step = plan.steps().len();
+        let (name, fields) = plan.require_subjects()?.add_consumer(Some(step))?;
+        Some(format!(
+            r#"{{ stream = "{stream}", consumer = "{name}", config = {{ {fields} }} }}"#
+        ))
+    }
 }

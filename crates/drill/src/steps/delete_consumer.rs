@@ -32,4 +32,10 @@ impl Action for DeleteConsumer {
         let requests = ConsumerRequests::new(context, &self.stream, &self.consumer, *self.within);
         requests.await?.delete().await
     }
+
+    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+        let stream = ClusterPlan::STREAM;
+        let name = plan.set_consumer_exists(false)?;
+        Some(format!(r#"{{ stream = "{stream}", consumer = "{name}" }}"#))
+    }
 }

@@ -154,12 +154,42 @@ impl Action for Publish {
     fn draw(plan: &mut ClusterPlan) -> Option<String> {
         plan.require_quorum()?;
         plan.acknowledge();
+        if plan.subjects.is_some() {
+            return draw_with_subject(plan);
+        }
         let messages = plan.choose(&[50, 300, 1000]);
         Some(format!(
             r#"{{ stream = "{}", messages = {messages} }}"#,
             ClusterPlan::STREAM
         ))
     }
+}
+
+fn draw_with_subject(plan: &mut ClusterPlan) -> Option<String> {
+    let subjects = plan.require_subjects()?;
+    let subject = format!(r#", subject = "{}""#, subjects.subject());
+    let mut kinds = vec![
+        "messages = 1",
+        "messages = 3",
+        "messages = 10",
+        "messages = 30",
+        "messages = 100",
+        "messages = 4, compare_and_set = true",
+    ];
+    if subjects.allows_rollups {
+        kinds.extend([
+            r#"messages = 1, headers = { Nats-Rollup = "sub" }"#,
+            r#"messages = 3, headers = { Nats-Rollup = "sub" }"#,
+            r#"messages = 1, headers = { Nats-Rollup = "all" }"#,
+        ]);
+    }
+    let kind = plan.choose(&kinds);
+    // Without a subject, each filter gets messages.
+    let subject = plan.choose(&[subject.as_str(), &subject, &subject, ""]);
+    Some(format!(
+        r#"{{ stream = "{}"{subject}, {kind} }}"#,
+        ClusterPlan::STREAM
+    ))
 }
 
 /// Publishes the first acknowledged messages again, as a client does whose acknowledgements were lost.

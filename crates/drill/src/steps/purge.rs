@@ -114,6 +114,15 @@ impl Action for Purge {
 
     fn draw(plan: &mut ClusterPlan) -> Option<String> {
         plan.require_quorum()?;
+        if let Some(subjects) = &mut plan.subjects {
+            let filter = format!(r#", subject = "{}""#, subjects.filter());
+            let filter = plan.choose(&[filter.as_str(), &filter, ""]);
+            let keep = plan.choose(&["", "", ", keep = 1", ", keep = 5"]);
+            return Some(format!(
+                r#"{{ stream = "{}"{filter}{keep} }}"#,
+                ClusterPlan::STREAM
+            ));
+        }
         let keep = plan.choose(&["", ", keep = 100"]);
         Some(format!(r#"{{ stream = "{}"{keep} }}"#, ClusterPlan::STREAM))
     }

@@ -27,7 +27,10 @@ impl Action for Run {
     }
 
     fn draw(plan: &mut ClusterPlan) -> Option<String> {
-        let time = plan.choose(&["200ms", "1s", "3s", "6s"]);
+        let time = match plan.subjects {
+            Some(_) => plan.choose(&["200ms", "700ms"]),
+            None => plan.choose(&["200ms", "1s", "3s", "6s"]),
+        };
         Some(format!(r#""{time}""#))
     }
 }

@@ -26,4 +26,9 @@ impl Action for StartWorkload {
         context.recorder.clients.switches().turn_on(self.only);
         Ok(())
     }
+
+    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+        let were_stopped = std::mem::take(&mut plan.require_subjects()?.are_consumers_stopped);
+        were_stopped.then(|| String::from("{}"))
+    }
 }

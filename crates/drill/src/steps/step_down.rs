@@ -59,6 +59,12 @@ impl Action for StepDown {
 
     fn draw(plan: &mut ClusterPlan) -> Option<String> {
         plan.require_followers()?;
+        if plan.choose(&[true, false])
+            && let Some(name) = plan.pick_consumer()
+        {
+            let stream = ClusterPlan::STREAM;
+            return Some(format!(r#"{{ stream = "{stream}", consumer = "{name}" }}"#));
+        }
         Some(format!(r#"{{ stream = "{}" }}"#, ClusterPlan::STREAM))
     }
 }

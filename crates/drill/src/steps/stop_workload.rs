@@ -31,4 +31,10 @@ impl Action for StopWorkload {
             .await;
         Ok(())
     }
+
+    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+        let were_stopped =
+            std::mem::replace(&mut plan.require_subjects()?.are_consumers_stopped, true);
+        (!were_stopped).then(|| String::from(r#"{ only = "consumers" }"#))
+    }
 }

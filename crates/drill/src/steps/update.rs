@@ -13,6 +13,17 @@ use lifeboat_engine::jetstream::RequestError;
 /// An election takes up to nine seconds, and can fail.
 const UPDATED_WITHIN: Duration = Duration::from_secs(30);
 
+/// What a random drill of subjects changes.
+const DRAWN_CHANGES: [&str; 7] = [
+    "max_msgs = 20",
+    "max_msgs = -1",
+    "max_msgs_per_subject = 1",
+    "max_msgs_per_subject = 3",
+    "max_msgs_per_subject = -1",
+    r#"subjects = ["orders.>", "returns.>"]"#,
+    r#"subjects = ["orders.*", "orders.*.>"]"#,
+];
+
 /// Update the configuration of a stream
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -135,10 +146,16 @@ impl Action for Update {
     }
 
     fn draw(plan: &mut ClusterPlan) -> Option<String> {
-        let replicas = plan.scale()?;
+        let fields = match plan.subjects {
+            Some(_) => {
+                plan.require_quorum()?;
+                plan.choose(&DRAWN_CHANGES).to_owned()
+            }
+            None => format!("num_replicas = {}", plan.scale()?),
+        };
         let stream = ClusterPlan::STREAM;
         Some(format!(
-            r#"{{ stream = "{stream}", config = {{ num_replicas = {replicas} }} }}"#
+            r#"{{ stream = "{stream}", config = {{ {fields} }} }}"#
         ))
     }
 }

@@ -40,4 +40,12 @@ impl Action for UpdateConsumer {
         let requests = ConsumerRequests::new(context, &self.stream, &self.consumer, *self.within);
         requests.await?.update(&self.config).await
     }
+
+    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+        let stream = ClusterPlan::STREAM;
+        let (name, filters) = plan.change_filters()?;
+        Some(format!(
+            r#"{{ stream = "{stream}", consumer = "{name}", config = {{ {filters} }} }}"#
+        ))
+    }
 }

@@ -159,10 +159,14 @@ impl<'a> StreamCheck<'a> {
             });
             let (expected, gone): (Vec<_>, Vec<_>) =
                 copies.partition(|copy| origin.state.stored.contains(&copy.original.key));
-            compared += expected.len() as u64;
+            let ahead = gone.iter().filter(|copy| copy.fate == CopyFate::Stored);
+            // The copy of a message that its upstream has removed is compared with the publish.
+            let kept = ahead
+                .clone()
+                .filter(|copy| !origin.fate(copy.original).is_loss());
+            compared += (expected.len() + kept.count()) as u64;
             // What a promoted mirror stores itself was never upstream.
             if self.stream.promotion.is_none() {
-                let ahead = gone.iter().filter(|copy| copy.fate == CopyFate::Stored);
                 out.report.metrics.ahead += ahead.count() as u64;
             }
             let missing = expected

@@ -2,6 +2,7 @@
 //! sense: only stopped nodes are started, for example.
 
 mod disks;
+mod subjects;
 mod transfers;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,6 +11,7 @@ use fastrand::Rng;
 use semver::Version;
 use serde::{Deserialize, Serialize};
 
+pub use self::subjects::SubjectPlan;
 use self::transfers::PlannedTransfer;
 
 /// A random step.
@@ -83,6 +85,8 @@ pub struct ClusterPlan {
     /// The number of offline servers that remain in the meta group, because a node changed its name.
     former_names: usize,
     transfer: Option<PlannedTransfer>,
+    /// Set in a drill of subjects and consumers.
+    pub subjects: Option<SubjectPlan>,
     /// The last step that waits until damaged replicas are complete. Only then can others be damaged.
     settled: Option<usize>,
     steps: Vec<PlannedStep>,
@@ -116,6 +120,7 @@ impl ClusterPlan {
             next_server,
             former_names: 0,
             transfer: None,
+            subjects: None,
             settled: None,
             steps: Vec::new(),
             needs: BTreeSet::new(),
