@@ -140,9 +140,7 @@ impl Drills<'_> {
         Some(self.file(&Drill {
             name: "lost-node",
             guarantee: "replica-repair",
-            about: "A node is lost with its disk. A spare node takes over its replicas, and no message is lost.",
-            nodes,
-            server: None,
+            about: "A node is lost with its disk. A spare node takes over its replicas, and no message is lost.", nodes: nodes + usize::from(self.capacity().is_tight()), server: None,
             placement,
             steps: vec![run(), lose("n2"), remove_peer(), wait_for(stream), run()],
             lost: "nothing",
@@ -165,9 +163,7 @@ impl Drills<'_> {
         Some(self.file(&Drill {
             name: "lost-single-replica",
             guarantee: "restore-r1",
-            about: "A node with streams that have one replica is lost. They are restored from the backup.",
-            nodes,
-            server: None,
+            about: "A node with streams that have one replica is lost. They are restored from the backup.", nodes: nodes + usize::from(self.capacity().is_tight()), server: None,
             placement,
             steps,
             lost: "after-backup",
@@ -189,7 +185,7 @@ impl Drills<'_> {
             about: "All nodes are lost with their disks. The account is restored from the backup.",
             nodes: self.nodes(),
             server: None,
-            placement: Vec::new(),
+            placement: self.capacity().place(Vec::new(), self.nodes()),
             steps,
             lost: "after-backup",
         })
@@ -216,7 +212,7 @@ impl Drills<'_> {
             about: "The servers are upgraded one at a time under load, and no message is lost.",
             nodes: self.nodes(),
             server: Some(from),
-            placement: Vec::new(),
+            placement: self.capacity().place(Vec::new(), self.nodes()),
             steps,
             lost: "nothing",
         })

@@ -112,6 +112,7 @@ fn drill_file(lifeboat: &Lifeboat, name: &str) -> Option<toml::Table> {
 #[case(&[(1, 4), (1, 4), (1, 4), (3, 0)], 3)]
 #[case(&[(1, 4), (1, 4), (3, 2)], 3)]
 #[case(&[(1, 4), (1, 4)], 1)]
+#[case(&[(3, 1), (1, 9), (1, 3), (1, 3), (1, 3), (1, 3), (1, 3)], 3)]
 #[case(&[(1, 9), (1, 9), (1, 9), (1, 9)], 4)]
 #[case(&[(3, 6), (3, 6), (1, 3)], 6)]
 fn no_node_gets_more_than_it_can_reserve(#[case] streams: &[(usize, u64)], #[case] nodes: i64) {

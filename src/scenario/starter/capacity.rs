@@ -64,24 +64,36 @@ impl<'a> Capacity<'a> {
         (reserved(stream) > 0 && others.map(reserved).sum::<u128>() > room).then_some(room)
     }
 
-    /// The number of nodes on which every stream finds room, wherever the others are. A tighter packing would not last,
-    /// because the servers choose the nodes of restored streams and of replaced replicas.
+    /// Whether streams compete for room, so that a drill has to place them, and needs an empty node for replaced replicas.
+    pub(super) fn is_tight(self) -> bool {
+        self.streams
+            .iter()
+            .any(|stream| self.room_beside(stream).is_some())
+    }
+
+    /// The smallest number of nodes on which all streams find room.
     pub(super) fn nodes(self) -> usize {
-        let needed = self.streams.iter().map(|stream| {
-            let Some(room) = self.room_beside(stream) else {
-                return stream.replicas;
-            };
-            let others = self.streams.iter().filter(|other| compete(stream, other));
-            // A replica fills at most one node.
-            let bytes = others.map(|other| reserved(other).min(room + 1) * other.replicas as u128);
-            let full_nodes = usize::try_from(bytes.sum::<u128>() / (room + 1));
-            full_nodes.map_or(MAX_NODES, |full| full + stream.replicas)
+        let replicas = self.streams.iter().map(|stream| stream.replicas).max();
+        // Two nodes have no quorum without each other, and some drills add two spares.
+        let most = MAX_NODES - 2;
+        let mut sizes = (replicas.unwrap_or(1)..most).filter(|nodes| *nodes != 2);
+        let fitting = sizes.find(|size| {
+            let placed = self.place(Vec::new(), *size);
+            placed.iter().all(|(stream, nodes)| {
+                nodes
+                    .iter()
+                    .all(|node| self.has_room(stream, *node, &placed))
+            })
         });
-        // Two nodes have no quorum without each other, and some drills add a spare.
-        match needed.max().unwrap_or(1) {
-            2 => 3,
-            nodes => nodes.min(MAX_NODES - 1),
-        }
+        fitting.unwrap_or(most)
+    }
+
+    fn has_room(self, stream: &StreamSpec, node: usize, placed: &[Placed<'_>]) -> bool {
+        let rivals = placed
+            .iter()
+            .filter(|(other, nodes)| nodes.contains(&node) && compete(stream, other));
+        let taken: u128 = rivals.map(|(other, _)| reserved(other)).sum();
+        self.room_beside(stream).is_none_or(|room| taken <= room)
     }
 
     /// Places each stream on the first of its candidates that have room. The other streams that compete for room get any
@@ -93,15 +105,14 @@ impl<'a> Capacity<'a> {
                 candidates.push((stream, (1..=nodes).rev().collect()));
             }
         }
+        if self.is_tight() {
+            // Small streams fit into the gaps of large ones.
+            candidates
+                .sort_by_key(|(stream, _)| std::cmp::Reverse((stream.replicas, reserved(stream))));
+        }
         let mut placed: Vec<Placed<'_>> = Vec::new();
         for (stream, mut nodes) in candidates {
-            let room = self.room_beside(stream).unwrap_or(u128::MAX);
-            let is_full = |node: &usize| {
-                let there = placed.iter().filter(|(_, nodes)| nodes.contains(node));
-                let there = there.filter(|(other, _)| compete(stream, other));
-                there.map(|(other, _)| reserved(other)).sum::<u128>() > room
-            };
-            nodes.sort_by_key(is_full);
+            nodes.sort_by_key(|node| !self.has_room(stream, *node, &placed));
             nodes.truncate(stream.replicas);
             placed.push((stream, nodes));
         }
