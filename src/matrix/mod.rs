@@ -11,6 +11,7 @@ mod digests;
 mod evidence;
 mod known_status;
 mod plan;
+mod releases;
 mod results;
 #[cfg(test)]
 mod sample;
@@ -25,6 +26,7 @@ pub(crate) use digests::CurrentDigests;
 pub(crate) use known_status::{KnownStatus, RetestedFailure};
 pub(crate) use plan::repetitions;
 pub use plan::{Partition, PlannedRun, plan};
+pub(crate) use releases::Releases;
 pub(crate) use results::RUNS;
 pub use results::{Results, ResultsError, RunKey};
 pub use table::{Row, Server, Table};

@@ -48,6 +48,9 @@ struct Line {
     /// Description of the scenario.
     about: String,
     run: RunRecord,
+    /// The release that has judged the run. It is written with the format of the line.
+    #[serde(default, skip_serializing)]
+    lifeboat: Option<String>,
 }
 
 /// A results file cannot be read or written.
@@ -188,6 +191,13 @@ impl Results {
             .map(|line| (line.about.as_str(), &line.run))
     }
 
+    /// Returns the start time of each run with its release, if that is recorded.
+    pub(crate) fn releases(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.lines
+            .iter()
+            .filter_map(|line| Some((line.run.began_at.as_str(), line.lifeboat.as_deref()?)))
+    }
+
     /// Keeps only the runs that match. The file is not changed.
     pub fn retain(&mut self, matches: impl Fn(&RunKey) -> bool) {
         self.lines.retain(|line| matches(&line.key));
@@ -215,7 +225,12 @@ impl Results {
     /// [`ResultsError::Io`] if the file cannot be written.
     pub fn add(&mut self, key: RunKey, about: &str, run: RunRecord) -> Result<(), ResultsError> {
         let about = about.to_owned();
-        let line = Line { key, about, run };
+        let line = Line {
+            key,
+            about,
+            run,
+            lifeboat: Some(lifeboat_archive::release::version()),
+        };
         let write = || {
             let mut text = serde_json::to_string(&as_result(&line))?;
             text.push('\n');

@@ -7,12 +7,12 @@ use comfy_table::ContentArrangement;
 use serde_json::{Value, json};
 
 use super::{align_right, text_table};
-use crate::matrix::{Cell, Table};
+use crate::matrix::{Cell, Releases, Table};
 use crate::model::TestResult;
 use crate::scenario::{Scenario, Source};
 
 /// Titles of the groups of drills, by directory.
-const GROUPS: [(&str, &str); 13] = [
+const GROUPS: [(&str, &str); 14] = [
     ("core", "Core: run by default"),
     ("replicas", "Replicas: repaired by the cluster"),
     ("during", "Faults during a backup or a restore"),
@@ -22,6 +22,10 @@ const GROUPS: [(&str, &str); 13] = [
     ("damage", "Damaged blocks, indexes, state files and disks"),
     ("streams", "Types of streams"),
     ("clients", "Compare-and-set, atomic batches and workers"),
+    (
+        "filters",
+        "Subjects and filters of consumers, mirrors and sources",
+    ),
     ("power", "Power failures: they need root"),
     ("upgrade", "Upgrades"),
     ("defects", "Known defects of released servers"),
@@ -94,7 +98,17 @@ pub(crate) fn groups_text(sources: &[Source]) -> String {
 
 /// Creates a section for each group, with a row for each drill. The results are taken from a matrix.
 pub fn catalogue(sources: &[Source], matrix: &Table) -> String {
-    let sections = groups(sources).map(|group| section(group.title, &group.drills, matrix));
+    catalogue_with_releases(sources, matrix, &Releases::default())
+}
+
+/// Like [`catalogue`], and with the release that has judged the newest run of each cell.
+pub(crate) fn catalogue_with_releases(
+    sources: &[Source],
+    matrix: &Table,
+    releases: &Releases,
+) -> String {
+    let sections =
+        groups(sources).map(|group| section(group.title, &group.drills, matrix, releases));
     sections.collect::<Vec<_>>().join("\n\n")
 }
 
@@ -122,7 +136,7 @@ fn groups(sources: &[Source]) -> impl Iterator<Item = Group<'_>> {
     groups.into_values()
 }
 
-fn section(title: &str, sources: &[&Source], matrix: &Table) -> String {
+fn section(title: &str, sources: &[&Source], matrix: &Table, releases: &Releases) -> String {
     let versions: Vec<&str> = matrix
         .servers
         .iter()
@@ -148,7 +162,7 @@ fn section(title: &str, sources: &[&Source], matrix: &Table) -> String {
             .map(|version| {
                 matrix
                     .cell(&scenario.name, version)
-                    .map_or_else(|| String::from("-"), result_text)
+                    .map_or_else(|| String::from("-"), |cell| cell_text(cell, releases))
             })
             .collect();
         let known: Vec<_> = scenario
@@ -182,6 +196,14 @@ fn row(columns: &[&str]) -> String {
         .map(|column| column.replace('|', "\\|"))
         .collect();
     format!("| {} |", columns.join(" | "))
+}
+
+fn cell_text(cell: &Cell, releases: &Releases) -> String {
+    let release = cell.history.last().and_then(|run| releases.of_run(&run.at));
+    match release.and_then(|release| release.split('+').next()) {
+        Some(version) => format!("{} ({version})", result_text(cell)),
+        None => result_text(cell),
+    }
 }
 
 /// Formats the result of a cell with its number of runs. If the results differ, the passed runs are counted.

@@ -9,8 +9,9 @@ use serde_json::Value;
 pub const KEY: &str = "format";
 
 /// The newest format of scenarios, matrices and explorations. Format 2 adds the comparison of the account,
-/// with its events and findings, and the bounds of known failures.
-pub const NEWEST: u64 = 2;
+/// with its events and findings, and the bounds of known failures. Format 3 adds the steps for consumers, random drills of
+/// subjects, and the release of each run in a track record.
+pub const NEWEST: u64 = 3;
 
 /// The newest format of the results of drills, also as lines of a matrix. Format 3 adds `lifeboat`.
 pub const NEWEST_RESULT: u64 = 3;

@@ -7,20 +7,24 @@ use std::path::Path;
 use clap::builder::{Resettable, StyledStr};
 use clap::{Arg, Args as _, Command, CommandFactory as _};
 
-use super::matrix_files::read_table;
+use super::matrix_files::{read_releases, read_table};
 use crate::cli::{Cli, Connect, Docs};
 use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
 use crate::report::{
-    SCHEMAS, audit_reference, catalogue, findings_reference, guarantees_reference,
+    SCHEMAS, audit_reference, catalogue_with_releases, findings_reference, guarantees_reference,
     scenario_reference, schema, step_bindings,
 };
 use crate::scenario::{Catalog, describe_steps};
 use crate::ui;
 
 pub(crate) fn run(options: &Docs) -> Outcome {
-    let record = read_table(&options.root.join("scenarios/track-record.json"))?;
-    let catalog = catalogue(Catalog::built_in()?.all(), &record);
+    let record = options.root.join("scenarios/track-record.json");
+    let catalog = catalogue_with_releases(
+        Catalog::built_in()?.all(),
+        &read_table(&record)?,
+        &read_releases(&record),
+    );
     let sections = [
         ("scenarios/README.md", "catalog", catalog),
         (

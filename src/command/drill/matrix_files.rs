@@ -7,7 +7,7 @@ use crate::command::Failure;
 use crate::command::report_files::{temp_file_next_to, write_atomically};
 use crate::compat::drill_data::documents::MATRIX;
 use crate::exit::Exit;
-use crate::matrix::{CurrentDigests, Results, RunKey, Table};
+use crate::matrix::{CurrentDigests, Releases, Results, RunKey, Table};
 use crate::scenario::Source;
 use lifeboat_check::format::{NEWEST, check_format};
 
@@ -30,6 +30,12 @@ pub(crate) fn read_table(path: &Path) -> Result<Table, Failure> {
     MATRIX
         .parse(&text)
         .map_err(|error| wrong(error.to_string()))
+}
+
+/// Reads the releases of the runs in a track record that [`read_table`] has accepted. A missing file has none.
+pub(crate) fn read_releases(path: &Path) -> Releases {
+    let text = fs::read(path).unwrap_or_default();
+    Releases::of_table(serde_json::from_slice(&text).unwrap_or_default())
 }
 
 /// A file with a table to which runs are added.
@@ -70,7 +76,11 @@ impl TrackRecord {
             None => new,
         };
         let kept = kept.without_artifacts();
-        let rows = kept.rows.iter().map(serde_json::to_string);
+        let mut releases = read_releases(&self.path);
+        for (began_at, release) in results.releases() {
+            releases.add(began_at, release);
+        }
+        let rows = kept.rows.iter().map(|row| releases.row_json(row));
         let rows = rows.collect::<Result<Vec<_>, _>>()?.join(",\n");
         let servers = serde_json::to_string(&kept.servers)?;
         let text = format!(
