@@ -15,6 +15,13 @@ type PublishOptions struct {
 	// Publish atomic batches of this many messages; `messages` is rounded up to whole ones
 	// (2 to 1000) [default: as in `[workload]`].
 	Batch int `step:"batch"`
+	// Subject of the messages; each `*` stands for `a`, `b` and `c` in turn [default:
+	// those of the workload].
+	Subject string `step:"subject"`
+	// Headers of each message: your own, `Nats-Rollup`, `Nats-TTL` and `Nats-Expected-*`.
+	Headers Fields `step:"headers"`
+	// The stream has to reject a message.
+	Fails bool `step:"fails"`
 }
 
 // Publish runs the step "publish". Publish messages until all are acknowledged.
@@ -736,9 +743,12 @@ func (d *Drill) StreamPeerRemove(stream string, node string, options ...StreamPe
 type StepDownOptions struct {
 	// Node that has to lead; leaders step down until it does [default: any other node].
 	To string `step:"to"`
+	// Consumer whose leader steps down instead.
+	Consumer string `step:"consumer"`
 }
 
-// StepDown runs the step "step_down". Make the leader of a stream step down.
+// StepDown runs the step "step_down". Make the leader of a stream, or of one of its
+// consumers, step down.
 //
 // stream: Stream to change.
 func (d *Drill) StepDown(stream string, options ...StepDownOptions) {
@@ -750,6 +760,16 @@ func (d *Drill) StepDown(stream string, options ...StepDownOptions) {
 func (d *Drill) MetaStepDown() {
 	d.t.Helper()
 	d.run("meta_step_down", Fields{}, nil)
+}
+
+// MetaSnapshot runs the step "meta_snapshot". Make the meta leader take a snapshot, so
+// that a node that was away has to catch up from it.
+//
+// Servers have no request for this, but a new leader takes a snapshot. So the meta
+// leader steps down, and the step waits until the next one has compacted its log.
+func (d *Drill) MetaSnapshot() {
+	d.t.Helper()
+	d.run("meta_snapshot", Fields{}, nil)
 }
 
 // MetaRescueOptions are the optional fields of [Drill.MetaRescue].
@@ -867,7 +887,7 @@ type UpdateOptions struct {
 //
 // stream: Stream to update.
 //
-// config: Fields to change, as the server names them.
+// config: Fields to change, as the server names them, such as `max_age` or `subjects`.
 func (d *Drill) Update(stream string, config Fields, options ...UpdateOptions) {
 	d.t.Helper()
 	d.run("update", Fields{"stream": stream, "config": config}, options)
@@ -899,8 +919,11 @@ type CreateConsumerOptions struct {
 	Within time.Duration `step:"within"`
 }
 
-// CreateConsumer runs the step "create_consumer". Create a consumer of a stream, which
-// has to be one of its `consumers`. It does not exist before this step.
+// CreateConsumer runs the step "create_consumer". Create a consumer, which does not
+// exist before this step.
+//
+// The workload reads the consumer, unless the stream lists it as idle or external.
+// After `delete_consumer`, it gets its former settings, changed by `config`.
 //
 // stream: Stream.
 //
@@ -910,10 +933,50 @@ func (d *Drill) CreateConsumer(stream string, consumer string, options ...Create
 	d.run("create_consumer", Fields{"stream": stream, "consumer": consumer}, options)
 }
 
+// UpdateConsumerOptions are the optional fields of [Drill.UpdateConsumer].
+type UpdateConsumerOptions struct {
+	// Time limit [default: 60s].
+	Within time.Duration `step:"within"`
+}
+
+// UpdateConsumer runs the step "update_consumer". Update the configuration of a
+// consumer.
+//
+// New filters are checked exactly for the messages after this step. An earlier message
+// is due only if the old and the new filters match it.
+//
+// stream: Stream.
+//
+// consumer: Consumer to update.
+//
+// config: Fields to change, as the server names them.
+func (d *Drill) UpdateConsumer(stream string, consumer string, config Fields, options ...UpdateConsumerOptions) {
+	d.t.Helper()
+	d.run("update_consumer", Fields{"stream": stream, "consumer": consumer, "config": config}, options)
+}
+
+// DeleteConsumerOptions are the optional fields of [Drill.DeleteConsumer].
+type DeleteConsumerOptions struct {
+	// Time limit [default: 60s].
+	Within time.Duration `step:"within"`
+}
+
+// DeleteConsumer runs the step "delete_consumer". Delete a consumer.
+//
+// stream: Stream.
+//
+// consumer: Consumer to delete.
+func (d *Drill) DeleteConsumer(stream string, consumer string, options ...DeleteConsumerOptions) {
+	d.t.Helper()
+	d.run("delete_consumer", Fields{"stream": stream, "consumer": consumer}, options)
+}
+
 // PurgeOptions are the optional fields of [Drill.Purge].
 type PurgeOptions struct {
 	// Number of newest messages to keep (1 to 10000000) [default: 0].
 	Keep int `step:"keep"`
+	// Purge only the subjects that match this filter; not for a stream with sources.
+	Subject string `step:"subject"`
 }
 
 // Purge runs the step "purge". Purge a stream.

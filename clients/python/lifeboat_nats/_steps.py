@@ -24,6 +24,9 @@ class Steps(ABC):
         again: bool = False,
         compare_and_set: bool = False,
         batch: int | None = None,
+        subject: str | None = None,
+        headers: Mapping[str, object] | None = None,
+        fails: bool = False,
     ) -> None:
         """Publish messages until all are acknowledged.
 
@@ -39,6 +42,14 @@ class Steps(ABC):
 
         :param batch: Publish atomic batches of this many messages; `messages` is
         rounded up to whole ones (2 to 1000) [default: as in `[workload]`].
+
+        :param subject: Subject of the messages; each `*` stands for `a`, `b` and `c` in
+        turn [default: those of the workload].
+
+        :param headers: Headers of each message: your own, `Nats-Rollup`, `Nats-TTL` and
+        `Nats-Expected-*`.
+
+        :param fails: The stream has to reject a message.
         """
         fields = {
             "stream": stream,
@@ -46,6 +57,9 @@ class Steps(ABC):
             "again": again or None,
             "compare_and_set": compare_and_set or None,
             "batch": batch,
+            "subject": subject,
+            "headers": headers,
+            "fails": fails or None,
         }
         await self.step("publish", fields)
 
@@ -972,17 +986,21 @@ class Steps(ABC):
         stream: str,
         *,
         to: str | None = None,
+        consumer: str | None = None,
     ) -> None:
-        """Make the leader of a stream step down.
+        """Make the leader of a stream, or of one of its consumers, step down.
 
         :param stream: Stream to change.
 
         :param to: Node that has to lead; leaders step down until it does [default: any
         other node].
+
+        :param consumer: Consumer whose leader steps down instead.
         """
         fields = {
             "stream": stream,
             "to": to,
+            "consumer": consumer,
         }
         await self.step("step_down", fields)
 
@@ -992,6 +1010,18 @@ class Steps(ABC):
         """Make the meta leader step down."""
         fields = None
         await self.step("meta_step_down", fields)
+
+    async def meta_snapshot(
+        self,
+    ) -> None:
+        """Make the meta leader take a snapshot, so that a node that was away has to
+        catch up from it.
+
+        Servers have no request for this, but a new leader takes a snapshot. So the meta
+        leader steps down, and the step waits until the next one has compacted its log.
+        """
+        fields = None
+        await self.step("meta_snapshot", fields)
 
     async def meta_rescue(
         self,
@@ -1135,7 +1165,8 @@ class Steps(ABC):
 
         :param stream: Stream to update.
 
-        :param config: Fields to change, as the server names them.
+        :param config: Fields to change, as the server names them, such as `max_age` or
+        `subjects`.
 
         :param fails: The servers have to reject the request.
 
@@ -1182,8 +1213,10 @@ class Steps(ABC):
         config: Mapping[str, object] | None = None,
         within: Duration | None = None,
     ) -> None:
-        """Create a consumer of a stream, which has to be one of its `consumers`. It
-        does not exist before this step.
+        """Create a consumer, which does not exist before this step.
+
+        The workload reads the consumer, unless the stream lists it as idle or external.
+        After `delete_consumer`, it gets its former settings, changed by `config`.
 
         :param stream: Stream.
 
@@ -1201,21 +1234,77 @@ class Steps(ABC):
         }
         await self.step("create_consumer", fields)
 
+    async def update_consumer(
+        self,
+        stream: str,
+        consumer: str,
+        config: Mapping[str, object],
+        *,
+        within: Duration | None = None,
+    ) -> None:
+        """Update the configuration of a consumer.
+
+        New filters are checked exactly for the messages after this step. An earlier
+        message is due only if the old and the new filters match it.
+
+        :param stream: Stream.
+
+        :param consumer: Consumer to update.
+
+        :param config: Fields to change, as the server names them.
+
+        :param within: Time limit [default: 60s].
+        """
+        fields = {
+            "stream": stream,
+            "consumer": consumer,
+            "config": config,
+            "within": duration_text(within),
+        }
+        await self.step("update_consumer", fields)
+
+    async def delete_consumer(
+        self,
+        stream: str,
+        consumer: str,
+        *,
+        within: Duration | None = None,
+    ) -> None:
+        """Delete a consumer.
+
+        :param stream: Stream.
+
+        :param consumer: Consumer to delete.
+
+        :param within: Time limit [default: 60s].
+        """
+        fields = {
+            "stream": stream,
+            "consumer": consumer,
+            "within": duration_text(within),
+        }
+        await self.step("delete_consumer", fields)
+
     async def purge(
         self,
         stream: str,
         *,
         keep: int | None = None,
+        subject: str | None = None,
     ) -> None:
         """Purge a stream.
 
         :param stream: Stream to purge: one with publishers or with sources.
 
         :param keep: Number of newest messages to keep (1 to 10000000) [default: 0].
+
+        :param subject: Purge only the subjects that match this filter; not for a stream
+        with sources.
         """
         fields = {
             "stream": stream,
             "keep": keep,
+            "subject": subject,
         }
         await self.step("purge", fields)
 

@@ -81,6 +81,10 @@ pub const GUARANTEES: &[Guarantee] = &[
         "A stream stores all messages of an atomic batch in a row, or none.",
     ),
     guarantee(
+        "subject-filter",
+        "A stream listens on all of its subjects. Consumers, mirrors, sources and purges select exactly the messages that their filters match.",
+    ),
+    guarantee(
         "redelivery",
         "A consumer delivers a message again until it is acknowledged or terminated, or `max_deliver` is reached.",
     ),

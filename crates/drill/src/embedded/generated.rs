@@ -711,14 +711,14 @@ impl RunningDrill {
         self.run_on_node("stream_peer_remove", node.into(), options.0.text("stream", stream)).await
     }
 
-    /// Make the leader of a stream step down.
+    /// Make the leader of a stream, or of one of its consumers, step down.
     ///
     /// `stream`: Stream to change.
     pub async fn step_down(&mut self, stream: &str) -> Result {
         self.run_step("step_down", Fields::default().text("stream", stream)).await
     }
 
-    /// Make the leader of a stream step down.
+    /// Make the leader of a stream, or of one of its consumers, step down.
     ///
     /// `stream`: Stream to change.
     pub async fn step_down_with(&mut self, stream: &str, options: StepDownOptions) -> Result {
@@ -728,6 +728,15 @@ impl RunningDrill {
     /// Make the meta leader step down.
     pub async fn meta_step_down(&mut self) -> Result {
         self.run_step("meta_step_down", Fields::default()).await
+    }
+
+    /// Make the meta leader take a snapshot, so that a node that was away has to catch
+    /// up from it.
+    ///
+    /// Servers have no request for this, but a new leader takes a snapshot. So the meta
+    /// leader steps down, and the step waits until the next one has compacted its log.
+    pub async fn meta_snapshot(&mut self) -> Result {
+        self.run_step("meta_snapshot", Fields::default()).await
     }
 
     /// Rescue a meta group that lost its quorum: make it smaller.
@@ -837,7 +846,8 @@ impl RunningDrill {
     ///
     /// `stream`: Stream to update.
     ///
-    /// `config`: Fields to change, as the server names them.
+    /// `config`: Fields to change, as the server names them, such as `max_age` or
+    /// `subjects`.
     pub async fn update_with(&mut self, stream: &str, config: impl IntoIterator<Item = (impl Into<String>, impl Into<Setting>)>, options: UpdateOptions) -> Result {
         self.run_step("update", options.0.text("stream", stream).settings("config", config)).await
     }
@@ -858,8 +868,10 @@ impl RunningDrill {
         self.run_step("create_stream", options.0.text("stream", stream)).await
     }
 
-    /// Create a consumer of a stream, which has to be one of its `consumers`. It does
-    /// not exist before this step.
+    /// Create a consumer, which does not exist before this step.
+    ///
+    /// The workload reads the consumer, unless the stream lists it as idle or external.
+    /// After `delete_consumer`, it gets its former settings, changed by `config`.
     ///
     /// `stream`: Stream.
     ///
@@ -868,14 +880,62 @@ impl RunningDrill {
         self.run_step("create_consumer", Fields::default().text("stream", stream).text("consumer", consumer)).await
     }
 
-    /// Create a consumer of a stream, which has to be one of its `consumers`. It does
-    /// not exist before this step.
+    /// Create a consumer, which does not exist before this step.
+    ///
+    /// The workload reads the consumer, unless the stream lists it as idle or external.
+    /// After `delete_consumer`, it gets its former settings, changed by `config`.
     ///
     /// `stream`: Stream.
     ///
     /// `consumer`: Consumer to create.
     pub async fn create_consumer_with(&mut self, stream: &str, consumer: &str, options: CreateConsumerOptions) -> Result {
         self.run_step("create_consumer", options.0.text("stream", stream).text("consumer", consumer)).await
+    }
+
+    /// Update the configuration of a consumer.
+    ///
+    /// New filters are checked exactly for the messages after this step. An earlier
+    /// message is due only if the old and the new filters match it.
+    ///
+    /// `stream`: Stream.
+    ///
+    /// `consumer`: Consumer to update.
+    ///
+    /// `config`: Fields to change, as the server names them.
+    pub async fn update_consumer(&mut self, stream: &str, consumer: &str, config: impl IntoIterator<Item = (impl Into<String>, impl Into<Setting>)>) -> Result {
+        self.run_step("update_consumer", Fields::default().text("stream", stream).text("consumer", consumer).settings("config", config)).await
+    }
+
+    /// Update the configuration of a consumer.
+    ///
+    /// New filters are checked exactly for the messages after this step. An earlier
+    /// message is due only if the old and the new filters match it.
+    ///
+    /// `stream`: Stream.
+    ///
+    /// `consumer`: Consumer to update.
+    ///
+    /// `config`: Fields to change, as the server names them.
+    pub async fn update_consumer_with(&mut self, stream: &str, consumer: &str, config: impl IntoIterator<Item = (impl Into<String>, impl Into<Setting>)>, options: UpdateConsumerOptions) -> Result {
+        self.run_step("update_consumer", options.0.text("stream", stream).text("consumer", consumer).settings("config", config)).await
+    }
+
+    /// Delete a consumer.
+    ///
+    /// `stream`: Stream.
+    ///
+    /// `consumer`: Consumer to delete.
+    pub async fn delete_consumer(&mut self, stream: &str, consumer: &str) -> Result {
+        self.run_step("delete_consumer", Fields::default().text("stream", stream).text("consumer", consumer)).await
+    }
+
+    /// Delete a consumer.
+    ///
+    /// `stream`: Stream.
+    ///
+    /// `consumer`: Consumer to delete.
+    pub async fn delete_consumer_with(&mut self, stream: &str, consumer: &str, options: DeleteConsumerOptions) -> Result {
+        self.run_step("delete_consumer", options.0.text("stream", stream).text("consumer", consumer)).await
     }
 
     /// Purge a stream.
@@ -1300,6 +1360,23 @@ impl PublishOptions {
     /// ones (2 to 1000) [default: as in `[workload]`].
     pub fn batch(self, batch: u64) -> Self {
         Self(self.0.number("batch", batch))
+    }
+
+    /// Subject of the messages; each `*` stands for `a`, `b` and `c` in turn [default:
+    /// those of the workload].
+    pub fn subject(self, subject: &str) -> Self {
+        Self(self.0.text("subject", subject))
+    }
+
+    /// Headers of each message: your own, `Nats-Rollup`, `Nats-TTL` and
+    /// `Nats-Expected-*`.
+    pub fn headers(self, headers: impl IntoIterator<Item = (impl Into<String>, impl Into<Setting>)>) -> Self {
+        Self(self.0.settings("headers", headers))
+    }
+
+    /// The stream has to reject a message.
+    pub fn fails(self, fails: bool) -> Self {
+        Self(self.0.flag("fails", fails))
     }
 }
 
@@ -1972,6 +2049,11 @@ impl StepDownOptions {
     pub fn to(self, to: impl Into<Node>) -> Self {
         Self(self.0.node("to", to))
     }
+
+    /// Consumer whose leader steps down instead.
+    pub fn consumer(self, consumer: &str) -> Self {
+        Self(self.0.text("consumer", consumer))
+    }
 }
 
 /// The options of [`RunningDrill::meta_rescue_with`].
@@ -2137,6 +2219,40 @@ impl CreateConsumerOptions {
     }
 }
 
+/// The options of [`RunningDrill::update_consumer_with`].
+#[derive(Debug, Clone, Default)]
+#[must_use]
+pub struct UpdateConsumerOptions(Fields);
+
+impl UpdateConsumerOptions {
+    /// Returns the defaults.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Time limit [default: 60s].
+    pub fn within(self, within: Duration) -> Self {
+        Self(self.0.duration("within", within))
+    }
+}
+
+/// The options of [`RunningDrill::delete_consumer_with`].
+#[derive(Debug, Clone, Default)]
+#[must_use]
+pub struct DeleteConsumerOptions(Fields);
+
+impl DeleteConsumerOptions {
+    /// Returns the defaults.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Time limit [default: 60s].
+    pub fn within(self, within: Duration) -> Self {
+        Self(self.0.duration("within", within))
+    }
+}
+
 /// The options of [`RunningDrill::purge_with`].
 #[derive(Debug, Clone, Default)]
 #[must_use]
@@ -2151,6 +2267,11 @@ impl PurgeOptions {
     /// Number of newest messages to keep (1 to 10000000) [default: 0].
     pub fn keep(self, keep: u64) -> Self {
         Self(self.0.number("keep", keep))
+    }
+
+    /// Purge only the subjects that match this filter; not for a stream with sources.
+    pub fn subject(self, subject: &str) -> Self {
+        Self(self.0.text("subject", subject))
     }
 }
 
