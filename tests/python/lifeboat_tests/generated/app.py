@@ -1,4 +1,4 @@
-"""The application of `case.json`. It appends its deliveries to `received.jsonl`."""
+"""The Python application of `case.json`. It logs its deliveries in `received.jsonl`."""
 
 from __future__ import annotations
 
@@ -91,8 +91,7 @@ class App:
                 await self.record(consumer, message)
                 await message.ack_sync()
 
-        speed = 0.5 if self.account.has_backlog else 4
-        await self.repeat(work, self.account.rate * speed)
+        await self.repeat(work, consumer.rate)
 
     async def follow(self, stream: Stream, consumer: Consumer) -> None:
         with contextlib.suppress(Error, asyncio.TimeoutError):

@@ -9,16 +9,33 @@ from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from random import Random
 
-from lifeboat_tests.generated import second_account
-from lifeboat_tests.generated.account import Account, Json, Stream, draw_account
+from lifeboat_tests.generated import go_app, second_account
+from lifeboat_tests.generated.account import (
+    Account,
+    Clients,
+    Json,
+    Stream,
+    draw_account,
+)
 from lifeboat_tests.generated.client import FAR_MIRROR, SECOND_ACCOUNT
-from lifeboat_tests.generated.mistakes import KINDS, Mistakes
-from lifeboat_tests.generated.runbook import EARLIER_BACKUP, Runbook, draw_runbook
+from lifeboat_tests.generated.mistakes import GO_KINDS, KINDS, Mistakes
+from lifeboat_tests.generated.runbook import (
+    EARLIER_BACKUP,
+    LONG_OUTAGE_SECONDS,
+    Runbook,
+    draw_runbook,
+)
 from lifeboat_tests.paths import ROOT
 
 APP = {"app": "app"}
-# A drill waits long for missing replicas, so this mistake is half as frequent.
-ROTATION = [*KINDS, *(kind for kind in KINDS if kind != "less-replicated")]
+COMMON_KINDS = [kind for kind in KINDS if kind not in GO_KINDS]
+# These mistakes are half as frequent, because they are slow or have few variants.
+RARE_KINDS = ["less-replicated", "paused", "resumed"]
+# A length divisible by 3 or 5 would give some kinds always the same clients.
+ROTATION = [*COMMON_KINDS, *(kind for kind in COMMON_KINDS if kind not in RARE_KINDS)]
+GO_ROTATION = [*GO_KINDS * 3, *COMMON_KINDS]
+# nats.go waits 2 s between its attempts to reconnect.
+RECONNECT_TIME = "2500ms"
 
 
 @dataclass
@@ -31,23 +48,47 @@ class Case:
         words = [
             runbook.variant or runbook.style,
             f"R{account.nodes}",
-            ("stopped " if runbook.stops_clients else "running ")
-            + ("application" if account.has_app else "workload"),
+            self.describe_clients(),
             " ".join(
                 s.name + "*" * s.is_created_by_app + "!" * (s.name == runbook.target)
                 for s in account.streams
             ),
         ]
+        if runbook.outage != "short":
+            words.append(f"{runbook.outage} for {LONG_OUTAGE_SECONDS} s")
         return ", ".join(words)
+
+    def describe_clients(self) -> str:
+        clients: str = self.account.clients
+        if clients == "Go":
+            clients += f" with {self.account.shutdown}"
+        if self.runbook.stops_clients:
+            return f"stopped {clients}"
+        return (
+            f"restarted {clients}"
+            if self.runbook.restarts_app
+            else f"running {clients}"
+        )
+
+
+def uses_go(number: int) -> bool:
+    return number % 3 == 0
 
 
 def draw_case(seed: int, number: int) -> Case:
     """Even numbers are right runbooks. Odd ones have each kind of mistake in turn."""
     rng = Random(f"{seed}/{number}")
-    kind = ROTATION[number // 2 % len(ROTATION)]
-    has_second_account = number % 5 == 4
+    clients: list[Clients]
+    if uses_go(number):
+        clients = ["Go"]
+        kind = GO_ROTATION[number // 6 % len(GO_ROTATION)]
+    else:
+        clients = ["Python", "Python", "workload"]
+        kind = ROTATION[number // 2 % len(ROTATION)]
+    # A fifth of the cases, and none with Go, because applications need one account.
+    has_second_account = number % 15 in (4, 8, 14)
     while True:
-        account = draw_account(rng)
+        account = draw_account(rng, rng.choice(clients))
         if has_second_account and not second_account.add_mirror(account):
             continue
         right = draw_runbook(rng, account)
@@ -104,7 +145,8 @@ def scenario(case: Case) -> str:
     if runbook.fails_over:
         fields["recovery_cluster"] = {"nodes": account.nodes}
     if account.has_app:
-        command = f"exec {python('app')}"
+        program = f"../{go_app.BINARY}" if account.clients == "Go" else python("app")
+        command = f"exec {program}"
         fields["app"] = [{"name": "app", "command": command, "within": "15s"}]
     if declared := [s for s in account.streams if not s.is_created_by_app]:
         fields["stream"] = [declare_stream(account, stream) for stream in declared]
@@ -134,18 +176,30 @@ def declare_stream(account: Account, stream: Stream) -> Json:
     if stream.kind == "objects":
         return {**fields, "objects": True}
     if stream.kind == "mirror":
-        return {**fields, "mirror": config["mirror"]["name"]}
+        return {**fields, "mirror": config["mirror"]["name"], "config": stream.limits}
     fields.update(subjects=config.pop("subjects"), config=config)
     if stream.keys:
         fields["keys"] = stream.keys
     readers = "external_consumers" if account.has_app else "consumers"
     for consumer in stream.consumers:
-        if consumer.mode != "ordered" and not consumer.is_created_by_app:
+        if consumer.is_durable and not consumer.is_created_by_app:
             key = "idle_consumers" if consumer.mode == "idle" else readers
             fields.setdefault(key, []).append(
                 {"name": consumer.name, **consumer.config}
             )
     return fields
+
+
+def outage_steps(runbook: Runbook) -> list[Json]:
+    delay = {"run": f"{LONG_OUTAGE_SECONDS}s"}
+    result: list[Json] = [{"kill_all": {"wipe": True}}]
+    if runbook.outage == "down":
+        result.append(delay)
+    result.append({"fail_over": {}} if runbook.fails_over else {"start_all": {}})
+    result.append({"wait_ready": {}})
+    if runbook.outage == "empty":
+        result.append(delay)
+    return result
 
 
 def steps(account: Account, runbook: Runbook) -> list[Json]:
@@ -186,17 +240,17 @@ def steps(account: Account, runbook: Runbook) -> list[Json]:
         only = {"only": "publishers"} if pauses_consumers else {}
         result.append({"stop_app": APP} if account.has_app else {"stop_workload": only})
         result.append(witness("stopped"))
-    result.append({"kill_all": {"wipe": True}})
-    result.append({"fail_over": {}} if runbook.fails_over else {"start_all": {}})
-    result += [{"wait_ready": {}}, script("restore", restores="nightly")]
+    result += outage_steps(runbook)
+    result.append(script("restore", restores="nightly"))
     result.append(witness("after"))
     if runbook.stops_clients:
         result.append({"start_app": APP} if account.has_app else {"start_workload": {}})
+    elif runbook.restarts_app:
+        result += [{"run": RECONNECT_TIME}, {"stop_app": APP}, {"start_app": APP}]
+    elif account.clients == "Go":
+        result.append({"run": RECONNECT_TIME})
     result.append({"run": f"{int(runbook.final_seconds * 1000)}ms"})
-    if (
-        any(s.keeps_everything and s.consumers for s in account.streams)
-        and account.has_app
-    ):
+    if account.has_app and any(stream.consumers for stream in account.streams):
         result.append(witness("end"))
     return (
         result + for_each("objects", "read_objects") + for_each("bucket", "read_bucket")

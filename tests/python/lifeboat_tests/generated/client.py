@@ -18,6 +18,7 @@ Json = dict[str, Any]
 SECOND_ACCOUNT = "STATS"
 # The only stream of that account.
 FAR_MIRROR = "COPYFAR"
+PAUSE_END = "2999-01-01T00:00:00Z"
 NOT_FOUND = 404
 NO_RESPONDERS = b'{"error": {"code": 503}}'
 

@@ -14,7 +14,10 @@ from lifeboat_tests.generated.runbook import (
     BACKUP,
     RESTORE,
     SAVE_CONFIG,
+    Outage,
     Runbook,
+    back_up_paused,
+    can_keep_clients,
     can_omit_consumers,
     select,
 )
@@ -22,6 +25,9 @@ from lifeboat_tests.generated.runbook import (
 RECOVERY_SECONDS = 4
 # The margin exceeds the error of the measured recovery time, which is a second.
 DELAY = [f"sleep {RECOVERY_SECONDS + 2}", "witness late"]
+# nats.go looks for activity every 10 s, and replaces an ordered consumer that had none.
+# That takes up to two periods after a fault, and one after a long outage.
+GO_RESET_SECONDS = {"short": 22, "down": 13, "empty": 13}
 EARLIER_RESTORE = "lifeboat restore account earlier-backup"
 UNLIMITED = {"max_msgs": -1, "max_bytes": -1, "max_age": 0, "max_msgs_per_subject": -1}
 
@@ -40,7 +46,7 @@ class Mistakes:
             if not s.is_quiet and (account.has_backlog or not s.is_queue)
         ]
         self.durables = [
-            (s, c) for s in self.originals for c in s.consumers if c.mode != "ordered"
+            (s, c) for s in self.originals for c in s.consumers if c.is_durable
         ]
         # Only these can deliver all of their earlier messages again.
         self.readers = [
@@ -66,7 +72,8 @@ class Mistakes:
         line = shlex.join(["tool", words[0], stream.name, *words[1:]])
         wrong = replace(self.right, variant=variant, target=stream.name)
         # Clients would change positions and sequences while the tool runs.
-        stops_clients = wrong.stops_clients or not words[0].startswith("update")
+        is_setting = words[0].startswith(("update", "pause", "resume"))
+        stops_clients = wrong.stops_clients or not is_setting
         restore = [*wrong.restore, line]
         return replace(wrong, restore=restore, stops_clients=stops_clients)
 
@@ -74,6 +81,18 @@ class Mistakes:
         backup = [SAVE_CONFIG, f"{BACKUP} --no-consumers"]
         restore = [RESTORE, *then]
         return self.rewrite(variant, stream, restore, backup=backup, stops_clients=True)
+
+    def without_restart(self, variant: str, stream: Stream, outage: Outage) -> Runbook:
+        """Keeps the application running until it notices that its consumer is gone."""
+        return replace(
+            self.rewrite(variant, stream, [RESTORE]),
+            stops_clients=False,
+            restarts_app=False,
+            outage=outage,
+            final_seconds=GO_RESET_SECONDS[outage]
+            if self.account.clients == "Go"
+            else 5,
+        )
 
     def others(self, stream: Stream) -> str:
         return f"{RESTORE} {select('exclude', self.account, stream)}"
@@ -131,7 +150,8 @@ class Mistakes:
         for s, c in self.durables:
             if s.evicts or not (self.account.has_backlog or c.mode == "idle"):
                 continue
-            yield self.append(f"{s.kind} drained", s, "drain", c.name)
+            if not c.is_paused:
+                yield self.append(f"{s.kind} drained", s, "drain", c.name)
             if s.kind != "queue":
                 new = {"deliver_policy": "new"}
                 yield self.append(f"{s.kind} new", s, "recreate-consumer", c.name, new)
@@ -141,11 +161,9 @@ class Mistakes:
                     yield self.without_consumers("left to the application", s)
         for s in self.mirrors:
             yield self.append("mirror starts late", s, "recreate-mirror")
-        for s in [] if self.account.replaces_objects else self.originals:
+        for s in self.originals if can_keep_clients(self.account) else []:
             if s.keeps_everything and any(c.mode == "ordered" for c in s.consumers):
-                # The client needs some heartbeats to notice that its consumer is gone.
-                changes = {"stops_clients": False, "final_seconds": 5}
-                yield self.rewrite("ordered not restarted", s, [RESTORE], **changes)
+                yield self.without_restart("ordered not restarted", s, "short")
 
     def stripped(self) -> Iterator[Runbook]:
         for s in self.originals:
@@ -192,7 +210,74 @@ class Mistakes:
                 stops_clients = self.right.stops_clients
                 runbooks.append(replace(runbook, stops_clients=stops_clients))
         for runbook in runbooks:
-            yield replace(runbook, recovery_seconds=RECOVERY_SECONDS)
+            yield replace(runbook, recovery_seconds=RECOVERY_SECONDS, outage="short")
+
+    def unarchived(self) -> Iterator[Runbook]:
+        for archive in (mirror for mirror in self.mirrors if mirror.is_archive):
+            backup = [SAVE_CONFIG, f"{BACKUP} --exclude {archive.name}"]
+            others = f"{RESTORE} --exclude {archive.name}"
+            yield self.rewrite(
+                "not saved", archive, [RESTORE, APPLY_CONFIG], backup=backup
+            )
+            yield self.rewrite("from definitions", archive, [others, APPLY_CONFIG])
+            yield self.append("created again", archive, "recreate")
+            if archive.is_created_by_app:
+                yield self.rewrite("left to the application", archive, [others])
+
+    def refiltered(self) -> Iterator[Runbook]:
+        for stream, consumer in self.durables:
+            other = f"{stream.name.lower()}.1"
+            filters = (
+                {"changed": other, "removed": ""}
+                if consumer.filter
+                else {"added": other}
+            )
+            for variant, subject in filters.items():
+                change = {"filter_subject": subject}
+                yield self.append(
+                    variant, stream, "update-consumer", consumer.name, change
+                )
+
+    def paused(self) -> Iterator[Runbook]:
+        for stream, consumer in self.durables:
+            if not consumer.is_paused:
+                yield self.append(
+                    "left paused", stream, "pause-consumer", consumer.name
+                )
+                backup = back_up_paused(stream, consumer)
+                yield self.rewrite("saved paused", stream, [RESTORE], backup=backup)
+
+    def resumed(self) -> Iterator[Runbook]:
+        for stream, consumer in self.durables:
+            if consumer.is_paused:
+                yield self.append("too early", stream, "resume-consumer", consumer.name)
+
+    def unsubscribed(self) -> Iterator[Runbook]:
+        """Restarts the application, whose library deletes the restored durable."""
+        if not can_keep_clients(self.account):
+            return
+        for stream, consumer in self.durables:
+            if not self.account.deletes_at_shutdown(consumer):
+                continue
+            policy = consumer.config.get("deliver_policy", "all")
+            repeats = stream.keeps_everything and policy == "all"
+            can_skip = stream.keeps_everything or stream.kind == "interest"
+            if repeats or (can_skip and self.account.has_backlog):
+                runbook = self.rewrite(f"{stream.kind} {policy}", stream, [RESTORE])
+                yield replace(runbook, stops_clients=False, restarts_app=True)
+
+    def unwatched(self) -> Iterator[Runbook]:
+        """Does not restart an application that has a watcher."""
+        if not can_keep_clients(self.account):
+            return
+        for bucket in self.originals:
+            is_watched = any(c.mode == "watcher" for c in bucket.consumers)
+            # Without cold keys, later updates replace all that a watcher has skipped.
+            if is_watched and bucket.has_cold_keys:
+                yield self.without_restart("watcher skips", bucket, "short")
+                yield self.without_restart("watcher returns late", bucket, "down")
+                # nats.go gives up if the bucket is missing when it replaces the consumer.
+                yield self.without_restart("watcher ends", bucket, "empty")
 
 
 KINDS: dict[str, Callable[[Mistakes], Iterator[Runbook]]] = {
@@ -203,4 +288,12 @@ KINDS: dict[str, Callable[[Mistakes], Iterator[Runbook]]] = {
     "stripped": Mistakes.stripped,
     "less-replicated": Mistakes.less_replicated,
     "late": Mistakes.late,
+    "unarchived": Mistakes.unarchived,
+    "refiltered": Mistakes.refiltered,
+    "paused": Mistakes.paused,
+    "resumed": Mistakes.resumed,
+    "unsubscribed": Mistakes.unsubscribed,
+    "unwatched": Mistakes.unwatched,
 }
+# These mistakes need the Go application.
+GO_KINDS = ["unsubscribed", "unwatched"]

@@ -19,9 +19,11 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 
-from lifeboat_tests.generated.case import draw_case, write_case
+from lifeboat_tests.generated import go_app
+from lifeboat_tests.generated.case import draw_case, uses_go, write_case
 from lifeboat_tests.generated.effects import Effects
 from lifeboat_tests.generated.mistakes import KINDS
+from lifeboat_tests.generated.records import Records
 from lifeboat_tests.paths import find_lifeboat
 
 PASS, FAIL, INCONCLUSIVE = 0, 10, 11
@@ -91,8 +93,8 @@ def run_case(lifeboat: str, seed: int, number: int, out: Path) -> Outcome:
     began = time.monotonic()
     code = drill(lifeboat, directory, number)
     seconds, kind = time.monotonic() - began, case.runbook.kind
-    records = Effects(case, directory)
-    effects = records.find() if records.is_complete else []
+    records = Records(directory)
+    effects = Effects(case, records).find() if records.is_complete else []
     if code == INCONCLUSIVE or (records.is_complete and code in (PASS, FAIL)):
         verdict = decide(kind == "right", code, bool(effects))
     else:
@@ -157,6 +159,8 @@ def main() -> int:
     outcomes = []
     with tempfile.TemporaryDirectory() as temporary:
         out = options.out or Path(temporary)
+        if any(map(uses_go, numbers)):
+            go_app.build(out)
         with ThreadPoolExecutor(options.jobs) as pool:
             for outcome in pool.map(
                 lambda n: run_case(lifeboat, seed, n, out), numbers

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 from dataclasses import replace
 
-from lifeboat_tests.generated.account import Account, Stream
+from lifeboat_tests.generated.account import Account, make_copy
 from lifeboat_tests.generated.client import FAR_MIRROR, SECOND_ACCOUNT
 from lifeboat_tests.generated.runbook import BACKUP, RESTORE, Runbook
 
@@ -19,8 +19,9 @@ def add_mirror(account: Account) -> bool:
     logs = [stream for stream in account.streams if stream.keeps_everything]
     if account.has_app or not logs:
         return False
-    config = {"mirror": {"name": logs[0].name}, "num_replicas": account.nodes}
-    account.streams.append(Stream(FAR_MIRROR, "mirror", config))
+    mirror = make_copy(FAR_MIRROR, logs[0])
+    mirror.config["num_replicas"] = account.nodes
+    account.streams.append(mirror)
     return True
 
 

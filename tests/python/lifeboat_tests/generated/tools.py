@@ -7,7 +7,13 @@ import json
 import sys
 import time
 
-from lifeboat_tests.generated.client import FAR_MIRROR, Client, Json, connect_second
+from lifeboat_tests.generated.client import (
+    FAR_MIRROR,
+    PAUSE_END,
+    Client,
+    Json,
+    connect_second,
+)
 
 
 class Tools:
@@ -46,8 +52,14 @@ class Tools:
         self.client.receive()
 
     def pause(self, name: str, seconds: str) -> None:
-        self.request("CONSUMER.PAUSE", name, pause_until="2999-01-01T00:00:00Z")
+        self.pause_consumer(name)
         time.sleep(int(seconds))
+        self.resume_consumer(name)
+
+    def pause_consumer(self, name: str) -> None:
+        self.request("CONSUMER.PAUSE", name, pause_until=PAUSE_END)
+
+    def resume_consumer(self, name: str) -> None:
         self.request("CONSUMER.PAUSE", name)
 
     def update_stream(self, change: str) -> None:

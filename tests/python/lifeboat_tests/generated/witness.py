@@ -18,7 +18,8 @@ def main(moment: str) -> None:
     for client, name in listed:
         info = streams[name] = client.request(f"STREAM.INFO.{name}")
         info["consumers"] = client.read_consumers(name)
-        if moment in ("before", "after", "end") and "mirror" not in info["config"]:
+        # A mirror named COPY has only messages that its upstream has too.
+        if moment in ("before", "after", "end") and not name.startswith("COPY"):
             info["messages"] = [
                 [m.sequence, m.subject, zlib.crc32(m.payload), m.headers]
                 for m in client.read_messages(info)
