@@ -115,10 +115,16 @@ impl<'c, 'a> ConsumerRequests<'c, 'a> {
         let earlier = self.begin_change()?;
         let requested = changed(earlier.requested, changes)?;
         let update = || async {
-            let config = self
-                .connection
+            self.connection
                 .put_consumer(stream, self.name, &requested, false)
                 .await?;
+            // After a restart, a single server responds to the first update with the former configuration.
+            let config = self
+                .connection
+                .consumer(stream, self.name)
+                .info()
+                .await?
+                .config;
             Ok((
                 config,
                 self.connection.stream_info(stream).await?.state.last_seq,
@@ -137,6 +143,7 @@ impl<'c, 'a> ConsumerRequests<'c, 'a> {
             last_sequence: updated_at,
         });
         let (config, _) = updated.map_err(failed)?;
+        let config = changed(config, changes)?;
         self.set_intent(ConsumerIntent {
             requested,
             config,
