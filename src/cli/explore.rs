@@ -62,7 +62,7 @@ pub(crate) struct DrillExplore {
     ///
     /// With `strict`, a majority of the replicas keeps its disks, so that every lost message is a defect. With
     /// `beyond-quorum`, any disk can be lost: the remaining replicas still have to agree at the end. With `no-faults`,
-    /// the drills only publish, delete, scale, restore and upgrade.
+    /// the drills only publish, filter, delete, scale, restore and upgrade.
     #[arg(long, default_value = "strict", value_parser = ["strict", "beyond-quorum", "no-faults"])]
     pub mode: String,
     /// Seed of all random drills [default: random]

@@ -17,7 +17,7 @@ const STEP_COUNTS: std::ops::RangeInclusive<usize> = 6..=14;
 /// The same for a drill of subjects, whose steps take milliseconds.
 const SUBJECT_STEP_COUNTS: std::ops::RangeInclusive<usize> = 10..=20;
 /// The steps of a drill of subjects, and their weights.
-const SUBJECT_STEPS: [(&str, usize); 13] = [
+const SUBJECT_STEPS: [(&str, usize); 14] = [
     ("publish", 12),
     ("create_consumer", 7),
     ("update_consumer", 2),
@@ -30,6 +30,7 @@ const SUBJECT_STEPS: [(&str, usize); 13] = [
     ("start_workload", 1),
     ("step_down", 4),
     ("stop", 1),
+    ("kill", 1),
     ("start", 12),
 ];
 

@@ -11,6 +11,8 @@ const SUBJECT_TOKENS: [&str; 5] = ["a", "a", "b", "*", "*"];
 /// Only the workload publishes to `z`, if it runs.
 const FILTER_TOKENS: [&str; 9] = ["a", "a", "a", "b", "b", "c", "*", "*", "z"];
 const MAX_CONSUMERS: usize = 6;
+/// A consumer with the policy `last_per_subject` needs a filter, so an update does not remove it.
+const EVERYTHING: &str = r#"filter_subject = ">""#;
 
 #[derive(Debug)]
 struct PlannedConsumer {
@@ -96,7 +98,7 @@ impl SubjectPlan {
             .filter(|(other, _)| self.is_work_queue && *other != index);
         let taken = Vec::from_iter(others.flat_map(|(_, other)| other.filters.iter().cloned()));
         let filters = match self.random.choice([0, 1, 1, 2, 2, 3, 5])? {
-            0 if !self.is_work_queue => return Some(String::from(r#"filter_subject = """#)),
+            0 if !self.is_work_queue => return Some(EVERYTHING.to_owned()),
             most => self.filters(most.max(1), &taken),
         };
         self.consumers[index].filters.extend_from_slice(&filters);
@@ -121,7 +123,10 @@ impl SubjectPlan {
             self.consumers.pop();
             return None;
         };
-        if !self.is_work_queue {
+        if fields == EVERYTHING {
+            // The server has other code for a consumer without any filter.
+            fields = String::from(r#"filter_subject = """#);
+        } else if !self.is_work_queue {
             fields += self.choose(&[
                 "",
                 "",
