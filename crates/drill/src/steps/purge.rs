@@ -66,6 +66,7 @@ impl Action for Purge {
             true => None,
             false => Some(record_copies(context, &connection, stream, keep).await?),
         };
+        let oldest_kept = find_oldest_kept(&connection, stream, keep).await?;
         let purge = async {
             match below {
                 Some(below) => connection.purge_below(stream, below).await?,
@@ -82,9 +83,11 @@ impl Action for Purge {
             failed(error)
         })?;
         let after = after.state;
+        // Without new messages, it is known which ones had to stay. The purge does not explain their absence.
+        let oldest_kept = oldest_kept.filter(|_| after.last_seq == before.last_seq);
         context.record(Event::StreamPurged {
             stream: stream.clone(),
-            below: after.first_seq,
+            below: after.first_seq.min(oldest_kept.unwrap_or(u64::MAX)),
         });
         // The reported first sequence is checked against the request. With gaps, the kept messages begin earlier.
         let kept = keep.min(before.messages);
@@ -155,6 +158,23 @@ impl Purge {
         }
         response.map_err(failed)
     }
+}
+
+/// Returns the sequence of the oldest message that a purge would have to keep now.
+async fn find_oldest_kept(
+    connection: &Connection,
+    stream: &str,
+    keep: u64,
+) -> Outcome<Option<u64>> {
+    if keep == 0 {
+        return Ok(None);
+    }
+    let stored = connection.stored_sequences(stream).await.map_err(not_run)?;
+    let purged = stored
+        .iter()
+        .count()
+        .saturating_sub(keep.try_into().unwrap_or(usize::MAX));
+    Ok(stored.iter().nth(purged))
 }
 
 /// Records the messages that a purge removes from a stream with sources. Returns the first sequence that it keeps.
