@@ -46,6 +46,9 @@ pub(super) fn draw_subject_settings(random: &mut Rng, plan: &mut SubjectPlan) ->
     if let Some(limit) = limit.filter(|_| random.u8(..3) == 0) {
         add(Table::Config, limit);
     }
+    if random.u8(..6) == 0 {
+        add(Table::Config, "first_seq = 10");
+    }
     // A small limit of the size gives blocks of 32 kB, so that few messages fill several.
     match random.bool() {
         true => add(Table::Config, "max_bytes = 120_000"),

@@ -13,8 +13,9 @@ use crate::checker::{FindingKind, RunRecord};
 use crate::drill::{DrillError, SkipRule, run_skipping_steps};
 use crate::environment::{ArtifactsError, DrillSettings, Silent};
 use crate::model::{Safety, TestResult};
-use crate::scenario::Source;
+use crate::scenario::{Scenario, Source};
 use crate::scheduler::{Permit, ResourceCost, ResourcePool};
+use crate::steps::STEPS;
 
 /// Findings that also count if any disk can be lost: the remaining replicas agree, and servers do not panic or hang.
 const ALWAYS_DEFECTS: [FindingKind; 5] = [
@@ -25,9 +26,9 @@ const ALWAYS_DEFECTS: [FindingKind; 5] = [
     FindingKind::ServerHung,
 ];
 
-/// Findings that prove nothing here: a step had no effect in time, or a mirror waits before it continues. Servers wait up
+/// Findings that usually prove nothing: a step had no effect in time, or a mirror waits before it continues. Servers wait up
 /// to two minutes then.
-const NEVER_DEFECTS: [FindingKind; 2] = [FindingKind::StepFailed, FindingKind::MirrorBehind];
+const TIMEOUTS: [FindingKind; 2] = [FindingKind::StepFailed, FindingKind::MirrorBehind];
 
 /// Findings of a run that ended before its last step.
 const UNFINISHED: [FindingKind; 2] = [FindingKind::StepFailed, FindingKind::NotRun];
@@ -62,7 +63,7 @@ impl Trial {
         let reason = findings().find(|finding| UNFINISHED.contains(&finding.kind));
         let reason = reason.or_else(|| {
             findings().find(|finding| {
-                finding.result == TestResult::Inconclusive || NEVER_DEFECTS.contains(&finding.kind)
+                finding.result == TestResult::Inconclusive || TIMEOUTS.contains(&finding.kind)
             })
         });
         reason.map(|finding| finding.text.as_str())
@@ -140,7 +141,7 @@ impl TrialRunner {
         let run = run_skipping_steps(source, &settings, listener, rules);
         let (record, skipped) = run.await?;
         Ok(Trial {
-            defects: defects(&record, self.mode),
+            defects: defects(&record, &source.scenario, self.mode),
             artifacts,
             record,
             skipped,
@@ -153,7 +154,7 @@ fn source(schedule: &Schedule) -> Result<Source, DrillError> {
 }
 
 /// Returns the findings that show a defect of the server.
-fn defects(record: &RunRecord, mode: Mode) -> BTreeSet<FindingKind> {
+fn defects(record: &RunRecord, scenario: &Scenario, mode: Mode) -> BTreeSet<FindingKind> {
     if record.result() != TestResult::Fail {
         return BTreeSet::new();
     }
@@ -162,10 +163,19 @@ fn defects(record: &RunRecord, mode: Mode) -> BTreeSet<FindingKind> {
     let mut findings = record.report.findings.iter();
     let is_finished = !findings.any(|finding| UNFINISHED.contains(&finding.kind));
     defects.retain(|kind| {
-        !NEVER_DEFECTS.contains(kind) && (is_finished || kind.safety() != Safety::No)
+        let can_prove = !TIMEOUTS.contains(kind)
+            || (*kind == FindingKind::MirrorBehind && is_undisturbed(scenario));
+        can_prove && (is_finished || kind.safety() != Safety::No)
     });
     if mode == Mode::BeyondQuorum {
         defects.retain(|kind| ALWAYS_DEFECTS.contains(kind));
     }
     defects
+}
+
+/// Whether one server runs all the time, so that a mirror has no reason to wait.
+fn is_undisturbed(scenario: &Scenario) -> bool {
+    let disturbs =
+        |name| name == "upgrade" || STEPS.iter().any(|kind| kind.name == name && kind.is_fault);
+    scenario.setup.cluster.nodes == 1 && !scenario.steps.iter().any(|step| disturbs(step.name()))
 }

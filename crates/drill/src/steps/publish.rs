@@ -175,6 +175,7 @@ fn draw_with_subject(plan: &mut ClusterPlan) -> Option<String> {
         "messages = 30",
         "messages = 100",
         "messages = 4, compare_and_set = true",
+        r#"messages = 2, headers = { Nats-Expected-Stream = "ORDERS" }"#,
     ];
     if subjects.allows_rollups {
         kinds.extend([
