@@ -140,7 +140,9 @@ impl Drills<'_> {
         Some(self.file(&Drill {
             name: "lost-node",
             guarantee: "replica-repair",
-            about: "A node is lost with its disk. A spare node takes over its replicas, and no message is lost.", nodes: nodes + usize::from(self.capacity().is_tight()), server: None,
+            about: "A node is lost with its disk. A spare node takes over its replicas, and no message is lost.",
+            nodes: nodes + usize::from(self.capacity().is_tight()),
+            server: None,
             placement,
             steps: vec![run(), lose("n2"), remove_peer(), wait_for(stream), run()],
             lost: "nothing",
@@ -163,7 +165,9 @@ impl Drills<'_> {
         Some(self.file(&Drill {
             name: "lost-single-replica",
             guarantee: "restore-r1",
-            about: "A node with streams that have one replica is lost. They are restored from the backup.", nodes: nodes + usize::from(self.capacity().is_tight()), server: None,
+            about: "A node with streams that have one replica is lost. They are restored from the backup.",
+            nodes: nodes + usize::from(self.capacity().is_tight()),
+            server: None,
             placement,
             steps,
             lost: "after-backup",

@@ -299,6 +299,40 @@ fn a_scenario_and_a_matrix_of_format_2_keep_their_known_failure() {
 }
 
 #[test]
+fn a_history_of_format_4_is_checked_again_with_its_filters() {
+    let html = report(&Lifeboat::new(), &sample("format-3", "drill"));
+    assert!(html.contains("outside its filters"));
+    assert!(!html.contains("in result.json, but"));
+}
+
+#[test]
+fn an_exploration_of_format_3_opens() {
+    let html = report(&Lifeboat::new(), &sample("format-3", "exploration"));
+    assert!(html.contains("Random drills"));
+}
+
+#[test]
+fn a_track_record_of_format_3_keeps_the_release_of_each_run() {
+    let lifeboat = Lifeboat::new();
+    let record = copy(&lifeboat, "format-3", "track-record.json");
+    let older = sample("result-3", "matrix");
+    let merge = [
+        "maintain",
+        "merge",
+        older.to_str().unwrap(),
+        "--record",
+        "track-record.json",
+    ];
+    let _failed = lifeboat.call(&merge).expect_code(10);
+    let record: Value = serde_json::from_str(&read(&record)).unwrap();
+    let rows = record["rows"].as_array().unwrap().iter();
+    let releases = rows.map(|row| &row["cells"]["2.15.1"]["history"][0]["lifeboat"]);
+    let mut versions = Vec::from_iter(releases.map(|release| &release.as_str().unwrap()[..5]));
+    versions.sort_unstable();
+    assert_eq!(versions, ["0.1.1", "0.1.2"]);
+}
+
+#[test]
 fn matrix_lines_of_formats_2_and_3_are_merged() {
     let [older, newer] = ["format-2", "result-3"].map(|name| sample(name, "matrix"));
     let (older, newer) = (older.to_str().unwrap(), newer.to_str().unwrap());
@@ -594,28 +628,28 @@ fn recorded_runs_are_not_repeated(#[case] release: &str, #[case] scenario: &str)
 }
 
 #[rstest]
-#[case::scenario("newer.toml", "format = 3\nsteps = 1", "drill check newer.toml")]
-#[case::scenario_of_a_lab("newer.toml", "format = 3", "lab up --scenario newer.toml")]
+#[case::scenario("newer.toml", "format = 4\nsteps = 1", "drill check newer.toml")]
+#[case::scenario_of_a_lab("newer.toml", "format = 4", "lab up --scenario newer.toml")]
 #[case::history(
     "history.jsonl",
-    "{\"format\":4,\"at_us\":1,\"event\":\"ready\"}\n",
+    "{\"format\":5,\"at_us\":1,\"event\":\"ready\"}\n",
     "report ."
 )]
 #[case::result("result.json", "{\"format\":4}", "report .")]
 #[case::restore_test("restore-test.json", "{\"format\":3}", "report .")]
-#[case::matrix("matrix.json", "{\"format\":3,\"servers\":[],\"rows\":[]}", "report .")]
-#[case::earlier_matrix("matrix.json", "{\"format\":3}", "maintain merge . --against .")]
+#[case::matrix("matrix.json", "{\"format\":4,\"servers\":[],\"rows\":[]}", "report .")]
+#[case::earlier_matrix("matrix.json", "{\"format\":4}", "maintain merge . --against .")]
 #[case::record(
     "record.json",
-    "{\"format\":3}",
+    "{\"format\":4}",
     "maintain merge . --record record.json"
 )]
 #[case::runs("results.jsonl", "{\"format\":4}\n", "maintain merge .")]
 #[case::reported_runs("results.jsonl", "{\"format\":4}\n", "report .")]
-#[case::exploration("exploration.json", "{\"format\":3}", "report .")]
+#[case::exploration("exploration.json", "{\"format\":4}", "report .")]
 #[case::continued_exploration(
     "exploration.json",
-    "{\"format\":3}",
+    "{\"format\":4}",
     "drill explore --out . --drills 1"
 )]
 fn a_newer_format_is_unsupported(#[case] file: &str, #[case] content: &str, #[case] command: &str) {
@@ -624,8 +658,9 @@ fn a_newer_format_is_unsupported(#[case] file: &str, #[case] content: &str, #[ca
     let called = lifeboat.call(&command.split(' ').collect::<Vec<_>>());
     let error = called.expect_code(16).stderr;
     let format = match file {
-        "history.jsonl" | "result.json" | "results.jsonl" => 4,
-        _ => 3,
+        "history.jsonl" => 5,
+        "restore-test.json" => 3,
+        _ => 4,
     };
     let unsupported = format!("unsupported format {format}");
     for text in [file, &unsupported, "upgrade Lifeboat"] {

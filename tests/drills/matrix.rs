@@ -159,6 +159,7 @@ fn only_runs_that_a_track_record_lacks_are_added() {
     let added = add(&["--out", "second", "--repeat", "2"]);
     assert!(added.contains("1 run of 1 drill on 1 version"), "{added}");
     assert_eq!(recorded(), cell(2));
+    assert_eq!(record().matches(r#""lifeboat":"#).count(), 2);
     let unchanged = record();
     let complete = add(&["--out", "third", "--repeat", "2"]);
     assert!(complete.contains("nothing to run"), "{complete}");

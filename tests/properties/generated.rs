@@ -4,12 +4,6 @@ use crate::support::{run_python, run_python_with};
 
 #[test]
 #[ignore = "slow"]
-fn drills_judge_generated_recoveries() {
-    run_python("generated.recoveries --seed 1 --cases 6 --jobs 1");
-}
-
-#[test]
-#[ignore = "slow"]
 fn generated_lives_are_restored_to_states_that_they_had() {
     run_python("generated.lives --seed 1 --cases 20 --jobs 1");
 }
@@ -35,6 +29,22 @@ fn a_replacement_leaves_a_whole_stream_whichever_request_is_rejected() {
 #[ignore = "slow"]
 fn a_cluster_without_a_stream_left_for_a_probe_keeps_its_streams() {
     run_python("generated.full_accounts --seed 3 --only 76");
+}
+
+mod needs_go {
+    use super::run_python;
+
+    #[test]
+    #[ignore = "slow"]
+    fn drills_judge_generated_recoveries() {
+        run_python("generated.recoveries --seed 1 --cases 6 --jobs 1");
+    }
+
+    #[test]
+    #[ignore = "slow"]
+    fn watchers_that_skip_or_end_fail_and_restarted_ones_pass() {
+        run_python("generated.recoveries --seed 1 --only 9 33 36 58 --jobs 4");
+    }
 }
 
 mod needs_s3 {

@@ -48,6 +48,16 @@ impl Run {
         self.expect(is_found, &format!("the cause `{cause}`"))
     }
 
+    /// The first finding has this text right after the name of its part.
+    pub(super) fn begins_with(&self, cause: &str) -> &Self {
+        let first = self
+            .findings
+            .first()
+            .and_then(|finding| finding.text.split_once(": "));
+        let is_first = first.is_some_and(|(_, text)| text.starts_with(cause));
+        self.expect(is_first, &format!("`{cause}` first"))
+    }
+
     /// Like [`Self::because`], and nothing else was wrong or unchecked.
     pub(super) fn only_because(&self, cause: &str) -> &Self {
         let findings = self.findings.iter();

@@ -110,3 +110,22 @@ table! {
         shop(BUSY, GARBLING, "").steps(&[WORK, WORK])
         => is_inconclusive().because("could not be followed");
 }
+
+const DELETES_AN_OBJECT: &str = "import asyncio, os, nats
+async def main():
+    client = await nats.connect(os.environ['NATS_URL'])
+    bucket = await client.jetstream().object_store('files')
+    await bucket.put('draft', b'x')
+    await bucket.delete('draft')
+asyncio.run(main())
+";
+
+table! {
+    object_that_nats_py_has_deleted_is_not_read:
+        Case::new(&format!("{BUSY}\nstream = [{{ name = 'OBJ_files', objects = true }}]"))
+            .file("delete.py", DELETES_AN_OBJECT)
+            .step("put_objects = { bucket = 'files', objects = 3, size = '1KiB' }")
+            .exec("python3 delete.py")
+            .step("read_objects = { bucket = 'files', within = '10s' }")
+        => passes();
+}

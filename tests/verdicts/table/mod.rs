@@ -2,8 +2,10 @@
 
 mod accounts;
 mod applications;
+mod causes;
 mod hidden_losses;
 mod outside_changes;
 mod repeated_restores;
 mod runbooks;
 mod stores;
+mod subjects;

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::draft::{Draft, Part};
+use super::draft::{Draft, DraftFinding, Part};
 use super::finding::FindingKind;
 use super::state::{Consumer, Fate, Model, StreamCheck, stricter_setting};
 use crate::history::{Lookup, OBSERVED};
@@ -10,12 +10,11 @@ use crate::model::TestResult;
 use lifeboat_archive::model::Retention;
 
 /// What a stream shows after it has lost messages.
-const LOSSES: [FindingKind; 6] = [
+const LOSSES: [FindingKind; 5] = [
     FindingKind::LostPrefix,
     FindingKind::LostMiddle,
     FindingKind::LostSuffix,
     FindingKind::AppLost,
-    FindingKind::ReplicaCount,
     FindingKind::SequenceReused,
 ];
 /// What a consumer shows after it has lost its position.
@@ -43,29 +42,64 @@ enum Cause<'a> {
     WatcherContinued,
 }
 
+impl Cause<'_> {
+    /// Whether a finding can follow from this cause in a part.
+    fn explains(&self, part: &Part, finding: &DraftFinding) -> bool {
+        match self {
+            Self::NotSaved { stream } | Self::NotRestored { stream } => finding
+                .parts
+                .iter()
+                .any(|affected| affected.stream() == Some(stream)),
+            Self::Purged { .. } | Self::Limited { .. } | Self::InMemory { .. } => {
+                LOSSES.contains(&finding.kind) && finding.parts.contains(part)
+            }
+            Self::ConsumerRecreated | Self::WatcherContinued => {
+                JUMPS.contains(&finding.kind) && finding.parts.contains(part)
+            }
+        }
+    }
+}
+
 impl fmt::Display for Cause<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-Self::NotSaved { stream } => write!(f, "{stream} is not in the backup. Add it to the backup and to the restore"),
-Self::NotRestored { stream } => write!(f, "the runbook did not restore {stream}. Add it to the restore, and replace the stream if a client has created it again"),
-Self::Purged { stream, step } => write!(f, "step {step} purged or deleted messages of {stream}. Remove that command from the runbook"),
-Self::Limited { stream, setting } => write!(f, "{stream} has a stricter {setting} than intended. Let the runbook keep the original setting"),
-Self::InMemory { stream } => write!(f, "{stream} is now stored in memory, which a restart clears. Let the runbook keep file storage"),
-Self::ConsumerRecreated => f.write_str("the application deleted the consumer and created it again. Keep it across restarts; in nats.go, subscribe with `Bind`, so that `Unsubscribe` and `Drain` do not delete it"),
-Self::WatcherContinued => f.write_str("a watcher continued at its position from before the restore. Restart the application after a restore"),
-}
+            Self::NotSaved { stream } => write!(
+                f,
+                "{stream} is not in the backup. Add it to the backup and to the restore"
+            ),
+            Self::NotRestored { stream } => write!(
+                f,
+                "the runbook did not restore {stream}. Add it to the restore, and replace the stream if a client has created it again"
+            ),
+            Self::Purged { stream, step } => write!(
+                f,
+                "step {step} purged or deleted messages of {stream}. Remove that command from the runbook"
+            ),
+            Self::Limited { stream, setting } => write!(
+                f,
+                "{stream} has a stricter {setting} than intended. Let the runbook keep the original setting"
+            ),
+            Self::InMemory { stream } => write!(
+                f,
+                "{stream} is now stored in memory, which a restart clears. Let the runbook keep file storage"
+            ),
+            Self::ConsumerRecreated => f.write_str(
+                "the application deleted the consumer and created it again. Keep it across restarts; in nats.go, subscribe with `Bind`, so that `Unsubscribe` and `Drain` do not delete it",
+            ),
+            Self::WatcherContinued => f.write_str(
+                "a watcher continued at its position from before the restore. Restart the application after a restore",
+            ),
+        }
     }
 }
 
 /// Begins the worst finding of each part with its cause, and moves it to the front. The findings have to be sorted.
 pub(super) fn put_first(model: &Model<'_>, report: &mut Draft) {
     let mut explained = 0;
-    let mut explain = |part: Part, symptoms: &[FindingKind], cause: Cause<'_>| {
+    let mut explain = |part: Part, cause: Cause<'_>| {
         let others = &mut report.findings[explained..];
         let worst = others.iter().position(|finding| {
-            finding.result == TestResult::Fail
-                && symptoms.contains(&finding.kind)
-                && finding.parts.contains(&part)
+            finding.result == TestResult::Fail && cause.explains(&part, finding)
         });
         if let Some(position) = worst {
             others[position].text = format!("{cause}. Evidence: {}", others[position].text);
@@ -76,12 +110,12 @@ pub(super) fn put_first(model: &Model<'_>, report: &mut Draft) {
     for check in model.streams() {
         let stream = check.stream.name;
         if let Some(cause) = omission(check).or_else(|| removal(check)) {
-            explain(Part::Stream(stream.to_owned()), &LOSSES, cause);
+            explain(Part::Stream(stream.to_owned()), cause);
             continue;
         }
         for consumer in check.state.consumers.values() {
             if let Some(cause) = jump(check, consumer) {
-                explain(Part::consumer(stream, consumer.name), &JUMPS, cause);
+                explain(Part::consumer(stream, consumer.name), cause);
             }
         }
     }

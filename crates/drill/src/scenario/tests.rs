@@ -71,6 +71,37 @@ fn impossible_batches_and_losses_are_explained() {
     );
 }
 
+#[rstest::rstest]
+#[case("subject = 'other'", "does not listen on `other`")]
+#[case("subject = 'orders.a.>'", "a subject without `>`")]
+#[case("headers.Nats-Msg-Id = 'x'", "use `again = true`")]
+#[case("headers.Nats-Incr = '+1'", "the checkers know only")]
+#[case("headers.'a b' = 'x'", "visible ASCII")]
+#[case(r#"headers.Note = "a\nb""#, "one line of text")]
+#[case("fails = true, again = true", "apply to ordinary messages")]
+fn impossible_messages_are_explained(#[case] fields: &str, #[case] expected: &str) {
+    expect_step_error(
+        &format!("publish = {{ stream = 'ORDERS', messages = 1, {fields} }}"),
+        expected,
+    );
+}
+
+#[rstest::rstest]
+#[case("filter = 'a'", "expected filter_subject or subject_transforms")]
+#[case("filter_subject = ['a']", "expected a subject")]
+#[case("subject_transforms = ['a']", "expected a list such as")]
+#[case(
+    "filter_subject = 'a', subject_transforms = []",
+    "remove `filter_subject`"
+)]
+fn impossible_upstreams_are_explained(#[case] fields: &str, #[case] expected: &str) {
+    expect_error(
+        "mirror = \"ORDERS\"",
+        &format!("mirror = {{ name = 'ORDERS', {fields} }}"),
+        expected,
+    );
+}
+
 #[test]
 fn defaults_are_filled_in() {
     let scenario = load(Path::new("x.toml"), SCENARIO).unwrap();

@@ -283,3 +283,20 @@ fn a_batch_is_acknowledged_without_its_end_marker() {
     assert_eq!(atomic.finish(), [stored(1, 6), stored(2, 7)]);
     assert_eq!(fast.finish(), [String::from("s.1 unknown"), stored(2, 7)]);
 }
+
+#[rstest::rstest]
+#[case(r#"{"success":true}"#, false)]
+#[case(r#"{"error":{"err_code":10059}}"#, true)]
+fn the_rejected_deletion_of_a_consumer_is_taken_back(
+    #[case] response: &str,
+    #[case] is_rejected: bool,
+) {
+    let mut wire = Wire::default();
+    wire.send("PUB $JS.API.CONSUMER.DELETE.S.c inbox 0\r\n\r\n");
+    wire.respond("inbox", response);
+    assert!(matches!(wire.events[0], AppEvent::ConsumerDeleted(_)));
+    assert_eq!(
+        matches!(wire.events.last(), Some(AppEvent::DeletionRejected(_))),
+        is_rejected
+    );
+}

@@ -1102,7 +1102,7 @@ fn a_gap_is_inconclusive_only_if_the_scenario_forbids_it() {
 }
 
 impl Run {
-    fn create(self, name: &str, deliver_policy: &str) -> Self {
+    fn create_durable(self, name: &str, deliver_policy: &str) -> Self {
         let config = json!({ "durable_name": name, "ack_policy": "explicit", "deliver_policy": deliver_policy });
         let rules =
             crate::history::ConsumerRules::with_config(config.as_object().unwrap().clone(), true);
@@ -1124,12 +1124,12 @@ fn a_durable_consumer_is_judged_across_its_lives() {
     let stored = [(1, "x"), (2, "y"), (3, "z")];
     let second_life = |policy| {
         let run = Run::start()
-            .create("c", policy)
+            .create_durable("c", policy)
             .publish(1, "x")
             .process("c", 1, "x");
         run.publish(2, "y")
             .delete("c")
-            .create("c", policy)
+            .create_durable("c", policy)
             .publish(3, "z")
     };
     let continues = second_life("all").process("c", 2, "y").process("c", 3, "z");
@@ -1147,7 +1147,12 @@ fn a_durable_consumer_is_judged_across_its_lives() {
 #[test]
 fn a_rejected_deletion_explains_no_missing_message() {
     let interest = json!({ "retention": "interest" });
-    let run = || Run::start().create("c", "all").publish(1, "x").delete("c");
+    let run = || {
+        Run::start()
+            .create_durable("c", "all")
+            .publish(1, "x")
+            .delete("c")
+    };
     assert_eq!(run().violations(&interest, &[]), "");
     let rejected = run().app(json!({ "deletion-rejected": consumer("c") }));
     assert_eq!(rejected.violations(&interest, &[]), "app-lost");

@@ -54,7 +54,9 @@ impl<'a> StreamCheck<'a> {
             ));
         }
         if let Some(messages) = described(Doubt::ReportedAbsent) {
-            out.not_checked(&format!("servers reported that it lacked {messages} before anything had removed them; finish the drill before you clean up"));
+            out.not_checked(&format!(
+                "servers reported that it lacked {messages} before anything had removed them; finish the drill before you clean up"
+            ));
         }
     }
 

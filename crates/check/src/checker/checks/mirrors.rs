@@ -219,7 +219,7 @@ impl<'a> StreamCheck<'a> {
             && self.needs_messages();
         if compared < needed && has_upstreams && names.all(keeps_messages) {
             out.not_checked(&format!(
-                "its upstreams store only {}; the drill needs at least {needed}",
+                "its upstreams store only {}; the drill needs at least {needed} (`min_acknowledged` in [expect])",
                 count(compared, ACKED)
             ));
         }

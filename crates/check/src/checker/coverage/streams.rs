@@ -101,10 +101,15 @@ fn recovery_gaps(check: StreamCheck<'_>) -> impl Iterator<Item = String> {
 fn archive_gap(check: StreamCheck<'_>) -> Option<String> {
     let mut upstreams = check.upstreams().filter(|_| check.is_left_out_of_restore());
     upstreams.find_map(|upstream| {
-let setting = stricter_setting(&upstream.stream_rules.retention, &check.stream_rules.retention)?;
-let (name, upstream) = (check.stream.name, upstream.stream.name);
-Some(format!("the messages that only {name} keeps, because the runbook has created it again, and {upstream} removes messages by {setting}; restore {name} from a backup"))
-})
+        let setting = stricter_setting(
+            &upstream.stream_rules.retention,
+            &check.stream_rules.retention,
+        )?;
+        let (name, upstream) = (check.stream.name, upstream.stream.name);
+        Some(format!(
+            "the messages that only {name} keeps, because the runbook has created it again, and {upstream} removes messages by {setting}; restore {name} from a backup"
+        ))
+    })
 }
 
 /// Describes what was compared of a stream. `foreign` is the number of its other messages, if it has copies of upstreams.

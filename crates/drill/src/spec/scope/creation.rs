@@ -25,17 +25,19 @@ impl Scope {
             return Ok(());
         };
         match existed {
-Some(true) => Err(name.error(format!("an earlier step creates or changes `{name}`; use `update_consumer`, or delete it first"))),
-Some(false) => spec.change_consumer(name, config),
-None => {
-if !spec.all_consumers().any(|known| *known == **name) {
-name.check_name("consumer name")?;
-spec.add_reader(name);
-}
-spec.later_consumers.push((**name).clone());
-spec.configure_consumer(name, config)
-}
-}
+            Some(true) => Err(name.error(format!(
+                "an earlier step creates or changes `{name}`; use `update_consumer`, or delete it first"
+            ))),
+            Some(false) => spec.change_consumer(name, config),
+            None => {
+                if !spec.all_consumers().any(|known| *known == **name) {
+                    name.check_name("consumer name")?;
+                    spec.add_reader(name);
+                }
+                spec.later_consumers.push((**name).clone());
+                spec.configure_consumer(name, config)
+            }
+        }
     }
 
     pub(crate) fn update_consumer(

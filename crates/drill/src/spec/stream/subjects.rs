@@ -178,6 +178,13 @@ fn subjects_for<'a>(
         if let Some(subject) = stream.find_subject(filter, |_| true) {
             subjects.push(subject);
             reached.insert((stream.name.clone(), filter.to_owned()));
+        } else if stream
+            .details
+            .subjects_of_steps
+            .iter()
+            .any(|subject| matches(filter, subject))
+        {
+            reached.insert((stream.name.clone(), filter.to_owned()));
         }
     }
     for copy in copies {
