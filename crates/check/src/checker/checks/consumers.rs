@@ -136,6 +136,7 @@ impl<'a> StreamCheck<'a> {
                 restore.is_some_and(|restore| {
                     restore.position.must_deliver(message.sequence)
                         && last.event < restore.start
+                        && !consumer.is_acked_after(key, restore.start)
                         && !(restore.saved.is_some() && consumer.is_done_with(key))
                 })
             })

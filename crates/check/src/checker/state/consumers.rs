@@ -174,6 +174,13 @@ impl<'a> Consumer<'a> {
             || last.is_some_and(|(last, most)| last.attempt.saturating_add(self.missed) >= most)
     }
 
+    /// Whether a server confirmed an acknowledgement after an event. A client buffers one during an outage, so it can reach a
+    /// restored consumer, which then rightly does not deliver the message again.
+    pub(crate) fn is_acked_after(&self, key: Key<'a>, start: EventNumber) -> bool {
+        let mut acks = self.acks.get(&key).into_iter().flatten();
+        acks.any(|(event, certainty)| start < *event && *certainty == Certainty::Confirmed)
+    }
+
     /// Whether it existed at an event of a message. The declared consumers are as old as the initial messages.
     pub(crate) fn existed_at(&self, message: &AckedMessage<'_>, event: EventNumber) -> bool {
         match message.client {
