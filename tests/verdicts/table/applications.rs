@@ -129,3 +129,23 @@ table! {
             .step("read_objects = { bucket = 'files', within = '10s' }")
         => passes();
 }
+
+/// Needs a second to shut down, and then creates the file `closed`.
+const SLOW_SHUTDOWN: &str = "trap 'sleep 1; touch closed; exit' TERM\nworker resumes &\nwait";
+
+fn shuts_down(command: &str) -> Case {
+    shop(BUSY, command, "")
+        .script("app.sh", SLOW_SHUTDOWN)
+        .script("wrapper.sh", "./app.sh\necho ended")
+        .steps(&[WORK, STOP_APP])
+        .exec("test -e closed")
+}
+
+table! {
+    application_with_a_log_file_gets_time_to_shut_down:
+        shuts_down("./app.sh >log 2>&1")
+        => passes();
+    application_behind_a_script_gets_time_to_shut_down:
+        shuts_down("./wrapper.sh")
+        => passes();
+}

@@ -17,6 +17,8 @@ use super::variables::Surroundings;
 use lifeboat_wait::pause_for;
 
 const SHELL: &str = "/bin/sh";
+/// With a trap, the shell exits only after its current program has shut down.
+const PRELUDE: &str = "trap 'exit 143' TERM; ";
 /// How long the output may continue after the group has ended. A process that left the group can keep it open.
 const OUTPUT_WITHIN: Duration = Duration::from_secs(2);
 
@@ -41,7 +43,7 @@ impl RunningCommand {
         let (reader, writer) = io::pipe()?;
         let reader = pipe::Receiver::from_owned_fd(reader.into())?;
         let shell = (group.add(&mut Command::new(SHELL)))
-            .args(["-c", text])
+            .args(["-c", &format!("{PRELUDE}{text}")])
             .current_dir(directory)
             .env_clear()
             .envs(&surroundings.variables)
@@ -75,12 +77,24 @@ impl RunningCommand {
         self.shell.wait().await
     }
 
-    /// Sends SIGTERM to the group, and SIGKILL as soon as the shell has exited or `grace` has passed. Returns the last
-    /// lines of the output.
+    /// Sends SIGTERM to the group, and SIGKILL as soon as the command has ended or `grace` has passed. Returns the last lines of
+    /// the output.
     pub(crate) async fn end(mut self, grace: Duration) -> Vec<String> {
+        let was_running = matches!(self.shell.try_wait(), Ok(None));
         self.group.terminate();
-        let _exited = timeout(grace, self.shell.wait()).await;
+        let shutdown = async {
+            let _status = self.shell.wait().await;
+            // A script exits at once, but the program that it has started keeps the output open while it shuts down.
+            match was_running {
+                true => Some((&mut self.output).await),
+                false => None,
+            }
+        };
+        let output = timeout(grace, shutdown).await.ok().flatten();
         drop((self.group, self.is_running));
-        self.output.await.unwrap_or_default()
+        match output {
+            Some(lines) => lines.unwrap_or_default(),
+            None => self.output.await.unwrap_or_default(),
+        }
     }
 }
