@@ -72,3 +72,27 @@ table! {
         orders("").steps(&[PUBLISH, "update = { stream = 'O', config = { subjects = ['p.>', 'q'], max_age = '1h' } }"]).publish("O", 10)
         => passes().acknowledges(40);
 }
+
+const DELETE: &str = "delete_consumer = { stream = 'O', consumer = 'c' }";
+const CREATE_LATE: &str =
+    "create_consumer = { stream = 'O', consumer = 'late', config.filter_subject = 'o.c' }";
+
+/// A step changes the consumers after the backup.
+fn restored_after(change: &str) -> Case {
+    orders(FILTERED)
+        .steps(&[PUBLISH, "backup = { stream = 'O', as = 'b' }", change])
+        .lose_disks()
+        .step("restore = { backup = 'b' }")
+}
+
+table! {
+    restore_undoes_the_deletion_of_a_consumer:
+        restored_after(DELETE).step(PUBLISH)
+        => passes().covers("consumer c of O");
+    restore_undoes_a_new_filter:
+        restored_after(REFILTER).step(PUBLISH)
+        => passes();
+    late_consumer_is_created_again_after_a_restore:
+        restored_after(CREATE_LATE).steps(&[CREATE_LATE, PUBLISH])
+        => passes();
+}

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use serde_json::{Map, Value};
 
+use super::consumer_intents::ConsumerIntent;
 use super::context::DrillContext;
-use super::intent::ConsumerIntent;
 use super::step_error::{Outcome, failed, not_run};
 use super::stream_update::repeat;
 use crate::history::{AccountFact, Event};
@@ -61,7 +61,16 @@ impl<'c, 'a> ConsumerRequests<'c, 'a> {
                 .await
                 .map_err(failed);
         };
-        if earlier.is_deleted {
+        let is_lost_by_restore = self
+            .stream
+            .later_consumers
+            .iter()
+            .any(|name| name == self.name)
+            && !self.context.intent.lock().is_original(&self.stream.name);
+        if is_lost_by_restore {
+            self.record_deletion();
+        }
+        if earlier.is_deleted || is_lost_by_restore {
             self.context.record(Event::ConsumerRecreated {
                 stream: self.stream.name.clone(),
                 consumer: self.name.to_owned(),
@@ -163,10 +172,7 @@ impl<'c, 'a> ConsumerRequests<'c, 'a> {
             .switches()
             .pause_consumers()
             .await;
-        self.record(AccountFact::ConsumerDeleted {
-            stream: self.stream.name.clone(),
-            consumer: self.name.to_owned(),
-        });
+        self.record_deletion();
         self.set_intent(ConsumerIntent {
             is_deleted: true,
             ..earlier
@@ -209,6 +215,13 @@ impl<'c, 'a> ConsumerRequests<'c, 'a> {
             .intent
             .lock()
             .set_consumer(&self.stream.name, self.name, intent);
+    }
+
+    fn record_deletion(&self) {
+        self.record(AccountFact::ConsumerDeleted {
+            stream: self.stream.name.clone(),
+            consumer: self.name.to_owned(),
+        });
     }
 
     fn record_creation(&self, config: Map<String, Value>, starts_after: u64) {

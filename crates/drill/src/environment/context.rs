@@ -123,7 +123,11 @@ impl<'a> DrillContext<'a> {
             self.changes.fetch_add(1, Ordering::Relaxed);
         }
         self.intent.lock().observe(&event);
+        let changes = self.intent.lock().restore_consumers(&event);
         self.recorder.record(event);
+        for fact in changes {
+            self.recorder.record(Event::Account { fact });
+        }
     }
 
     /// The number of recorded changes. It shows whether a failed step has changed something.

@@ -9,9 +9,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Map, Value};
 
+use super::consumer_intents::{ConsumerIntent, ConsumerIntents};
 use crate::history::{
-    Event, IntendedConsumer, IntendedStream, OBSERVED, OutsideOperation, Presence, STANDBY,
-    StepResult,
+    AccountFact, Event, IntendedConsumer, IntendedStream, OBSERVED, OutsideOperation, Presence,
+    STANDBY, StepResult,
 };
 use crate::spec::StreamSpec;
 
@@ -44,20 +45,9 @@ struct StreamIntent {
     backups: BTreeSet<String>,
     /// The settings of the restore in progress.
     restoring: Option<Settings>,
-    consumers: BTreeMap<String, ConsumerIntent>,
+    consumers: ConsumerIntents,
     /// Whether a promoted mirror has its subjects.
     is_replaced: bool,
-}
-
-/// A consumer as the last step has left it.
-#[derive(Clone)]
-pub(crate) struct ConsumerIntent {
-    pub(crate) requested: Config,
-    /// The configuration with the defaults of the server.
-    pub(crate) config: Config,
-    /// The last sequence of the stream at its last update. It can have passed those messages with other filters.
-    pub(crate) updated_at: Option<u64>,
-    pub(crate) is_deleted: bool,
 }
 
 #[derive(Default, Clone)]
@@ -160,12 +150,18 @@ impl Intent {
 
     /// Returns a consumer that was created, also if a step has deleted it since.
     pub(crate) fn consumer(&self, stream: &str, name: &str) -> Option<ConsumerIntent> {
-        self.streams.get(stream)?.consumers.get(name).cloned()
+        self.streams
+            .get(stream)?
+            .consumers
+            .current
+            .get(name)
+            .cloned()
     }
 
     pub(crate) fn set_consumer(&mut self, stream: &str, name: &str, consumer: ConsumerIntent) {
         self.stream(stream)
             .consumers
+            .current
             .insert(name.to_owned(), consumer);
     }
 
@@ -261,6 +257,7 @@ impl Intent {
             } => {
                 self.stream(stream).backups.insert(backup.clone());
                 self.stream(stream).purged_after.remove(backup);
+                self.stream(stream).consumers.save(backup);
                 self.save(backup);
             }
             Event::StreamPurged { stream, .. } | Event::MessagesDeleted { stream, .. } => {
@@ -286,6 +283,19 @@ impl Intent {
             Event::DiskRollbackStarted { .. } => self.allow_lost_changes(),
             _ => {}
         }
+    }
+
+    /// Gives the consumers of a stream their saved settings, if an event ends its restore. Returns the changes.
+    pub(super) fn restore_consumers(&mut self, event: &Event) -> Vec<AccountFact> {
+        let (Event::RestoreFinished { stream, backup }
+        | Event::Outside {
+            stream,
+            operation: OutsideOperation::Restore { backup, .. },
+        }) = event
+        else {
+            return Vec::new();
+        };
+        self.stream(stream).consumers.restore(stream, backup)
     }
 
     /// Accepts that the disks have lost updates and deletions of streams.
@@ -347,7 +357,7 @@ impl Intent {
         (settings.alternatives).retain(|(field, _)| !expect.config.contains_key(field));
         settings.config.extend(expect.config.clone());
         let configured = settings.config.get("num_replicas").and_then(Value::as_u64);
-        let consumers = stream.consumers.iter();
+        let consumers = stream.consumers.current.iter();
         let consumers = consumers.map(|(name, intent)| {
             let presence = presence(!intent.is_deleted && !expect.deleted_consumers.contains(name));
             let mut consumer = IntendedConsumer::new(name.clone(), presence, intent.config.clone());

@@ -9,6 +9,7 @@ mod backups;
 mod clusters;
 mod commands;
 mod config_check;
+mod consumer_intents;
 mod consumer_requests;
 mod context;
 #[cfg_attr(not(feature = "repository"), path = "no_continuous_backup.rs")]

@@ -21,6 +21,8 @@ impl Scope {
         let existed = self
             .consumers
             .insert((stream.to_owned(), (**name).clone()), true);
+        // A restore can have removed the consumer.
+        let existed = existed.map(|exists| exists && !self.effects.restores);
         let Some(spec) = self.stream_mut(stream) else {
             return Ok(());
         };
@@ -51,6 +53,7 @@ impl Scope {
             .consumers
             .insert((stream.to_owned(), (**name).clone()), true)
             == Some(false)
+            && !self.effects.restores
         {
             return Err(name.error(format!(
                 "an earlier step deletes `{name}`; add `create_consumer`"
