@@ -1216,7 +1216,8 @@ class Steps(ABC):
         """Create a consumer, which does not exist before this step.
 
         The workload reads the consumer, unless the stream lists it as idle or external.
-        After `delete_consumer`, it gets its former settings, changed by `config`.
+        After `delete_consumer`, it gets its former settings, changed by `config`. A lab
+        can create only the consumers that its scenario declares.
 
         :param stream: Stream.
 

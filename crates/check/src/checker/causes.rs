@@ -39,7 +39,9 @@ enum Cause<'a> {
         stream: &'a str,
     },
     ConsumerRecreated,
-    WatcherContinued,
+    WatcherContinued {
+        app: &'a str,
+    },
 }
 
 impl Cause<'_> {
@@ -53,7 +55,7 @@ impl Cause<'_> {
             Self::Purged { .. } | Self::Limited { .. } | Self::InMemory { .. } => {
                 LOSSES.contains(&finding.kind) && finding.parts.contains(part)
             }
-            Self::ConsumerRecreated | Self::WatcherContinued => {
+            Self::ConsumerRecreated | Self::WatcherContinued { .. } => {
                 JUMPS.contains(&finding.kind) && finding.parts.contains(part)
             }
         }
@@ -86,8 +88,9 @@ impl fmt::Display for Cause<'_> {
             Self::ConsumerRecreated => f.write_str(
                 "the application deleted the consumer and created it again. Keep it across restarts; in nats.go, subscribe with `Bind`, so that `Unsubscribe` and `Drain` do not delete it",
             ),
-            Self::WatcherContinued => f.write_str(
-                "a watcher continued at its position from before the restore. Restart the application after a restore",
+            Self::WatcherContinued { app } => write!(
+                f,
+                "a watcher of app {app} continued at its position from before the restore. Restart {app} after a restore"
             ),
         }
     }
@@ -166,11 +169,11 @@ fn is_meant_for_memory(check: StreamCheck<'_>) -> bool {
     storage.is_some_and(|storage| storage == "memory")
 }
 
-fn jump(check: StreamCheck<'_>, consumer: &Consumer<'_>) -> Option<Cause<'static>> {
+fn jump<'a>(check: StreamCheck<'_>, consumer: &Consumer<'a>) -> Option<Cause<'a>> {
     if !consumer.is_ephemeral() {
         return consumer.recreated.map(|_| Cause::ConsumerRecreated);
     }
     let restore = check.stream.restores.last()?.start;
     (consumer.since < restore && restore < consumer.deliveries.last()?.event)
-        .then_some(Cause::WatcherContinued)
+        .then_some(Cause::WatcherContinued { app: consumer.app? })
 }

@@ -73,12 +73,13 @@ impl Draft {
         }
     }
 
-    /// Puts failures first, and mentions last.
+    /// Puts failures first, and mentions last. The exit of an application explains what it then did not do.
     pub(crate) fn sort(&mut self) {
         self.findings.sort_by_key(|finding| {
             (
                 finding.result != TestResult::Fail,
                 finding.result == TestResult::Pass,
+                finding.kind != FindingKind::AppExited,
                 finding.kind,
             )
         });

@@ -871,7 +871,8 @@ impl RunningDrill {
     /// Create a consumer, which does not exist before this step.
     ///
     /// The workload reads the consumer, unless the stream lists it as idle or external.
-    /// After `delete_consumer`, it gets its former settings, changed by `config`.
+    /// After `delete_consumer`, it gets its former settings, changed by `config`. A lab
+    /// can create only the consumers that its scenario declares.
     ///
     /// `stream`: Stream.
     ///
@@ -883,7 +884,8 @@ impl RunningDrill {
     /// Create a consumer, which does not exist before this step.
     ///
     /// The workload reads the consumer, unless the stream lists it as idle or external.
-    /// After `delete_consumer`, it gets its former settings, changed by `config`.
+    /// After `delete_consumer`, it gets its former settings, changed by `config`. A lab
+    /// can create only the consumers that its scenario declares.
     ///
     /// `stream`: Stream.
     ///

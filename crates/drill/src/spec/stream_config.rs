@@ -13,7 +13,7 @@ pub(crate) type Config = BTreeMap<At<String>, Value>;
 
 /// The known fields (`StreamConfig` in the server's `stream.go`). Unknown ones are passed on, because newer
 /// servers may know them, unless they look like a typo.
-pub(crate) const FIELDS: [&str; 36] = [
+pub(crate) const FIELDS: [&str; 37] = [
     "allow_atomic",
     "allow_batched",
     "allow_direct",
@@ -48,6 +48,7 @@ pub(crate) const FIELDS: [&str; 36] = [
     "sealed",
     "sources",
     "storage",
+    "subject_delete_marker_ttl",
     "subject_transform",
     "subjects",
 ];
@@ -142,7 +143,7 @@ fn check_field(key: &At<String>, place: Place) -> Result<()> {
             (Place::Stream, "subject_transform") | (Place::Update, "subjects")
         )
     {
-        "the checkers identify messages by stream and subject"
+        "the checkers identify messages by stream and subject, so declare it in [[stream]] for the whole drill"
     } else if place != Place::Stream && FIXED.contains(&name) {
         "it has to stay the same during a drill; set it in [[stream]]"
     } else {

@@ -6,7 +6,7 @@ use crate::spec::Config;
 
 /// Create a consumer, which does not exist before this step
 ///
-/// The workload reads the consumer, unless the stream lists it as idle or external. After `delete_consumer`, it gets its former settings, changed by `config`.
+/// The workload reads the consumer, unless the stream lists it as idle or external. After `delete_consumer`, it gets its former settings, changed by `config`. A lab can create only the consumers that its scenario declares.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CreateConsumer {

@@ -10,6 +10,7 @@ use tokio::time::timeout;
 use super::prelude::*;
 use crate::environment::{ANSWER_WITHIN, BULK_IN_FLIGHT, MAX_REPUBLISHED, Publisher, RETRY_DELAY};
 use crate::spec::{Config, MessageForm, PublishMode};
+use lifeboat_archive::model::count;
 use lifeboat_engine::jetstream::OutgoingMessage;
 
 const MAX_MESSAGES: u64 = 10_000_000;
@@ -66,7 +67,7 @@ impl fmt::Display for Publish {
         if self.again {
             write!(f, "publish the first {messages} messages to {stream} again")
         } else {
-            write!(f, "publish {messages} messages to {stream}")?;
+            write!(f, "publish {} to {stream}", count(**messages, "message"))?;
             if let Some(subject) = &self.subject {
                 write!(f, " on {subject}")?;
             }

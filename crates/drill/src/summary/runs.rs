@@ -12,12 +12,11 @@ use lifeboat_archive::model::count;
 const MAX_FINDINGS: usize = 8;
 
 /// Findings that explain others, and so come first: a failed restore script causes a loss in every stream.
-const CAUSES: [FindingKind; 5] = [
+const CAUSES: [FindingKind; 4] = [
     FindingKind::ServerPanicked,
     FindingKind::ServerHung,
     FindingKind::StepFailed,
     FindingKind::NotRun,
-    FindingKind::AppExited,
 ];
 
 /// Columns that are hidden if all their values are 0.

@@ -159,6 +159,10 @@ impl<'a> StreamCheck<'a> {
         let messages = count(undelivered.len() as u64, "stored message");
         let is_received = (consumer.received).contains_key(&self.delivered_key(consumer, first));
         let what = match consumer.is_of_workload {
+            _ if is_received && self.stream.restores.is_empty() => format!(
+                "it did not deliver {messages} after it was created again ({}",
+                first.subject
+            ),
             _ if is_received => format!(
                 "it did not deliver {messages} again that the backup had without an acknowledgement ({}",
                 first.subject

@@ -99,7 +99,9 @@ fn recovery_gaps(check: StreamCheck<'_>) -> impl Iterator<Item = String> {
 
 /// In a short drill, an upstream still has all messages, so its archive looks complete after a new start. In production it is not.
 fn archive_gap(check: StreamCheck<'_>) -> Option<String> {
-    let mut upstreams = check.upstreams().filter(|_| check.is_left_out_of_restore());
+    let mut upstreams = check
+        .upstreams()
+        .filter(|_| check.is_left_out_of_restore() && !check.stream.is_missing);
     upstreams.find_map(|upstream| {
         let setting = stricter_setting(
             &upstream.stream_rules.retention,

@@ -62,7 +62,7 @@ pub(crate) struct Consumer<'a> {
     pub(crate) declared: Option<CreatedConsumer<'a>>,
     pub(crate) is_of_workload: bool,
     /// The application that used it last.
-    pub(super) app: Option<&'a str>,
+    pub(crate) app: Option<&'a str>,
     /// The settings with which it was first seen, and those that an application requested later.
     pub(super) rules: Vec<ConsumerRules>,
     /// The configurations that applications gave it since one last deleted it.
