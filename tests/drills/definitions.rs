@@ -383,7 +383,7 @@ fn digest_follows_the_content_of_the_definitions() {
     "healthy.toml",
     "name = \"late\"",
     "max_deliver = 1",
-    "a consumer needs a `name`"
+    "the table needs a `name`"
 )]
 #[case(
     "healthy.toml",

@@ -370,8 +370,8 @@ fn a_restore_explains_only_the_repeats_after_its_backup() {
     let end = |run: Run| run.violations(&Value::Null, &[(1, "x"), (2, "y")]);
     assert_eq!(end(run().deliver("c", 2, "y")), "");
     assert_eq!(end(run().deliver("c", 1, "x")), "redelivered");
-    let own_choice = run().app(json!({ "consumer-deleted": consumer("c") }));
-    assert_eq!(end(own_choice.deliver("c", 1, "x")), "");
+    let recreated = run().app(json!({ "consumer-deleted": consumer("c") }));
+    assert_eq!(end(recreated.deliver("c", 1, "x")), "redelivered");
 }
 
 #[test]
@@ -1173,5 +1173,38 @@ fn a_watcher_whose_library_could_not_continue_it_has_stalled() {
         findings(resuming().find("next", true).deliver("next", 2, "y")),
         ""
     );
-    assert_eq!(findings(resuming().app(json!({ "started": {} }))), "");
+    assert_eq!(
+        findings(resuming().app(json!({ "started": {} }))),
+        "not-checked"
+    );
+}
+
+#[rstest::rstest]
+#[case("workqueue", "confirmed", "unexpected")]
+#[case("interest", "confirmed", "unexpected")]
+#[case("workqueue", "unknown", "")]
+#[case("interest", "unknown", "")]
+fn a_completed_job_has_to_leave_its_queue(
+    #[case] retention: &str,
+    #[case] ack: &str,
+    #[case] findings: &str,
+) {
+    let digest = Digest::of(b"job");
+    let events = [
+        json!({ "event": "publish-started", "subject": "s", "headers": digest, "payload": digest }),
+        json!({ "event": "publish-finished", "outcome": { "acknowledged": { "sequence": 1 } } }),
+        json!({ "event": "message-acked", "consumer": "c", "outcome": ack }),
+    ];
+    let mut run = Run::start();
+    for mut event in events {
+        event["stream"] = json!("S");
+        event["id"] = json!("job");
+        run = run.event(event);
+    }
+    let run = run
+        .event(json!({ "event": "account", "fact": { "cleanup-timed-out": { "stream": "S" } } }));
+    assert_eq!(
+        run.violations(&json!({ "retention": retention }), &[(1, "job")]),
+        findings
+    );
 }
