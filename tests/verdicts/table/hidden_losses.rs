@@ -245,7 +245,7 @@ table! {
         => fails().because("stream O: no replica stores");
     purged_stream_is_forgotten:
         purged("--if-exists replace --include P")
-        => fails().because("no replica stores");
+        => fails().because("stream O: the runbook did not restore O").because("Evidence: no replica stores");
     restore_that_changes_nothing_proves_nothing:
         strict(&["workload.rate = 50", ORDERS]).run("300ms").back_up(BACK_UP).restore("true")
         => is_inconclusive().because("changed no stream");
