@@ -4,6 +4,7 @@ use std::fmt;
 
 use super::draft::{Draft, DraftFinding, Part};
 use super::finding::FindingKind;
+use super::index::Config;
 use super::state::{Consumer, Fate, Model, StreamCheck, stricter_setting};
 use crate::history::{Lookup, OBSERVED};
 use crate::model::TestResult;
@@ -154,19 +155,18 @@ fn removal(check: StreamCheck<'_>) -> Option<Cause<'_>> {
     if let Some(setting) = stricter_setting(&Retention::from_config(found), &intended) {
         return Some(Cause::Limited { stream, setting });
     }
-    let is_in_memory = found
-        .get("storage")
-        .is_some_and(|storage| storage == "memory");
-    (is_in_memory && !is_meant_for_memory(check) && check.state.lives.has_restarted())
+    (is_in_memory(found) && !is_meant_for_memory(check) && check.state.lives.has_restarted())
         .then_some(Cause::InMemory { stream })
 }
 
 fn is_meant_for_memory(check: StreamCheck<'_>) -> bool {
-    let storage = check
-        .stream
-        .config()
-        .and_then(|config| config.get("storage"));
-    storage.is_some_and(|storage| storage == "memory")
+    check.stream.config().is_some_and(is_in_memory)
+}
+
+fn is_in_memory(config: &Config) -> bool {
+    config
+        .get("storage")
+        .is_some_and(|storage| storage == "memory")
 }
 
 fn jump<'a>(check: StreamCheck<'_>, consumer: &Consumer<'a>) -> Option<Cause<'a>> {
@@ -174,6 +174,7 @@ fn jump<'a>(check: StreamCheck<'_>, consumer: &Consumer<'a>) -> Option<Cause<'a>
         return consumer.recreated.map(|_| Cause::ConsumerRecreated);
     }
     let restore = check.stream.restores.last()?.start;
-    (consumer.since < restore && restore < consumer.deliveries.last()?.event)
+    consumer
+        .has_continued_after(restore)
         .then_some(Cause::WatcherContinued { app: consumer.app? })
 }

@@ -41,8 +41,8 @@ pub(crate) use release::ReleaseSpec;
 pub(crate) use release::{ChartSpec, PODS_WITHIN, ReleaseTable, check_chart_name};
 pub(crate) use scope::{Effects, RELEASE_STEPS, SHARED_STEPS, Scope};
 pub(crate) use stream::{
-    StreamTable, change_consumer_fields, example_subject, import_prefixes, resolve_streams,
-    subjects_of,
+    StreamTable, change_consumer_fields, example_subject, import_prefixes, in_turn,
+    resolve_streams, subjects_of,
 };
 pub(crate) use stream_config::{Config, FIELDS as CONFIG_FIELDS, Place, config_fields, fields_of};
 pub(crate) use values::{ServerVersion, Size, Time, Within};

@@ -12,7 +12,7 @@ pub(crate) use account::import_prefixes;
 pub(crate) use consumer::change_consumer_fields;
 pub(crate) use defined::resolve_streams;
 pub(super) use subjects::choose_subjects;
-pub(crate) use subjects::{example_subject, subjects_of};
+pub(crate) use subjects::{example_subject, in_turn, subjects_of};
 
 use schemars::JsonSchema;
 use serde::Deserialize;

@@ -22,13 +22,8 @@ impl<'a> StreamCheck<'a> {
             return;
         }
         // Only a watcher that has continued after a restore can have skipped something by no fault of the server.
-        let may_be_replaced = self.stream.restores.iter().any(|restore| {
-            consumer.since < restore.start
-                && consumer
-                    .deliveries
-                    .last()
-                    .is_some_and(|last| restore.start < last.event)
-        });
+        let mut restores = self.stream.restores.iter();
+        let may_be_replaced = restores.any(|restore| consumer.has_continued_after(restore.start));
         let mut others = self.state.consumers.values();
         if !(may_be_replaced && others.any(|other| other.replaces(consumer))) {
             self.check_undelivered(consumer, out);

@@ -6,7 +6,7 @@ use super::message_loss::describe;
 use crate::checker::draft::Subject;
 use crate::checker::finding::FindingKind;
 use crate::checker::index::AckedMessage;
-use crate::checker::state::{Certainty, Consumer, END, Fate, StreamCheck};
+use crate::checker::state::{Consumer, END, Fate, StreamCheck};
 use crate::history::Lookup;
 use lifeboat_archive::model::{Retention, RetentionPolicy, count};
 
@@ -35,10 +35,7 @@ impl<'a> StreamCheck<'a> {
     fn is_completed(&self, job: &AckedMessage<'a>) -> bool {
         let stream = self.stream;
         let has_confirmed = |consumer: &Consumer<'a>| {
-            let mut acks = consumer.acks.get(&job.key).into_iter().flatten();
-            acks.any(|(event, certainty)| {
-                *certainty == Certainty::Confirmed && self.start_of_last_life(consumer) <= *event
-            })
+            consumer.is_acked_after(job.key, self.start_of_last_life(consumer))
         };
         let mut consumers = self.state.consumers.values();
         match self.stream_rules.retention.policy {

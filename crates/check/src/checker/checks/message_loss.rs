@@ -108,7 +108,7 @@ impl<'a> StreamCheck<'a> {
             let keys = replica.messages.iter().map(|one| self.key_of(one));
             let keys: BTreeSet<_> = keys.collect();
             let mut missing: Vec<_> = others.iter().map(|(message, _)| *message).collect();
-            missing.retain(|one| !keys.contains(&one.key) && !self.may_remove(one));
+            missing.retain(|message| !keys.contains(&message.key) && !self.may_remove(message));
             out.fail_for(FindingKind::ReplicaIncomplete, &missing, ACKED, |all, _| {
                 let range = range_of(&missing);
                 format!("the replica on {node} lacks {all}{range} that other replicas store")

@@ -74,7 +74,7 @@ fn survivors(check: StreamCheck<'_>) -> impl Fn(&AckedMessage<'_>) -> bool {
     });
     // A stream that returned empty has assigned the sequences of the lost messages again.
     let earlier = (stream.acknowledged.iter())
-        .filter(|one| listed.is_some_and(|listing| one.sent_event < listing.received));
+        .filter(|message| listed.is_some_and(|listing| message.sent_event < listing.received));
     let owners: BTreeMap<_, _> = earlier.map(|one| (one.sequence, one.acked_event)).collect();
     move |message| {
         listed.is_some_and(|Listing { inventory, .. }| {

@@ -123,14 +123,22 @@ impl<'a> Consumer<'a> {
                 .is_some_and(|last| last.event < self.since)
     }
 
+    /// Whether it existed before an event, and delivered a message after it.
+    pub(crate) fn has_continued_after(&self, event: EventNumber) -> bool {
+        self.since < event
+            && self
+                .deliveries
+                .last()
+                .is_some_and(|last| event < last.event)
+    }
+
     /// Whether only clients without a record can have read it.
     pub(crate) fn is_unrecorded(&self) -> bool {
         self.declared.is_some_and(|own| own.is_external) && self.deliveries.is_empty()
     }
 
     pub(crate) fn matches(&self, subject: &str) -> bool {
-        let mut filters = self.rules.iter().map(|rules| &rules.filters);
-        filters.all(|all| all.is_empty() || all.iter().any(|one| matches(one, subject)))
+        self.rules.iter().all(|rules| selects(rules, subject))
     }
 
     /// Whether any filter that it can have had at an event selects a message. Unknown filters select everything.
@@ -142,12 +150,9 @@ impl<'a> Consumer<'a> {
         event: EventNumber,
     ) -> bool {
         let mut of_steps = stream.settings.rules_for(self.name, sequence, event);
-        let mut of_clients = self.rules.iter().map(|rules| &rules.filters);
         self.rules.is_empty()
             || of_steps.any(|rules| rules.matches(subject))
-            || of_clients.any(|filters| {
-                filters.is_empty() || filters.iter().any(|filter| matches(filter, subject))
-            })
+            || self.rules.iter().any(|rules| selects(rules, subject))
     }
 
     /// Whether it has to deliver a message that was sent at an event. If it starts with the last message of each subject, and
@@ -328,4 +333,8 @@ impl<'a> Consumer<'a> {
             previous = gap.event;
         }
     }
+}
+
+fn selects(rules: &ConsumerRules, subject: &str) -> bool {
+    rules.filters.is_empty() || rules.filters.iter().any(|filter| matches(filter, subject))
 }

@@ -4,7 +4,8 @@
 //! kind of key, so the workload and the applications share their rules.
 //!
 //! Read `fate` first, which decides what has become of each message. `copy_fates` does that for mirrors and sources, and both
-//! ask `retention` whether a stream may remove a message. No check decides again that a message is lost.
+//! ask `retention` whether a stream may remove a message. Only `checks::mirrors` finds further losses: copies that were
+//! delivered and are no longer stored.
 
 mod blind_spots;
 mod consumers;
@@ -29,7 +30,7 @@ mod retention;
 mod size_limit;
 mod stream;
 
-pub(crate) use consumers::{Certainty, Consumer};
+pub(crate) use consumers::Consumer;
 pub(crate) use lives::{ExpectedState, Write};
 pub(crate) use moments::END;
 pub(crate) use position::loss_kinds;

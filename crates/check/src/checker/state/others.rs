@@ -45,6 +45,9 @@ impl StreamCheck<'_> {
             let earlier = self.earlier_messages().max(self.listed_beyond_own());
             all = all.max(earlier.saturating_sub(unknown.count() as u64));
         }
+        if all == 0 {
+            return 0;
+        }
         all.saturating_sub(self.count_test_messages())
     }
 

@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 use crate::environment::locked::Locked;
 use crate::history::{AppRemoval, PublishOutcome};
 use crate::model::matches;
-use crate::spec::{MessageForm, StreamSpec, example_subject};
+use crate::spec::{MessageForm, StreamSpec, example_subject, in_turn};
 use lifeboat_engine::jetstream::RequestError;
 
 #[derive(Clone, Default)]
@@ -79,9 +79,4 @@ impl Customization {
             keep: None,
         })
     }
-}
-
-fn in_turn(subjects: &[String], number: u64) -> Option<&str> {
-    let index = number.checked_rem(subjects.len() as u64)?;
-    Some(subjects.get(usize::try_from(index).ok()?)?)
 }

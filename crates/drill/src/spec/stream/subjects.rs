@@ -38,6 +38,12 @@ fn with_wildcards_as(pattern: &str, value: &str) -> String {
     tokens.collect::<Vec<_>>().join(".")
 }
 
+/// Returns the subject of the n-th message, if the messages take these subjects in turn.
+pub(crate) fn in_turn(subjects: &[String], number: u64) -> Option<&str> {
+    let index = number.checked_rem(subjects.len() as u64)?;
+    Some(subjects.get(usize::try_from(index).ok()?)?)
+}
+
 #[derive(Default)]
 pub(super) struct Subjects {
     /// The subject, or the prefix of the subject of each key.
@@ -71,19 +77,19 @@ impl StreamSpec {
     /// The subject of the n-th message.
     pub fn subject_of(&self, number: u64) -> String {
         let subjects = &self.details.subjects;
-        let in_turn = |turn: u64| {
-            let index = turn.checked_rem(subjects.len() as u64)?;
-            subjects.get(usize::try_from(index).ok()?).cloned()
-        };
         match self.keys {
             // These keys are never written again, so that no later value can hide their loss.
             Some(_) if self.details.is_defined && number.isqrt().pow(2) == number => {
                 format!("{}once-{number}", self.subject)
             }
-            None => in_turn(number).unwrap_or_else(|| self.subject.clone()),
+            None => in_turn(subjects, number)
+                .unwrap_or(&self.subject)
+                .to_owned(),
             Some(keys) if subjects.is_empty() => format!("{}{}", self.subject, number % keys),
-            Some(keys) => (in_turn(number / 2).filter(|_| number % 2 == 1))
-                .unwrap_or_else(|| format!("{}{}", self.subject, number / 2 % keys)),
+            Some(keys) => match in_turn(subjects, number / 2) {
+                Some(subject) if number % 2 == 1 => subject.to_owned(),
+                _ => format!("{}{}", self.subject, number / 2 % keys),
+            },
         }
     }
 
@@ -172,8 +178,7 @@ fn subjects_for<'a>(
 ) -> Vec<String> {
     // The keys cover the first subject.
     let own = subjects_of(&stream.config).skip(usize::from(stream.keys.is_some()));
-    let own = own.filter(|pattern| !is_reserved(pattern));
-    let mut subjects: Vec<_> = own.map(|one| with_wildcards_as(one, "load")).collect();
+    let mut subjects: Vec<_> = own.filter_map(example_subject).collect();
     for (_, filter) in stream.filters() {
         if let Some(subject) = stream.find_subject(filter, |_| true) {
             subjects.push(subject);
