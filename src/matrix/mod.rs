@@ -11,8 +11,8 @@ mod digests;
 mod evidence;
 mod known_status;
 mod plan;
-mod releases;
 mod results;
+mod run_details;
 #[cfg(test)]
 mod sample;
 mod table;
@@ -26,7 +26,7 @@ pub(crate) use digests::CurrentDigests;
 pub(crate) use known_status::{KnownStatus, RetestedFailure};
 pub(crate) use plan::repetitions;
 pub use plan::{Partition, PlannedRun, plan};
-pub(crate) use releases::Releases;
 pub(crate) use results::RUNS;
 pub use results::{Results, ResultsError, RunKey};
+pub(crate) use run_details::RunDetails;
 pub use table::{Row, Server, Table};

@@ -10,6 +10,7 @@ use semver::Version;
 use serde::{Deserialize, Serialize};
 
 use super::digests::CurrentDigests;
+use super::run_details::Details;
 use crate::checker::RunRecord;
 use crate::compat::drill_data::documents::RUN_RECORD;
 use crate::scenario::{Catalog, Source};
@@ -191,11 +192,15 @@ impl Results {
             .map(|line| (line.about.as_str(), &line.run))
     }
 
-    /// Returns the start time of each run with its release, if that is recorded.
-    pub(crate) fn releases(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.lines
-            .iter()
-            .filter_map(|line| Some((line.run.began_at.as_str(), line.lifeboat.as_deref()?)))
+    /// Returns the start time of each run with its details for a track record.
+    pub(crate) fn details(&self) -> impl Iterator<Item = (&str, Details)> {
+        self.lines.iter().map(|line| {
+            let details = Details {
+                lifeboat: line.lifeboat.clone(),
+                acknowledged: Some(line.run.report.metrics.acknowledged),
+            };
+            (line.run.began_at.as_str(), details)
+        })
     }
 
     /// Keeps only the runs that match. The file is not changed.

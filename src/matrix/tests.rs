@@ -100,9 +100,9 @@ fn drills_are_repeated_until_the_difference_is_credible_or_gone() {
     assert_eq!(repeat("ddddddd", ".......", [3, 2]), [5, 5]);
 }
 
-/// Estimates the acknowledged messages, which the track record lacks: those of `publish` steps, and those of the workload
+/// Estimates the acknowledged messages of a run without that count: those of `publish` steps, and those of the workload
 /// during `run` steps or during the recovery.
-fn acknowledged(source: &Source, run: &RunSummary) -> u64 {
+fn estimate_acknowledged(source: &Source, run: &RunSummary) -> u64 {
     let file: toml::Table = source.text.parse().unwrap();
     let steps = || file["step"].as_array().unwrap().iter();
     let published = steps().filter_map(|step| step.get("publish")?.get("messages")?.as_integer());
@@ -114,14 +114,19 @@ fn acknowledged(source: &Source, run: &RunSummary) -> u64 {
     published.sum::<i64>().unsigned_abs() + workload
 }
 
-fn track_record() -> Table {
+fn track_record_file() -> Vec<u8> {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios/track-record.json");
-    serde_json::from_slice(&std::fs::read(path).unwrap()).unwrap()
+    std::fs::read(path).unwrap()
+}
+
+fn track_record() -> Table {
+    serde_json::from_slice(&track_record_file()).unwrap()
 }
 
 #[test]
 fn every_recorded_run_is_as_expected() {
     let (catalog, record) = (Catalog::built_in().unwrap(), track_record());
+    let details = RunDetails::parse(&track_record_file()).unwrap();
     let (mut unexpected, mut losses) = (Vec::new(), 0);
     for (row, version, cell) in record.cells() {
         let source = catalog.find(&row.scenario).unwrap();
@@ -131,11 +136,13 @@ fn every_recorded_run_is_as_expected() {
                 let text = String::new();
                 Finding { kind, result, text }
             };
+            let recorded = details.of_run(&run.at).unwrap().acknowledged;
             let report = CheckReport {
                 result,
                 findings: run.failed_by.iter().map(finding).collect(),
                 metrics: Metrics {
-                    acknowledged: acknowledged(&source, run).max(lost),
+                    acknowledged: recorded
+                        .unwrap_or_else(|| estimate_acknowledged(&source, run).max(lost)),
                     lost,
                     ..Metrics::default()
                 },

@@ -7,7 +7,7 @@ use comfy_table::ContentArrangement;
 use serde_json::{Value, json};
 
 use super::{align_right, text_table};
-use crate::matrix::{Cell, Releases, Table};
+use crate::matrix::{Cell, RunDetails, Table};
 use crate::model::TestResult;
 use crate::scenario::{Scenario, Source};
 
@@ -98,17 +98,17 @@ pub(crate) fn groups_text(sources: &[Source]) -> String {
 
 /// Creates a section for each group, with a row for each drill. The results are taken from a matrix.
 pub fn catalogue(sources: &[Source], matrix: &Table) -> String {
-    catalogue_with_releases(sources, matrix, &Releases::default())
+    catalogue_with_releases(sources, matrix, &RunDetails::default())
 }
 
 /// Like [`catalogue`], and with the release that has judged the newest run of each cell.
 pub(crate) fn catalogue_with_releases(
     sources: &[Source],
     matrix: &Table,
-    releases: &Releases,
+    details: &RunDetails,
 ) -> String {
     let sections =
-        groups(sources).map(|group| section(group.title, &group.drills, matrix, releases));
+        groups(sources).map(|group| section(group.title, &group.drills, matrix, details));
     sections.collect::<Vec<_>>().join("\n\n")
 }
 
@@ -136,7 +136,7 @@ fn groups(sources: &[Source]) -> impl Iterator<Item = Group<'_>> {
     groups.into_values()
 }
 
-fn section(title: &str, sources: &[&Source], matrix: &Table, releases: &Releases) -> String {
+fn section(title: &str, sources: &[&Source], matrix: &Table, details: &RunDetails) -> String {
     let versions: Vec<&str> = matrix
         .servers
         .iter()
@@ -162,7 +162,7 @@ fn section(title: &str, sources: &[&Source], matrix: &Table, releases: &Releases
             .map(|version| {
                 matrix
                     .cell(&scenario.name, version)
-                    .map_or_else(|| String::from("-"), |cell| cell_text(cell, releases))
+                    .map_or_else(|| String::from("-"), |cell| cell_text(cell, details))
             })
             .collect();
         let known: Vec<_> = scenario
@@ -198,8 +198,11 @@ fn row(columns: &[&str]) -> String {
     format!("| {} |", columns.join(" | "))
 }
 
-fn cell_text(cell: &Cell, releases: &Releases) -> String {
-    let release = cell.history.last().and_then(|run| releases.of_run(&run.at));
+fn cell_text(cell: &Cell, details: &RunDetails) -> String {
+    let release = cell
+        .history
+        .last()
+        .and_then(|run| details.of_run(&run.at)?.lifeboat.as_deref());
     match release.and_then(|release| release.split('+').next()) {
         Some(version) => format!("{} ({version})", result_text(cell)),
         None => result_text(cell),

@@ -7,7 +7,7 @@ use std::path::Path;
 use clap::builder::{Resettable, StyledStr};
 use clap::{Arg, Args as _, Command, CommandFactory as _};
 
-use super::matrix_files::{read_releases, read_table};
+use super::matrix_files::read_table_with_details;
 use crate::cli::{Cli, Connect, Docs};
 use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
@@ -20,11 +20,8 @@ use crate::ui;
 
 pub(crate) fn run(options: &Docs) -> Outcome {
     let record = options.root.join("scenarios/track-record.json");
-    let catalog = catalogue_with_releases(
-        Catalog::built_in()?.all(),
-        &read_table(&record)?,
-        &read_releases(&record),
-    );
+    let (table, details) = read_table_with_details(&record)?;
+    let catalog = catalogue_with_releases(Catalog::built_in()?.all(), &table, &details);
     let sections = [
         ("scenarios/README.md", "catalog", catalog),
         (

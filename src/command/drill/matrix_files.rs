@@ -7,7 +7,7 @@ use crate::command::Failure;
 use crate::command::report_files::{temp_file_next_to, write_atomically};
 use crate::compat::drill_data::documents::MATRIX;
 use crate::exit::Exit;
-use crate::matrix::{CurrentDigests, Releases, Results, RunKey, Table};
+use crate::matrix::{CurrentDigests, Results, RunDetails, RunKey, Table};
 use crate::scenario::Source;
 use lifeboat_check::format::{NEWEST, check_format};
 
@@ -15,6 +15,10 @@ pub(crate) const TABLE: &str = "matrix.json";
 
 /// Reads a table from a file, or from the directory of a matrix.
 pub(crate) fn read_table(path: &Path) -> Result<Table, Failure> {
+    read_table_with_details(path).map(|(table, _)| table)
+}
+
+pub(crate) fn read_table_with_details(path: &Path) -> Result<(Table, RunDetails), Failure> {
     let file = if path.is_dir() {
         path.join(TABLE)
     } else {
@@ -27,15 +31,11 @@ pub(crate) fn read_table(path: &Path) -> Result<Table, Failure> {
     let text = fs::read(&file).map_err(|error| wrong(error.to_string()))?;
     check_format(&text)
         .map_err(|newer| Failure::new(Exit::Unsupported, format!("{}: {newer}", file.display())))?;
-    MATRIX
+    let table = MATRIX
         .parse(&text)
-        .map_err(|error| wrong(error.to_string()))
-}
-
-/// Reads the releases of the runs in a track record that [`read_table`] has accepted. A missing file has none.
-pub(crate) fn read_releases(path: &Path) -> Releases {
-    let text = fs::read(path).unwrap_or_default();
-    Releases::of_table(serde_json::from_slice(&text).unwrap_or_default())
+        .map_err(|error| wrong(error.to_string()))?;
+    let details = RunDetails::parse(&text).map_err(|error| wrong(error.to_string()))?;
+    Ok((table, details))
 }
 
 /// A file with a table to which runs are added.
@@ -54,12 +54,14 @@ impl TrackRecord {
         let path = path.to_owned();
         let mut digests = CurrentDigests::default();
         digests.add(sources);
-        let so_far = Self::read(&path)?.map(|table| table.with_digests(&digests));
+        let so_far = Self::read(&path)?.map(|(table, _)| table.with_digests(&digests));
         Ok(Some(Self { path, so_far }))
     }
 
-    fn read(path: &Path) -> Result<Option<Table>, Failure> {
-        path.exists().then(|| read_table(path)).transpose()
+    fn read(path: &Path) -> Result<Option<(Table, RunDetails)>, Failure> {
+        path.exists()
+            .then(|| read_table_with_details(path))
+            .transpose()
     }
 
     /// The number of recorded runs of the same drill on the same binary.
@@ -71,16 +73,17 @@ impl TrackRecord {
     /// has its own line, so that version control shows readable changes.
     pub(crate) fn add(&self, results: &Results) -> Result<(), Failure> {
         let new = Table::from_runs(results.runs());
-        let kept = match Self::read(&self.path)? {
-            Some(earlier) => earlier.with_digests(results.digests()).merge(new),
-            None => new,
+        let (kept, mut details) = match Self::read(&self.path)? {
+            Some((earlier, details)) => {
+                (earlier.with_digests(results.digests()).merge(new), details)
+            }
+            None => (new, RunDetails::default()),
         };
         let kept = kept.without_artifacts();
-        let mut releases = read_releases(&self.path);
-        for (began_at, release) in results.releases() {
-            releases.add(began_at, release);
+        for (began_at, of_run) in results.details() {
+            details.add(began_at, of_run);
         }
-        let rows = kept.rows.iter().map(|row| releases.row_json(row));
+        let rows = kept.rows.iter().map(|row| details.row_json(row));
         let rows = rows.collect::<Result<Vec<_>, _>>()?.join(",\n");
         let servers = serde_json::to_string(&kept.servers)?;
         let text = format!(
