@@ -690,6 +690,14 @@ async fn creates_consumers_at_their_saved_positions(#[case] version: &str) {
     let missing = "consumer billing of stream EVENTS is not created: ";
     assert!(called.stderr.contains(missing), "{}", called.stderr);
     create_events_and_jobs(&other).await;
+    let only_streams = saved.with_extension("streams");
+    let _called = save(&other, &only_streams, &["--positions"]).expect_code(0);
+    let called = apply(&other, &only_streams, &["--positions"]).expect_code(15);
+    assert!(
+        called.stderr.contains("have no consumer"),
+        "{}",
+        called.stderr
+    );
     let called = apply(&other, &unsaved, &["--positions"]).expect_code(15);
     let unsaved = "consumer billing of stream EVENTS was saved without its position";
     assert!(called.stderr.contains(unsaved), "{}", called.stderr);

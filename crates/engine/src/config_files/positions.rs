@@ -76,6 +76,11 @@ impl Plan {
         if !unsaved.is_empty() {
             return Err(ConfigFilesError::Conflict(unsaved));
         }
+        if saved.consumers.is_empty() {
+            missing.push(String::from(
+                "the files have no consumer, and --positions creates only consumers",
+            ));
+        }
         if steps.is_empty() {
             return Err(ConfigFilesError::Conflict(missing));
         }
