@@ -12,6 +12,7 @@ from lifeboat_tests.generated.runbook import BACKUP, RESTORE, Runbook
 
 SECOND = f"--context {SECOND_ACCOUNT}"
 LOGINS = f"--sys-context lifeboat-system --context APP {SECOND}"
+IGNORE_WARNING = " || [ $? = 12 ]"
 
 
 def add_mirror(account: Account) -> bool:
@@ -32,16 +33,19 @@ def has_mirror(account: Account) -> bool:
 def for_both(lines: list[str]) -> Iterator[str]:
     """Extends the commands to both accounts, unless they name one."""
     for line in lines:
-        if "--context" in line:
+        # The second account has no consumers.
+        if "--context" in line or re.search("config apply .*--positions", line):
             yield line
         elif line.startswith("lifeboat config"):
             words = line.split()
             words[3] += "-second"
             yield from (line, " ".join([*words, SECOND]))
         else:
-            yield re.sub(
+            command = re.sub(
                 r"^(lifeboat \w+) account (.*)", rf"\1 system \2 {LOGINS}", line
             )
+            # A repeated restore of a system warns once clients have replaced every key.
+            yield command + (IGNORE_WARNING if "--if-exists skip" in line else "")
 
 
 def mistakes(kind: str, right: Runbook) -> Iterator[Runbook]:
@@ -55,5 +59,7 @@ def mistakes(kind: str, right: Runbook) -> Iterator[Runbook]:
             [f"{command} --context APP", "sleep 0.5", f"{command}-second {SECOND}"]
             for command in (BACKUP, RESTORE)
         )
+        # The restore warns that it can't see the upstream. This runbook ignores that.
+        restore[-1] += IGNORE_WARNING
         wrong = replace(wrong, variant="mirror saved later", final_seconds=3)
         yield replace(wrong, backup=backup, restore=restore)
