@@ -3,6 +3,8 @@
 use std::borrow::Cow;
 use std::fmt::Write as _;
 
+use lifeboat_engine::jetstream::is_unprintable;
+
 /// The terminal styles that the program itself uses: reset, bold, dim and four colours.
 const STYLES: [&str; 7] = ["0m", "1m", "2m", "31m", "32m", "33m", "36m"];
 
@@ -18,12 +20,12 @@ pub(super) fn printable_in_file(text: &str) -> Cow<'_, str> {
 
 /// Without colours, a style can only be part of a name.
 fn escape(text: &str, has_colours: bool) -> Cow<'_, str> {
-    if !text.contains(is_unsafe) {
+    if !text.contains(is_unprintable) {
         return Cow::Borrowed(text);
     }
     let mut printable = String::with_capacity(text.len());
     for (at, character) in text.char_indices() {
-        if is_unsafe(character) && !(has_colours && is_style(&text[at..])) {
+        if is_unprintable(character) && !(has_colours && is_style(&text[at..])) {
             // Writing to a string does not fail.
             let _written = write!(printable, "\\u{:04x}", u32::from(character));
         } else {
@@ -31,11 +33,6 @@ fn escape(text: &str, has_colours: bool) -> Cow<'_, str> {
         }
     }
     Cow::Owned(printable)
-}
-
-fn is_unsafe(character: char) -> bool {
-    let changes_direction = matches!(character, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
-    changes_direction || (character.is_control() && !matches!(character, '\n' | '\t'))
 }
 
 fn is_style(text: &str) -> bool {

@@ -131,16 +131,50 @@ pub(crate) fn absolute(path: impl AsRef<Path>) -> String {
     absolute.as_deref().unwrap_or(path).display().to_string()
 }
 
-/// Quotes a word of a command that users paste into a shell.
+/// Whether a character could control a terminal, or change the direction of its text.
+#[doc(hidden)]
+pub fn is_unprintable(character: char) -> bool {
+    let changes_direction = matches!(character, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+    changes_direction || (character.is_control() && !matches!(character, '\n' | '\t'))
+}
+
+/// Quotes a word of a command that users paste into a shell. The shell builds unprintable characters from their bytes.
 #[doc(hidden)]
 pub fn quote(word: &str) -> String {
-    // Quoting fails only for zero bytes, which no argument can contain.
-    shlex::try_quote(word).unwrap_or_default().into_owned()
+    let (mut quoted, mut start) = (String::new(), 0);
+    // Quoting fails only for zero bytes, which are unprintable.
+    let literal = |text| shlex::try_quote(text).unwrap_or_default();
+    for (at, character) in word.match_indices(is_unprintable) {
+        let octets: Vec<_> = character
+            .bytes()
+            .map(|byte| format!("\\{byte:03o}"))
+            .collect();
+        quoted.extend([
+            &*literal(&word[start..at]),
+            "\"$(printf '",
+            &octets.concat(),
+            "')\"",
+        ]);
+        start = at + character.len();
+    }
+    quoted + &literal(&word[start..])
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_shell_reads_a_quoted_word_back() {
+        for word in ["", "a'$(id) b", "AUDIT\u{202a}", "\u{1b}[8m'\r%s\u{9b}"] {
+            let command = format!("printf %s {}", quote(word));
+            assert!(!command.contains(is_unprintable), "{command:?}");
+            let shell = std::process::Command::new("sh")
+                .args(["-c", &command])
+                .output();
+            assert_eq!(shell.unwrap().stdout, word.as_bytes());
+        }
+    }
 
     #[test]
     fn command_has_the_connection_without_its_secrets() {

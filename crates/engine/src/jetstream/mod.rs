@@ -60,7 +60,7 @@ pub use advisories::{StreamAdvisory, StreamOperation};
 pub use buckets::BucketEntry;
 pub(crate) use command_line::absolute;
 #[doc(hidden)]
-pub use command_line::{option_words, quote};
+pub use command_line::{is_unprintable, option_words, quote};
 pub use connection::Connection;
 pub(crate) use connection::{Exporter, Membership};
 pub use consumer::{ConsumerInfo, ConsumerList};
