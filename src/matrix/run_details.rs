@@ -5,8 +5,6 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::table::Row;
-
 /// Runs from before format 3 have none of these keys.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Details {
@@ -45,7 +43,7 @@ impl RunDetails {
     }
 
     /// Returns the JSON of a row, with the details in each run.
-    pub(crate) fn row_json(&self, row: &Row) -> serde_json::Result<String> {
+    pub(crate) fn row_json(&self, row: &impl Serialize) -> serde_json::Result<String> {
         let mut row = serde_json::to_value(row)?;
         for run in runs_of(&mut row) {
             let details = run["at"]
