@@ -9,10 +9,13 @@ use crate::cli::Triage;
 use crate::exit::Exit;
 use crate::report::triage_text;
 use crate::ui;
+use lifeboat_engine::jetstream::option_words;
 use lifeboat_engine::triage::{TriageOptions, Verdict, triage};
 
 /// The time to print the result.
 const RESERVE: Duration = Duration::from_secs(1);
+/// Printed commands name only a longer time limit.
+const USUAL_LIMIT: Duration = Duration::from_secs(15);
 const NO_SERVER: &str = "If the servers are down, copy their disks before you start them; if all disks are lost, start empty \
                          servers and repeat this command";
 
@@ -39,6 +42,18 @@ pub(super) async fn run(arguments: Triage) -> Outcome {
         backups.dismiss(&system, &arguments.dismiss);
     }
     (options.logins, options.system_words) = (logins, arguments.connect.words());
+    let directories = arguments
+        .backups
+        .iter()
+        .flat_map(|path| option_words("--backups", &path.to_string_lossy()));
+    let repositories = arguments
+        .repo
+        .iter()
+        .flat_map(|location| option_words("--repo", location));
+    options.backup_words = directories.chain(repositories).collect();
+    if limit > USUAL_LIMIT {
+        options.triage_words = option_words("--time-limit", &format!("{}s", limit.as_secs()));
+    }
     (options.lost, options.dismissed) = (arguments.lost, arguments.dismiss);
     options.within = limit.saturating_sub(began.elapsed() + RESERVE);
     let result = triage(&system, &options).await?;

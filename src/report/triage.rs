@@ -1,80 +1,110 @@
-//! Formats a triage: what is wrong, and what to do.
+//! Formats a triage: what has happened, what is at stake, and what to do.
 
 use super::audit::{meta_group_line, unchecked_line};
-use lifeboat_archive::model::count;
-use lifeboat_engine::triage::{Case, Condition, StreamTriage, Triage, Verdict};
+use lifeboat_engine::triage::{Case, Condition, Step, StreamTriage, Triage};
 
-/// The most healthy streams that are listed. They must not push the others off the screen.
-const MAX_HEALTHY: usize = 20;
+/// The most lines for the streams of one case. The last line then has all further streams.
+const MAX_LINES: usize = 6;
+/// The most streams that a line names.
+const MAX_NAMES: usize = 5;
 
 pub(crate) fn triage_text(triage: &Triage) -> String {
-    let nodes = Vec::from_iter(
-        triage
-            .nodes
-            .iter()
-            .map(|(name, state)| format!("{name} {state}")),
-    );
-    let mut lines = vec![format!("servers: {}", nodes.join(", "))];
-    let leader = triage.meta_leader.as_deref().unwrap_or("no server");
-    lines.extend(
-        triage
-            .meta_group
-            .map(|group| format!("{}; {leader} leads", meta_group_line(group))),
-    );
-    let (healthy, others): (Vec<_>, Vec<_>) = triage
+    let cases = triage
         .streams
-        .iter()
-        .partition(|one| one.case == Case::Healthy);
-    lines.push(String::new());
-    lines.extend(others.into_iter().map(stream_line));
-    match healthy.len() {
-        ..=MAX_HEALTHY => lines.extend(healthy.into_iter().map(stream_line)),
-        streams => lines.push(format!("{streams} streams are healthy; --json lists them")),
-    }
-    lines.extend(triage.unchecked.iter().map(unchecked_line));
-    lines.push(String::new());
-    if triage.verdict == Verdict::Healthy {
-        lines.push(format!(
-            "the system is healthy: {}, nothing to do",
-            count(triage.streams.len() as u64, "stream")
-        ));
-    }
-    for (step, number) in triage.steps.iter().zip(1..) {
-        lines.push(format!(
-            "{number}. {}{}",
-            if step.destructive {
-                "DESTRUCTIVE: "
-            } else {
-                ""
-            },
-            step.text
-        ));
-        lines.extend(step.command.iter().map(|command| format!("     {command}")));
-    }
-    lines.join("\n")
+        .chunk_by(|stream, next| stream.case == next.case);
+    let mut streams: Vec<_> = cases.flat_map(case_lines).collect();
+    streams.extend(triage.unchecked.iter().map(unchecked_line));
+    let sections = [head_lines(triage), streams, step_lines(&triage.steps)];
+    let sections = sections.iter().filter(|lines| !lines.is_empty());
+    Vec::from_iter(sections.map(|lines| lines.join("\n"))).join("\n\n")
 }
 
-fn stream_line(
-    StreamTriage {
-        account,
-        stream,
-        case,
-        detail,
-        missing,
-        ..
-    }: &StreamTriage,
-) -> String {
-    let mut line = format!("{:13} {account}/{stream}: {detail}", case.to_string());
-    if !missing.is_empty() {
-        let label = if *case == Case::Unknown {
-            "; missing for a replacement: "
-        } else {
-            "; missing: "
-        };
-        line.extend([
-            label,
-            &Vec::from_iter(missing.iter().map(Condition::to_string)).join(", "),
-        ]);
+fn head_lines(triage: &Triage) -> Vec<String> {
+    let nodes: Vec<_> = triage
+        .nodes
+        .iter()
+        .map(|(name, state)| format!("{name} {state}"))
+        .collect();
+    let mut lines = vec![
+        triage.summary.clone(),
+        format!("servers: {}", nodes.join(", ")),
+    ];
+    if let Some(group) = triage.meta_group {
+        let leader = triage.meta_leader.as_deref().unwrap_or("no server");
+        lines.push(format!("{}; {leader} leads", meta_group_line(group)));
     }
-    line
+    lines
+}
+
+/// Streams with the same case and the same reason share a line.
+fn case_lines(streams: &[StreamTriage]) -> Vec<String> {
+    let mut reasons = Vec::<(String, Vec<&StreamTriage>)>::new();
+    let mut further = Vec::new();
+    for stream in streams {
+        let reason = reason_of(stream);
+        if let Some((_, alike)) = reasons.iter_mut().find(|(known, _)| *known == reason) {
+            alike.push(stream);
+        } else if reasons.len() + 1 < MAX_LINES {
+            reasons.push((reason, vec![stream]));
+        } else {
+            further.push(stream);
+        }
+    }
+    match further[..] {
+        [] => {}
+        [only] => reasons.push((reason_of(only), further)),
+        _ => reasons.push((String::from(": --json has the reason for each"), further)),
+    }
+    let lines = reasons.iter().map(|(reason, alike)| {
+        format!(
+            "{:13} {}{reason}",
+            alike[0].case.to_string(),
+            names_of(alike)
+        )
+    });
+    lines.collect()
+}
+
+fn reason_of(stream: &StreamTriage) -> String {
+    let missing: Vec<_> = stream.missing.iter().map(Condition::to_string).collect();
+    if stream.case == Case::Healthy {
+        String::new()
+    } else if stream.case == Case::Unknown || missing.is_empty() {
+        format!(": {}", stream.detail)
+    } else {
+        format!(": {}; missing: {}", stream.detail, missing.join(", "))
+    }
+}
+
+fn names_of(streams: &[&StreamTriage]) -> String {
+    let named = streams.iter().take(MAX_NAMES);
+    let names: Vec<_> = named
+        .map(|stream| format!("{}/{}", stream.account, stream.stream))
+        .collect();
+    match streams.len() - names.len() {
+        0 => names.join(", "),
+        more => format!("{} and {more} more", names.join(", ")),
+    }
+}
+
+fn step_lines(steps: &[Step]) -> Vec<String> {
+    let mut lines = Vec::new();
+    for (step, number) in steps.iter().zip(1..) {
+        let warning = if step.destructive {
+            "DESTRUCTIVE: "
+        } else {
+            ""
+        };
+        lines.push(format!("{number}. {warning}{}", step.text));
+        lines.extend(step.command.iter().map(|command| format!("     {command}")));
+        for answer in &step.answers {
+            lines.push(format!("   {}:", answer.text));
+            lines.extend(
+                step_lines(&answer.steps)
+                    .iter()
+                    .map(|line| format!("     {line}")),
+            );
+        }
+    }
+    lines
 }

@@ -10,7 +10,7 @@ use crate::exit::Exit;
 use crate::report::{AuditReport, AuditView};
 use crate::ui::TransferProgress;
 use lifeboat_archive::model::NameFilter;
-use lifeboat_engine::audit::{check, check_system, observe};
+use lifeboat_engine::audit::{check, check_room, check_system, observe};
 use lifeboat_engine::backup::Progress as _;
 use lifeboat_engine::jetstream::{ConnectSettings, Connection};
 
@@ -45,10 +45,11 @@ pub(super) async fn run(
     };
     progress.clear();
     let mut facts = facts?;
-    let of_system = match system_connection {
+    let mut of_system = match system_connection {
         Some(system) => Box::pin(check_system(&connection, system, &mut facts)).await,
         None => Vec::new(),
     };
+    of_system.extend(Box::pin(check_room(&connection, system_connection, &mut facts)).await);
     if let Some(Err(error)) = system {
         facts.check_unanswered(format!("replica states of each server: {error}"));
     }

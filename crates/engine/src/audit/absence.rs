@@ -69,6 +69,9 @@ pub struct Absence {
     /// The backup that has it, and a description without advice.
     #[serde(skip)]
     pub(crate) evidence: Option<(Backup, String)>,
+    /// The sequence up to which a consumer had acknowledged before it lost its position.
+    #[serde(skip)]
+    pub(crate) ack_floor: Option<u64>,
     /// Whether it relies on what the servers list now. An incident does not.
     #[serde(skip)]
     pub(super) is_observed: bool,
@@ -92,6 +95,7 @@ impl Absence {
             consumer: None,
             detail,
             evidence: None,
+            ack_floor: None,
             is_observed: false,
             needs_login: false,
         }

@@ -12,6 +12,7 @@ use super::check_cluster::{Resilience, check_cluster};
 use super::check_jwts::check_jwts;
 use super::collect::{POLL_INTERVAL, SETTLE_TIMEOUT, report_unfinished_restores, skip_busy};
 use super::facts::{Facts, StreamFacts};
+use super::obstacles::describe_hidden_obstacles;
 use super::reader::{Reader, SystemView};
 use super::surplus::skip_counts;
 use super::system::SystemFinding;
@@ -203,6 +204,7 @@ fn system_facts(survey: &Survey, health: &Health, backups: Option<&SystemBackups
     survey
         .roll_call
         .describe_other_domains()
+        .chain(describe_hidden_obstacles(survey))
         .for_each(|what| facts.skip_check(what));
     facts.skip_check(backups.map_or("backups; use --backups to check them", |_| UNREAD));
     if backups.is_some() {

@@ -4,16 +4,12 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
+use super::check_obstacles::check_obstacles;
 use super::finding::Severity::{Critical, Note, Warning};
 use super::system::{SystemFinding, SystemKind};
-use super::text::size;
 use crate::copies::StreamKey;
 use crate::survey::{Health, Placement, Quorum, RollCall, SeenStream, Survey};
 use lifeboat_archive::model::{SystemFilter, count};
-
-/// The shares of a server's storage, in percent, from which on a finding is a warning, and critical.
-const ALMOST_FULL: u128 = 90;
-const FULL: u128 = 98;
 
 /// How well a stream survives further failures.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -46,7 +42,8 @@ pub(super) fn check_cluster(
     filter: &SystemFilter,
 ) -> Vec<SystemFinding> {
     let call = &survey.roll_call;
-    let mut findings = [check_meta_group(call), find_full_storage(call)].concat();
+    let mut findings = check_meta_group(call);
+    findings.extend(check_obstacles(survey, health, names, filter));
     findings.extend(find_missing_accounts(health, names, filter));
     let is_selected = |key: &StreamKey| {
         filter
@@ -160,35 +157,6 @@ fn check_meta_group(call: &RollCall) -> Vec<SystemFinding> {
             "",
             detail,
         ));
-    }
-    findings
-}
-
-pub(crate) fn find_full_storage(call: &RollCall) -> Vec<SystemFinding> {
-    let mut findings = Vec::new();
-    for (node, server) in &call.servers {
-        for (kind, setting) in [
-            ("storage", "max_file_store"),
-            ("memory", "max_memory_store"),
-        ] {
-            let [used, _, limit] = server.usage(kind);
-            let percent = (u128::from(used) * 100)
-                .checked_div(limit.into())
-                .unwrap_or(0);
-            if percent >= ALMOST_FULL {
-                let detail = format!(
-                    "{node} uses {} of {} ({setting}), and rejects messages at that limit; raise it, or move streams",
-                    size(used),
-                    size(limit)
-                );
-                findings.push(SystemFinding::new(
-                    if percent < FULL { Warning } else { Critical },
-                    SystemKind::StorageFull,
-                    node,
-                    detail,
-                ));
-            }
-        }
     }
     findings
 }

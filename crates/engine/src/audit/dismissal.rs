@@ -21,9 +21,12 @@ pub(crate) fn is_account_dismissed(name: &str, patterns: &[Pattern]) -> bool {
 
 /// Returns the option that accepts what a stream has lost of a backup, and no later loss.
 pub(crate) fn dismissal_of(stream: &str, backup: &Backup) -> String {
-    let pattern = format!("{}@{}", Pattern::escape(stream), backup.taken_at_text());
-    let words = option_words("--dismiss", &pattern);
+    let words = option_words("--dismiss", &dismissal_pattern(stream, backup));
     Vec::from_iter(words.iter().map(|word| quote(word))).join(" ")
+}
+
+pub(crate) fn dismissal_pattern(stream: &str, backup: &Backup) -> String {
+    format!("{}@{}", Pattern::escape(stream), backup.taken_at_text())
 }
 
 impl AccountBackups {

@@ -9,6 +9,9 @@ use crate::survey::{Replica, SeenStream};
 /// A difference has to last this long before anything rests on it.
 pub(crate) const LASTING: Duration = Duration::from_secs(4);
 
+/// The timers with which replicas expire messages fire within this time of each other.
+const EXPIRY_SKEW_NS: u64 = 5_000_000_000;
+
 /// How a follower differs from its leader. The worst difference comes first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Difference {
@@ -36,11 +39,34 @@ pub(crate) fn compare_replicas<'a>(
         .peers
         .iter()
         .filter(|node| *node != leader && responds(node));
-    let differences = followers
-        .filter_map(|node| Some((find_difference(replicas(leader), replicas(node))?, node)));
+    let expires = now.info.config["max_age"].as_u64() > Some(0);
+    let differences = followers.filter_map(|node| {
+        let (led, mut own) = (replicas(leader), replicas(node));
+        if expires {
+            own = [0, 1].map(|survey| align_expiry(own[survey], led[survey]));
+        }
+        Some((find_difference(led, own)?, node))
+    });
     let mut differences = Vec::from_iter(differences);
     differences.sort();
     differences
+}
+
+/// Returns a follower as if its timer had fired with the leader's. When `max_age` is raised, one replica keeps a few
+/// messages that another has just expired.
+fn align_expiry(mut follower: Replica, leader: Replica) -> Replica {
+    let times = follower.first_time_ns.zip(leader.first_time_ns);
+    let is_skew = times.is_some_and(|(own, led)| own.abs_diff(led) <= EXPIRY_SKEW_NS);
+    let state = &mut follower.state;
+    if is_skew && state.first_seq != leader.state.first_seq {
+        state.messages = state
+            .messages
+            .saturating_add(state.first_seq)
+            .saturating_sub(leader.state.first_seq);
+        state.first_seq = leader.state.first_seq;
+        follower.first_time_ns = leader.first_time_ns;
+    }
+    follower
 }
 
 fn find_difference(leader: [Replica; 2], own: [Replica; 2]) -> Option<Difference> {
@@ -91,4 +117,32 @@ fn find_difference(leader: [Replica; 2], own: [Replica; 2]) -> Option<Difference
         true => Difference::Stalled,
         false => Difference::CatchingUp,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns a replica that ends at sequence 1000, of a stream with ten messages per second.
+    fn replica(first_seq: u64, is_leader: bool) -> Replica {
+        let mut replica = Replica::default();
+        replica.is_leader = is_leader;
+        replica.first_time_ns = Some(i64::try_from(first_seq).unwrap() * 100_000_000);
+        replica.state.first_seq = first_seq;
+        replica.state.last_seq = 1000;
+        replica.state.messages = 1001 - first_seq;
+        replica
+    }
+
+    #[test]
+    fn timers_explain_a_few_seconds_of_the_oldest_messages() {
+        let leader = replica(500, true);
+        let compare = |follower| find_difference([leader; 2], [align_expiry(follower, leader); 2]);
+        assert_eq!(compare(replica(490, false)), None);
+        assert_eq!(compare(replica(510, false)), None);
+        assert_eq!(compare(replica(700, false)), Some(Difference::Diverged));
+        let mut with_gap = replica(490, false);
+        with_gap.state.messages -= 1;
+        assert_eq!(compare(with_gap), Some(Difference::Diverged));
+    }
 }

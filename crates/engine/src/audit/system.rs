@@ -28,7 +28,7 @@ pub enum SystemKind {
     NoMetaLeader,
     /// A member of the meta group has turned JetStream off.
     JetstreamOff,
-    /// The storage of a server is almost used up.
+    /// The storage of a server or an account is almost used up.
     StorageFull,
     /// Servers lack an account, or can't use its JWT.
     AccountMissing,
@@ -40,6 +40,8 @@ pub enum SystemKind {
     NoSpare,
     /// Servers have an older JWT of an account than its backup.
     JwtOutdated,
+    /// A server has failed to write a stream or a consumer to its disk.
+    WriteFailed,
 }
 
 impl SystemKind {
@@ -59,7 +61,7 @@ impl SystemKind {
         ),
         (
             Self::StorageFull,
-            "A server that uses 90% of its limit for file or memory storage.",
+            "A server or an account that uses 90% of its limit for file or memory storage.",
         ),
         (
             Self::AccountMissing,
@@ -80,6 +82,10 @@ impl SystemKind {
         (
             Self::JwtOutdated,
             "An account of which the servers have an older JWT than a backup.",
+        ),
+        (
+            Self::WriteFailed,
+            "A replica that takes no messages, because its server has failed to write to its disk.",
         ),
     ];
 }

@@ -229,6 +229,13 @@ impl SystemBackups {
             on_read: Some(&on_read),
             deadline,
         };
+        // The servers of a lost region do not respond, but its streams belong to the system.
+        let mut system = system.clone();
+        let saved_clusters = backups
+            .systems
+            .iter()
+            .flat_map(|saved| &saved.record.origin.clusters);
+        system.clusters.extend(saved_clusters.cloned());
         for (id, search) in search.by_account() {
             let mut origin = system.clone();
             origin.account.clone_from(&id);

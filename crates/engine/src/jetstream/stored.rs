@@ -78,6 +78,13 @@ struct State {
     num_deleted: u64,
     #[serde(default)]
     deleted: Vec<u64>,
+    lost: Option<Lost>,
+}
+
+#[derive(Deserialize)]
+struct Lost {
+    #[serde(default)]
+    bytes: u64,
 }
 
 impl State {
@@ -213,6 +220,19 @@ impl Connection {
             is_exact: inferred.is_some() || state.num_deleted == state.deleted.len() as u64,
             sequences: inferred.unwrap_or_else(listed),
         })
+    }
+
+    /// Returns the size of the damaged messages that the leader has dropped since its start. Servers send that only with
+    /// the list of deleted sequences, so it is unknown if that list is long.
+    pub(crate) async fn dropped_bytes(&self, stream: &StreamInfo) -> Result<Option<u64>> {
+        let counts = &stream.state;
+        if counts.last_seq.saturating_sub(counts.first_seq)
+            > counts.messages.saturating_add(MAX_LISTED)
+        {
+            return Ok(None);
+        }
+        let state = self.state(stream.name(), true, 0).await?;
+        Ok(Some(state.lost.map_or(0, |lost| lost.bytes)))
     }
 
     async fn state(&self, stream: &str, with_deleted: bool, reached: u64) -> Result<State> {

@@ -53,7 +53,9 @@ impl Health {
                 let text = |field: &str| error[field].as_str().unwrap_or_default();
                 if text("type") == "ACCOUNT" {
                     health.unknown_accounts.insert(text("account").to_owned());
-                } else if text("type") == "STREAM" {
+                } else if text("type") == "STREAM"
+                    || (text("type") == "CONSUMER" && Self::is_write_error(text("error")))
+                {
                     let errors = health
                         .streams
                         .entry(StreamKey::new(text("account"), text("stream")));
@@ -68,6 +70,15 @@ impl Health {
             }
         }
         health
+    }
+
+    pub(crate) fn is_write_error(error: &str) -> bool {
+        error.contains("write error: ")
+    }
+
+    /// Whether an error lasts until its server restarts. On 2.10, a restored stream has this one.
+    pub(crate) fn needs_restart(error: &str) -> bool {
+        error.ends_with("monitor goroutine not running")
     }
 
     /// Whether all servers have checked their accounts and streams.

@@ -9,6 +9,8 @@ mod imports;
 mod placement;
 mod resolver;
 mod roll_call;
+mod room;
+mod server;
 mod streams;
 
 pub use connection::SystemConnection;
@@ -17,5 +19,7 @@ pub(crate) use imports::{Imports, find_imports};
 pub(crate) use placement::Placement;
 pub(crate) use resolver::{Resolver, UNLISTED_JWTS};
 pub use roll_call::Quorum;
-pub(crate) use roll_call::{Member, RollCall, Server, is_same_node};
+pub(crate) use roll_call::{RollCall, is_same_node};
+pub(crate) use room::{Room, Store};
+pub(crate) use server::Server;
 pub(crate) use streams::{Replica, SeenStream, Survey, unique_names};

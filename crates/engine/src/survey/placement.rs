@@ -7,7 +7,8 @@ use std::fmt;
 use serde::Deserialize as _;
 use serde_json::Value;
 
-use super::roll_call::{RollCall, Server};
+use super::roll_call::RollCall;
+use super::server::Server;
 use super::streams::SeenStream;
 
 /// The tag of servers that get no streams.

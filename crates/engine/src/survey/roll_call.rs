@@ -3,14 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use semver::Version;
-use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde::{Deserialize as _, Serialize};
+use serde_json::json;
 
-use crate::jetstream::{
-    Broadcast, Connection, PeerInfo, RequestError, Result, SERVER_PING_JSZ, sync_delay,
-};
-use lifeboat_archive::model::{Origin, count, parse_time_ns};
+use super::room::{Room, Store};
+use super::server::Server;
+use crate::jetstream::{Broadcast, Connection, PeerInfo, RequestError, Result, SERVER_PING_JSZ};
+use lifeboat_archive::model::{Origin, count};
 use lifeboat_archive::offline::short_hash;
 
 /// The wait for servers outside of the meta group, after its members have responded.
@@ -50,87 +49,6 @@ impl Quorum {
             Some(0) => String::from("survives no further failure"),
             Some(failures) => format!("survives {}", count(failures as u64, "further failure")),
         }
-    }
-}
-
-/// A server that has responded.
-#[derive(Debug, Clone, Default, Deserialize)]
-#[serde(default)]
-pub(crate) struct Server {
-    pub(crate) name: String,
-    pub(crate) id: String,
-    pub(crate) cluster: String,
-    domain: String,
-    #[serde(rename = "ver")]
-    version: String,
-    pub(crate) tags: Vec<String>,
-    /// The names of its accounts, by id.
-    #[serde(skip)]
-    pub(super) accounts: BTreeMap<String, String>,
-    #[serde(skip)]
-    report: Value,
-}
-
-impl Server {
-    fn parse(payload: &[u8]) -> Option<Self> {
-        let mut response: Value = serde_json::from_slice(payload).ok()?;
-        let mut server = Self::deserialize(response.get("server")?).ok()?;
-        server.report = response.get_mut("data")?.take();
-        let accounts = server
-            .report
-            .as_object_mut()?
-            .remove("account_details")
-            .unwrap_or_default();
-        for account in accounts.as_array().into_iter().flatten() {
-            server.accounts.insert(
-                account["id"].as_str()?.to_owned(),
-                account["name"].as_str()?.to_owned(),
-            );
-        }
-        Some(server)
-    }
-
-    fn has_jetstream(&self) -> bool {
-        self.report["disabled"] != true
-    }
-
-    fn meta(&self) -> &Value {
-        &self.report["meta_cluster"]
-    }
-
-    pub(crate) fn version(&self) -> Option<Version> {
-        Version::parse(&self.version).ok()
-    }
-
-    pub(crate) fn time_ns(&self) -> Option<i64> {
-        self.report["now"].as_str().and_then(parse_time_ns)
-    }
-
-    pub(crate) fn sync_delay(&self) -> Option<Duration> {
-        sync_delay(&self.report["config"])
-    }
-
-    /// Returns a text of its JetStream configuration, which is empty if it is not set.
-    pub(crate) fn setting(&self, name: &str) -> &str {
-        self.report["config"][name].as_str().unwrap_or_default()
-    }
-
-    /// Whether it has more replicated streams and consumers than `max_ha_assets`, and so gets no further stream. The meta
-    /// group counts as one more.
-    pub(super) fn has_too_many_assets(&self) -> bool {
-        let limit = self.report["limits"]["max_ha_assets"].as_u64();
-        limit.is_some_and(|limit| limit > 0 && self.report["ha_assets"].as_u64() > Some(limit))
-    }
-
-    /// Returns the used bytes, the reserved ones and the limit of its `storage` or its `memory`.
-    pub(crate) fn usage(&self, kind: &str) -> [u64; 3] {
-        let report = &self.report;
-        let values = [
-            &report[kind],
-            &report[format!("reserved_{kind}")],
-            &report["config"][format!("max_{kind}")],
-        ];
-        values.map(|value| value.as_u64().unwrap_or(0))
     }
 }
 
@@ -323,6 +241,15 @@ impl RollCall {
         self.meta_size.saturating_sub(self.members.len())
     }
 
+    /// Gives these names to members that no server can name, as when only empty servers respond.
+    pub(crate) fn name_members(&mut self, names: &[String]) {
+        for name in names {
+            if self.unnamed() > 0 && !self.is_member(name) {
+                add_member(&mut self.members, &short_hash(name), name, false);
+            }
+        }
+    }
+
     pub(crate) fn absent_names(&self) -> Vec<String> {
         let unnamed = (self.unnamed() > 0).then(|| count(self.unnamed() as u64, "unknown server"));
         self.absent()
@@ -347,6 +274,21 @@ impl RollCall {
     pub(crate) fn accounts(&self) -> BTreeMap<String, String> {
         let servers = self.servers.values();
         servers.flat_map(|one| one.accounts.clone()).collect()
+    }
+
+    /// Each server reports the usage of the whole system, a little late.
+    pub(crate) fn rooms_of_account<'a>(&'a self, id: &'a str) -> impl Iterator<Item = Room> {
+        Store::ALL.into_iter().filter_map(move |store| {
+            let rooms = self
+                .servers
+                .values()
+                .filter_map(|server| server.account_rooms.get(id))
+                .flatten();
+            rooms
+                .filter(|room| room.store == store)
+                .max_by_key(|room| room.used)
+                .copied()
+        })
     }
 
     pub(crate) fn origin(&self) -> Origin {

@@ -11,7 +11,9 @@ use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
 use time::OffsetDateTime;
 
-use super::roll_call::{Quorum, RollCall, Server, peer_name};
+use super::roll_call::{Quorum, RollCall, peer_name};
+use super::room::Store;
+use super::server::Server;
 use crate::copies::StreamKey;
 use crate::jetstream::{
     Broadcast, Connection, ConsumerInfo, PeerInfo, ReplicaState, Result, SERVER_PING_JSZ,
@@ -34,8 +36,6 @@ pub(crate) struct Replica {
     last_time_ns: Option<i64>,
     /// Whether it reports itself as the leader.
     pub(crate) is_leader: bool,
-    /// Whether the server has dropped damaged messages since its start.
-    pub(crate) has_dropped: bool,
 }
 
 /// A stream that at least one server has.
@@ -92,9 +92,6 @@ impl SeenStream {
             first_time_ns: state["first_ts"].as_str().and_then(parse_time_ns),
             last_time_ns: state["last_ts"].as_str().and_then(parse_time_ns),
             is_leader,
-            has_dropped: state["lost"]["msgs"]
-                .as_array()
-                .is_some_and(|lost| !lost.is_empty()),
         };
         let consumers =
             Option::<Vec<ConsumerInfo>>::deserialize(&detail["consumer_detail"]).ok()?;
@@ -129,6 +126,30 @@ impl SeenStream {
 
     pub(crate) fn config(&self) -> Option<&Map<String, Value>> {
         self.info.config.as_object()
+    }
+
+    pub(crate) fn store(&self) -> Store {
+        match self.info.config["storage"] == "memory" {
+            true => Store::Memory,
+            false => Store::File,
+        }
+    }
+
+    /// Returns the servers whose replicas have had a message.
+    pub(crate) fn holders(&self) -> impl Iterator<Item = &String> {
+        let used = self
+            .replicas
+            .iter()
+            .filter(|(_, replica)| replica.state.last_seq > 0);
+        used.map(|(node, _)| node)
+    }
+
+    /// Returns the consumers that are configured with one replica.
+    pub(crate) fn single_consumers(&self) -> impl Iterator<Item = &ConsumerInfo> {
+        self.consumers
+            .values()
+            .flatten()
+            .filter(|consumer| consumer.config.get("num_replicas") == Some(&json!(1)))
     }
 
     /// Whether it has not heard from an upstream since its election.

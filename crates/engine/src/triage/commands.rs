@@ -11,6 +11,7 @@ use super::situation::Situation;
 use crate::audit::SavedSystem;
 use crate::copies::StreamKey;
 use crate::jetstream::{Connection, absolute, option_words, quote};
+use lifeboat_archive::files::is_repository;
 use lifeboat_archive::offline::LoginSource;
 
 /// Stands for the context of an account whose login is unknown.
@@ -35,6 +36,31 @@ pub(super) fn include(path: &str) -> Vec<String> {
     option_words("--include", &Pattern::escape(path))
 }
 
+pub(super) fn login_words(login: &LoginSource) -> Vec<String> {
+    if let LoginSource::Context(name) = login {
+        option_words("--context", name)
+    } else if let LoginSource::CredsDir(path) = login {
+        option_words("--creds-dir", &path.to_string_lossy())
+    } else {
+        Vec::new()
+    }
+}
+
+/// Whether a backup is in a directory of its own, and not in a repository.
+pub(super) fn is_directory(backup: &Path) -> bool {
+    backup.is_dir() && !is_repository(backup)
+}
+
+pub(super) fn show_backup(backup: &Path) -> String {
+    match is_directory(backup) {
+        true => line(&["lifeboat", "info"], &[absolute(backup)]),
+        false => line(
+            &["lifeboat", "repo", "list"],
+            &option_words("--repo", &backup.to_string_lossy()),
+        ),
+    }
+}
+
 #[derive(Clone, Copy)]
 pub(super) struct Commands<'a> {
     pub(super) system: &'a Connection,
@@ -53,6 +79,19 @@ impl<'a> Commands<'a> {
 
     pub(super) fn system_of(self, backup: &Path) -> Option<&'a SavedSystem> {
         self.systems().find(|one| backup.starts_with(&one.location))
+    }
+
+    /// Audits these streams, or all if they are too many for a line.
+    pub(super) fn audit(self, keys: &[StreamKey]) -> String {
+        const MAX_NAMED: usize = 5;
+        let mut words = [&self.options.system_words[..], &self.options.backup_words].concat();
+        if keys.len() <= MAX_NAMED {
+            words.extend(
+                keys.iter()
+                    .flat_map(|key| include(&self.situation.label(key))),
+            );
+        }
+        line(&["lifeboat", "audit", "--all-accounts"], &words)
     }
 
     pub(super) fn system_request(self, subject: &str, body: &Value) -> String {
@@ -150,13 +189,8 @@ impl<'a> Commands<'a> {
         }
         // The machine that made the backup can have had other logins.
         let given = self.options.logins.sources();
-        for login in if given.is_empty() { logins } else { given } {
-            if let LoginSource::Context(name) = &login {
-                words.extend(option_words("--context", name));
-            } else if let LoginSource::CredsDir(path) = &login {
-                words.extend(option_words("--creds-dir", &path.to_string_lossy()));
-            }
-        }
+        let logins = if given.is_empty() { logins } else { given };
+        words.extend(logins.iter().flat_map(login_words));
         self.restore_system(saved, at, words)
     }
 }

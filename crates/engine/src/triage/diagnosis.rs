@@ -21,14 +21,15 @@ use std::collections::BTreeSet;
 
 use super::finding::{Finding, Findings, list};
 use super::options::TriageOptions;
+use super::outage::{Basis, Need};
 use super::result::Case::{Blocked, Healthy, Repairing, Unknown};
 use super::result::{Condition, NodeState};
 use super::situation::Situation;
 use super::stream::Stream;
-use crate::audit::{Difference, is_dismissed};
+use crate::audit::Difference;
 use crate::backup::{PLACEMENT_PROBE_PREFIX, has_marker};
 use crate::copies::StreamKey;
-use crate::survey::{Placement, Quorum, SeenStream};
+use crate::survey::{Placement, Quorum, SeenStream, Store};
 use lifeboat_archive::model::{NameFilter, count};
 
 pub(super) fn diagnose(situation: &Situation, options: &TriageOptions) -> Findings {
@@ -66,10 +67,28 @@ pub(super) fn diagnose(situation: &Situation, options: &TriageOptions) -> Findin
             ))
         }));
         if changed.is_empty() {
-            return findings;
+            break;
         }
         findings.extend(changed);
     }
+    // Each round passes a basis on to the next copy of a chain. Copies can form a circle.
+    for _ in 0..keys.len() {
+        let needs = keys
+            .iter()
+            .filter_map(|key| Some((key, Need::Restore(stream(key).inherited_basis(&findings)?))));
+        let changed: Vec<_> = needs
+            .filter(|(key, need)| findings[*key].need != *need)
+            .collect();
+        if changed.is_empty() {
+            break;
+        }
+        for (key, need) in changed {
+            findings
+                .entry(key.clone())
+                .and_modify(|finding| finding.need = need);
+        }
+    }
+    findings
 }
 
 impl Stream<'_> {
@@ -90,15 +109,6 @@ impl Stream<'_> {
                 Condition::Restart,
                 format!("{} started before its account was known", list(&detached)),
             );
-        } else if situation.needs_rebuild() {
-            let detail = "the meta group has lost its quorum for good, so it needs a new cluster; messages that had reached only the lost servers are lost";
-            return self.unless_outdated(
-                seen,
-                Finding {
-                    missing: vec![Condition::MetaQuorum],
-                    ..Finding::salvage(seen.replicas.keys(), detail)
-                },
-            );
         } else if has_marker(&seen.info.config) {
             return Finding::new(
                 Unknown,
@@ -108,13 +118,11 @@ impl Stream<'_> {
         // A silent replica can have the history, and a restore needs all of them.
         (self.judge_disks(seen))
             .or_else(|| self.judge_group(seen))
+            .or_else(|| self.judge_room(seen))
             .or_else(|| self.judge_surplus())
             .or_else(|| self.judge_history(seen))
             .or_else(|| self.judge_progress(seen))
-            .or_else(|| {
-                self.find_doubt(seen)
-                    .map(|detail| Finding::new(Unknown, detail))
-            })
+            .or_else(|| self.find_doubt(seen))
             .unwrap_or_else(|| {
                 Finding::new(
                     Healthy,
@@ -125,6 +133,15 @@ impl Stream<'_> {
                     ),
                 )
             })
+    }
+
+    fn judge_room(self, seen: &SeenStream) -> Option<Finding> {
+        let mut obstacles = self.situation.obstacles.iter();
+        let obstacle = obstacles.find(|obstacle| obstacle.affects(self.key, seen))?;
+        Some(Finding::blocked(
+            Condition::Room,
+            obstacle.describe(&self.situation.last),
+        ))
     }
 
     /// Finds disks that have more than the leader serves.
@@ -148,12 +165,15 @@ impl Stream<'_> {
             .filter(|node| worst == Difference::Diverged || differences.contains(&(worst, node)));
         // A leader that is cut off, or was not there before, can merely be late.
         let was_seen = self.situation.first.streams.contains_key(self.key);
-        Some(
-            match was_seen && self.undecided.is_empty() && seen.info.config["storage"] != "memory" {
-                true => self.if_lasting(Finding::salvage(disks, detail)),
-                false => Finding::new(Unknown, detail),
-            },
-        )
+        if !was_seen || !self.undecided.is_empty() || seen.store() == Store::Memory {
+            return Some(Finding::new(Unknown, detail).needing(Need::Time, [node]));
+        }
+        let basis = if led.last_seq == 0 {
+            Basis::Fact
+        } else {
+            Basis::Suspicion
+        };
+        Some(self.if_lasting(Finding::salvage(basis, disks, detail)))
     }
 
     /// Finds replicas whose servers are gone, and says why they are not replaced.
@@ -172,19 +192,23 @@ impl Stream<'_> {
             return None;
         }
         let states = Vec::from_iter(absent.iter().filter_map(|peer| situation.state_of(peer)));
+        // The vote of an empty replica does not count.
+        let lacks_quorum = quorum.survives.is_none()
+            || (seen.leaders() == 0 && seen.holders().count() < quorum.needed);
         let conditions = [
             (Condition::NodeRemoval, !states.is_empty()),
-            (
-                Condition::Quorum,
-                quorum.survives.is_none() && !states.is_empty(),
-            ),
+            (Condition::Quorum, lacks_quorum && !states.is_empty()),
             (Condition::MetaQuorum, situation.lacks_meta_quorum()),
         ];
         let detail = format!(
             "{} of its {} replicas respond, so it {}",
             quorum.responding,
             placement.replicas,
-            quorum.margin()
+            if lacks_quorum {
+                String::from("has no quorum")
+            } else {
+                quorum.margin()
+            }
         );
         let spares = placement.spares(call, &seen.peers, None).len();
         let missing = conditions
@@ -206,9 +230,8 @@ impl Stream<'_> {
             finding.case = Repairing;
             finding
                 .detail
-                .push_str("; the cluster has the servers to replace the others");
-        } else if quorum.survives.is_none() {
-            finding.disks.extend(seen.replicas.keys().cloned());
+                .push_str("; the cluster has the servers to replace the others; if that takes over two minutes, lower `num_replicas` to those that respond, and raise it again");
+        } else if lacks_quorum {
             finding.detail.push_str("; messages that had reached only the lost servers are lost, and consumers can start again");
             finding = self.unless_outdated(seen, finding);
         }
@@ -217,13 +240,10 @@ impl Stream<'_> {
 
     /// A server that was down can be the only one left. The cluster needs the same repair, but then the backup has more.
     fn unless_outdated(self, seen: &SeenStream, finding: Finding) -> Finding {
-        let account = Some(self.situation.account_name(&self.key.account).as_str());
         let newer = self
             .best_backup()
             .filter(|backup| seen.ends_before(backup.last_sequence, backup.taken_at));
-        let Some(backup) =
-            newer.filter(|_| !is_dismissed(account, &self.key.name, &self.options.dismissed))
-        else {
+        let Some(backup) = newer.filter(|_| !self.is_dismissed()) else {
             return finding;
         };
         let nodes = list(seen.replicas.keys());
@@ -234,8 +254,9 @@ impl Stream<'_> {
             ),
         );
         Finding {
+            // The servers with the newer messages are declared lost, and the replica has nothing newer than the backup.
+            need: Need::Restore(Basis::Fact),
             missing: finding.missing,
-            disks: finding.disks,
             new_nodes: finding.new_nodes,
             ..restore
         }
@@ -256,13 +277,16 @@ impl Stream<'_> {
                 Vec::from_iter(seen.replicas.iter().map(|(node, one)| {
                     format!("{node} has {}", count(one.state.messages, "message"))
                 }));
-            return Some(Finding::new(
-                Unknown,
-                format!(
-                    "its replicas do not agree on a leader ({}); if that lasts a minute, copy their disks before any restart, and salvage them",
-                    list(&replicas)
-                ),
-            ));
+            return Some(
+                Finding::new(
+                    Unknown,
+                    format!(
+                        "its replicas do not agree on a leader ({})",
+                        list(&replicas)
+                    ),
+                )
+                .needing(Need::Time, seen.replicas.keys()),
+            );
         }
         let &(worst, node) = self.situation.differences(self.key, seen).first()?;
         let own = seen.replicas.get(node).map_or(0, |one| one.state.last_seq);
@@ -272,12 +296,8 @@ impl Stream<'_> {
         );
         Some(match worst == Difference::CatchingUp {
             true => Finding::new(Repairing, format!("{detail}, and is catching up")),
-            false => Finding::new(
-                Unknown,
-                format!(
-                    "{detail}, and does not advance; if that lasts two minutes, read the log of {node}"
-                ),
-            ),
+            false => Finding::new(Unknown, format!("{detail}, and does not advance"))
+                .needing(Need::Time, [node]),
         })
     }
 }

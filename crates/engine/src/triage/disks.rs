@@ -1,151 +1,179 @@
-//! The steps that copy and salvage disks.
+//! The steps that save messages: copies of disks, salvages and backups.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
-use super::commands::{include, line};
-use super::draft::Plan;
-use super::result::{Action, Case, Step};
+use super::commands::{include, is_directory, line};
+use super::draft::Draft;
+use super::result::{Action, Step};
 use super::steps;
 use crate::copies::StreamKey;
 use crate::jetstream::{absolute, option_words};
-use lifeboat_archive::files::is_repository;
 
 const NOT_IN_FILE_NAMES: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_');
+const SALVAGE: [&str; 2] = [
+    "Salvage",
+    ". Exit code 12 lists what is lost. After any other error, do not continue.",
+];
 
-impl Plan<'_> {
-    /// Returns a new directory. That of an earlier triage must not be mixed with it.
+/// Streams that one command salvages. Other disks can have a wrong history of them.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Group<'a> {
+    /// Copies are restored after their upstreams.
+    is_copy: bool,
+    account: &'a String,
+    disks: Vec<&'a String>,
+}
+
+impl<'a> Draft<'a> {
+    /// Returns a new directory. That of an earlier triage, or of another answer, must not be mixed with it.
     fn directory(&self, kind: &str, name: &str) -> String {
         format!(
             "{kind}-{}-{}",
             utf8_percent_encode(name, NOT_IN_FILE_NAMES),
-            self.situation.last.time_ns / 1_000_000_000
+            self.suffix
         )
     }
 
-    /// Copies and salvages disks. Returns the steps that restore the results.
-    pub(super) fn save_disks(&mut self) -> Vec<Step> {
-        let (situation, call) = (self.situation, self.situation.call());
-        let is_in_memory = |key: &&StreamKey| {
-            situation
-                .last
-                .streams
-                .get(key)
-                .is_some_and(|one| one.info.config["storage"] == "memory")
-        };
-        let salvaged = self.streams(|one| one.case == Case::NeedsSalvage && !one.disks.is_empty());
-        let (in_memory, on_disk): (Vec<_>, Vec<_>) = salvaged.into_iter().partition(is_in_memory);
-        if !in_memory.is_empty() {
-            let text = [
-                "Save the messages of",
-                " before you continue: memory storage is lost when its servers stop. Try `lifeboat backup stream`. If that fails without a meta leader, read them with an existing consumer, or with direct gets if the stream allows those.",
-            ];
-            self.steps
-                .push(self.step_for(Action::Inspect, text, &in_memory));
-        }
-        let unreachable =
-            self.streams(|one| one.case == Case::NeedsSalvage && one.disks.is_empty());
-        if !unreachable.is_empty() {
-            let text = [
-                "Find a backup of",
-                ", and pass it with --backups. Without one, run `lifeboat salvage` on the lost disk or a damaged backup, and restore its result last.",
-            ];
-            self.steps
-                .push(self.step_for(Action::Inspect, text, &unreachable));
-        }
-        let mut disks = BTreeSet::from_iter(self.findings.values().flat_map(|one| &one.disks));
-        if situation.lacks_meta_quorum() {
-            disks.extend(call.servers.keys());
-        }
-        if situation.needs_rebuild() {
-            self.steps.extend(call.servers.keys().map(|node| Step {
-                destructive: !in_memory.is_empty(),
-                ..steps::stop(node)
-            }));
-        }
-        for server in disks.into_iter().filter_map(|node| call.server(node)) {
-            self.steps.push(steps::copy_store(
-                server,
-                &self.directory("disk", &server.name),
-            ));
-        }
-        let is_copy = |key| {
-            situation
-                .last
-                .streams
-                .get(key)
-                .is_some_and(|one| one.info.upstreams().next().is_some())
-        };
-        // The other disks can have a wrong history of a stream.
-        let mut groups = BTreeMap::<_, Vec<_>>::new();
-        for key in on_disk {
-            groups
-                .entry((is_copy(key), &key.account, &self.findings[key].disks))
-                .or_default()
-                .push(key);
-        }
-        groups
-            .into_values()
-            .enumerate()
-            .map(|(index, keys)| self.salvage(index, &keys))
-            .collect()
+    pub(super) fn copy_disk(&mut self, node: &str) {
+        let server = self.situation.call().server(node);
+        self.steps.push(steps::copy_store(
+            node,
+            server,
+            &self.directory("disk", node),
+        ));
     }
 
-    fn salvage(&mut self, index: usize, keys: &[&StreamKey]) -> Step {
-        let id = &keys[0].account;
+    pub(super) fn save_disks(&mut self, nodes: &[String]) {
+        let out = self.directory("saved", "disks");
+        let mut words: Vec<_> = nodes
+            .iter()
+            .map(|node| self.directory("disk", node))
+            .collect();
+        words.extend(option_words("--out", &out));
+        let step = Step::new(Action::Salvage, SALVAGE.join(" the copies"));
+        self.steps
+            .push(step.by(line(&["lifeboat", "salvage"], &words)));
+        self.next.backups.push(out);
+    }
+
+    pub(super) fn save_replicas(&mut self, keys: &[StreamKey]) {
+        let (streams, findings) = (&self.situation.last.streams, self.findings);
+        let groups = self.group(keys, |key| match findings[key].salvaged_disks() {
+            Some(disks) => disks.iter().collect(),
+            None => streams[key].holders().collect(),
+        });
+        for (group, keys) in groups {
+            let out = self.salvage(&group, &keys);
+            self.next.backups.push(out);
+        }
+    }
+
+    pub(super) fn salvage_for_restore(&mut self, keys: &[StreamKey]) {
+        let findings = self.findings;
+        for (group, keys) in self.group(keys, |key| findings[key].nodes.iter().collect()) {
+            let backup = format!("{}/{}", self.salvage(&group, &keys), group.account);
+            let text = [
+                "Restore the salvage of",
+                ". What a stream has now is saved beside it.",
+            ];
+            let words = [
+                "lifeboat",
+                "restore",
+                "account",
+                &backup,
+                "--if-exists",
+                "replace",
+            ];
+            let step = self.step_for(Action::Restore, text, &keys);
+            self.restores_of_salvages
+                .push(self.in_account(step, group.account, &words));
+        }
+    }
+
+    pub(super) fn back_up_memory(&mut self, keys: &[StreamKey]) {
+        let directories = self.back_up(
+            keys,
+            ", which a restart empties. The next plan restores this backup.",
+        );
+        self.next.backups.extend(directories);
+    }
+
+    /// Returns the directory for each account.
+    pub(super) fn back_up(&mut self, keys: &[StreamKey], reason: &str) -> Vec<String> {
+        let mut directories = Vec::new();
+        for account in BTreeSet::from_iter(keys.iter().map(|key| &key.account)) {
+            let keys: Vec<_> = keys.iter().filter(|key| key.account == *account).collect();
+            let out = self.directory("saved", self.situation.account_name(account));
+            let includes: Vec<_> = keys.iter().flat_map(|key| include(&key.name)).collect();
+            let mut words = vec!["lifeboat", "backup", "account", &out];
+            words.extend(includes.iter().map(String::as_str));
+            let step = self.step_for(Action::BackUp, ["Back up", reason], &keys);
+            self.steps.push(self.in_account(step, account, &words));
+            directories.push(out);
+        }
+        directories
+    }
+
+    fn group<'k>(
+        &self,
+        keys: &'k [StreamKey],
+        disks_of: impl Fn(&StreamKey) -> Vec<&'a String>,
+    ) -> BTreeMap<Group<'k>, Vec<&'k StreamKey>>
+    where
+        'a: 'k,
+    {
+        let mut groups = BTreeMap::<_, Vec<_>>::new();
+        for key in keys {
+            let seen = self.situation.last.streams.get(key);
+            let group = Group {
+                is_copy: seen.is_some_and(|seen| seen.info.upstreams().next().is_some()),
+                account: &key.account,
+                disks: disks_of(key),
+            };
+            groups.entry(group).or_default().push(key);
+        }
+        groups
+    }
+
+    /// Returns the directory of the result.
+    fn salvage(&mut self, group: &Group<'_>, keys: &[&StreamKey]) -> String {
+        let earlier = self
+            .steps
+            .iter()
+            .filter(|step| step.action == Action::Salvage)
+            .count();
         let out = self.directory(
-            &format!("salvage{}", index + 1),
-            self.situation.account_name(id),
+            &format!("salvage{}", earlier + 1),
+            self.situation.account_name(group.account),
         );
-        let mut words = Vec::from_iter(
-            self.findings[keys[0]]
-                .disks
-                .iter()
-                .map(|node| self.directory("disk", node)),
-        );
-        // A backup has what is damaged on the only disk, such as the configuration.
-        let stopped = Vec::from_iter(
-            keys.iter()
-                .copied()
-                .filter(|key| !self.situation.last.streams.contains_key(key)),
-        );
+        let mut words: Vec<_> = group
+            .disks
+            .iter()
+            .map(|node| self.directory("disk", node))
+            .collect();
+        words.extend(keys.iter().filter_map(|key| self.backup_of_stopped(key)));
+        words.extend(option_words("--account", group.account));
+        words.extend(option_words("--out", &out));
+        words.extend(keys.iter().flat_map(|key| include(&key.name)));
+        let step = self.step_for(Action::Salvage, SALVAGE, keys);
+        self.steps
+            .push(step.by(line(&["lifeboat", "salvage"], &words)));
+        out
+    }
+
+    /// A backup has what is damaged on the only disk of a stream that does not start, such as the configuration.
+    fn backup_of_stopped(&self, key: &StreamKey) -> Option<String> {
         let saved = self
             .commands
             .options
             .backups
-            .as_ref()
-            .and_then(|all| all.accounts.get(id));
-        let backups = stopped
-            .iter()
-            .filter_map(|key| saved?.found.backups.newest.get(&key.name));
-        words.extend(
-            backups
-                .filter(|one| one.path.is_dir() && !is_repository(&one.path))
-                .map(|one| absolute(&one.path)),
-        );
-        words.extend([option_words("--account", id), option_words("--out", &out)].concat());
-        words.extend(keys.iter().flat_map(|key| include(&key.name)));
-        let text = [
-            "Salvage",
-            ". Exit code 12 lists what is lost. After any other error, do not continue.",
-        ];
-        self.steps.push(
-            self.step_for(Action::Salvage, text, keys)
-                .by(line(&["lifeboat", "salvage"], &words)),
-        );
-        let text = [
-            "Restore the salvage of",
-            ". What a stream has now is saved beside it.",
-        ];
-        let words = [
-            "lifeboat",
-            "restore",
-            "account",
-            &format!("{out}/{id}"),
-            "--if-exists",
-            "replace",
-        ];
-        self.in_account(self.step_for(Action::Restore, text, keys), id, &words)
+            .as_ref()?
+            .accounts
+            .get(&key.account)?;
+        let path = &saved.found.backups.newest.get(&key.name)?.path;
+        let is_stopped = !self.situation.last.streams.contains_key(key);
+        (is_stopped && is_directory(path)).then(|| absolute(path))
     }
 }

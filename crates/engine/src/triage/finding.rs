@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value};
 
+use super::outage::{Basis, Need};
 use super::result::{Case, Condition};
 use super::situation::Situation;
 use crate::audit::Backup;
@@ -20,8 +21,13 @@ pub(super) struct Finding {
     pub(super) backup: Option<Backup>,
     /// The upstreams and the placement in that backup.
     pub(super) saved_config: Option<Map<String, Value>>,
-    /// The servers whose disks have to be copied before anything changes.
-    pub(super) disks: Vec<String>,
+    pub(super) need: Need,
+    /// The servers to restart or to salvage for that need.
+    pub(super) nodes: Vec<String>,
+    /// The backup that shows what it lacks. For a choice of history, that is the one to restore.
+    pub(super) evidence: Option<Backup>,
+    /// The patterns of `--dismiss` that accept it.
+    pub(super) dismissals: Vec<String>,
     /// The kind and the number of the servers that it lacks.
     pub(super) new_nodes: Option<(Placement, usize)>,
 }
@@ -34,19 +40,55 @@ impl Finding {
             missing: Vec::new(),
             backup: None,
             saved_config: None,
-            disks: Vec::new(),
+            need: if case == Case::Unknown {
+                Need::Attention
+            } else {
+                Need::Nothing
+            },
+            nodes: Vec::new(),
+            evidence: None,
+            dismissals: Vec::new(),
             new_nodes: None,
         }
     }
 
     pub(super) fn salvage<'a>(
+        basis: Basis,
         disks: impl IntoIterator<Item = &'a String>,
         detail: impl Into<String>,
     ) -> Self {
+        Self::new(Case::NeedsSalvage, detail).needing(Need::Salvage(basis), disks)
+    }
+
+    pub(super) fn salvaged_disks(&self) -> Option<&[String]> {
+        matches!(self.need, Need::Salvage(_)).then_some(&self.nodes)
+    }
+
+    pub(super) fn needing<'a>(
+        self,
+        need: Need,
+        nodes: impl IntoIterator<Item = &'a String>,
+    ) -> Self {
         Self {
-            disks: disks.into_iter().cloned().collect(),
-            ..Self::new(Case::NeedsSalvage, detail)
+            need,
+            nodes: nodes.into_iter().cloned().collect(),
+            ..self
         }
+    }
+
+    pub(super) fn dismissed_by(mut self, pattern: String) -> Self {
+        self.dismissals.push(pattern);
+        self
+    }
+
+    /// Keeps the need of an earlier finding for a quorum, so that the plan still saves its last disk.
+    pub(super) fn keep_lost_quorum(&mut self, earlier: &Self) {
+        self.missing.extend(
+            earlier
+                .missing
+                .iter()
+                .filter(|condition| **condition == Condition::Quorum),
+        );
     }
 
     pub(super) fn blocked(condition: Condition, detail: impl Into<String>) -> Self {

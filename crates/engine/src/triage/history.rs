@@ -5,38 +5,18 @@
 //! metadata, because servers would then reject applications that create the stream with their own configuration.
 
 use super::finding::{Finding, list};
-use super::result::Case::{Repairing, Unknown};
+use super::outage::{Basis, Need};
+use super::result::Case::{NeedsSalvage, Repairing, Unknown};
 use super::result::NodeState;
 use super::stream::Stream;
-use crate::audit::{Absence, AbsenceKind, Backup, Severity, dismissal_of, facts_of, is_dismissed};
-use crate::copies::skipped_messages;
+use crate::audit::{Absence, AbsenceKind, Backup, Severity, dismissal_pattern};
 use crate::survey::SeenStream;
 use lifeboat_archive::model::{count, parse_time_ns};
 
+const UNSAVED: &str =
+    "no usable backup was found; only its disk, or a damaged backup, has its messages";
+
 impl Stream<'_> {
-    /// Says how to accept a loss without hiding later ones.
-    fn dismissal(self, absence: Option<&Absence>) -> String {
-        let of_stream = absence.filter(|one| one.consumer.is_none());
-        let evidence = of_stream.and_then(|one| one.evidence.as_ref());
-        let option = evidence.map_or_else(
-            || String::from("--dismiss"),
-            |(backup, _)| dismissal_of(&self.situation.label(self.key), backup),
-        );
-        format!("pass {option} if that is intended")
-    }
-
-    fn how_to_read(self, backup: Option<&Backup>) -> &'static str {
-        let saved =
-            (self.options.backups.as_ref()).and_then(|all| all.accounts.get(&self.key.account));
-        match saved
-            .zip(backup)
-            .is_some_and(|(all, one)| all.newest_points.contains_key(&one.path))
-        {
-            true => "with `lifeboat repo export` and `lifeboat cat`",
-            false => "with `lifeboat cat`",
-        }
-    }
-
     pub(super) fn judge_unseen(self) -> Finding {
         let Self {
             situation,
@@ -53,7 +33,7 @@ impl Stream<'_> {
             );
             // A cluster keeps the name of the stream, so only its deletion would make room for a salvage.
             return match situation.call().members.is_empty() {
-                true => self.if_lasting(Finding::salvage(errors.keys(), detail)),
+                true => self.if_lasting(Finding::salvage(Basis::Fact, errors.keys(), detail)),
                 false => Finding::new(
                     Unknown,
                     format!(
@@ -78,7 +58,8 @@ impl Stream<'_> {
             return Finding::new(
                 Unknown,
                 "no server has it, but they can still be starting their streams",
-            );
+            )
+            .needing(Need::Nothing, []);
         }
         let is_listed = situation
             .listed
@@ -86,21 +67,20 @@ impl Stream<'_> {
             .map(|names| names.contains(&key.name));
         let reason = match is_listed {
             Some(true) if !lost.is_empty() => format!("all of its replicas were on {}", list(lost)),
-            Some(true) => String::from("it is assigned to servers that were removed"),
+            Some(true) => String::from(
+                "it is assigned to servers that were removed (to give it up, delete it)",
+            ),
             Some(false) | None => format!(
                 "no server has it: it was lost or deleted ({})",
                 self.dismissal(self.absences().next())
             ),
         };
-        match self.best_backup() {
+        let finding = match self.best_backup() {
             Some(backup) => self.restore(backup, &reason),
-            None => Finding::salvage(
-                [],
-                format!(
-                    "{reason}, and no usable backup was found; only its disk, or a damaged backup, has its messages"
-                ),
-            ),
-        }
+            None => Finding::new(NeedsSalvage, format!("{reason}, and {UNSAVED}"))
+                .needing(Need::Backup, []),
+        };
+        finding.dismissed_by(self.pattern_for(self.absences().next()))
     }
 
     /// Finds a stream that has lost what its backup has.
@@ -132,42 +112,44 @@ impl Stream<'_> {
         }) {
             return None;
         }
-        let dismiss = self.dismissal(Some(loss));
-        Some(match self.newest_and_orphan()? {
-            (newest, Some(orphan)) if newest.messages > 0 => Finding::new(
-                Unknown,
-                format!(
-                    "its backups have two histories, and it can have only one: {} has {}, and the later {} has {}; to keep the later one, pass {}; or restore the earlier one, take a backup, and pass {}",
-                    self.place(orphan),
-                    count(orphan.messages, "message"),
-                    self.place(newest),
-                    newest.messages,
-                    dismissal_of(&self.situation.label(self.key), orphan),
-                    dismissal_of(&self.situation.label(self.key), newest)
-                ),
-            ),
-            _ if Self::has_more_than(seen, self.best_backup()?) || self.is_new_copy(seen) => {
-                let backup = self.best_backup()?;
-                Finding::new(
-                    Unknown,
-                    format!(
-                        "{}, but it has {} now, and {} has {}; read that {}, or {dismiss}",
-                        loss.summary(),
-                        count(seen.info.state.messages, "message"),
-                        self.place(backup),
-                        backup.messages,
-                        self.how_to_read(Some(backup))
-                    ),
-                )
-            }
-            _ => {
-                let now = count(seen.info.state.messages, "message");
-                self.restore(
-                    self.best_backup()?,
-                    &format!("{}, and has {now} now ({dismiss})", loss.summary()),
-                )
-            }
-        })
+        self.judge_loss(seen, loss)
+    }
+
+    fn judge_loss(self, seen: &SeenStream, loss: &Absence) -> Option<Finding> {
+        let choice = |need, backup: &Backup, detail| Finding {
+            need,
+            evidence: Some(backup.clone()),
+            ..Finding::new(Unknown, detail)
+        };
+        if let (newest, Some(orphan)) = self.newest_and_orphan()?
+            && newest.messages > 0
+        {
+            let detail = format!(
+                "its backups have two histories: {} has {}, and the later {} has {}",
+                self.place(orphan),
+                count(orphan.messages, "message"),
+                self.place(newest),
+                newest.messages,
+            );
+            let pattern = dismissal_pattern(&self.situation.label(self.key), orphan);
+            return Some(choice(Need::ChoiceOfHistory, orphan, detail).dismissed_by(pattern));
+        }
+        let (backup, dismiss) = (self.best_backup()?, self.dismissal(Some(loss)));
+        let (summary, now) = (loss.summary(), count(seen.info.state.messages, "message"));
+        let replaced = format!(
+            "{summary}, but it has {now} now, and {} has {}; read that {}, or {dismiss}",
+            self.place(backup),
+            backup.messages,
+            self.how_to_read(Some(backup))
+        );
+        let finding = if self.is_new_copy(seen) {
+            Finding::new(Unknown, replaced)
+        } else if Self::has_more_than(seen, backup) {
+            choice(Need::Republication, backup, replaced)
+        } else {
+            self.restore(backup, &format!("{summary}, and has {now} now ({dismiss})"))
+        };
+        Some(finding.dismissed_by(self.pattern_for(Some(loss))))
     }
 
     /// An old state of a queue has more jobs than a later one, but they are done.
@@ -191,90 +173,5 @@ impl Stream<'_> {
                 .iter()
                 .all(|(_, one)| !situation.has_certain_loss(one))
             && self.best_backup().is_some_and(is_later)
-    }
-
-    /// Says why a stream that works may still have lost something.
-    pub(super) fn find_doubt(self, seen: &SeenStream) -> Option<String> {
-        let Self { situation, key, .. } = self;
-        if let Some((name, _)) = seen.consumers.iter().find(|(_, info)| info.is_none()) {
-            return Some(format!("its consumer {name} has no leader"));
-        } else if let Some((node, error)) = situation
-            .health
-            .streams
-            .get(key)
-            .and_then(|errors| errors.first_key_value())
-        {
-            return Some(format!(
-                "{node} reports: {error}; if that lasts, back it up, and restart {node}"
-            ));
-        } else if let Some(absence) = self.absences().next() {
-            // A restore in place would cost the newer messages.
-            let backup = absence.evidence.as_ref().map(|(backup, _)| backup);
-            let read = format!("; read the backup {}", self.how_to_read(backup));
-            let remedy = match absence.kind {
-                AbsenceKind::PositionGone => "",
-                // It has removed the jobs that are done, and a work queue accepts no position.
-                AbsenceKind::ConsumerGone if seen.info.is_queue() => "; create it again",
-                AbsenceKind::ConsumerGone => {
-                    "; create it again at the position that `lifeboat info` shows for the backup"
-                }
-                AbsenceKind::MessagesGone | AbsenceKind::StreamGone => &read,
-            };
-            let dismiss = self.dismissal(Some(absence));
-            return Some(format!(
-                "it differs from {}: {}{remedy}, or {dismiss}",
-                backup.map_or_else(|| String::from("its backup"), |one| self.place(one)),
-                list(&Vec::from_iter(
-                    self.absences()
-                        .filter(|one| one.kind == absence.kind)
-                        .map(Absence::summary)
-                ))
-            ));
-        } else if is_dismissed(
-            Some(situation.account_name(&key.account)),
-            &key.name,
-            &self.options.dismissed,
-        ) {
-            return None;
-        } else if let Some((node, _)) = seen
-            .replicas
-            .iter()
-            .find(|(_, one)| one.has_dropped && seen.peers.len() == 1)
-        {
-            return Some(format!(
-                "{node} has dropped damaged messages; salvage a copy of its disk together with the backups, or pass --dismiss"
-            ));
-        }
-        if let Some(doubt) = self.find_broken_link().or_else(|| self.find_stall(seen)) {
-            return Some(doubt);
-        }
-        let mut earlier = facts_of(situation.first.streams.get(key).unwrap_or(seen));
-        earlier.info = Some(seen.info.clone());
-        if let Some((consumer, position)) = earlier.consumers_ahead().next() {
-            let harm = skipped_messages(position, seen.info.state.last_seq)?;
-            return Some(format!(
-                "its consumer {} is beyond its end, so {harm}; `lifeboat audit` says how to move it",
-                consumer.name
-            ));
-        }
-        (self.best_backup().is_none() && self.may_have_begun_again(seen)).then(|| {
-            String::from("it looks like a stream that was lost and has returned empty, and no backup shows what it had; pass --backups, or --dismiss if it had nothing")
-        })
-    }
-
-    /// A lost stream keeps its creation time, and begins at sequence 1 again on a server that was restarted or has inherited it.
-    fn may_have_begun_again(self, seen: &SeenStream) -> bool {
-        let created_ns = seen.info.created.as_deref().and_then(parse_time_ns);
-        let is_fragile = seen.peers.len() == 1 || seen.info.config["storage"] == "memory";
-        let is_inherited = seen.info.state.last_seq == 0
-            && seen.peers.len() == 1
-            && !self.situation.call().members.is_empty();
-        let has_restarted = seen.replicas.iter().all(|(node, replica)| {
-            let start_ns = self.situation.starts_ns.get(node).copied();
-            let is_new = replica.state.last_seq == 0
-                || (replica.state.first_seq == 1 && replica.first_time_ns > start_ns);
-            created_ns < start_ns && is_new
-        });
-        seen.info.mirror.is_none() && is_fragile && (is_inherited || has_restarted)
     }
 }

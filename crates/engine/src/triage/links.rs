@@ -4,10 +4,11 @@ use serde_json::Value;
 
 use super::finding::{Finding, Findings};
 use super::options::TriageOptions;
+use super::outage::{Basis, Need};
 use super::result::Case::{Blocked, Healthy, Repairing, Unknown};
 use super::situation::Situation;
 use super::stream::Stream;
-use crate::audit::{describe_surplus, is_dismissed, is_set_back_by_server};
+use crate::audit::{describe_surplus, is_set_back_by_server};
 use crate::backup::{describe_reset, reader_of, restart_source};
 use crate::copies::{
     SourcePosition, StreamKey, UpstreamName, recreation_warning, skipped_messages,
@@ -140,15 +141,30 @@ impl Stream<'_> {
     /// Finds a mirror that was set back. A restore can't replace it, because its snapshot is damaged.
     pub(super) fn judge_surplus(self) -> Option<Finding> {
         let Self { situation, key, .. } = self;
-        let account = Some(situation.account_name(&key.account).as_str());
-        let surplus = (situation.surpluses.get(key))
-            .filter(|_| !is_dismissed(account, &key.name, &self.options.dismissed))?;
+        let surplus = (situation.surpluses.get(key)).filter(|_| !self.is_dismissed())?;
         let detail = format!(
             "{}, or pass --dismiss{}",
             describe_surplus(*surplus),
             self.deletion_warning()
         );
-        Some(Finding::new(Unknown, detail))
+        Some(Finding::new(Unknown, detail).dismissed_by(self.pattern_for(None)))
+    }
+
+    /// Returns the basis of a copy's restore if its upstreams decide it. No copy is restored before an upstream, and a mirror
+    /// has to be restored together with its upstream.
+    pub(super) fn inherited_basis(self, findings: &Findings) -> Option<Basis> {
+        let own = findings.get(self.key).filter(|own| own.backup.is_some())?;
+        let config = own.config(self.situation, self.key)?;
+        let bases = UpstreamName::all_of(config).filter_map(|name| {
+            let upstream = resolve_saved((self.situation, self.options), &self.key.account, name)?;
+            if let Need::Restore(basis) | Need::Salvage(basis) = findings.get(&upstream)?.need {
+                return Some(basis);
+            }
+            None
+        });
+        bases
+            .max()
+            .filter(|basis| *basis == Basis::Suspicion || is_mirror(config))
     }
 
     /// Finds a copy whose backup does not fit its upstream, so that it would skip messages after its restore.
@@ -185,7 +201,8 @@ impl Stream<'_> {
                 )),
             })
         })?;
-        changed.disks.clone_from(&own.disks);
+        changed.keep_lost_quorum(own);
+        changed.dismissals.clone_from(&own.dismissals);
         Some(changed)
     }
 
@@ -234,7 +251,7 @@ impl Stream<'_> {
                 ),
             ),
         };
-        finding.disks.clone_from(&findings[key].disks);
+        finding.keep_lost_quorum(&findings[key]);
         Some(finding)
     }
 }

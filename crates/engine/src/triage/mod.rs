@@ -3,31 +3,44 @@
 //! A silent server can be lost, slow or cut off, and nothing in the cluster shows which. So only the user declares it lost,
 //! and no step deletes anything while a silent server is undeclared.
 //!
-//! `observe` collects a `situation`, `diagnosis` and `history` judge each stream, `plan` orders the remedies, and `steps` words them.
+//! `observe` collects a `situation`. `diagnosis` and `history` judge each stream, and `assessment` reduces all that to an
+//! `outage`. `plan` chooses the measures, and `wording` turns them into steps.
 
+mod accounts;
+mod assessment;
 mod commands;
 mod comparison;
 mod diagnosis;
 mod disks;
+mod doubts;
 mod draft;
 mod finding;
 mod forks;
 mod history;
 mod links;
+mod measure;
 mod observe;
 mod options;
+mod outage;
 mod plan;
+#[cfg(test)]
+mod plan_tests;
+mod positions;
 mod restores;
 mod result;
 mod run;
 mod saved_copies;
+mod servers;
 mod situation;
 mod steps;
+mod stores;
 mod stream;
 mod surplus;
+mod wording;
 
 pub use options::TriageOptions;
 pub use result::{
-    Action, BackupChoice, Case, Condition, NodeState, Step, StreamTriage, Triage, Verdict,
+    Action, Answer, AnswerKind, BackupChoice, Case, Condition, NodeState, Step, StreamTriage,
+    Triage, Verdict,
 };
 pub use run::triage;

@@ -13,7 +13,7 @@ use super::finding::list;
 use super::options::TriageOptions;
 use super::result::NodeState;
 use super::situation::Situation;
-use crate::audit::{LASTING, SystemBackups, account_names};
+use crate::audit::{LASTING, Severity, SystemBackups, account_names, find_obstacles};
 use crate::backup::{BackupError, Copied, Result, find_position, for_each_account};
 use crate::copies::{SourcePosition, StreamKey};
 use crate::jetstream::{Connection, StreamInfo};
@@ -84,17 +84,32 @@ impl Situation {
         own.names = account_names(&own.last, &own.health, options.backups.as_ref());
         own.dismiss_accounts(options);
         own.note_unread_sources();
+        own.find_empty_servers(connection, end_within).boxed().await;
+        own.last.roll_call.name_members(&options.lost);
         own.judge_nodes(system, &options.lost)?;
+        own.note_obstacles();
         let within = options
             .within
             .saturating_sub(began.elapsed())
             .min(request_within);
         let deadline = tokio::time::Instant::now() + within.max(rest());
-        own.count_surpluses(deadline).boxed().await;
-        own.compare_with_backups(connection, options, deadline)
+        own.read_streams(connection, options, deadline)
             .boxed()
             .await;
         Ok(own)
+    }
+
+    async fn read_streams(
+        &mut self,
+        system: &Connection,
+        options: &TriageOptions,
+        deadline: tokio::time::Instant,
+    ) {
+        self.count_surpluses(deadline).boxed().await;
+        self.compare_with_backups(system, options, deadline)
+            .boxed()
+            .await;
+        self.find_dropped_messages(deadline).boxed().await;
     }
 
     async fn ask_servers(
@@ -127,15 +142,18 @@ impl Situation {
             timeout(within, listing),
             Health::check(connection, call, within),
         );
-        let starts = settings
-            .iter()
-            .map(|one| parse_time_ns(one.as_ref().ok()?["start"].as_str()?));
-        self.starts_ns = call
-            .servers
-            .keys()
-            .zip(starts)
-            .filter_map(|(node, start)| Some((node.clone(), start?)))
-            .collect();
+        for (node, settings) in call.servers.keys().zip(settings) {
+            let Ok(settings) = settings else { continue };
+            let start_ns = settings["start"].as_str().and_then(parse_time_ns);
+            self.starts_ns
+                .extend(start_ns.map(|time| (node.clone(), time)));
+            let gateways = settings["gateway"]["gateways"]
+                .as_array()
+                .into_iter()
+                .flatten();
+            self.regions
+                .extend(gateways.filter_map(|gateway| gateway["name"].as_str().map(str::to_owned)));
+        }
         if !matches!(jwts, Ok(Ok(()))) {
             self.facts.check_unanswered(match resolved.jwts {
                 Some(_) => "whether the servers have older JWTs than the backups",
@@ -223,6 +241,19 @@ impl Situation {
                 self.health.unknown_accounts.remove(id);
                 self.health.streams.retain(|key, _| key.account != *id);
                 self.last.streams.retain(|key, _| key.account != *id);
+            }
+        }
+    }
+
+    fn note_obstacles(&mut self) {
+        for obstacle in find_obstacles(&self.last, &self.health) {
+            if obstacle.severity() == Severity::Critical {
+                self.obstacles.push(obstacle);
+            } else {
+                self.facts.skip_check(format!(
+                    "whether large messages still fit: {}",
+                    obstacle.describe(&self.last)
+                ));
             }
         }
     }

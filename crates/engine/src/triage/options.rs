@@ -22,6 +22,10 @@ pub struct TriageOptions {
     pub dismissed: Vec<Pattern>,
     /// The options with which the commands of the steps reach the system account, such as `--sys-context` and `sys`.
     pub system_words: Vec<String>,
+    /// The options that name the backups in those commands, such as `--backups` and `nightly`.
+    pub backup_words: Vec<String>,
+    /// Further options with which a step repeats the triage, such as `--time-limit` and `2m`.
+    pub triage_words: Vec<String>,
     /// What has no response in this time is unknown.
     pub within: Duration,
 }
@@ -49,6 +53,8 @@ impl Default for TriageOptions {
             logins: Logins::default(),
             dismissed: Vec::new(),
             system_words: Vec::new(),
+            backup_words: Vec::new(),
+            triage_words: Vec::new(),
             within: Duration::from_secs(12),
         }
     }

@@ -1,200 +1,368 @@
-//! Orders the remedies: stop the damage, save what exists, repair the cluster, and restore last.
+//! Chooses the least harmful plan that works. It is a pure function of the outage.
 //!
-//! If most replicas of a stream are lost, the surviving disk is copied before the lost servers are removed. If most of
-//! the meta group is lost, servers from 2.15 on get a lower quorum, and older clusters are salvaged and rebuilt.
-//!
-//! With an operator, the plan pushes the JWTs that the servers lack or have in an older version. An account without
-//! streams whose JWT is only in older backups may have been deleted, so it is only listed as not checked.
-//!
-//! For an encrypted repository, the first step is to get the key, whose file replaces `KEY_FILE` in the commands.
+//! A plan deals with the first problem in [`Problem::of`], and the next triage finds the next problem. Every plan stops
+//! the damage, saves what exists, repairs the servers, and restores last. Only facts lead to a measure that stops, deletes
+//! or replaces. Whatever rests on a suspicion is inside a [`Measure::Decide`].
 
 use std::collections::BTreeSet;
 
-use super::commands::{Commands, SOME_KEY};
-use super::draft::Plan;
-use super::finding::{Findings, list};
-use super::result::{Action, Case, NodeState, Step};
-use super::situation::{Situation, UNKNOWN_ACCOUNT};
-use super::steps;
-use crate::audit::{Severity, find_full_storage};
-use crate::survey::Placement;
+use super::measure::{Measure, Question};
+use super::outage::ServerState::{Empty, Full, JetstreamOff, Lost, Silent, Slow, Working};
+use super::outage::{AccountState, Basis, GroupState, MetaState, Need, Outage, StreamState};
+use crate::copies::StreamKey;
 
-pub(super) fn plan(commands: Commands<'_>, findings: &Findings) -> Vec<Step> {
-    let situation = commands.situation;
-    let mut plan = Plan {
-        commands,
-        situation,
-        findings,
-        steps: Vec::new(),
-    };
-    let full = find_full_storage(situation.call())
-        .into_iter()
-        .filter(|one| one.severity == Severity::Critical);
-    plan.steps.extend(
-        full.map(|one| Step::new(Action::Inspect, format!("{}.", one.detail)).on(&one.node)),
-    );
-    let undecided = situation.undecided();
-    if !undecided.is_empty() {
-        plan.stop_clients();
-        plan.steps.extend(
-            undecided
-                .iter()
-                .map(|node| steps::check_node(node, situation.state_of(node))),
-        );
-    } else if !plan.repair_accounts() {
-        plan.stop_clients();
-        plan.steps.extend(
-            situation
-                .nodes_in(NodeState::Lost)
-                .into_iter()
-                .map(|node| steps::fence(node)),
-        );
-        let restores_of_salvages = plan.save_disks();
-        plan.repair_cluster();
-        plan.steps.extend(restores_of_salvages);
-        plan.restore_backups();
-    }
-    let mut lines = plan.steps.iter().filter_map(|one| one.command.as_ref());
-    if lines.any(|one| one.contains(&format!(" --identity {SOME_KEY} "))) {
-        let text = format!(
-            "Get the key of the encrypted repository before you change anything. Its file replaces {SOME_KEY} in the commands."
-        );
-        plan.steps.insert(0, Step::new(Action::Inspect, text));
-    }
-    plan.steps
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Problem {
+    AbsentServers,
+    UnusableAccounts,
+    IrremovableServers,
+    LostServers,
+    NoRoom,
+    NoMetaLeader,
+    /// Neither the servers nor the backups have a stream.
+    NoStreams,
+    /// The servers work. Streams may have problems.
+    None,
 }
 
+impl Problem {
+    pub(super) fn of(outage: &Outage) -> Self {
+        let has_lost_server = outage.has_server(&[Lost]);
+        let table = [
+            (
+                Self::AbsentServers,
+                outage.has_server(&[Silent, Slow, JetstreamOff]),
+            ),
+            (
+                Self::UnusableAccounts,
+                outage.accounts == AccountState::Unusable,
+            ),
+            (
+                Self::IrremovableServers,
+                has_lost_server && !can_remove_servers(outage),
+            ),
+            (Self::LostServers, has_lost_server),
+            (Self::NoRoom, lacks_room(outage)),
+            (Self::NoMetaLeader, outage.meta != MetaState::Led),
+            (Self::NoStreams, outage.streams.is_empty()),
+        ];
+        let first = table.into_iter().find(|(_, applies)| *applies);
+        first.map_or(Self::None, |(problem, _)| problem)
+    }
+}
+
+/// Whether the removal of lost servers works, and loses nothing that their replacement would keep.
+fn can_remove_servers(outage: &Outage) -> bool {
+    // Streams do not move to another region, and empty servers can't lower a quorum.
+    if outage.has_silent_region || !outage.has_server(&[Working, Full]) {
+        return false;
+    }
+    // Before 2.15, a removal needs every quorum, and resets the single consumers of a stream on the other servers.
+    // A server that joins after it may never get its replicas.
+    let is_harmed = |stream: &StreamState| match stream.group {
+        GroupState::Complete => stream.lacks_servers,
+        GroupState::Reduced => stream.lacks_servers || stream.has_single_consumer,
+        GroupState::NoQuorum => true,
+    };
+    outage.can_lower_quorums
+        || (outage.meta != MetaState::NoQuorum && !outage.streams.values().any(is_harmed))
+}
+
+fn lacks_room(outage: &Outage) -> bool {
+    outage.has_server(&[Full]) || outage.accounts == AccountState::Full
+}
+
+pub(super) fn plan(outage: &Outage) -> Vec<Measure> {
+    let mut plan = Plan::new(outage);
+    match Problem::of(outage) {
+        Problem::AbsentServers => plan.bring_servers_back(),
+        Problem::UnusableAccounts => plan.measures.push(Measure::RepairAccounts),
+        Problem::IrremovableServers => plan.replace_lost_servers(),
+        Problem::LostServers => plan.remove_lost_servers(),
+        Problem::NoRoom => plan.make_room(),
+        Problem::NoMetaLeader => plan.await_meta_leader(),
+        Problem::NoStreams => plan
+            .measures
+            .extend([Measure::UpdateJwts, Measure::FindStreams]),
+        Problem::None => plan.repair_streams(),
+    }
+    plan.measures
+}
+
+struct Plan<'a> {
+    outage: &'a Outage,
+    measures: Vec<Measure>,
+}
+
+/// The plan for each problem.
 impl Plan<'_> {
-    /// Returns whether the servers need accounts or restarts. Until then, they do not show what is lost.
-    fn repair_accounts(&mut self) -> bool {
-        let Situation {
-            health, last, jwts, ..
-        } = self.situation;
-        let mut lacking = health.unknown_accounts.clone();
-        let used = last.streams.keys().map(|key| &key.account);
-        lacking.extend(
-            used.filter(|id| jwts.as_ref().is_some_and(|ids| !ids.contains(*id)))
-                .cloned(),
-        );
-        let mut restarts = BTreeSet::from_iter(
-            health
-                .streams
-                .keys()
-                .flat_map(|key| health.detached(key, last)),
-        );
-        if !health.unknown_accounts.is_empty() {
-            restarts.extend(last.roll_call.servers.keys().cloned());
+    fn bring_servers_back(&mut self) {
+        let outage = self.outage;
+        self.stop_clients(Basis::Fact);
+        let silent = outage.servers_in(&[Silent]);
+        if outage.may_overwrite && !silent.is_empty() {
+            self.for_servers(Measure::CheckDisk, &silent);
+            self.for_servers(Measure::Copy, &silent);
+            self.measures.push(Measure::SaveDisks(silent.clone()));
+            self.for_servers(Measure::Start, &silent);
+        } else {
+            self.for_servers(Measure::Check, &silent);
         }
-        let before = self.steps.len();
-        for (id, name) in &self.situation.names {
-            if let Some(fault) = self
-                .situation
-                .account_fault(id)
-                .filter(|fault| *fault != UNKNOWN_ACCOUNT)
-            {
-                lacking.remove(id);
-                let text = format!(
-                    "Account {name} {fault}. Correct its JWT with `nsc` and push it, or correct the configuration of the servers."
-                );
-                self.steps.push(Step::new(Action::PushJwts, text));
-            }
-        }
-        if !lacking.is_empty() {
-            self.push_jwts(
-                &lacking,
-                self.situation.nodes_in(NodeState::Lost).is_empty(),
-            );
-        }
-        self.steps
-            .extend(restarts.iter().map(|node| steps::restart(node)));
-        self.steps.len() > before
+        self.for_servers(Measure::Check, &outage.servers_in(&[Slow]));
+        self.for_servers(Measure::MakeRoom, &outage.servers_in(&[JetstreamOff, Full]));
+        self.for_servers(Measure::Restart, &outage.servers_in(&[JetstreamOff]));
     }
 
-    /// A restore pushes no JWT unless `all_respond`.
-    fn push_jwts(&mut self, accounts: &BTreeSet<String>, all_respond: bool) {
-        let names = list(accounts.iter().map(|id| self.situation.account_name(id)));
-        let mut systems = self
-            .commands
-            .systems()
-            .filter(|_| all_respond && self.situation.jwts.is_some());
-        let saved = systems.find(|one| {
-            accounts.iter().any(|id| {
-                one.record
-                    .accounts
-                    .get(id)
-                    .is_some_and(|entry| entry.jwt.is_some())
-            })
-        });
-        let text = match (saved, &self.situation.jwts) {
-            (Some(_), _) => format!(
-                "Push the JWTs of {names}. If `nsc` has newer ones than this backup, use `nsc push --all` instead. For an account that you have deleted, pass --dismiss 'NAME/*'."
-            ),
-            (None, Some(_)) => format!("Push the JWTs of {names}, with `nsc push --all`."),
-            (None, None) => format!(
-                "Add these accounts to the configuration of the servers again, or repair their resolver: {names}."
-            ),
-        };
-        self.steps.push(
-            Step::new(Action::PushJwts, text)
-                .by(saved.map(|one| self.commands.push_jwts(one, true))),
-        );
+    /// The survivors keep running, and the empty servers copy from them.
+    fn replace_lost_servers(&mut self) {
+        self.secure_survivors();
+        self.for_servers(Measure::Replace, &self.outage.servers_in(&[Lost]));
     }
 
-    fn stop_clients(&mut self) {
-        let streams = self.streams(|one| one.case <= Case::NeedsRestore);
-        if !streams.is_empty() {
-            let text = [
-                "Stop the publishers and consumers of",
-                ". Also stop the backups, and anything that deletes old ones.",
-            ];
-            self.steps
-                .push(self.step_for(Action::StopClients, text, &streams));
-        }
-    }
-
-    fn repair_cluster(&mut self) {
-        let (situation, call) = (self.situation, self.situation.call());
-        if situation.needs_rebuild() {
-            self.steps.push(steps::rebuild());
-            if let Some(accounts) = &situation.jwts {
-                self.push_jwts(accounts, true);
-            }
-            return;
-        }
-        if situation.lacks_meta_quorum() {
-            let survivors = call.meta_quorum().map_or(1, |group| group.responding);
-            self.steps.push(steps::rescue(self.commands, survivors));
+    fn remove_lost_servers(&mut self) {
+        self.secure_survivors();
+        self.salvage(Basis::Fact);
+        if self.outage.meta == MetaState::NoQuorum {
+            self.measures.push(Measure::LowerQuorum);
         }
         // A new member raises the quorum, so the lost ones leave first.
-        self.steps.extend(
-            call.absent()
-                .map(|member| steps::remove(self.commands, member)),
-        );
-        let mut needs = Vec::from_iter(
-            self.findings
-                .values()
-                .filter_map(|one| one.new_nodes.as_ref()),
-        );
-        needs.sort_by_key(|(placement, _)| {
-            std::cmp::Reverse((placement.tags.len(), placement.cluster.is_some()))
-        });
-        let mut added = Vec::<&Placement>::new();
-        for (placement, number) in needs {
-            let suitable = added.iter().filter(|one| one.implies(placement)).count();
-            added.extend(std::iter::repeat_n(
-                placement,
-                number.saturating_sub(suitable),
-            ));
+        self.for_servers(Measure::Remove, &self.outage.servers_in(&[Lost]));
+        self.add_servers();
+        if !lacks_room(self.outage) {
+            self.measures.push(Measure::UpdateJwts);
+            self.restore(Basis::Fact);
         }
-        let unique_tag = call
-            .servers
-            .values()
-            .next()
-            .map_or("", |one| one.setting("unique_tag"));
-        self.steps.extend(
-            added
-                .into_iter()
-                .map(|placement| steps::add(placement, unique_tag)),
+    }
+
+    fn make_room(&mut self) {
+        if self.outage.accounts == AccountState::Full {
+            self.measures.push(Measure::RaiseAccountLimits);
+        }
+        let full = self.outage.servers_in(&[Full]);
+        self.for_servers(Measure::MakeRoom, &full);
+        self.restart(&full);
+    }
+
+    fn await_meta_leader(&mut self) {
+        let survivors = self.outage.servers_in(&[Working]);
+        self.decide(Question::NoMetaLeader, Vec::new(), |remedy| {
+            remedy.for_servers(Measure::Copy, &survivors);
+            remedy.save_replicas(|_| true);
+            remedy.for_servers(Measure::Restart, &survivors);
+            remedy.decide(Question::NoMetaLeader, Vec::new(), |last_resort| {
+                let all = last_resort.outage.servers_in(&[Working, Empty]);
+                last_resort.for_servers(Measure::Stop, &all);
+                last_resort.for_servers(Measure::Copy, &survivors);
+                last_resort.save_replicas(|_| true);
+                last_resort.measures.push(Measure::Rebuild);
+            });
+        });
+    }
+
+    fn repair_streams(&mut self) {
+        self.stop_clients(Basis::Fact);
+        self.salvage(Basis::Fact);
+        self.add_servers();
+        self.measures.push(Measure::UpdateJwts);
+        self.restore(Basis::Fact);
+        self.ask_about_suspicions();
+        // A restart would empty a stream that was just restored into memory, so it waits for the next plan.
+        if self
+            .outage
+            .streams_needing(&[Need::Restore(Basis::Fact)])
+            .is_empty()
+        {
+            self.restart(&self.nodes_for(Need::Restart));
+            self.ask(Question::StuckStreams, &[Need::Time], |remedy, _| {
+                let nodes = remedy.nodes_for(Need::Time);
+                remedy.save_replicas(|stream| stream.need == Need::Time);
+                remedy.restart(&nodes);
+            });
+        }
+    }
+
+    fn ask_about_suspicions(&mut self) {
+        let losses = [
+            Need::Restore(Basis::Suspicion),
+            Need::Salvage(Basis::Suspicion),
+        ];
+        self.ask(Question::LostMessages, &losses, |remedy, _| {
+            remedy.stop_clients(Basis::Suspicion);
+            remedy.salvage(Basis::Suspicion);
+            remedy.restore(Basis::Suspicion);
+        });
+        self.ask(
+            Question::OtherHistory,
+            &[Need::ChoiceOfHistory],
+            |remedy, streams| {
+                remedy.for_streams(Measure::StopClients, streams.clone());
+                remedy.for_streams(Measure::RestoreOtherHistory, streams);
+            },
         );
+        self.offer(
+            Question::SavedMessages,
+            Need::Republication,
+            Measure::RepublishBackups,
+        );
+        self.offer(
+            Question::LostPositions,
+            Need::Positions,
+            Measure::RestorePositions,
+        );
+        self.offer(Question::NoBackup, Need::Backup, Measure::FindBackups);
+        self.offer(Question::Oddity, Need::Attention, Measure::FollowLines);
+    }
+}
+
+/// The parts that plans share.
+impl<'a> Plan<'a> {
+    fn new(outage: &'a Outage) -> Self {
+        Self {
+            outage,
+            measures: Vec::new(),
+        }
+    }
+
+    fn secure_survivors(&mut self) {
+        let outage = self.outage;
+        self.stop_clients(Basis::Fact);
+        self.for_servers(Measure::Fence, &outage.servers_in(&[Lost]));
+        if outage.meta == MetaState::NoQuorum {
+            self.for_servers(Measure::Copy, &outage.servers_in(&[Working, Full]));
+        }
+        // Empty replicas can outvote the last one that has the messages.
+        self.save_replicas(|stream| {
+            stream.group == GroupState::NoQuorum || matches!(stream.need, Need::Salvage(_))
+        });
+    }
+
+    fn save_replicas(&mut self, is_at_risk: impl Fn(&StreamState) -> bool) {
+        let outage = self.outage;
+        let at_risk =
+            outage.streams_where(|stream| is_at_risk(stream) && !stream.holders.is_empty());
+        let (in_memory, on_disk): (Vec<_>, Vec<_>) = at_risk
+            .into_iter()
+            .partition(|key| outage.streams[key].is_in_memory);
+        self.for_streams(Measure::WarnOfMemory, in_memory);
+        for key in &on_disk {
+            self.for_servers(Measure::Copy, &outage.streams[key].holders);
+        }
+        self.for_streams(Measure::SaveReplicas, on_disk);
+    }
+
+    /// Servers restart one after another, so only a stream in the memory of a single server is lost.
+    fn restart(&mut self, nodes: &[String]) {
+        let volatile = self.outage.streams_where(|stream| {
+            stream.is_in_memory && matches!(&stream.holders[..], [only] if nodes.contains(only))
+        });
+        if self.outage.meta == MetaState::Led {
+            self.for_streams(Measure::StopClients, volatile.clone());
+            self.for_streams(Measure::BackUp, volatile);
+        } else {
+            self.for_streams(Measure::WarnOfMemory, volatile);
+        }
+        self.for_servers(Measure::Restart, nodes);
+    }
+
+    fn stop_clients(&mut self, basis: Basis) {
+        let streams = self
+            .outage
+            .streams_needing(&[Need::Restore(basis), Need::Salvage(basis)]);
+        self.for_streams(Measure::StopClients, streams);
+    }
+
+    fn salvage(&mut self, basis: Basis) {
+        self.for_servers(Measure::Copy, &self.nodes_for(Need::Salvage(basis)));
+        self.for_streams(
+            Measure::Salvage,
+            self.outage.streams_needing(&[Need::Salvage(basis)]),
+        );
+    }
+
+    fn restore(&mut self, basis: Basis) {
+        if !self
+            .outage
+            .streams_needing(&[Need::Salvage(basis)])
+            .is_empty()
+        {
+            self.measures.push(Measure::RestoreSalvages);
+        }
+        self.for_streams(
+            Measure::Restore,
+            self.outage.streams_needing(&[Need::Restore(basis)]),
+        );
+    }
+
+    fn add_servers(&mut self) {
+        if self
+            .outage
+            .streams
+            .values()
+            .any(|stream| stream.lacks_servers)
+        {
+            self.measures.push(Measure::AddServers);
+        }
+    }
+
+    fn nodes_for(&self, need: Need) -> Vec<String> {
+        let streams = self
+            .outage
+            .streams
+            .values()
+            .filter(|stream| stream.need == need);
+        let nodes: BTreeSet<_> = streams.flat_map(|stream| &stream.nodes).collect();
+        nodes.into_iter().cloned().collect()
+    }
+
+    /// Asks a question about the streams with these needs, if there are any.
+    fn ask(
+        &mut self,
+        question: Question,
+        needs: &[Need],
+        add_remedy: impl FnOnce(&mut Self, Vec<StreamKey>),
+    ) {
+        let streams = self.outage.streams_needing(needs);
+        if !streams.is_empty() {
+            self.decide(question, streams.clone(), |remedy| {
+                add_remedy(remedy, streams)
+            });
+        }
+    }
+
+    /// Asks a question whose remedy is a single measure.
+    fn offer(&mut self, question: Question, need: Need, measure: fn(Vec<StreamKey>) -> Measure) {
+        self.ask(question, &[need], |remedy, streams| {
+            remedy.for_streams(measure, streams)
+        });
+    }
+
+    fn decide(
+        &mut self,
+        question: Question,
+        streams: Vec<StreamKey>,
+        add_remedy: impl FnOnce(&mut Self),
+    ) {
+        let mut remedy = Self::new(self.outage);
+        add_remedy(&mut remedy);
+        self.measures.push(Measure::Decide {
+            question,
+            streams,
+            remedy: remedy.measures,
+        });
+    }
+
+    /// Adds a measure for each server that does not have it yet.
+    fn for_servers(&mut self, measure: fn(String) -> Measure, nodes: &[String]) {
+        for measure in nodes.iter().cloned().map(measure) {
+            if !self.measures.contains(&measure) {
+                self.measures.push(measure);
+            }
+        }
+    }
+
+    fn for_streams(&mut self, measure: fn(Vec<StreamKey>) -> Measure, streams: Vec<StreamKey>) {
+        if !streams.is_empty() {
+            self.measures.push(measure(streams));
+        }
     }
 }

@@ -2,31 +2,35 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::commands::pin;
-use super::draft::Plan;
+use super::commands::{is_directory, line, pin};
+use super::draft::Draft;
 use super::finding::list;
 use super::links::resolve_saved;
 use super::result::{Action, NodeState, Step};
 use super::situation::Situation;
-use crate::audit::{Backup, SavedSystem};
+use crate::audit::{Backup, dismissal_pattern};
 use crate::copies::{StreamKey, UpstreamName};
 use crate::jetstream::absolute;
-use lifeboat_archive::files::is_repository;
 use lifeboat_archive::model::group_by_upstreams;
 use lifeboat_archive::offline::is_mirror;
 
 const RESTORE: [&str; 2] = [
     "Restore",
-    ". What a stream has now is saved first. If a stream has no leader yet, repeat the command.",
+    ". Consumers return to their positions in the backup. What a stream has now is saved first.",
 ];
+const DRY_RUN: [&str; 2] = [
+    "Run the restore with --dry-run first, and follow what it says about",
+    ": a copy can skip or repeat messages.",
+];
+const WHILE_LEADERLESS: &str = "while a stream has no leader";
 
-impl Plan<'_> {
-    pub(super) fn restore_backups(&mut self) {
+impl Draft<'_> {
+    pub(super) fn restore_backups(&mut self, keys: &[StreamKey]) {
         let (situation, commands) = (self.situation, self.commands);
-        let backups = self
-            .findings
+        let findings = self.findings;
+        let backups = keys
             .iter()
-            .filter_map(|(key, one)| Some((key, one.backup.as_ref()?)));
+            .filter_map(|key| Some((key, findings[key].backup.as_ref()?)));
         let backups =
             backups.map(|(key, backup)| (key, backup, commands.options.moment_of(key, backup)));
         let usual = if backups.clone().any(|one| one.2 == Some("last-good")) {
@@ -50,18 +54,10 @@ impl Plan<'_> {
                 None => singles.push((vec![key], self.restore_stream(key, backup, at))),
             }
         }
-        let is_everything = situation.last.streams.is_empty()
-            && situation.nodes_in(NodeState::Lost).is_empty()
-            && commands.options.dismissed.is_empty()
-            && by_system
-                .values()
-                .any(|(_, keys)| keys.len() == self.findings.len());
-        self.warn_about_sources();
+        let is_everything =
+            self.restores_everything() && by_system.len() == 1 && singles.is_empty();
+        self.warn_about_sources(keys);
         self.warn_about_copies();
-        if !is_everything {
-            self.push_saved_jwts();
-        }
-        self.push_newer_jwts();
         let mut restores = Vec::new();
         for ((_, at), (saved, keys)) in by_system {
             let text = if is_everything {
@@ -70,6 +66,9 @@ impl Plan<'_> {
                 RESTORE
             };
             let mut step = self.step_for(Action::Restore, text, &keys);
+            if !is_everything {
+                step = step.repeated(WHILE_LEADERLESS);
+            }
             step.destructive = !is_everything;
             if !saved.record.missing.is_empty()
                 || (saved.point.is_some() && !situation.nodes_in(NodeState::Lost).is_empty())
@@ -82,7 +81,66 @@ impl Plan<'_> {
         }
         restores.extend(singles);
         self.push_upstreams_first(restores);
-        self.republish();
+        self.republish(keys);
+    }
+
+    /// Whether the servers have nothing, and one backup of the system has every stream. Its restore pushes the JWTs too.
+    pub(super) fn restores_everything(&self) -> bool {
+        let mut systems = self.findings.values().map(|finding| {
+            Some(
+                &self
+                    .commands
+                    .system_of(&finding.backup.as_ref()?.path)?
+                    .location,
+            )
+        });
+        let first = systems.next().flatten();
+        self.situation.last.streams.is_empty()
+            && self.situation.nodes_in(NodeState::Lost).is_empty()
+            && self.commands.options.dismissed.is_empty()
+            && first.is_some()
+            && systems.all(|system| system == first)
+    }
+
+    /// The next triage ignores the later backups, whose messages the restore replaces.
+    pub(super) fn restore_other_histories(&mut self, keys: &[StreamKey]) {
+        let options = self.commands.options;
+        let mut restores = Vec::new();
+        for key in keys {
+            let Some(backup) = &self.findings[key].evidence else {
+                continue;
+            };
+            let at = options.moment_of(key, backup).unwrap_or("latest");
+            restores.push((vec![key], self.restore_stream(key, backup, at)));
+            let newest = options
+                .backups
+                .iter()
+                .find_map(|all| all.recent(key).next());
+            if let Some((later, _)) = newest.filter(|(newest, _)| *newest != backup) {
+                self.next
+                    .dismissals
+                    .push(dismissal_pattern(&self.situation.label(key), later));
+            }
+        }
+        let is_copied = |copy| {
+            self.situation
+                .upstreams(copy)
+                .any(|(_, upstream)| keys.contains(&upstream))
+        };
+        let copies: Vec<_> = self
+            .findings
+            .keys()
+            .filter(|key| is_copied(key))
+            .cloned()
+            .collect();
+        if !copies.is_empty() {
+            self.back_up(&copies, ". A copy can have messages that are in no other backup: publish those again too, after the restore.");
+            for (_, step) in &mut restores {
+                step.add_sentence("If exit code 12 says that a copy is ahead, continue: the next plan deals with that.");
+            }
+        }
+        self.push_upstreams_first(restores);
+        self.republish(keys);
     }
 
     /// A copy that is restored first is ahead of its upstream, for which servers up to 2.12 damage it.
@@ -130,30 +188,63 @@ impl Plan<'_> {
         })
     }
 
-    fn restore_stream(&self, key: &StreamKey, Backup { path, .. }: &Backup, at: &str) -> Step {
-        let (directory, location) = (absolute(path), path.to_string_lossy());
-        let saved = self
-            .commands
-            .options
-            .backups
-            .as_ref()
-            .and_then(|all| all.accounts.get(&key.account));
-        let at = &pin(
-            at,
-            saved.and_then(|one| one.newest_points.get(path).copied()),
-        );
-        let source = match path.is_dir() && !is_repository(path) {
-            true => vec![&*directory],
-            false => vec![&*key.name, "--repo", &location, "--at", at],
-        };
+    /// Returns the words that name the backup of a single stream.
+    fn source_words(&self, key: &StreamKey, Backup { path, .. }: &Backup, at: &str) -> Vec<String> {
+        if is_directory(path) {
+            return vec![absolute(path)];
+        }
+        let backups = self.commands.options.backups.as_ref();
+        let newest =
+            backups.and_then(|all| all.accounts.get(&key.account)?.newest_points.get(path));
+        let words = [
+            &*key.name,
+            "--repo",
+            &path.to_string_lossy(),
+            "--at",
+            &pin(at, newest.copied()),
+        ];
+        words
+            .iter()
+            .chain(self.commands.identity_for(path))
+            .map(|word| (*word).to_owned())
+            .collect()
+    }
+
+    pub(super) fn republish_backups(&mut self, keys: &[StreamKey]) {
+        for key in keys {
+            let Some(backup) = &self.findings[key].evidence else {
+                continue;
+            };
+            let at = self
+                .commands
+                .options
+                .moment_of(key, backup)
+                .unwrap_or("latest");
+            let text = [
+                "Print the backup of",
+                ", and publish the messages that you need again, for example with `examples/republish.py`. Leave out those that the stream has, and jobs that are done.",
+            ];
+            let command = line(&["lifeboat", "cat"], &self.source_words(key, backup, at));
+            self.steps
+                .push(self.step_for(Action::Republish, text, &[key]).by(command));
+            self.next
+                .dismissals
+                .extend_from_slice(&self.findings[key].dismissals);
+        }
+    }
+
+    fn restore_stream(&self, key: &StreamKey, backup: &Backup, at: &str) -> Step {
+        let source = self.source_words(key, backup, at);
+        let source: Vec<_> = source.iter().map(String::as_str).collect();
         let words = [
             &["lifeboat", "restore", "stream"],
             &source[..],
-            self.commands.identity_for(path),
             &["--if-exists", "replace"],
         ]
         .concat();
-        let mut step = self.step_for(Action::Restore, RESTORE, &[key]);
+        let mut step = self
+            .step_for(Action::Restore, RESTORE, &[key])
+            .repeated(WHILE_LEADERLESS);
         let config = self.findings[key].config(self.situation, key);
         if (config.into_iter().flat_map(UpstreamName::all_of)).any(|one| one.api.is_some()) {
             step.text.push_str(" Exit code 12 can say that its upstream in another account is unknown. Then continue: a triage with both logins compares the messages that the stream still has, and lists the others as not checked.");
@@ -161,11 +252,11 @@ impl Plan<'_> {
         self.in_account(step, &key.account, &words)
     }
 
-    fn republish(&mut self) {
-        let mut replaced = self.streams(|one| one.backup.is_some());
+    fn republish(&mut self, keys: &[StreamKey]) {
+        let mut replaced = Vec::from_iter(keys);
         replaced.retain(|key| {
             let seen = self.situation.last.streams.get(key);
-            seen.zip(self.findings[*key].backup.as_ref())
+            seen.zip(self.findings[*key].evidence.as_ref())
                 .is_some_and(|(one, backup)| {
                     one.info.state.messages > 0
                         && !one.ends_before(backup.last_sequence, backup.taken_at)
@@ -174,55 +265,10 @@ impl Plan<'_> {
         if !replaced.is_empty() {
             let text = [
                 "Publish the newer messages of",
-                " again, if you need them; those of a mirror to its upstream. `lifeboat cat` prints them from the directory with `replaced` in its name. Leave out those that the backup has too.",
+                " again, if you need them; those of a mirror to its upstream. `lifeboat cat` prints them from the directory that the restore has named, and `examples/republish.py` publishes them. Leave out those that the backup has too.",
             ];
             self.steps
                 .push(self.step_for(Action::Republish, text, &replaced));
-        }
-    }
-
-    /// Accounts without streams are lost with the resolver too.
-    fn push_saved_jwts(&mut self) {
-        let (options, saved) = (self.commands.options, self.commands.systems().next());
-        let (Some(all), Some(saved), Some(known)) = (&options.backups, saved, &self.situation.jwts)
-        else {
-            return;
-        };
-        let is_known = |id: &str, name: &str| known.contains(id) || options.dismisses_account(name);
-        let (lost, _) = all.split_lost_jwts(is_known);
-        let names = list(lost);
-        if !names.is_empty() {
-            let text = format!(
-                "Push the JWTs of {names}, which only the backup has. For an account that you have deleted, pass --dismiss 'NAME/*'."
-            );
-            self.steps
-                .push(Step::new(Action::PushJwts, text).by(self.commands.push_jwts(saved, true)));
-        }
-    }
-
-    /// An older JWT can lack limits, imports and revocations.
-    fn push_newer_jwts(&mut self) {
-        let mut by_backup = BTreeMap::<_, (_, Vec<_>)>::new();
-        for id in &self.situation.outdated {
-            let name = self.situation.account_name(id);
-            let issued_at = |one: &&SavedSystem| one.record.accounts.get(id)?.jwt_issued_at;
-            if let Some(saved) = self.commands.systems().max_by_key(issued_at)
-                && !self.commands.options.dismisses_account(name)
-            {
-                by_backup
-                    .entry(&saved.location)
-                    .or_insert((saved, Vec::new()))
-                    .1
-                    .push(name);
-            }
-        }
-        for (saved, names) in by_backup.into_values() {
-            let text = format!(
-                "Push the JWTs of {}, because the servers have older ones than this backup. If `nsc` has newer ones, use `nsc push --all` instead.",
-                list(names)
-            );
-            self.steps
-                .push(Step::new(Action::PushJwts, text).by(self.commands.push_jwts(saved, false)));
         }
     }
 
@@ -265,12 +311,8 @@ impl Plan<'_> {
     }
 
     /// Servers do not report how far a stream has copied its sources.
-    fn warn_about_sources(&mut self) {
-        let is_restored = |key: &StreamKey| {
-            self.findings
-                .get(key)
-                .is_some_and(|one| one.backup.is_some())
-        };
+    fn warn_about_sources(&mut self, keys: &[StreamKey]) {
+        let is_restored = |key: &StreamKey| keys.binary_search(key).is_ok();
         let survivors = self.situation.last.streams.iter().filter(|(key, one)| {
             self.situation
                 .upstreams(key)
@@ -278,18 +320,13 @@ impl Plan<'_> {
                 && one.info.mirror.is_none()
                 && !is_restored(key)
         });
-        let later = self
-            .findings
-            .keys()
+        let later = keys
+            .iter()
             .filter(|key| self.has_source_of_another_time(key));
         let survivors = Vec::from_iter(survivors.map(|(key, _)| key).chain(later));
         if !survivors.is_empty() {
-            let text = [
-                "Run the restore with --dry-run first, and follow what it says about",
-                ": a source can skip or repeat messages.",
-            ];
             self.steps
-                .push(self.step_for(Action::Inspect, text, &survivors));
+                .push(self.step_for(Action::Inspect, DRY_RUN, &survivors));
         }
     }
 }

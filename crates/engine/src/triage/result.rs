@@ -1,8 +1,4 @@
-//! The result of a triage.
-//!
-//! `--json` prints `verdict` (`healthy`, `undecided` or `needs-action`), `nodes`, `meta_group`, `streams`, `steps` and
-//! `unchecked`. Each step has `action`, `destructive` and `text`, and can have `command`, `node`, `streams`, `cluster`
-//! and `tags`. Later releases can add actions.
+//! The result of a triage. `docs/reference/formats.md` describes its JSON.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -62,6 +58,8 @@ pub enum Condition {
     Account,
     /// Its servers have to restart.
     Restart,
+    /// Its server or its account is full.
+    Room,
 }
 
 /// What is known about a server.
@@ -122,6 +120,18 @@ pub enum Action {
     Republish,
     /// Repeat the triage.
     TriageAgain,
+    /// Look at the evidence, and follow one of the answers.
+    Decide,
+    /// Raise a limit, or enlarge a disk.
+    MakeRoom,
+    /// Back up streams that the next steps would empty.
+    BackUp,
+    /// Start a silent server with its disk.
+    StartNode,
+    /// Start an empty server under the name of a lost one.
+    ReplaceNode,
+    /// Move a consumer to its position in a backup.
+    MoveConsumer,
 }
 
 impl fmt::Display for Case {
@@ -148,6 +158,8 @@ impl fmt::Display for NodeState {
 pub struct Triage {
     /// What the system needs.
     pub verdict: Verdict,
+    /// What has happened, in a sentence.
+    pub summary: String,
     /// The servers, by name.
     pub nodes: BTreeMap<String, NodeState>,
     /// The meta group. A standalone server has none.
@@ -214,16 +226,54 @@ pub struct Step {
     pub cluster: Option<String>,
     /// The tags of a new server.
     pub tags: Vec<String>,
+    /// For how long to repeat the command while it fails.
+    pub repeat_seconds: u64,
+    /// How long to wait before the next step.
+    pub wait_seconds: u64,
+    /// The answers of a decision. Its command only shows the evidence.
+    pub answers: Vec<Answer>,
+}
+
+/// One way to decide.
+#[derive(Debug, Clone, Serialize)]
+#[non_exhaustive]
+pub struct Answer {
+    /// When to choose it.
+    pub kind: AnswerKind,
+    /// The same in words.
+    pub text: String,
+    /// What to do then, in place of the rest of the plan.
+    pub steps: Vec<Step>,
+}
+
+/// When to choose an answer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum AnswerKind {
+    /// The loss was an accident.
+    Repair,
+    /// The loss was intended, or does not matter.
+    Accept,
+    /// Nothing has changed for two minutes.
+    Lasts,
 }
 
 impl Step {
     pub(super) fn new(action: Action, text: impl Into<String>) -> Self {
-        use Action::{RebuildCluster, RemoveNode, RescueMetaGroup, Restore};
+        use Action::{
+            MoveConsumer, RebuildCluster, RemoveNode, ReplaceNode, RescueMetaGroup, Restore,
+        };
         Self {
             action,
             destructive: matches!(
                 action,
-                RescueMetaGroup | RemoveNode | RebuildCluster | Restore
+                RescueMetaGroup
+                    | RemoveNode
+                    | ReplaceNode
+                    | RebuildCluster
+                    | Restore
+                    | MoveConsumer
             ),
             text: text.into(),
             command: None,
@@ -231,6 +281,9 @@ impl Step {
             streams: Vec::new(),
             cluster: None,
             tags: Vec::new(),
+            repeat_seconds: 0,
+            wait_seconds: 0,
+            answers: Vec::new(),
         }
     }
 
@@ -239,6 +292,19 @@ impl Step {
             node: Some(node.to_owned()),
             ..self
         }
+    }
+
+    pub(super) fn add_sentence(&mut self, sentence: &str) {
+        self.text.extend([" ", sentence]);
+    }
+
+    /// Lets the user repeat its command for a minute, under a condition such as `until it succeeds`.
+    pub(super) fn repeated(mut self, condition: &str) -> Self {
+        self.repeat_seconds = 60;
+        self.add_sentence(&format!(
+            "Repeat it {condition}; after a minute, run the triage again instead."
+        ));
+        self
     }
 
     pub(super) fn by(self, command: impl Into<Option<String>>) -> Self {

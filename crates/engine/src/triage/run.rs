@@ -2,6 +2,7 @@
 
 use futures_util::future::BoxFuture;
 
+use super::assessment::{assess, summarize};
 use super::commands::Commands;
 use super::diagnosis::diagnose;
 use super::finding::list;
@@ -9,7 +10,8 @@ use super::options::TriageOptions;
 use super::plan::plan;
 use super::result::{Action, BackupChoice, Case, Step, StreamTriage, Triage, Verdict};
 use super::situation::Situation;
-use crate::audit::{Facts, Kind, SystemBackups, Unchecked};
+use super::wording::word;
+use crate::audit::{Facts, Kind, SystemBackups, Unchecked, describe_hidden_obstacles};
 use crate::backup::Result;
 use crate::survey::SystemConnection;
 use lifeboat_archive::model::count;
@@ -29,14 +31,13 @@ fn triage_boxed<'a>(
     Box::pin(async move {
         let situation = &Situation::observe(system, options).await?;
         let findings = diagnose(situation, options);
-        let mut steps = plan(
-            Commands {
-                system: &system.connection,
-                situation,
-                options,
-            },
-            &findings,
-        );
+        let outage = assess(situation, &findings);
+        let commands = Commands {
+            system: &system.connection,
+            situation,
+            options,
+        };
+        let mut steps = word(commands, &findings, &plan(&outage));
         let mut streams = Vec::from_iter(findings.into_iter().map(|(key, finding)| StreamTriage {
             account: situation.account_name(&key.account).clone(),
             stream: key.name,
@@ -53,33 +54,27 @@ fn triage_boxed<'a>(
         streams.sort_by_key(|one| (one.case, one.account.clone()));
         let unchecked = find_unchecked(situation, options.backups.as_ref());
         let worst = streams.first().map_or(Case::Healthy, |one| one.case);
-        let verdict =
-            if worst <= Case::Blocked || steps.iter().any(|one| one.action != Action::CheckNode) {
-                Verdict::NeedsAction
-            } else if worst != Case::Healthy
-                || !steps.is_empty()
-                || unchecked.iter().any(|one| one.no_response)
-            {
-                Verdict::Undecided
-            } else {
-                Verdict::Healthy
-            };
-        if verdict != Verdict::Healthy {
-            let stops = steps.iter().any(|one| one.action == Action::StopClients);
-            let then = if stops {
-                " Then take a backup, which shows later triages that the streams were restored, and start the clients."
-            } else {
-                ""
-            };
-            steps.push(Step::new(
-                Action::TriageAgain,
-                format!("Repeat this command until it reports that the system is healthy.{then}"),
-            ));
-        }
+        let verdict = decide(worst, &steps, &unchecked);
+        let summary = match verdict {
+            Verdict::Healthy => {
+                steps.clear();
+                format!(
+                    "the system is healthy: {}, nothing to do",
+                    count(streams.len() as u64, "stream")
+                )
+            }
+            Verdict::Undecided => summarize(&outage).unwrap_or_else(|| {
+                String::from("The servers work, but a repair or a check has not finished.")
+            }),
+            Verdict::NeedsAction => summarize(&outage).unwrap_or_else(|| {
+                String::from("The servers work, but the system lacks a server or a JWT.")
+            }),
+        };
         let call = situation.call();
         let meta_leader = call.meta_leader.clone().filter(|_| call.is_led());
         Ok(Triage {
             verdict,
+            summary,
             nodes: situation.nodes.clone(),
             meta_group: call.meta_quorum(),
             meta_leader,
@@ -90,12 +85,34 @@ fn triage_boxed<'a>(
     })
 }
 
+fn decide(worst: Case, steps: &[Step], unchecked: &[Unchecked]) -> Verdict {
+    let has_only = |actions: &[Action]| steps.iter().all(|step| actions.contains(&step.action));
+    if worst <= Case::Blocked
+        || !has_only(&[
+            Action::CheckNode,
+            Action::Inspect,
+            Action::Decide,
+            Action::TriageAgain,
+        ])
+    {
+        Verdict::NeedsAction
+    } else if worst != Case::Healthy
+        || !has_only(&[Action::TriageAgain])
+        || unchecked.iter().any(|check| check.no_response)
+    {
+        Verdict::Undecided
+    } else {
+        Verdict::Healthy
+    }
+}
+
 fn find_unchecked(situation: &Situation, backups: Option<&SystemBackups>) -> Vec<Unchecked> {
     let (mut facts, call) = (situation.facts.clone(), situation.call());
     situation.health.unanswered.iter().for_each(|what| {
         facts.check_unanswered(format!("{what}; if it is slow, raise --time-limit"))
     });
     call.describe_other_domains()
+        .chain(describe_hidden_obstacles(&situation.last))
         .for_each(|what| facts.skip_check(what));
     if !call.is_led() || (!situation.health.is_complete() && situation.health.unanswered.is_empty())
     {

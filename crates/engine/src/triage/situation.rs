@@ -7,12 +7,13 @@ use serde_json::Value;
 use time::OffsetDateTime;
 
 use super::result::NodeState;
-use crate::audit::{Absence, Difference, Facts, Severity, compare_replicas};
+use crate::audit::{Absence, Difference, Facts, Obstacle, Severity, compare_replicas};
 use crate::backup::is_waiting;
 use crate::copies::{STARTS, SourcePosition, StreamKey, UpstreamName};
 use crate::forks::Fork;
 use crate::jetstream::{Connection, ConsumerInfo, UpstreamInfo};
 use crate::survey::{Health, Imports, RollCall, SeenStream, Survey, is_same_node};
+use lifeboat_archive::model::parse_time_ns;
 
 pub(super) const UNKNOWN_ACCOUNT: &str = "is unknown to the servers";
 const RESCUES_SINCE: Version = Version::new(2, 15, 0);
@@ -33,6 +34,14 @@ pub(super) struct Situation {
     pub(super) health: Health,
     pub(super) imports: Imports,
     pub(super) nodes: BTreeMap<String, NodeState>,
+    /// The responding servers without a log of the meta group.
+    pub(super) empty_servers: BTreeSet<String>,
+    /// What makes streams reject messages now.
+    pub(super) obstacles: Vec<Obstacle>,
+    /// The streams whose server has dropped damaged messages, with the size of those.
+    pub(super) dropped_bytes: BTreeMap<StreamKey, u64>,
+    /// The clusters to which the servers have gateways in their configurations.
+    pub(super) regions: BTreeSet<String>,
     /// When each server has started.
     pub(super) starts_ns: BTreeMap<String, i64>,
     /// The names of the accounts, by id.
@@ -100,21 +109,87 @@ impl Situation {
         absent.chain(self.last.slow.iter().cloned()).collect()
     }
 
+    /// The votes of empty servers count only if all members vote.
     pub(super) fn lacks_meta_quorum(&self) -> bool {
-        self.call()
-            .meta_quorum()
-            .is_some_and(|group| group.survives.is_none())
+        self.call().meta_quorum().is_some_and(|group| {
+            group.responding < group.members
+                && group.responding < group.needed + self.empty_servers.len()
+        })
     }
 
-    /// Whether the meta group can never elect a leader again.
-    pub(super) fn needs_rebuild(&self) -> bool {
-        let is_old = || {
-            self.call()
-                .servers
-                .values()
-                .any(|one| one.version() < Some(RESCUES_SINCE))
-        };
-        self.lacks_meta_quorum() && self.undecided().is_empty() && is_old()
+    pub(super) fn can_lower_quorums(&self) -> bool {
+        self.call()
+            .servers
+            .values()
+            .all(|server| server.version() >= Some(RESCUES_SINCE))
+    }
+
+    pub(super) fn obstacle_on(&self, node: &str) -> Option<&Obstacle> {
+        self.obstacles
+            .iter()
+            .find(|obstacle| obstacle.node().is_some_and(|name| name == node))
+    }
+
+    /// Whether all responding servers of a stream have started since its creation.
+    pub(super) fn has_restarted(&self, seen: &SeenStream) -> bool {
+        let created_ns = seen.info.created.as_deref().and_then(parse_time_ns);
+        seen.replicas
+            .keys()
+            .all(|node| created_ns < self.starts_ns.get(node).copied())
+    }
+
+    /// A lost stream keeps its creation time, and begins at sequence 1 again on servers that were restarted.
+    pub(super) fn has_begun_after_restart(&self, seen: &SeenStream) -> bool {
+        self.has_restarted(seen)
+            && seen.replicas.iter().all(|(node, replica)| {
+                let start_ns = self.starts_ns.get(node).copied();
+                replica.state.last_seq == 0
+                    || (replica.state.first_seq == 1 && replica.first_time_ns > start_ns)
+            })
+    }
+
+    /// Returns the consumers that can be moved back, each with its saved ack floor. A queue would drop jobs.
+    pub(super) fn lost_positions(&self, key: &StreamKey) -> Vec<(&ConsumerInfo, u64)> {
+        let seen = self
+            .last
+            .streams
+            .get(key)
+            .filter(|seen| seen.info.config["retention"] == "limits");
+        let absences = self.absences.get(key).into_iter().flatten();
+        let positions = absences.filter_map(|absence| {
+            let consumer = seen?.consumers.get(absence.consumer.as_ref()?)?;
+            consumer.as_ref().zip(absence.ack_floor)
+        });
+        positions.collect()
+    }
+
+    /// Returns the accounts that have streams, and whose JWT or configuration the servers lack.
+    pub(super) fn lacking_accounts(&self) -> BTreeSet<String> {
+        let used = self.last.streams.keys().map(|key| &key.account);
+        let without_jwt =
+            used.filter(|id| self.jwts.as_ref().is_some_and(|ids| !ids.contains(*id)));
+        without_jwt
+            .chain(&self.health.unknown_accounts)
+            .cloned()
+            .collect()
+    }
+
+    /// Returns the servers that have started before they knew an account.
+    pub(super) fn detached_servers(&self) -> BTreeSet<String> {
+        if !self.health.unknown_accounts.is_empty() {
+            return self.call().servers.keys().cloned().collect();
+        }
+        self.health
+            .streams
+            .keys()
+            .flat_map(|key| self.health.detached(key, &self.last))
+            .collect()
+    }
+
+    pub(super) fn has_unusable_account(&self) -> bool {
+        !self.lacking_accounts().is_empty()
+            || !self.detached_servers().is_empty()
+            || self.names.keys().any(|id| self.account_fault(id).is_some())
     }
 
     /// Returns a source whose messages have waited for a stream in both surveys.

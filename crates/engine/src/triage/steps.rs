@@ -1,46 +1,86 @@
-//! The wording of the steps that concern servers.
+//! The texts of the steps that need little more than a name.
 
 use serde_json::json;
 
 use super::commands::{Commands, line};
 use super::result::{Action, NodeState, Step};
 use crate::jetstream::quote;
-use crate::survey::{Member, Placement, Server};
+use crate::survey::{Placement, Server};
+
+/// Stands for the directory of a server that does not respond.
+const SOME_STORE: &str = "STORE_DIR";
+/// Empty servers that start within seconds of each other can elect each other.
+const REPLACEMENT_PAUSE_SECONDS: u64 = 15;
+
+pub(super) const STOP_CLIENTS: [&str; 2] = [
+    "Stop the publishers and consumers of",
+    ". Also stop the backups, and anything that deletes old ones.",
+];
+pub(super) const SAVE_MEMORY: [&str; 2] = [
+    "The next steps can empty",
+    ", which only memory has. If `lifeboat backup stream` fails, read the messages with a consumer or with direct gets.",
+];
+pub(super) const FIND_BACKUPS: [&str; 2] = [
+    "Find a backup of",
+    ", or make one with `lifeboat salvage` from the lost disk or a damaged backup. Pass it to the triage with --backups.",
+];
+pub(super) const FIND_STREAMS: &str = "Pass a backup with --backups or --repo, or make one with `lifeboat salvage` from an old disk. If there is neither, create the streams again.";
+pub(super) const FOLLOW_LINES: [&str; 2] = [
+    "Do what the report about",
+    " says. Before you delete a stream, back it up, or copy its disk.",
+];
 
 pub(super) fn check_node(node: &str, state: Option<NodeState>) -> Step {
-    let (action, text) = match state {
-        Some(NodeState::JetstreamOff) => (
-            Action::RestartNode,
-            format!(
-                "{node} has turned JetStream off, as servers do when their disk is full or fails. Read its log, make room or repair the disk, and restart it. If the disk is damaged, copy it first."
-            ),
+    let text = match state {
+        Some(NodeState::CutOff) => format!(
+            "{node} runs, but does not reach the other servers. Repair the network, and do not remove it."
         ),
-        Some(NodeState::CutOff) => (
-            Action::CheckNode,
-            format!(
-                "{node} runs, but does not reach the other servers. Repair the network, and do not remove it."
-            ),
+        Some(NodeState::Slow) => format!(
+            "{node} runs, but responds too slowly. Check its load and its disk, and do not remove it. If it has thousands of streams, raise --time-limit."
         ),
-        Some(NodeState::Slow) => (
-            Action::CheckNode,
-            format!(
-                "{node} runs, but responds too slowly. Check its load and its disk, and do not remove it. If it has thousands of streams, raise --time-limit."
-            ),
-        ),
-        Some(_) | None => (
-            Action::CheckNode,
-            format!(
-                "Find out why {node} does not respond. If its disk is intact, start it or repair its network. Only if it will never return with that disk, repeat this command with --lost {}.",
-                quote(node)
-            ),
+        Some(_) | None => format!(
+            "Find out why {node} does not respond. If its disk is intact, start it or repair its network. {}",
+            if_lost(node, state)
         ),
     };
-    Step::new(action, text).on(node)
+    Step::new(Action::CheckNode, text).on(node)
+}
+
+pub(super) fn check_disk(node: &str, state: Option<NodeState>) -> Step {
+    let text = format!(
+        "Find out whether {node} has its disk. Do not start it yet: other servers seem to be empty, and can overwrite it. {}",
+        if_lost(node, state)
+    );
+    Step::new(Action::CheckNode, text).on(node)
+}
+
+/// A member that no server can name has no state.
+fn if_lost(node: &str, state: Option<NodeState>) -> String {
+    let name = state.map_or_else(|| String::from("NAME"), |_| quote(node));
+    format!("Only if it will never return with that disk, repeat this command with --lost {name}.")
+}
+
+pub(super) fn start(node: &str) -> Step {
+    Step::new(
+        Action::StartNode,
+        format!("Start {node}, or repair its network."),
+    )
+    .on(node)
+}
+
+pub(super) fn replace(node: &str) -> Step {
+    let text = format!(
+        "Start an empty server with the name and the configuration of {node}, and wait {REPLACEMENT_PAUSE_SECONDS} seconds. Keep the other servers running."
+    );
+    Step {
+        wait_seconds: REPLACEMENT_PAUSE_SECONDS,
+        ..Step::new(Action::ReplaceNode, text).on(node)
+    }
 }
 
 pub(super) fn fence(node: &str) -> Step {
     let text = format!(
-        "Make sure that {node} is off and can't start again. Keep its disk: `lifeboat salvage` reads damaged ones."
+        "Make sure that {node} is off and can't start again. If any of its disk can be read, run `lifeboat salvage` on it first, and repeat the triage with the result in --backups."
     );
     Step::new(Action::FenceNode, text).on(node)
 }
@@ -55,48 +95,58 @@ pub(super) fn stop(node: &str) -> Step {
 
 pub(super) fn restart(node: &str) -> Step {
     let text = format!(
-        "Restart {node}, so that it starts the streams of the accounts that it lacked. Wait until the meta group has a leader again."
+        "Restart {node}, and wait until its `/healthz` reports ok. If that takes two minutes, go to the last step."
     );
     Step::new(Action::RestartNode, text).on(node)
 }
 
-pub(super) fn copy_store(server: &Server, target: &str) -> Step {
-    let node = &server.name;
-    let text = format!(
+pub(super) fn copy_store(node: &str, server: Option<&Server>, target: &str) -> Step {
+    let mut text = format!(
         "On {node}, copy its data to another disk, without a restart. Bring the copy to the directory in which you run the next commands."
     );
-    Step::new(Action::CopyStore, text).on(node).by(line(
-        &["cp", "-a", "--", server.setting("store_dir"), target],
-        &[],
-    ))
+    if server.is_none() {
+        text.extend([" Replace ", SOME_STORE, " by its `store_dir`."]);
+    }
+    let store = server.map_or(SOME_STORE, |server| server.setting("store_dir"));
+    Step::new(Action::CopyStore, text)
+        .on(node)
+        .by(line(&["cp", "-a", "--", store, target], &[]))
 }
 
-pub(super) fn rescue(commands: Commands<'_>, survivors: usize) -> Step {
-    let text = "Lower the quorum of the meta group for five minutes. If a lost server still runs anywhere, this splits the cluster. Servers refuse it until they notice the loss: repeat it for 30 seconds.";
-    Step::new(Action::RescueMetaGroup, text).by(commands.system_request(
-        "$JS.API.META.RESCUE",
-        &json!({ "quorum_needed": survivors }),
-    ))
+/// All responding members have to vote, so the one with the newest log wins.
+pub(super) fn rescue(commands: Commands<'_>) -> Step {
+    let quorum = commands
+        .situation
+        .call()
+        .meta_quorum()
+        .map_or(1, |group| group.responding.min(group.needed));
+    let text = "Lower the quorum of the meta group for five minutes. If a lost server still runs anywhere, this splits the cluster.";
+    Step::new(Action::RescueMetaGroup, text)
+        .repeated("until a server accepts it")
+        .by(commands.system_request("$JS.API.META.RESCUE", &json!({ "quorum_needed": quorum })))
 }
 
-pub(super) fn remove(commands: Commands<'_>, Member { name, id, .. }: &Member) -> Step {
+pub(super) fn remove(commands: Commands<'_>, node: &str) -> Step {
+    let call = commands.situation.call();
+    let mut step = Step::new(
+        Action::RemoveNode,
+        format!("Remove {node} from the meta group."),
+    )
+    .on(node)
+    .repeated("until the response has \"success\":true");
     // It runs no Raft group until it has had a route (measured on 2.15.1).
-    let alone = match commands.situation.call().servers.len() {
-        1 => {
-            " Without a response for 30 seconds, start one new server first: the last one does nothing if it has restarted alone."
-        }
-        _ => "",
-    };
-    let text = format!(
-        "Remove {name} from the meta group; repeat it until the response has \"success\":true.{alone} A stream or consumer whose only replica was there starts again, empty."
-    );
+    if call.servers.len() == 1 {
+        step.text += " Without a response for 30 seconds, start one new server first: the last one does nothing if it has restarted alone.";
+    }
     // After a restart, the leader knows only the id.
-    Step::new(Action::RemoveNode, text)
-        .on(name)
-        .by(commands.system_request(
-            "$JS.API.SERVER.REMOVE",
-            &json!({ "peer": name, "peer_id": id }),
-        ))
+    let id = call
+        .absent()
+        .find(|member| member.name == node)
+        .map(|member| &member.id);
+    step.by(commands.system_request(
+        "$JS.API.SERVER.REMOVE",
+        &json!({ "peer": node, "peer_id": id }),
+    ))
 }
 
 pub(super) fn add(placement: &Placement, unique_tag: &str) -> Step {
@@ -104,7 +154,7 @@ pub(super) fn add(placement: &Placement, unique_tag: &str) -> Step {
         format!(" Give it a tag that begins with `{unique_tag}`, and that no running server has.")
     });
     let text = format!(
-        "Start a {placement}, with an empty disk and a name that the cluster has never had.{}",
+        "Start one more {placement}, with an empty disk and a name that the cluster has never had.{}",
         zone.unwrap_or_default()
     );
     Step {
@@ -117,6 +167,6 @@ pub(super) fn add(placement: &Placement, unique_tag: &str) -> Step {
 pub(super) fn rebuild() -> Step {
     Step::new(
         Action::RebuildCluster,
-        "Start the cluster again with the same configuration, all servers on empty disks. Keep the old disks. Leave --lost out from now on.",
+        "Start the cluster again with the same configuration, all servers on empty disks. Keep the old disks. The next plan restores the streams.",
     )
 }

@@ -10,14 +10,19 @@
 
 use std::collections::BTreeSet;
 
+use glob::Pattern;
 use serde_json::Value;
 use time::OffsetDateTime;
 
 use super::finding::Finding;
 use super::options::TriageOptions;
+use super::outage::{Basis, Need};
 use super::result::Case::{NeedsRestore, Unknown};
 use super::situation::{Situation, UnfitBackup};
-use crate::audit::{Absence, AccountBackups, Backup, Severity, span_text};
+use crate::audit::{
+    Absence, AccountBackups, Backup, Severity, dismissal_of, dismissal_pattern, is_dismissed,
+    span_text,
+};
 use crate::backup::Baseline;
 use crate::copies::StreamKey;
 use crate::survey::Placement;
@@ -108,6 +113,44 @@ impl<'a> Stream<'a> {
         self.situation.absences.get(self.key).into_iter().flatten()
     }
 
+    /// Says how to accept a loss without hiding later ones.
+    pub(super) fn dismissal(self, absence: Option<&Absence>) -> String {
+        let of_stream = absence.filter(|one| one.consumer.is_none());
+        let evidence = of_stream.and_then(|one| one.evidence.as_ref());
+        let option = evidence.map_or_else(
+            || String::from("--dismiss"),
+            |(backup, _)| dismissal_of(&self.situation.label(self.key), backup),
+        );
+        format!("pass {option} if that is intended")
+    }
+
+    pub(super) fn how_to_read(self, backup: Option<&Backup>) -> &'static str {
+        let saved =
+            (self.options.backups.as_ref()).and_then(|all| all.accounts.get(&self.key.account));
+        match saved
+            .zip(backup)
+            .is_some_and(|(all, one)| all.newest_points.contains_key(&one.path))
+        {
+            true => "with `lifeboat repo export` and `lifeboat cat`",
+            false => "with `lifeboat cat`",
+        }
+    }
+
+    /// Returns the pattern of `--dismiss` for an absence, or else for the whole stream.
+    pub(super) fn pattern_for(self, absence: Option<&Absence>) -> String {
+        let label = self.situation.label(self.key);
+        match absence.map(|absence| (&absence.consumer, &absence.evidence)) {
+            Some((Some(consumer), _)) => Pattern::escape(&format!("{label}/{consumer}")),
+            Some((None, Some((backup, _)))) => dismissal_pattern(&label, backup),
+            Some((None, None)) | None => Pattern::escape(&label),
+        }
+    }
+
+    pub(super) fn is_dismissed(self) -> bool {
+        let account = self.situation.account_name(&self.key.account);
+        is_dismissed(Some(account), &self.key.name, &self.options.dismissed)
+    }
+
     /// Names a backup, or the point of a repository.
     pub(super) fn place(self, backup: &Backup) -> String {
         let at = self
@@ -124,7 +167,7 @@ impl<'a> Stream<'a> {
                 .unwrap_or_default(),
         );
         let mut detail = format!(
-            "{reason}; {} has {} and is {age} old, so what came after sequence {} is lost",
+            "{reason}; {} has {} and is {age} old, so it lacks what came after sequence {}",
             self.place(backup),
             count(backup.messages, "message"),
             backup.last_sequence
@@ -139,7 +182,14 @@ impl<'a> Stream<'a> {
             .baseline_of(backup)
             .and_then(Baseline::topology)
             .cloned();
+        let seen = self.situation.last.streams.get(self.key);
+        let basis = match seen.is_none_or(|seen| seen.info.state.messages == 0) {
+            true => Basis::Fact,
+            false => Basis::Suspicion,
+        };
         let finding = Finding {
+            need: Need::Restore(basis),
+            evidence: Some(backup.clone()),
             backup: Some(backup.clone()),
             saved_config: saved.clone(),
             ..Finding::new(NeedsRestore, detail)
@@ -150,7 +200,6 @@ impl<'a> Stream<'a> {
         }
         let placement = Placement::new(&saved.map_or(Value::Null, Value::Object), 0);
         // The stream that exists has its own reservation.
-        let seen = self.situation.last.streams.get(self.key);
         let holders = BTreeSet::from_iter(
             seen.into_iter()
                 .flat_map(|one| one.replicas.keys().cloned()),
@@ -167,7 +216,8 @@ impl<'a> Stream<'a> {
             false => Finding::new(
                 Unknown,
                 format!("{}; that can be temporary", finding.detail),
-            ),
+            )
+            .needing(Need::Nothing, []),
         }
     }
 }

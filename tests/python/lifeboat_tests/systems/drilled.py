@@ -25,7 +25,7 @@ import nats
 from nats.errors import Error
 
 from lifeboat_tests.paths import find_lifeboat
-from lifeboat_tests.server import VERSION
+from lifeboat_tests.systems.fixtures import repair_steps
 from lifeboat_tests.systems.jwts import Json
 from lifeboat_tests.systems.plain import Plain, until
 from lifeboat_tests.systems.servers import Result
@@ -44,15 +44,19 @@ class Disaster(NamedTuple):
     is_idle: bool = False
 
 
+# Before 2.15, the plan can reuse the name of a lost server instead.
+REMOVAL = "remove-node replace-node"
+NEW_SERVER = "add-node replace-node"
+QUORUM = "rescue-meta-group replace-node"
 DISASTERS = {
-    "r3-follower-replaced": Disaster(2, "remove-node"),
-    "r3-leader-replaced": Disaster(2, "remove-node"),
-    "r3-no-spare": Disaster(3, "add-node"),
-    "r3-meta-leader-replaced": Disaster(2, "add-node"),
+    "r3-follower-replaced": Disaster(2, REMOVAL),
+    "r3-leader-replaced": Disaster(2, REMOVAL),
+    "r3-no-spare": Disaster(3, NEW_SERVER),
+    "r3-meta-leader-replaced": Disaster(2, NEW_SERVER),
     "r2-replaced": Disaster(3, "copy-store"),
-    "r5-two-replaced": Disaster(3, "add-node"),
-    "r3-meta-quorum-lost": Disaster(3, "rescue-meta-group salvage", is_idle=True),
-    "r3-meta-majority-lost": Disaster(5, "rescue-meta-group salvage", is_idle=True),
+    "r5-two-replaced": Disaster(3, NEW_SERVER),
+    "r3-meta-quorum-lost": Disaster(3, QUORUM, is_idle=True),
+    "r3-meta-majority-lost": Disaster(5, QUORUM, is_idle=True),
     "r1-restored-from-backup": Disaster(5, "restore", "after-backup"),
     "r1-wiped-returns": Disaster(5, "restore", "after-backup"),
     "two-streams-node-lost": Disaster(6, "restore", "after-backup"),
@@ -72,6 +76,7 @@ DISASTERS = {
     "r1-killed-restarted": Disaster(3, returns="start NODE"),
 }
 LOGINS = "--sys-context lifeboat-lab-system --context lifeboat-lab"
+ADVICE = ("decide", "fence-node", "make-room", "republish", "triage-again")
 PREPARATIONS = ("publish", "run")
 
 
@@ -132,9 +137,7 @@ class Lab:
             self.lab(self.disaster.then)
 
     def needs_salvage(self) -> bool:
-        can_rescue = int(VERSION.split(".")[1]) >= 15
-        actions = self.disaster.actions
-        return "salvage" in actions and not (can_rescue and "rescue" in actions)
+        return "salvage" in self.disaster.actions
 
     def stop_clients(self) -> None:
         if not self.is_stopped:
@@ -175,19 +178,15 @@ class Lab:
             self.lost |= {n["node"] for n in nodes if n["state"] != "running"} & {node}
         elif action == "stop-clients":
             self.stop_clients()
-        elif action == "stop-node":
-            self.lab(f"stop {node}")
         elif action == "restart-node":
             for words in ("free-disk", "stop", "start"):
                 self.lab(f"{words} {node}")
         elif action == "add-node":
             self.lab("add-node")
-        elif action == "rebuild-cluster":
-            for one in self.lab("status --json").json["seen"]["nodes"]:
-                self.lab(f"wipe {one['node']}")
-            self.lab("start-all")
-            self.lab("wait-ready")
-            self.lost.clear()
+        elif action == "replace-node":
+            for words in (f"wipe {node}", f"start {node}", "run 15s"):
+                self.lab(words)
+            self.lost.discard(node)
         elif action in ("remove-node", "rescue-meta-group"):
             await self.request(command)
         elif action == "copy-store":
@@ -199,7 +198,7 @@ class Lab:
             repeated = f"for n in 1 2 3 4; do {command} && exit; sleep 3; done; exit 1"
             self.record(f"--restores {self.backup}", repeated)
         else:
-            assert action in ("fence-node", "republish", "triage-again"), step
+            assert action in ADVICE, step
         self.done.append(step)
 
     async def follow_plans(self) -> None:
@@ -211,7 +210,7 @@ class Lab:
             if ran.code == 0:
                 return
             assert ran.code in (10, 11) and time.monotonic() < deadline, ran
-            for step in ran.json["steps"]:
+            for step in repair_steps(ran.json["steps"]):
                 await self.carry_out(step)
 
 

@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 from collections.abc import AsyncIterator
 
+from lifeboat_tests.systems.jwts import Json
 from lifeboat_tests.systems.plain import Plain
 from lifeboat_tests.systems.servers import Servers, upstream
 
@@ -79,12 +80,23 @@ async def busy(servers: Servers) -> AsyncIterator[Content]:
         await publishers
 
 
+def repair_steps(steps: list[Json]) -> list[Json]:
+    """Returns the steps for a user who wants the lost messages back."""
+    for index, step in enumerate(steps):
+        if step["action"] == "decide" and "are missing" in step["text"]:
+            return [*steps[: index + 1], *step["answers"][0]["steps"]]
+    return steps
+
+
 async def follow_triage(
     servers: Servers, options: str, codes: tuple[int, ...] = (0,)
 ) -> list[str]:
     """Runs the commands of the plan, and returns its actions."""
     triage = await servers.run(f"lifeboat triage --sys-context sys --json {options}")
-    for step in triage.expect(10).json["steps"]:
+    steps = repair_steps(triage.expect(10).json["steps"])
+    for step in steps:
         result = await servers.run(step["command"] or "true")
-        assert result.code in codes, result
-    return [step["action"] for step in triage.json["steps"]]
+        # The evidence of a decision can be an audit.
+        expected = (0, 10, 11) if step["action"] == "decide" else codes
+        assert result.code in expected, result
+    return [step["action"] for step in steps]

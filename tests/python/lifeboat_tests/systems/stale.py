@@ -68,7 +68,8 @@ async def copies_do_not_fit_an_upstream_that_has_outgrown_them(path: Path) -> No
         for backups in ("--backups b", "--repo r"):
             result = (await servers.run(f"{LOGINS} {backups}")).expect(11).json
             assert list(cases_of(result).values()) == ["unknown"] * 4, result
-            assert not any(step["command"] for step in result["steps"]), result
+            actions = {step["action"] for step in result["steps"]}
+            assert actions == {"decide", "triage-again"}, result
         assert await (await servers.login("billing")).streams() == []
 
 

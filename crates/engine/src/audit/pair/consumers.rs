@@ -48,6 +48,7 @@ impl Pair<'_> {
         );
         Some(Absence {
             consumer: Some(consumer.name.clone()),
+            ack_floor: Some(floor),
             detail: format!("{what}, or pass --dismiss if that is intended"),
             ..self.absence(AbsenceKind::PositionGone, &what, false)
         })

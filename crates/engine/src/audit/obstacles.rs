@@ -1,0 +1,191 @@
+//! Finds what keeps streams from taking messages. The audit and the triage both use it.
+
+use semver::Version;
+
+use super::finding::Severity;
+use super::text::{names, size};
+use crate::copies::StreamKey;
+use crate::jetstream::AccountTotals;
+use crate::survey::{Health, Room, SeenStream, Store, Survey};
+
+/// The shares of a limit, in percent, from which on an obstacle is a warning, and critical.
+const ALMOST_FULL: u128 = 90;
+const FULL: u128 = 98;
+const REPORTS_WRITE_ERRORS_SINCE: Version = Version::new(2, 14, 0);
+
+#[derive(Debug, Clone)]
+pub(crate) enum Obstacle {
+    ServerLimit {
+        node: String,
+        room: Room,
+    },
+    AccountLimit {
+        /// Not set in the audit of one account.
+        id: Option<String>,
+        room: Room,
+    },
+    /// The replica takes no further message until its server restarts.
+    WriteError {
+        node: String,
+        stream: StreamKey,
+        error: String,
+    },
+}
+
+impl Obstacle {
+    pub(crate) fn severity(&self) -> Severity {
+        match self {
+            Self::ServerLimit { room, .. } | Self::AccountLimit { room, .. }
+                if room.percent_used() < FULL =>
+            {
+                Severity::Warning
+            }
+            Self::ServerLimit { .. } | Self::AccountLimit { .. } | Self::WriteError { .. } => {
+                Severity::Critical
+            }
+        }
+    }
+
+    pub(crate) fn node(&self) -> Option<&String> {
+        match self {
+            Self::ServerLimit { node, .. } | Self::WriteError { node, .. } => Some(node),
+            Self::AccountLimit { .. } => None,
+        }
+    }
+
+    pub(crate) fn affects(&self, key: &StreamKey, seen: &SeenStream) -> bool {
+        match self {
+            Self::ServerLimit { node, room } => {
+                room.store == seen.store() && seen.replicas.contains_key(node)
+            }
+            Self::AccountLimit { id, room } => {
+                room.store == seen.store() && id.as_ref() == Some(&key.account)
+            }
+            Self::WriteError { stream, .. } => stream == key,
+        }
+    }
+
+    pub(super) fn account(&self) -> Option<&String> {
+        match self {
+            Self::ServerLimit { .. } => None,
+            Self::AccountLimit { id, .. } => id.as_ref(),
+            Self::WriteError { stream, .. } => Some(&stream.account),
+        }
+    }
+
+    pub(crate) fn describe(&self, survey: &Survey) -> String {
+        let at_limit = |owner: &str, room: &Room, setting: &str| {
+            let (used, limit) = (size(room.used), size(room.limit));
+            format!(
+                "{owner} uses {used} of {limit} ({setting}), and rejects messages at that limit"
+            )
+        };
+        match self {
+            Self::ServerLimit { node, room } => match room.store {
+                Store::File => at_limit(node, room, "max_file_store"),
+                Store::Memory => at_limit(node, room, "max_memory_store"),
+            },
+            Self::AccountLimit { id: None, room } => {
+                at_limit("the account", room, room.store.key())
+            }
+            Self::AccountLimit { id: Some(id), room } => {
+                let name = survey.accounts.get(id).unwrap_or(id);
+                at_limit(&format!("account {name}"), room, room.store.key())
+            }
+            Self::WriteError { node, error, .. } => {
+                format!("{node} can't write to its disk ({error})")
+            }
+        }
+    }
+
+    pub(crate) fn remedy(&self) -> &'static str {
+        match self {
+            Self::ServerLimit { .. } => "raise it, or move streams",
+            Self::AccountLimit { .. } => "raise it in the account's JWT or configuration",
+            Self::WriteError { .. } => {
+                "enlarge or repair the disk, and delete no file of JetStream"
+            }
+        }
+    }
+}
+
+fn is_scarce(room: &Room) -> bool {
+    room.percent_used() >= ALMOST_FULL
+}
+
+/// Finds the fullest limit that an account reports to its own login.
+pub(super) fn find_account_limit(totals: &AccountTotals) -> Option<Obstacle> {
+    let usage = &totals.usage;
+    let room = |store, used, limit: i64| Room {
+        store,
+        used,
+        limit: limit.try_into().unwrap_or(0),
+    };
+    let rooms = [
+        room(Store::File, usage.storage, usage.limits.max_storage),
+        room(Store::Memory, usage.memory, usage.limits.max_memory),
+    ];
+    let room = rooms
+        .into_iter()
+        .filter(is_scarce)
+        .max_by_key(|room| room.percent_used())?;
+    Some(Obstacle::AccountLimit { id: None, room })
+}
+
+pub(crate) fn find_obstacles(survey: &Survey, health: &Health) -> Vec<Obstacle> {
+    let mut obstacles = Vec::new();
+    for (node, server) in &survey.roll_call.servers {
+        for room in server.rooms().into_iter().filter(is_scarce) {
+            obstacles.push(Obstacle::ServerLimit {
+                node: node.clone(),
+                room,
+            });
+        }
+    }
+    for id in survey.accounts.keys() {
+        for room in survey.roll_call.rooms_of_account(id).filter(is_scarce) {
+            obstacles.push(Obstacle::AccountLimit {
+                id: Some(id.clone()),
+                room,
+            });
+        }
+    }
+    for (stream, errors) in &health.streams {
+        for (node, error) in errors
+            .iter()
+            .filter(|(_, error)| Health::is_write_error(error))
+        {
+            obstacles.push(Obstacle::WriteError {
+                node: node.clone(),
+                stream: stream.clone(),
+                error: error.clone(),
+            });
+        }
+    }
+    obstacles
+}
+
+/// Names the obstacles that the system account can't see.
+pub(crate) fn describe_hidden_obstacles(survey: &Survey) -> Vec<String> {
+    let call = &survey.roll_call;
+    let mut hidden = Vec::new();
+    let old_servers = call
+        .servers
+        .values()
+        .filter(|server| server.version() < Some(REPORTS_WRITE_ERRORS_SINCE));
+    let old_servers = names(old_servers.map(|server| server.name.as_str()), "");
+    if !old_servers.is_empty() {
+        hidden.push(format!("whether a disk is full, because servers before 2.14 report neither free space nor failed writes; run `df` on {old_servers}"));
+    }
+    let tiered = survey
+        .accounts
+        .iter()
+        .filter(|(id, _)| call.rooms_of_account(id).all(|room| room.limit == 0));
+    let tiered = names(tiered.map(|(_, name)| name.as_str()), "");
+    if !tiered.is_empty() {
+        hidden.push(format!(
+            "the limits of accounts with tiers, which `nats account info` shows: {tiered}"
+        ));
+    }
+    hidden
+}

@@ -1,0 +1,104 @@
+//! What a server reports about itself in a roll call.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use semver::Version;
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::room::{Room, Store};
+use crate::jetstream::sync_delay;
+use lifeboat_archive::model::parse_time_ns;
+
+/// A server that has responded.
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Server {
+    pub(crate) name: String,
+    pub(crate) id: String,
+    pub(crate) cluster: String,
+    pub(super) domain: String,
+    #[serde(rename = "ver")]
+    version: String,
+    pub(crate) tags: Vec<String>,
+    /// The names of its accounts, by id.
+    #[serde(skip)]
+    pub(super) accounts: BTreeMap<String, String>,
+    #[serde(skip)]
+    pub(super) account_rooms: BTreeMap<String, [Room; 2]>,
+    #[serde(skip)]
+    report: Value,
+}
+
+impl Server {
+    pub(super) fn parse(payload: &[u8]) -> Option<Self> {
+        let mut response: Value = serde_json::from_slice(payload).ok()?;
+        let mut server = Self::deserialize(response.get("server")?).ok()?;
+        server.report = response.get_mut("data")?.take();
+        let accounts = server
+            .report
+            .as_object_mut()?
+            .remove("account_details")
+            .unwrap_or_default();
+        for account in accounts.as_array().into_iter().flatten() {
+            let id = account["id"].as_str()?.to_owned();
+            let rooms = Store::ALL.map(|store| Room::of_account(account, store));
+            server.account_rooms.insert(id.clone(), rooms);
+            server
+                .accounts
+                .insert(id, account["name"].as_str()?.to_owned());
+        }
+        Some(server)
+    }
+
+    pub(super) fn has_jetstream(&self) -> bool {
+        self.report["disabled"] != true
+    }
+
+    pub(super) fn meta(&self) -> &Value {
+        &self.report["meta_cluster"]
+    }
+
+    pub(crate) fn version(&self) -> Option<Version> {
+        Version::parse(&self.version).ok()
+    }
+
+    pub(crate) fn time_ns(&self) -> Option<i64> {
+        self.report["now"].as_str().and_then(parse_time_ns)
+    }
+
+    pub(crate) fn sync_delay(&self) -> Option<Duration> {
+        sync_delay(&self.report["config"])
+    }
+
+    /// Returns a text of its JetStream configuration, which is empty if it is not set.
+    pub(crate) fn setting(&self, name: &str) -> &str {
+        self.report["config"][name].as_str().unwrap_or_default()
+    }
+
+    /// Whether it has more replicated streams and consumers than `max_ha_assets`, and so gets no further stream. The meta
+    /// group counts as one more.
+    pub(super) fn has_too_many_assets(&self) -> bool {
+        let limit = self.report["limits"]["max_ha_assets"].as_u64();
+        limit.is_some_and(|limit| limit > 0 && self.report["ha_assets"].as_u64() > Some(limit))
+    }
+
+    pub(crate) fn rooms(&self) -> [Room; 2] {
+        Store::ALL.map(|store| {
+            let [used, _, limit] = self.usage(store.key());
+            Room { store, used, limit }
+        })
+    }
+
+    /// Returns the used bytes, the reserved ones and the limit of its `storage` or its `memory`.
+    pub(crate) fn usage(&self, kind: &str) -> [u64; 3] {
+        let report = &self.report;
+        let values = [
+            &report[kind],
+            &report[format!("reserved_{kind}")],
+            &report["config"][format!("max_{kind}")],
+        ];
+        values.map(|value| value.as_u64().unwrap_or(0))
+    }
+}

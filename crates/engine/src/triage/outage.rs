@@ -1,0 +1,130 @@
+//! What the planner knows: the state of each server, and what each stream needs.
+
+use std::collections::BTreeMap;
+
+use crate::copies::StreamKey;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum ServerState {
+    Working,
+    /// It responds, but has no log of the meta group, so its vote does not count.
+    Empty,
+    /// It responds, but is at its storage limit or can't write.
+    Full,
+    JetstreamOff,
+    /// It runs, but is too slow or cut off.
+    Slow,
+    /// It may be stopped or lost. Only the user knows.
+    Silent,
+    Lost,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum MetaState {
+    /// A standalone server counts as led.
+    Led,
+    /// It has the votes for an election.
+    Leaderless,
+    NoQuorum,
+}
+
+/// The Raft group of a stream.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum GroupState {
+    Complete,
+    Reduced,
+    /// The remaining replicas can't elect a leader.
+    NoQuorum,
+}
+
+/// Why a stream is thought to have lost messages.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Basis {
+    /// Servers or the user state it: the stream is absent or empty, or does not start.
+    Fact,
+    /// It is inferred from counts and histories.
+    Suspicion,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Need {
+    /// Nothing but the repair of its servers and its account.
+    Nothing,
+    /// It has no leader or does not advance. That passes, or else a restart can help.
+    Time,
+    /// A server reports an error that only a restart ends.
+    Restart,
+    Restore(Basis),
+    Salvage(Basis),
+    /// It is gone, and no backup has it.
+    Backup,
+    /// Its backups have two histories, and a restore of the earlier one would replace the later one.
+    ChoiceOfHistory,
+    /// It lacks messages of a backup, but a restore would cost more than it brings back.
+    Republication,
+    /// Its consumers are behind their positions in a backup.
+    Positions,
+    /// Its line says what is odd.
+    Attention,
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct StreamState {
+    pub(super) need: Need,
+    /// The servers to restart or to salvage for that need.
+    pub(super) nodes: Vec<String>,
+    /// The responding servers whose replicas have had a message.
+    pub(super) holders: Vec<String>,
+    pub(super) is_in_memory: bool,
+    pub(super) group: GroupState,
+    /// Whether a responding server has the only replica of one of its consumers.
+    pub(super) has_single_consumer: bool,
+    /// Whether too few servers meet its placement.
+    pub(super) lacks_servers: bool,
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct Outage {
+    pub(super) servers: BTreeMap<String, ServerState>,
+    pub(super) meta: MetaState,
+    /// Whether the servers can lower a quorum, as they do from 2.15 on.
+    pub(super) can_lower_quorums: bool,
+    /// Whether responding servers seem to have started empty, so that they could overwrite a server that returns.
+    pub(super) may_overwrite: bool,
+    /// Whether no server responds in a cluster to which the others have a gateway.
+    pub(super) has_silent_region: bool,
+    pub(super) accounts: AccountState,
+    pub(super) streams: BTreeMap<StreamKey, StreamState>,
+}
+
+/// The worst state of any account.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum AccountState {
+    Working,
+    Full,
+    /// The servers can't start its streams, so they do not show what is lost.
+    Unusable,
+}
+
+impl Outage {
+    pub(super) fn servers_in(&self, states: &[ServerState]) -> Vec<String> {
+        let matching = self
+            .servers
+            .iter()
+            .filter(|(_, state)| states.contains(state));
+        matching.map(|(node, _)| node.clone()).collect()
+    }
+
+    pub(super) fn has_server(&self, states: &[ServerState]) -> bool {
+        self.servers.values().any(|state| states.contains(state))
+    }
+
+    pub(super) fn streams_where(&self, matches: impl Fn(&StreamState) -> bool) -> Vec<StreamKey> {
+        let matching = self.streams.iter().filter(|(_, stream)| matches(stream));
+        matching.map(|(key, _)| key.clone()).collect()
+    }
+
+    pub(super) fn streams_needing(&self, needs: &[Need]) -> Vec<StreamKey> {
+        self.streams_where(|stream| needs.contains(&stream.need))
+    }
+}

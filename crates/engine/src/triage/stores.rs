@@ -1,0 +1,73 @@
+//! Asks for what a survey does not show: which servers have started empty, and which have dropped damaged messages.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use serde_json::json;
+use tokio::time::{Instant, timeout_at};
+
+use super::finding::list;
+use super::situation::Situation;
+use crate::backup::for_each_account;
+use crate::jetstream::Connection;
+use crate::survey::Store;
+
+impl Situation {
+    /// With a meta leader, an empty server gets its log within seconds.
+    pub(super) async fn find_empty_servers(&mut self, system: &Connection, within: Duration) {
+        let call = &self.last.roll_call;
+        if call.is_led() {
+            return;
+        }
+        let body = json!({ "group": "_meta_" });
+        let requests = call
+            .servers
+            .values()
+            .map(|server| system.ask_server(&server.id, "RAFTZ", &body, within));
+        let responses = join_all(Vec::from_iter(requests)).await;
+        for (node, response) in call.servers.keys().zip(responses) {
+            let mut accounts = response
+                .iter()
+                .filter_map(|accounts| accounts.as_object())
+                .flatten();
+            if accounts.any(|(_, groups)| groups["_meta_"]["pindex"] == 0) {
+                self.empty_servers.insert(node.clone());
+            }
+        }
+    }
+
+    /// A server drops damaged messages when it starts. In a stream with further replicas, the counts show that.
+    pub(super) async fn find_dropped_messages(&mut self, deadline: Instant) {
+        let this = &*self;
+        let candidates = this.last.streams.iter().filter(|(_, seen)| {
+            seen.peers.len() == 1 && seen.store() == Store::File && this.has_restarted(seen)
+        });
+        let reads = for_each_account(candidates.map(|(key, seen)| async move {
+            let read = async {
+                let login = this
+                    .logins
+                    .get(&key.account)
+                    .filter(|_| this.call().is_led())?;
+                timeout_at(deadline, login.dropped_bytes(&seen.info))
+                    .await
+                    .ok()?
+                    .ok()?
+            };
+            (key.clone(), read.await)
+        }));
+        let mut unread = Vec::new();
+        for (key, bytes) in reads.await {
+            match bytes {
+                Some(0) => {}
+                Some(bytes) => self.dropped_bytes.extend([(key, bytes)]),
+                None => unread.push(self.label(&key)),
+            }
+        }
+        if !unread.is_empty() {
+            self.facts.skip_check(format!(
+                "whether restarted servers have dropped damaged messages, which needs a login and at most 100,000 gaps: {}",
+                list(&unread)
+            ));
+        }
+    }
+}

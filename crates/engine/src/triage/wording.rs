@@ -1,0 +1,197 @@
+//! Turns the measures of a plan into steps, with their texts and commands.
+
+use super::commands::{Commands, SOME_KEY};
+use super::draft::{Draft, NextTriage};
+use super::finding::Findings;
+use super::measure::{Measure, Question};
+use super::result::{Action, Answer, AnswerKind, Step};
+use super::steps;
+use crate::copies::StreamKey;
+
+/// A backup from just before a restore has the messages that the restore was meant to replace.
+const AFTER_RESTORE: &str = ". Leave a stream as it is if you have just restored it.";
+
+/// Returns the steps of a plan. The last step repeats the triage.
+pub(super) fn word(commands: Commands<'_>, findings: &Findings, measures: &[Measure]) -> Vec<Step> {
+    let mut draft = Draft::new(commands, findings);
+    draft.add_all(measures);
+    if draft.steps.iter().any(needs_key) {
+        let text = format!(
+            "Get the key of the encrypted repository before you change anything. Its file replaces {SOME_KEY} in the commands."
+        );
+        draft.steps.insert(0, Step::new(Action::Inspect, text));
+    }
+    draft.finish()
+}
+
+fn needs_key(step: &Step) -> bool {
+    let option = format!(" --identity {SOME_KEY} ");
+    step.command
+        .as_ref()
+        .is_some_and(|command| command.contains(&option))
+        || step
+            .answers
+            .iter()
+            .flat_map(|answer| &answer.steps)
+            .any(needs_key)
+}
+
+impl Draft<'_> {
+    fn add_all(&mut self, measures: &[Measure]) {
+        measures.iter().for_each(|measure| self.add(measure));
+    }
+
+    fn add(&mut self, measure: &Measure) {
+        match measure {
+            Measure::Check(node) => self
+                .steps
+                .push(steps::check_node(node, self.situation.state_of(node))),
+            Measure::CheckDisk(node) => self
+                .steps
+                .push(steps::check_disk(node, self.situation.state_of(node))),
+            Measure::Start(node) => self.steps.push(steps::start(node)),
+            Measure::Fence(node) => self.steps.push(steps::fence(node)),
+            Measure::Stop(node) => self.steps.push(steps::stop(node)),
+            Measure::Restart(node) => self.restart(node),
+            Measure::MakeRoom(node) => self.make_room(node),
+            Measure::RaiseAccountLimits => self.raise_account_limits(),
+            Measure::RepairAccounts => self.repair_accounts(),
+            Measure::UpdateJwts => self.update_jwts(),
+            Measure::StopClients(keys) => {
+                self.advise(Action::StopClients, steps::STOP_CLIENTS, keys)
+            }
+            Measure::Copy(node) => self.copy_disk(node),
+            Measure::SaveDisks(nodes) => self.save_disks(nodes),
+            Measure::SaveReplicas(keys) => self.save_replicas(keys),
+            Measure::BackUp(keys) => self.back_up_memory(keys),
+            Measure::WarnOfMemory(keys) => self.advise(Action::Inspect, steps::SAVE_MEMORY, keys),
+            Measure::LowerQuorum => self.steps.push(steps::rescue(self.commands)),
+            Measure::Remove(node) => self.remove(node),
+            Measure::AddServers => self.add_servers(),
+            Measure::Replace(node) => self.replace(node),
+            Measure::Rebuild => self.steps.push(steps::rebuild()),
+            Measure::Salvage(keys) => self.salvage_for_restore(keys),
+            Measure::RestoreSalvages => self.steps.append(&mut self.restores_of_salvages),
+            Measure::Restore(keys) => self.restore_backups(keys),
+            Measure::RestoreOtherHistory(keys) => self.restore_other_histories(keys),
+            Measure::RepublishBackups(keys) => self.republish_backups(keys),
+            Measure::RestorePositions(keys) => self.restore_positions(keys),
+            Measure::FindBackups(keys) => self.advise(Action::Inspect, steps::FIND_BACKUPS, keys),
+            Measure::FindStreams => self
+                .steps
+                .push(Step::new(Action::Inspect, steps::FIND_STREAMS)),
+            Measure::FollowLines(keys) => self.advise(Action::Inspect, steps::FOLLOW_LINES, keys),
+            Measure::Decide {
+                question,
+                streams,
+                remedy,
+            } => self.decide(*question, streams, remedy),
+        }
+    }
+
+    fn decide(&mut self, question: Question, keys: &[StreamKey], remedy: &[Measure]) {
+        let words = QuestionWords::of(question);
+        let mut step = self.step_for(Action::Decide, words.question, &Vec::from_iter(keys));
+        step.command = Some(self.evidence_for(keys));
+        let mut branch = self.branch();
+        branch.add_all(remedy);
+        step.answers.push(Answer {
+            kind: words.kind,
+            text: words.yes.to_owned(),
+            steps: branch.finish(),
+        });
+        let dismissals = Vec::from_iter(
+            keys.iter()
+                .flat_map(|key| self.findings[key].dismissals.clone()),
+        );
+        if !dismissals.is_empty() {
+            let next = NextTriage {
+                dismissals,
+                ..self.next.clone()
+            };
+            let text = match keys {
+                [_] => "Dismiss the report.",
+                _ => {
+                    "Dismiss the reports. Keep --dismiss only for the streams that may stay as they are; the next plan has the others."
+                }
+            };
+            step.answers.push(Answer {
+                kind: AnswerKind::Accept,
+                text: String::from("To leave it as it is"),
+                steps: vec![Step::new(Action::TriageAgain, text).by(next.command(self.commands))],
+            });
+        }
+        self.steps.push(step);
+    }
+}
+
+struct QuestionWords {
+    /// The names of the streams stand between its two parts.
+    question: [&'static str; 2],
+    yes: &'static str,
+    kind: AnswerKind,
+}
+
+impl QuestionWords {
+    fn of(question: Question) -> Self {
+        let repair = |question, yes| Self {
+            question,
+            yes,
+            kind: AnswerKind::Repair,
+        };
+        let lasts = |question| Self {
+            question,
+            yes: "If nothing has changed by then",
+            kind: AnswerKind::Lasts,
+        };
+        match question {
+            Question::LostMessages => repair(
+                [
+                    "Decide whether you need the messages that are missing from",
+                    AFTER_RESTORE,
+                ],
+                "To get them back",
+            ),
+            Question::OtherHistory => repair(
+                [
+                    "Decide whether you need the earlier or the current messages of",
+                    AFTER_RESTORE,
+                ],
+                "To get the earlier ones back",
+            ),
+            Question::SavedMessages => repair(
+                [
+                    "Decide whether you need the messages that only the backup has of",
+                    AFTER_RESTORE,
+                ],
+                "To add them to the current ones",
+            ),
+            Question::LostPositions => repair(
+                [
+                    "Decide whether the consumers of",
+                    " should return to their positions in the backup.",
+                ],
+                "To move them there",
+            ),
+            Question::NoBackup => repair(
+                [
+                    "Decide whether you need the messages of",
+                    ", which no backup has.",
+                ],
+                "To search for them",
+            ),
+            Question::Oddity => repair(
+                ["Decide whether the report about", " shows an accident."],
+                "To repair it",
+            ),
+            Question::StuckStreams => lasts([
+                "Give the servers two minutes to repair",
+                ", and read their logs.",
+            ]),
+            Question::NoMetaLeader => lasts([
+                "Give the servers two minutes to elect a meta leader,",
+                "and read their logs.",
+            ]),
+        }
+    }
+}
