@@ -38,6 +38,25 @@ cases! {
 }
 
 cases! {
+    plans:
+    #[ignore = "slow"]
+    lost_region_is_replaced_while_the_other_runs,
+    #[ignore = "slow"]
+    last_disk_is_copied_beside_an_empty_and_a_lost_server,
+    #[ignore = "slow"]
+    full_server_restarts_without_losing_its_memory,
+    #[cfg(target_os = "linux")]
+    #[ignore = "slow"]
+    full_disk_is_reported_or_not_checked,
+    full_account_is_not_healthy,
+    dropped_messages_are_reported_until_dismissed,
+    recreated_stream_is_a_choice_and_both_answers_end,
+    late_backup_does_not_undo_a_restore,
+    #[ignore = "slow"]
+    hundreds_of_lost_streams_fit_a_screen,
+}
+
+cases! {
     backups:
     #[ignore = "slow"]
     busy_system_returns_after_the_loss_of_every_disk,

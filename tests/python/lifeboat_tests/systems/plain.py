@@ -77,6 +77,17 @@ class Plain:
             payloads.append(await until(probe))
         return payloads
 
+    async def publish_until_rejected(self, stream: str) -> None:
+        """A server that can't write may not respond at all."""
+        for _ in range(1000):
+            try:
+                response = await self.client.request(f"{stream}.x", bytes(5000), 10)
+            except Error:
+                return
+            if "error" in json.loads(response.data):
+                return
+        raise AssertionError(f"{stream} takes every message")
+
     async def streams(self) -> list[str]:
         return sorted((await self.api("STREAM.NAMES"))["streams"] or [])
 

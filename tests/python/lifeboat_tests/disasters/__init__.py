@@ -1,0 +1,1 @@
+"""Drawn disasters, after which a plain client follows the plans of `triage`."""
