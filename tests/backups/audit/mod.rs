@@ -144,8 +144,14 @@ async fn reports_streams_and_consumers_with_one_replica(#[case] version: &str) {
         "{report:#}"
     );
     let unchecked = report["unchecked"].as_array().unwrap();
-    assert_eq!(unchecked.len(), 1, "{report:#}");
-    assert!(unchecked[0]["what"].as_str().unwrap().contains("--backups"));
+    let expected: &[&str] = match semver::Version::parse(version).unwrap().minor {
+        ..14 => &["whether a disk is full", "--backups"],
+        14.. => &["--backups"],
+    };
+    assert_eq!(unchecked.len(), expected.len(), "{report:#}");
+    for (check, text) in unchecked.iter().zip(expected) {
+        assert!(check["what"].as_str().unwrap().contains(text), "{report:#}");
+    }
     let table = stream(&report, "THREE");
     assert_eq!(table["nodes"], json!(["n1", "n2", "n3"]));
     for (key, value) in [
