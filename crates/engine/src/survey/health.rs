@@ -26,8 +26,8 @@ pub(crate) struct Health {
     pub(crate) streams: BTreeMap<StreamKey, BTreeMap<String, String>>,
     /// The servers that have not responded, with the reason.
     pub(crate) unanswered: Vec<String>,
-    /// Whether a server has not checked its streams, because it is not up to date with the meta group.
-    is_partial: bool,
+    /// The servers that have not checked their streams, because they are not up to date with the meta group.
+    pub(crate) stragglers: Vec<String>,
 }
 
 impl Health {
@@ -65,7 +65,7 @@ impl Health {
                 } else if text("type") == "JETSTREAM"
                     && (call.members.is_empty() || call.is_member(node))
                 {
-                    health.is_partial = true;
+                    health.stragglers.push(node.clone());
                 }
             }
         }
@@ -83,7 +83,7 @@ impl Health {
 
     /// Whether all servers have checked their accounts and streams.
     pub(crate) fn is_complete(&self) -> bool {
-        self.unanswered.is_empty() && !self.is_partial
+        self.unanswered.is_empty() && self.stragglers.is_empty()
     }
 
     /// Keeps only the errors of streams that another check has too.

@@ -45,6 +45,7 @@ pub(super) fn assess(situation: &Situation, findings: &Findings) -> Outage {
         has_silent_region: !situation
             .regions
             .is_subset(&situation.call().origin().clusters),
+        stragglers: situation.health.stragglers.clone(),
         accounts,
         streams: streams.collect(),
     }

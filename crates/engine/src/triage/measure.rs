@@ -60,5 +60,6 @@ pub(super) enum Question {
     NoBackup,
     Oddity,
     StuckStreams,
+    StuckServers,
     NoMetaLeader,
 }

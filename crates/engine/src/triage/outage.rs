@@ -93,6 +93,8 @@ pub(super) struct Outage {
     pub(super) may_overwrite: bool,
     /// Whether no server responds in a cluster to which the others have a gateway.
     pub(super) has_silent_region: bool,
+    /// The responding servers that are not up to date with the meta group.
+    pub(super) stragglers: Vec<String>,
     pub(super) accounts: AccountState,
     pub(super) streams: BTreeMap<StreamKey, StreamState>,
 }

@@ -99,6 +99,8 @@ impl Plan<'_> {
     fn bring_servers_back(&mut self) {
         let outage = self.outage;
         self.stop_clients(Basis::Fact);
+        // A slow server still has its memory, which restarted servers would outvote.
+        self.for_servers(Measure::Check, &outage.servers_in(&[Slow]));
         let silent = outage.servers_in(&[Silent]);
         if outage.may_overwrite && !silent.is_empty() {
             self.for_servers(Measure::CheckDisk, &silent);
@@ -108,7 +110,6 @@ impl Plan<'_> {
         } else {
             self.for_servers(Measure::Check, &silent);
         }
-        self.for_servers(Measure::Check, &outage.servers_in(&[Slow]));
         self.for_servers(Measure::MakeRoom, &outage.servers_in(&[JetstreamOff, Full]));
         self.for_servers(Measure::Restart, &outage.servers_in(&[JetstreamOff]));
     }
@@ -178,6 +179,12 @@ impl Plan<'_> {
                 remedy.save_replicas(|stream| stream.need == Need::Time);
                 remedy.restart(&nodes);
             });
+            let stragglers = &self.outage.stragglers;
+            if !stragglers.is_empty() {
+                self.decide(Question::StuckServers, Vec::new(), |remedy| {
+                    remedy.restart(stragglers)
+                });
+            }
         }
     }
 
@@ -255,12 +262,13 @@ impl<'a> Plan<'a> {
         let volatile = self.outage.streams_where(|stream| {
             stream.is_in_memory && matches!(&stream.holders[..], [only] if nodes.contains(only))
         });
-        if self.outage.meta == MetaState::Led {
-            self.for_streams(Measure::StopClients, volatile.clone());
-            self.for_streams(Measure::BackUp, volatile);
-        } else {
-            self.for_streams(Measure::WarnOfMemory, volatile);
-        }
+        // A backup reads the leader, which a stuck stream lacks, or which is not the server with its messages.
+        let (savable, unsavable): (Vec<_>, Vec<_>) = volatile.into_iter().partition(|key| {
+            self.outage.meta == MetaState::Led && self.outage.streams[key].need != Need::Time
+        });
+        self.for_streams(Measure::StopClients, savable.clone());
+        self.for_streams(Measure::BackUp, savable);
+        self.for_streams(Measure::WarnOfMemory, unsavable);
         self.for_servers(Measure::Restart, nodes);
     }
 
@@ -361,7 +369,7 @@ impl<'a> Plan<'a> {
     }
 
     fn for_streams(&mut self, measure: fn(Vec<StreamKey>) -> Measure, streams: Vec<StreamKey>) {
-        if !streams.is_empty() {
+        if !streams.is_empty() && !self.measures.contains(&measure(streams.clone())) {
             self.measures.push(measure(streams));
         }
     }

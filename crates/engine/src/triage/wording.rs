@@ -188,6 +188,10 @@ impl QuestionWords {
                 "Give the servers two minutes to repair",
                 ", and read their logs.",
             ]),
+            Question::StuckServers => lasts([
+                "Give the servers two minutes to catch up with the meta leader,",
+                "and read their logs.",
+            ]),
             Question::NoMetaLeader => lasts([
                 "Give the servers two minutes to elect a meta leader,",
                 "and read their logs.",

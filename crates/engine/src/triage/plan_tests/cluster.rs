@@ -194,6 +194,7 @@ impl Cluster {
                 .iter()
                 .any(|stream| self.has_empty_majority(stream)),
             has_silent_region: self.has_silent_region(),
+            stragglers: Vec::new(),
             accounts: AccountState::Working,
             streams: streams.collect(),
         }

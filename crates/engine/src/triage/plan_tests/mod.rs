@@ -98,3 +98,17 @@ fn a_suspicion_leads_only_to_a_decision() {
         );
     }
 }
+
+#[test]
+fn a_server_that_stays_behind_the_meta_leader_is_restarted_after_a_decision() {
+    let mut outage = Cluster::new(&[&[Fate::Working; 3]], true).outage();
+    outage.stragglers.push(String::from("1"));
+    let measures = plan(&outage);
+    let [Measure::UpdateJwts, Measure::Decide { remedy, .. }] = &measures[..] else {
+        panic!("{measures:?}")
+    };
+    assert!(
+        matches!(&remedy[..], [.., Measure::BackUp(_), Measure::Restart(node)] if node == "1"),
+        "{remedy:?}"
+    );
+}
