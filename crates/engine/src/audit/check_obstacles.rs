@@ -63,6 +63,9 @@ pub async fn check_room(
     if let Some(system) = system.filter(|_| facts.sync_delays.is_some()) {
         match check_servers(connection, system, facts).await {
             Ok(of_servers) => findings.extend(of_servers),
+            Err(error) if error.is_transient() => {
+                facts.check_unanswered(format!("whether the servers are full: {error}"))
+            }
             Err(error) => facts.skip_check(format!("whether the servers are full: {error}")),
         }
     }
@@ -85,11 +88,11 @@ async fn check_servers(
     }
     let mut health = Health::check(system, &survey.roll_call, RESPONSE_WITHIN).await;
     health.streams.retain(|key, _| key.account == account);
-    for what in describe_hidden_obstacles(&survey)
-        .iter()
-        .chain(&health.unanswered)
-    {
+    for what in describe_hidden_obstacles(&survey) {
         facts.skip_check(what);
+    }
+    for what in &health.unanswered {
+        facts.check_unanswered(what);
     }
     Ok(find_obstacles(&survey, &health)
         .iter()

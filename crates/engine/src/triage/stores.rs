@@ -43,25 +43,32 @@ impl Situation {
             seen.peers.len() == 1 && seen.store() == Store::File && this.has_restarted(seen)
         });
         let reads = for_each_account(candidates.map(|(key, seen)| async move {
-            let read = async {
-                let login = this
-                    .logins
-                    .get(&key.account)
-                    .filter(|_| this.call().is_led())?;
-                timeout_at(deadline, login.dropped_bytes(&seen.info))
-                    .await
-                    .ok()?
-                    .ok()?
+            let login = this
+                .logins
+                .get(&key.account)
+                .filter(|_| this.call().is_led());
+            let read = match login {
+                Some(login) => timeout_at(deadline, login.dropped_bytes(&seen.info)).await,
+                None => Ok(Ok(None)),
             };
-            (key.clone(), read.await)
+            (key.clone(), read)
         }));
         let mut unread = Vec::new();
-        for (key, bytes) in reads.await {
-            match bytes {
-                Some(0) => {}
-                Some(bytes) => self.dropped_bytes.extend([(key, bytes)]),
-                None => unread.push(self.label(&key)),
+        let mut unanswered = Vec::new();
+        for (key, read) in reads.await {
+            match read {
+                Ok(Ok(Some(0))) => {}
+                Ok(Ok(Some(bytes))) => self.dropped_bytes.extend([(key, bytes)]),
+                Ok(Ok(None)) => unread.push(self.label(&key)),
+                Ok(Err(error)) if !error.is_transient() => unread.push(self.label(&key)),
+                Ok(Err(_)) | Err(_) => unanswered.push(self.label(&key)),
             }
+        }
+        if !unanswered.is_empty() {
+            self.facts.check_unanswered(format!(
+                "whether restarted servers have dropped damaged messages of {}",
+                list(&unanswered)
+            ));
         }
         if !unread.is_empty() {
             self.facts.skip_check(format!(
