@@ -49,6 +49,11 @@ cases! {
     #[ignore = "slow"]
     full_disk_is_reported_or_not_checked,
     full_account_is_not_healthy,
+    full_account_delays_only_its_own_restores,
+    #[ignore = "slow"]
+    unused_stream_is_no_sign_of_empty_servers,
+    #[ignore = "slow"]
+    silence_about_dropped_messages_is_unknown,
     dropped_messages_are_reported_until_dismissed,
     recreated_stream_is_a_choice_and_both_answers_end,
     late_backup_does_not_undo_a_restore,

@@ -65,7 +65,7 @@ impl Obstacle {
         }
     }
 
-    pub(super) fn account(&self) -> Option<&String> {
+    pub(crate) fn account(&self) -> Option<&String> {
         match self {
             Self::ServerLimit { .. } => None,
             Self::AccountLimit { id, .. } => id.as_ref(),

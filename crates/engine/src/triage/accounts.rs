@@ -12,7 +12,6 @@ use super::situation::UNKNOWN_ACCOUNT;
 use crate::audit::SavedSystem;
 
 impl Draft<'_> {
-    /// A server starts the streams of an account that it lacked only when it restarts.
     pub(super) fn repair_accounts(&mut self) {
         let mut lacking = self.situation.lacking_accounts();
         for (id, name) in &self.situation.names {
@@ -30,9 +29,6 @@ impl Draft<'_> {
         }
         if !lacking.is_empty() {
             self.push_jwts(&lacking);
-        }
-        for node in self.situation.detached_servers() {
-            self.restart(&node);
         }
     }
 

@@ -3,12 +3,11 @@
 use std::collections::BTreeMap;
 
 use super::finding::{Finding, Findings, list};
-use super::outage::{
-    AccountState, Basis, GroupState, MetaState, Need, Outage, ServerState, StreamState,
-};
+use super::outage::{Basis, GroupState, MetaState, Need, Outage, ServerState, StreamState};
 use super::plan::Problem;
 use super::result::{Condition, NodeState};
 use super::situation::Situation;
+use crate::audit::Obstacle;
 use crate::survey::{SeenStream, Store};
 use lifeboat_archive::model::count;
 
@@ -20,17 +19,10 @@ pub(super) fn assess(situation: &Situation, findings: &Findings) -> Outage {
     } else {
         MetaState::Leaderless
     };
-    let accounts = if situation.has_unusable_account() {
-        AccountState::Unusable
-    } else if situation
+    let account_limits = situation
         .obstacles
         .iter()
-        .any(|obstacle| obstacle.node().is_none())
-    {
-        AccountState::Full
-    } else {
-        AccountState::Working
-    };
+        .filter(|obstacle| obstacle.node().is_none());
     let streams = findings.iter().map(|(key, finding)| {
         (
             key.clone(),
@@ -46,7 +38,12 @@ pub(super) fn assess(situation: &Situation, findings: &Findings) -> Outage {
             .regions
             .is_subset(&situation.call().origin().clusters),
         stragglers: situation.health.stragglers.clone(),
-        accounts,
+        has_unusable_account: situation.has_unusable_account(),
+        detached_servers: situation.detached_servers().into_iter().collect(),
+        full_accounts: account_limits
+            .filter_map(Obstacle::account)
+            .cloned()
+            .collect(),
         streams: streams.collect(),
     }
 }
@@ -99,9 +96,26 @@ fn may_overwrite(situation: &Situation) -> bool {
     situation.last.streams.is_empty()
         || streams.any(|(key, seen)| {
             let has_absent_peer = seen.peers.len() > seen.replicas.len();
-            has_absent_peer
-                && (situation.has_certain_loss(key) || situation.has_begun_after_restart(seen))
+            let has_begun_again = situation.has_begun_after_restart(seen)
+                && !have_peers_kept_messages(situation, seen);
+            has_absent_peer && (situation.has_certain_loss(key) || has_begun_again)
         })
+}
+
+/// A stream that was never used looks emptied. Older messages of another stream on the same servers show that it was not.
+fn have_peers_kept_messages(situation: &Situation, stream: &SeenStream) -> bool {
+    let mut neighbours = situation
+        .last
+        .streams
+        .values()
+        .filter(|other| other.peers == stream.peers);
+    neighbours.any(|other| {
+        other.replicas.iter().all(|(node, replica)| {
+            let times = replica.first_time_ns.zip(situation.starts_ns.get(node));
+            replica.state.messages > 0
+                && times.is_some_and(|(first_ns, start_ns)| first_ns < *start_ns)
+        })
+    })
 }
 
 /// Returns the first sentence of the result, unless the outage has no problem.
@@ -117,10 +131,10 @@ pub(super) fn summarize(outage: &Outage) -> Option<String> {
         Problem::IrremovableServers | Problem::LostServers => {
             format!("The cluster has lost {}", servers(&[Lost]))
         }
-        Problem::NoRoom if outage.has_server(&[Full]) => {
+        Problem::FullServers => {
             format!("There is no room for messages on {}", servers(&[Full]))
         }
-        Problem::NoRoom => String::from("An account has reached its storage limit"),
+        Problem::FullAccounts => String::from("An account has reached its storage limit"),
         Problem::NoMetaLeader => {
             String::from("All servers respond, but the meta group has no leader")
         }

@@ -95,17 +95,13 @@ pub(super) struct Outage {
     pub(super) has_silent_region: bool,
     /// The responding servers that are not up to date with the meta group.
     pub(super) stragglers: Vec<String>,
-    pub(super) accounts: AccountState,
+    /// Whether the servers can't start the streams of an account, so that they do not show what is lost.
+    pub(super) has_unusable_account: bool,
+    /// The servers that start those streams only when they restart.
+    pub(super) detached_servers: Vec<String>,
+    /// The ids of the accounts that have reached a storage limit.
+    pub(super) full_accounts: Vec<String>,
     pub(super) streams: BTreeMap<StreamKey, StreamState>,
-}
-
-/// The worst state of any account.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum AccountState {
-    Working,
-    Full,
-    /// The servers can't start its streams, so they do not show what is lost.
-    Unusable,
 }
 
 impl Outage {

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use super::measure::{Measure, Question};
 use super::outage::ServerState::{Empty, Full, JetstreamOff, Lost, Silent, Slow, Working};
-use super::outage::{AccountState, Basis, GroupState, MetaState, Need, Outage, StreamState};
+use super::outage::{Basis, GroupState, MetaState, Need, Outage, StreamState};
 use crate::copies::StreamKey;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -17,8 +17,10 @@ pub(super) enum Problem {
     UnusableAccounts,
     IrremovableServers,
     LostServers,
-    NoRoom,
+    /// A restore could place a stream on a full server, so it waits for the next plan.
+    FullServers,
     NoMetaLeader,
+    FullAccounts,
     /// Neither the servers nor the backups have a stream.
     NoStreams,
     /// The servers work. Streams may have problems.
@@ -33,17 +35,15 @@ impl Problem {
                 Self::AbsentServers,
                 outage.has_server(&[Silent, Slow, JetstreamOff]),
             ),
-            (
-                Self::UnusableAccounts,
-                outage.accounts == AccountState::Unusable,
-            ),
+            (Self::UnusableAccounts, outage.has_unusable_account),
             (
                 Self::IrremovableServers,
                 has_lost_server && !can_remove_servers(outage),
             ),
             (Self::LostServers, has_lost_server),
-            (Self::NoRoom, lacks_room(outage)),
+            (Self::FullServers, outage.has_server(&[Full])),
             (Self::NoMetaLeader, outage.meta != MetaState::Led),
+            (Self::FullAccounts, !outage.full_accounts.is_empty()),
             (Self::NoStreams, outage.streams.is_empty()),
         ];
         let first = table.into_iter().find(|(_, applies)| *applies);
@@ -68,23 +68,19 @@ fn can_remove_servers(outage: &Outage) -> bool {
         || (outage.meta != MetaState::NoQuorum && !outage.streams.values().any(is_harmed))
 }
 
-fn lacks_room(outage: &Outage) -> bool {
-    outage.has_server(&[Full]) || outage.accounts == AccountState::Full
-}
-
 pub(super) fn plan(outage: &Outage) -> Vec<Measure> {
     let mut plan = Plan::new(outage);
     match Problem::of(outage) {
         Problem::AbsentServers => plan.bring_servers_back(),
-        Problem::UnusableAccounts => plan.measures.push(Measure::RepairAccounts),
+        Problem::UnusableAccounts => plan.repair_accounts(),
         Problem::IrremovableServers => plan.replace_lost_servers(),
         Problem::LostServers => plan.remove_lost_servers(),
-        Problem::NoRoom => plan.make_room(),
+        Problem::FullServers => plan.make_room(),
         Problem::NoMetaLeader => plan.await_meta_leader(),
         Problem::NoStreams => plan
             .measures
             .extend([Measure::UpdateJwts, Measure::FindStreams]),
-        Problem::None => plan.repair_streams(),
+        Problem::FullAccounts | Problem::None => plan.repair_streams(),
     }
     plan.measures
 }
@@ -129,16 +125,19 @@ impl Plan<'_> {
         // A new member raises the quorum, so the lost ones leave first.
         self.for_servers(Measure::Remove, &self.outage.servers_in(&[Lost]));
         self.add_servers();
-        if !lacks_room(self.outage) {
+        if !self.outage.has_server(&[Full]) {
             self.measures.push(Measure::UpdateJwts);
             self.restore(Basis::Fact);
         }
     }
 
+    fn repair_accounts(&mut self) {
+        self.measures.push(Measure::RepairAccounts);
+        self.restart(&self.outage.detached_servers);
+    }
+
     fn make_room(&mut self) {
-        if self.outage.accounts == AccountState::Full {
-            self.measures.push(Measure::RaiseAccountLimits);
-        }
+        self.raise_account_limits();
         let full = self.outage.servers_in(&[Full]);
         self.for_servers(Measure::MakeRoom, &full);
         self.restart(&full);
@@ -161,6 +160,7 @@ impl Plan<'_> {
     }
 
     fn repair_streams(&mut self) {
+        self.raise_account_limits();
         self.stop_clients(Basis::Fact);
         self.salvage(Basis::Fact);
         self.add_servers();
@@ -295,10 +295,16 @@ impl<'a> Plan<'a> {
         {
             self.measures.push(Measure::RestoreSalvages);
         }
-        self.for_streams(
-            Measure::Restore,
-            self.outage.streams_needing(&[Need::Restore(basis)]),
-        );
+        let mut streams = self.outage.streams_needing(&[Need::Restore(basis)]);
+        // One account without room would make the restore refuse all accounts.
+        streams.retain(|key| !self.outage.full_accounts.contains(&key.account));
+        self.for_streams(Measure::Restore, streams);
+    }
+
+    fn raise_account_limits(&mut self) {
+        if !self.outage.full_accounts.is_empty() {
+            self.measures.push(Measure::RaiseAccountLimits);
+        }
     }
 
     fn add_servers(&mut self) {

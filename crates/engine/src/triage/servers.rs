@@ -40,6 +40,15 @@ impl Draft<'_> {
         )
     }
 
+    pub(super) fn stop(&mut self, node: &str) {
+        let mut step = steps::stop(node);
+        let mut streams = self.situation.last.streams.values();
+        step.destructive = streams.any(|seen| {
+            seen.store() == Store::Memory && seen.holders().any(|holder| holder == node)
+        });
+        self.steps.push(step);
+    }
+
     pub(super) fn restart(&mut self, node: &str) {
         let mut step = steps::restart(node);
         let volatile = self

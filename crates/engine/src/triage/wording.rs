@@ -51,7 +51,7 @@ impl Draft<'_> {
                 .push(steps::check_disk(node, self.situation.state_of(node))),
             Measure::Start(node) => self.steps.push(steps::start(node)),
             Measure::Fence(node) => self.steps.push(steps::fence(node)),
-            Measure::Stop(node) => self.steps.push(steps::stop(node)),
+            Measure::Stop(node) => self.stop(node),
             Measure::Restart(node) => self.restart(node),
             Measure::MakeRoom(node) => self.make_room(node),
             Measure::RaiseAccountLimits => self.raise_account_limits(),

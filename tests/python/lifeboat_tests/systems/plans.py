@@ -10,6 +10,7 @@ from lifeboat_tests.disasters.run import survive
 from lifeboat_tests.systems.advice import TRIAGE, cases_of, wait_triage
 from lifeboat_tests.systems.fixtures import fill, follow_triage, read_all
 from lifeboat_tests.systems.jwts import Json
+from lifeboat_tests.systems.relay import add_slow_context
 from lifeboat_tests.systems.servers import Servers
 
 AUDIT = "audit --sys-context sys"
@@ -65,6 +66,45 @@ async def full_account_is_not_healthy(path: Path) -> None:
         result = (await servers.run(TRIAGE)).expect(10).json
         assert actions_of(result) == ["make-room", "triage-again"]
         assert result["streams"][0]["missing"] == ["room"]
+
+
+async def full_account_delays_only_its_own_restores(path: Path) -> None:
+    async with Servers(path, accounts=("shop", "billing")) as servers:
+        accounts = {name: servers.account_config(name) for name in servers.keys}
+        accounts["shop"]["jetstream"] = {"max_file": 500_000}
+        servers.extra_config = {"accounts": accounts}
+        before = await fill(servers, has_copies=False)
+        await servers.expect(0, f"backup system b {servers.logins()}")
+        shop, billing = await servers.login("shop"), await servers.login("billing")
+        for client in (shop, billing):
+            await client.api("STREAM.DELETE.ORDERS")
+        await shop.create("BALLAST")
+        await shop.publish_until_rejected("BALLAST")
+        await follow_triage(servers, "--backups b", codes=(0, 10))
+        assert await billing.read("ORDERS") == before["billing", "ORDERS"]
+        assert await shop.streams() == ["BALLAST"]
+
+
+async def unused_stream_is_no_sign_of_empty_servers(path: Path) -> None:
+    async with Servers(path, 3, accounts=("shop",)) as servers:
+        await fill(servers, has_copies=False)
+        await (await servers.login("shop")).create("UNUSED", num_replicas=3)
+        await wait_triage(servers, "", 0)
+        servers.stop()
+        await servers.start()
+        await wait_triage(servers, "", 0)
+        servers.kill("n3")
+        assert "copy-store" not in actions_of(await wait_triage(servers, "", 11))
+
+
+async def silence_about_dropped_messages_is_unknown(path: Path) -> None:
+    async with Servers(path, accounts=("shop",)) as servers:
+        await fill(servers, has_copies=False)
+        servers.stop()
+        await servers.start()
+        await add_slow_context(servers, b"$JS.API.STREAM.INFO", b"deleted_details")
+        result = await servers.run(f"{TRIAGE} --context slow")
+        result.expect(11, "dropped damaged messages of shop/ORDERS")
 
 
 async def dropped_messages_are_reported_until_dismissed(path: Path) -> None:

@@ -5,9 +5,7 @@ use std::collections::BTreeSet;
 use super::parts::{Content, Fate, Stream};
 use crate::copies::StreamKey;
 use crate::triage::measure::Measure;
-use crate::triage::outage::{
-    AccountState, Basis, GroupState, MetaState, Need, Outage, ServerState, StreamState,
-};
+use crate::triage::outage::{Basis, GroupState, MetaState, Need, Outage, ServerState, StreamState};
 
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Cluster {
@@ -195,7 +193,9 @@ impl Cluster {
                 .any(|stream| self.has_empty_majority(stream)),
             has_silent_region: self.has_silent_region(),
             stragglers: Vec::new(),
-            accounts: AccountState::Working,
+            has_unusable_account: false,
+            detached_servers: Vec::new(),
+            full_accounts: Vec::new(),
             streams: streams.collect(),
         }
     }

@@ -112,3 +112,23 @@ fn a_server_that_stays_behind_the_meta_leader_is_restarted_after_a_decision() {
         "{remedy:?}"
     );
 }
+
+#[test]
+fn memory_is_backed_up_before_a_restart_for_an_account() {
+    let mut outage = Cluster::new(&[&[Fate::Working; 3]], true).outage();
+    outage.has_unusable_account = true;
+    outage.detached_servers.push(String::from("1"));
+    let measures = plan(&outage);
+    assert!(
+        matches!(
+            &measures[..],
+            [
+                Measure::RepairAccounts,
+                ..,
+                Measure::BackUp(_),
+                Measure::Restart(_)
+            ]
+        ),
+        "{measures:?}"
+    );
+}
