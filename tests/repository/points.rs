@@ -37,11 +37,15 @@ pub(super) async fn restore_each_point(context: &RepoContext, replicas: usize, o
         assert_eq!(result["point"]["added_messages"], added, "{result}");
         assert_eq!(result["snapshots"] == json!([]), change > 0, "{result}");
         let time = result["point"]["ended_at"].as_str().unwrap().to_owned();
-        points.push((
-            time,
-            context.content(STREAM).await,
-            context.consumer_status("fresh").await,
-        ));
+        let content = context.content(STREAM).await;
+        // After a limit was lowered, a server can miscount the undelivered messages.
+        let (position, pending, _) = context.consumer_status("fresh").await;
+        let later = content
+            .messages
+            .iter()
+            .filter(|message| message.sequence > position.delivered.stream);
+        let undelivered = later.count() as u64;
+        points.push((time, content, (position, pending, undelivered)));
     }
     context.run("repo verify", 0);
     for (time, content, consumer) in points
