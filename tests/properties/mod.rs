@@ -2,6 +2,7 @@
 
 mod archive;
 mod checker;
+mod continuity;
 mod generated;
 mod hostile;
 mod html_report;

@@ -7,8 +7,7 @@ use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-/// By how much a new leader's clock can be behind, so that a later message is older.
-const CLOCK_SKEW_NS: i64 = 100_000_000;
+use super::continuity::{Counts, End, Mark, Relation, Sighting, relate_unordered};
 
 /// The result of a comparison.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -131,44 +130,32 @@ impl Life {
 
     /// Compares two streams.
     pub fn compare(&self, other: &Self) -> Identity {
-        if self.has_reused_sequences_of(other) || other.has_reused_sequences_of(self) {
-            Identity::Another
-        } else if self.shares_message(other) || other.shares_message(self) {
-            Identity::Same
-        } else if self.began_again_after(other) || other.began_again_after(self) {
-            Identity::Another
-        } else {
-            Identity::Unknown
+        match relate_unordered(&self.sighting(), &other.sighting()) {
+            Relation::Continues => Identity::Same,
+            Relation::Parted(_) => Identity::Another,
+            Relation::Unknown(_) => Identity::Unknown,
         }
     }
 
-    fn stamps(&self) -> impl Iterator<Item = (u64, i64)> {
-        let last = self.dated_sequence.unwrap_or(self.last_sequence);
-        let end = (self.last_time_ns).map(|time_ns| (last, time_ns));
-        self.messages.iter().copied().chain(end)
-    }
-
-    fn shares_message(&self, other: &Self) -> bool {
-        other.stamps().any(|stamp| self.messages.contains(&stamp))
-    }
-
-    /// Whether it has a message that is younger than one of the other stream with the same or a higher sequence.
-    fn has_reused_sequences_of(&self, other: &Self) -> bool {
-        let has_one_creation = self.created_ns == other.created_ns;
-        self.messages.iter().any(|&(own, own_ns)| {
-            other.stamps().any(|(sequence, time_ns)| {
-                let skew = CLOCK_SKEW_NS * i64::from(has_one_creation && own < sequence);
-                own <= sequence && own_ns > time_ns.saturating_add(skew)
-            })
-        })
-    }
-
-    /// Whether it was created after the end of the other stream, and is shorter.
-    fn began_again_after(&self, other: &Self) -> bool {
-        let times = self.created_ns.zip(other.last_time_ns);
-        self.last_sequence < other.last_sequence
-            && self.created_ns != other.created_ns
-            && times.is_some_and(|(created_ns, last_ns)| created_ns > last_ns)
+    fn sighting(&self) -> Sighting {
+        Sighting {
+            created_ns: self.created_ns,
+            counts: Counts {
+                last_sequence: self.last_sequence,
+                ..Counts::default()
+            },
+            end: End {
+                sequence: self.dated_sequence.unwrap_or(self.last_sequence),
+                time_ns: self.last_time_ns,
+                is_exact: false,
+            },
+            marks: self
+                .messages
+                .iter()
+                .map(|&(sequence, time_ns)| Mark::new(sequence, time_ns))
+                .collect(),
+            ..Sighting::default()
+        }
     }
 }
 

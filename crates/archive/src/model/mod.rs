@@ -3,6 +3,8 @@
 #[doc(hidden)]
 pub mod config;
 mod consumer;
+#[doc(hidden)]
+pub mod continuity;
 mod digest;
 mod encoding;
 mod identity;

@@ -9,7 +9,10 @@ use std::collections::BTreeMap;
 use super::merge::{Part, merge};
 use super::report::Fork;
 use super::survey::Survey;
-use crate::model::{Identity, Life, Retention, RetentionPolicy, parse_time_ns};
+use crate::model::continuity::{
+    Counts, End, Mark, Parting, Relation, Remains, Rules, Sighting, relate_remains,
+};
+use crate::model::parse_time_ns;
 use crate::resync::Stamp;
 use crate::{Message, Result, Sequences, VisitStop, time_text};
 
@@ -62,8 +65,11 @@ pub(super) fn reconcile(surveys: &mut [Survey]) -> Result<Agreement> {
         comparison.add(messages);
         Ok(())
     })?;
-    comparison.add_recreations();
-    comparison.add_other_lives();
+    for left in 0..surveys.len() {
+        for right in left + 1..surveys.len() {
+            comparison.add_relation(left, right);
+        }
+    }
     let Comparison {
         forks,
         outvoted,
@@ -200,64 +206,41 @@ impl Comparison<'_> {
         }
     }
 
-    /// Adds the sources that have used a sequence for different messages, although one of them no longer has its own.
-    fn add_other_lives(&mut self) {
-        for (one, own) in self.surveys.iter().enumerate() {
-            for (other, survey) in self.surveys.iter().enumerate().skip(one + 1) {
-                let common = self.last_common.get(&(one, other)).copied();
-                // Messages are better evidence than the time in a state, which a conversion may have estimated.
-                let [own_life, life] = [own, survey].map(|survey| {
-                    let end = survey.end_time_ns.filter(|_| common.is_none());
-                    Life::new(survey.created(), survey.last, end)
-                        .with_messages(survey.ends.into_iter().flatten())
-                });
-                let doubt = unrelated(own, survey).filter(|_| common.is_none());
-                // Such a backup would fill the stream of the disk.
-                let is_ahead =
-                    doubt.is_some_and(|(disk, backup)| disk.is_exact && disk.last < backup.last);
-                let identity = own_life.compare(&life);
-                if identity == Identity::Another
-                    || is_ahead
-                    || has_returned(own, survey)
-                    || has_returned(survey, own)
-                {
-                    let time = |one: &Survey| one.end_time_ns.max(created_ns(one)).unwrap_or(0);
-                    self.add_fork(
-                        [(one, time(own)), (other, time(survey))],
-                        common.unwrap_or(0) + 1,
-                    );
-                } else if let Some((disk, backup)) = doubt {
-                    self.doubts.push(format!(
-                        "{} and {} have no message or creation time in common; only their names show that they are one stream",
-                        disk.source.path.display(),
-                        backup.source.path.display()
-                    ));
-                }
+    /// Adds a fork that the messages alone do not show.
+    fn add_relation(&mut self, left: usize, right: usize) {
+        let surveys = self.surveys;
+        let common = self.last_common.get(&(left, right)).copied();
+        let [own, other] = [left, right].map(|index| remains_of(&surveys[index]));
+        match relate_remains(&own, &other, common.is_some()) {
+            Relation::Continues => {}
+            Relation::Parted(Parting::Recreated) => {
+                let [old, new] = if own.succeeds(&other) {
+                    [right, left]
+                } else {
+                    [left, right]
+                };
+                let sides = [
+                    (old, surveys[old].last_time_ns.unwrap_or(0)),
+                    (new, created_ns(&surveys[new]).unwrap_or(0)),
+                ];
+                self.add_fork(sides, surveys[old].live().min().unwrap_or(0));
             }
-        }
-    }
-
-    /// Adds the sources whose stream was created after the messages of another one, with none in common. Their deletions
-    /// would otherwise remove those messages.
-    fn add_recreations(&mut self) {
-        for (new, newer) in self.surveys.iter().enumerate() {
-            let Some(created_ns) = created_ns(newer) else {
-                continue;
-            };
-            for (old, older) in self
-                .surveys
-                .iter()
-                .enumerate()
-                .filter(|(old, _)| *old != new)
-            {
-                let first = older.live().min().filter(|first| *first <= newer.last);
-                let time_ns = older.last_time_ns.filter(|time_ns| *time_ns < created_ns);
-                if let (Some(first), Some(time_ns)) = (first, time_ns)
-                    && !self.last_common.contains_key(&(new.min(old), new.max(old)))
-                    && newer.last_time_ns.is_none_or(|own| own >= created_ns)
-                {
-                    self.add_fork([(old, time_ns), (new, created_ns)], first);
-                }
+            Relation::Parted(_) => {
+                let time =
+                    |survey: &Survey| survey.end_time_ns.max(created_ns(survey)).unwrap_or(0);
+                self.add_fork(
+                    [left, right].map(|index| (index, time(&surveys[index]))),
+                    common.unwrap_or(0) + 1,
+                );
+            }
+            Relation::Unknown(_) => {
+                let order = if own.is_disk {
+                    [left, right]
+                } else {
+                    [right, left]
+                };
+                let [disk, backup] = order.map(|index| surveys[index].source.path.display());
+                self.doubts.push(format!("{disk} and {backup} have no message or creation time in common; only their names show that they are one stream"));
             }
         }
     }
@@ -280,33 +263,44 @@ pub(super) fn share_history([one, other]: &[Survey; 2]) -> Result<bool> {
     Ok(is_shared)
 }
 
-/// Whether a source has messages that an older one had removed, as after the restore of an earlier state. Each replica
-/// removes finished and expired messages at its own time, so those show nothing.
-fn has_returned(newer: &Survey, older: &Survey) -> bool {
-    let config = (newer.meta.as_ref().map(|meta| &meta.config)).or(newer.source.backup.config());
-    let has_timing = (config.map(Retention::from_config)).is_none_or(|own| {
-        own.policy != RetentionPolicy::Limits || own.age_ns.is_some() || newer.has_ttls
-    });
-    let is_proof = |one: &Survey| one.is_exact && !one.is_damaged() && one.source.earlier.is_none();
-    if has_timing || newer.last <= older.last || !is_proof(newer) || !is_proof(older) {
-        return false;
-    }
-    (newer.live() - older.live())
-        .min()
-        .is_some_and(|first| first <= older.last)
-}
-
-/// Returns a disk and a backup with messages, if their creation times differ.
-fn unrelated<'a>(one: &'a Survey, other: &'a Survey) -> Option<(&'a Survey, &'a Survey)> {
-    let (disk, backup) = if one.source.is_store {
-        (one, other)
-    } else {
-        (other, one)
+fn remains_of(survey: &Survey) -> Remains {
+    let config = survey
+        .meta
+        .as_ref()
+        .map(|meta| &meta.config)
+        .or(survey.source.backup.config());
+    let live = survey.live();
+    let is_whole = survey.is_exact && !survey.is_damaged() && survey.source.earlier.is_none();
+    let sighting = Sighting {
+        created_ns: created_ns(survey),
+        rules: config.map(Rules::from_config).unwrap_or_default(),
+        counts: Counts {
+            messages: survey.present.len(),
+            first_sequence: live.min().unwrap_or(u64::MAX),
+            last_sequence: survey.last,
+            ..Counts::default()
+        },
+        end: End {
+            sequence: survey.last,
+            time_ns: survey.end_time_ns.filter(|time_ns| *time_ns > 0),
+            is_exact: false,
+        },
+        marks: survey
+            .ends
+            .into_iter()
+            .flatten()
+            .map(|(sequence, time_ns)| Mark::new(sequence, time_ns))
+            .collect(),
+        live: is_whole.then_some(live),
+        may_have_ttls: survey.has_ttls || config.is_none(),
+        ..Sighting::default()
     };
-    let differs =
-        (created_ns(disk).zip(created_ns(backup))).is_some_and(|(own, other)| own != other);
-    (disk.source.is_store && !backup.source.is_store && !backup.present.is_empty() && differs)
-        .then_some((disk, backup))
+    Remains {
+        sighting,
+        newest_time_ns: survey.last_time_ns,
+        is_exact: survey.is_exact,
+        is_disk: survey.source.is_store,
+    }
 }
 
 fn created_ns(survey: &Survey) -> Option<i64> {

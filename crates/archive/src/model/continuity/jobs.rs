@@ -1,0 +1,103 @@
+//! Accounts for the jobs of a queue: a job that was never delivered was not finished.
+
+use super::history::is_recreated;
+use super::sighting::Worker;
+use super::span::Span;
+use super::verdict::{Doubt, Evidence, Ledger};
+use crate::Sequences;
+
+/// Counts the removed jobs after a position that a number of deliveries does not cover. A crash loses the count of the last
+/// deliveries, so a small difference proves nothing.
+fn count_undelivered(removed: &Sequences, position: u64, deliveries: u64) -> u64 {
+    let excess = (removed.len() - removed.rank(position)).saturating_sub(deliveries);
+    if excess > deliveries / 4 { excess } else { 0 }
+}
+
+impl Span<'_> {
+    pub(super) fn account_for_jobs(&self, removed: &Sequences, ledger: &mut Ledger) {
+        ledger.lost = self.count_missed_by_one_worker(removed);
+        if let Some(position) = self
+            .later
+            .answers
+            .slowest_copy
+            .as_ref()
+            .filter(|_| ledger.lost == 0)
+        {
+            ledger.lost = count_undelivered(removed, position.sequence, 0);
+            ledger.evidence = Evidence::Copy(position.copy.clone());
+        }
+        let mut rest = removed.len() - ledger.lost;
+        if let Some(doubt) = self.find_replacement().filter(|_| ledger.lost == 0) {
+            let missed = self.count_missed_by_all(removed, doubt);
+            ledger.add_doubt(doubt, missed);
+            rest -= missed;
+        }
+        ledger.add_doubt(Doubt::Jobs, rest);
+    }
+
+    /// Returns the later state of the very same consumer.
+    fn follow(&self, before: &Worker) -> Option<&Worker> {
+        self.later
+            .workers
+            .iter()
+            .flatten()
+            .find(|now| match before.created_ns {
+                Some(_) => now.created_ns == before.created_ns,
+                None => now.id == before.id && now.created_ns < self.earlier.read_at_ns,
+            })
+    }
+
+    /// A job stays until a consumer without a filter has received it.
+    fn count_missed_by_one_worker(&self, removed: &Sequences) -> u64 {
+        let missed = self.earlier.workers.iter().flatten().filter_map(|before| {
+            let now = self.follow(before).filter(|now| now.receives_all)?;
+            let deliveries = now.deliveries?.checked_sub(before.deliveries?)?;
+            Some(count_undelivered(removed, before.sequence, deliveries))
+        });
+        missed.max().unwrap_or(0)
+    }
+
+    fn find_replacement(&self) -> Option<Doubt> {
+        if is_recreated(self.earlier, self.later) {
+            // An earlier job shows that it was restored, perhaps with other counts of deliveries.
+            return (self.survivors() == 0).then_some(Doubt::RecreatedQueue);
+        }
+        let mut named = self
+            .earlier
+            .workers
+            .iter()
+            .flatten()
+            .filter(|worker| worker.id.is_some());
+        named
+            .any(|before| self.follow(before).is_none())
+            .then_some(Doubt::ReplacedConsumers)
+    }
+
+    fn count_missed_by_all(&self, removed: &Sequences, replacement: Doubt) -> u64 {
+        let (Some(earlier), Some(later)) = (&self.earlier.workers, &self.later.workers) else {
+            return 0;
+        };
+        let (copies, workers): (Vec<_>, Vec<_>) =
+            later.iter().partition(|worker| worker.serves_copy);
+        if !copies.is_empty() && !workers.iter().any(|worker| worker.receives_all) {
+            return 0;
+        }
+        let deliveries = workers.iter().map(|now| {
+            let total = now.deliveries.unwrap_or(u64::MAX);
+            let namesake = earlier.iter().find(|before| before.id == now.id);
+            // A restore keeps the count of a consumer.
+            let continued = namesake.filter(|before| {
+                replacement == Doubt::RecreatedQueue || self.follow(before).is_some()
+            });
+            continued
+                .and_then(|before| total.checked_sub(before.acknowledged))
+                .unwrap_or(total)
+        });
+        let furthest = earlier.iter().map(|worker| worker.sequence).max();
+        count_undelivered(
+            removed,
+            furthest.unwrap_or(0),
+            deliveries.fold(0, u64::saturating_add),
+        )
+    }
+}

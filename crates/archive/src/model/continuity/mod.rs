@@ -1,0 +1,33 @@
+//! Decides whether a stream has lost something between two sightings. The crates of Lifeboat share it; it is no public API.
+//!
+//! A [`Sighting`] is a stream at one moment, from a backup, a restore point or a server.
+//!
+//! - [`relate`] says whether the later sighting continues the history of the earlier one.
+//! - [`explain`] says which removed messages are explained, lost or undecided.
+//! - [`wanted`] lists the reads that could change these verdicts.
+//! - [`LastCopied`] relates a mirror or a source to its upstream.
+//!
+//! A message counts as lost only if no ordinary work can have removed it. Missing evidence leads to a [`Doubt`].
+
+mod copies;
+mod history;
+mod jobs;
+mod limits;
+mod probes;
+mod remains;
+mod removals;
+mod rules;
+mod sighting;
+mod span;
+mod values;
+mod verdict;
+
+pub use copies::{CopiedContent, CopyDoubt, Fit, LastCopied, SavedUpstream, UpstreamStart};
+pub use history::{find_other_history, has_expired, is_recreated, relate};
+pub use limits::is_expiry_skew;
+pub use probes::{Probe, wanted};
+pub(crate) use remains::{Remains, relate_remains, relate_unordered};
+pub use removals::{count_new_gaps, explain};
+pub use rules::{Rules, StreamKind};
+pub use sighting::{Answers, CopyPosition, Counts, End, KeyChanges, Mark, Sighting, Worker};
+pub use verdict::{Doubt, Evidence, Ledger, Parting, Relation};

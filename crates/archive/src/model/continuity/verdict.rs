@@ -1,0 +1,99 @@
+//! The verdicts of the model. Each command has its own words and exit codes for them.
+
+use std::collections::BTreeMap;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Relation {
+    Continues,
+    Parted(Parting),
+    Unknown(Doubt),
+}
+
+/// What shows that a stream was wiped, rolled back or created again.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Parting {
+    /// Its last sequence is lower.
+    Shorter,
+    /// It has used a sequence for another message.
+    OtherMessages,
+    /// It lacks its newest message, and has this many removed ones again.
+    Returned(u64),
+    /// It was created later, and has no message or consumer from before. A restore and later work look the same.
+    Recreated,
+}
+
+/// Why ordinary work and a loss look the same.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Doubt {
+    /// No consumer has received the jobs, unless a consumer that was deleted since has.
+    ReplacedConsumers,
+    /// The same in a queue that was restored or created again.
+    RecreatedQueue,
+    EditedLimits,
+    /// A key is gone, and so is a later message that can have deleted it.
+    UnseenDeletion,
+    /// Another replica leads, whose timer had expired a few more messages before `max_age` was raised.
+    ExpirySkew,
+    /// A limit of age, number or size can have been reached.
+    NearLimit,
+    /// Consumers can have finished the jobs.
+    Jobs,
+    /// A TTL, a schedule or the end of an MQTT session can have removed any message.
+    Transient,
+    Rollup,
+    UncomparedKeys,
+    /// Only the counts were read.
+    UnreadMessages,
+    NoCommonMessage,
+}
+
+impl Doubt {
+    /// A busy stream has these doubts at every sighting, so they single out no moment.
+    pub const ROUTINE: [Self; 7] = [
+        Self::NearLimit,
+        Self::Jobs,
+        Self::Transient,
+        Self::Rollup,
+        Self::UncomparedKeys,
+        Self::UnreadMessages,
+        Self::NoCommonMessage,
+    ];
+
+    pub fn is_routine(self) -> bool {
+        Self::ROUTINE.contains(&self)
+    }
+}
+
+/// What shows that messages are lost.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub enum Evidence {
+    #[default]
+    Counts,
+    /// No newer message of their keys has replaced them.
+    Keys { example: u64 },
+    /// This copy of a queue has not received them.
+    Copy(String),
+}
+
+/// The numbers of the messages that an earlier sighting has, and a later one lacks or may lack.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Ledger {
+    pub explained: u64,
+    /// The least number.
+    pub lost: u64,
+    pub evidence: Evidence,
+    pub undecided: BTreeMap<Doubt, u64>,
+}
+
+impl Ledger {
+    pub fn count(&self, doubt: Doubt) -> u64 {
+        self.undecided.get(&doubt).copied().unwrap_or(0)
+    }
+
+    pub(super) fn add_doubt(&mut self, doubt: Doubt, messages: u64) {
+        if messages > 0 {
+            self.undecided
+                .insert(doubt, self.count(doubt).saturating_add(messages));
+        }
+    }
+}
