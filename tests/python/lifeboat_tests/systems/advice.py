@@ -19,6 +19,12 @@ from lifeboat_tests.systems.servers import Servers, upstream
 TRIAGE = "lifeboat triage --sys-context sys --json"
 
 
+def unchecked_streams(result: Json, reason: str) -> set[str]:
+    """Returns the streams that are listed as not checked for this reason."""
+    lines = [row["what"] for row in result["unchecked"] if reason in row["what"]]
+    return {name for line in lines for name in line.split(": ")[-1].split(", ")}
+
+
 def cases_of(result: Json) -> dict[str, str]:
     return {f"{s['account']}/{s['stream']}": s["case"] for s in result["streams"]}
 
@@ -247,7 +253,7 @@ async def backup_of_a_damaged_leader_is_incomplete(path: Path) -> None:
         # With this limit, a block has a few of these messages.
         await shop.create("ORDERS", num_replicas=3, max_bytes=120_000)
         for _ in range(20):
-            await shop.client.request("ORDERS.x", bytes(5000), timeout=30)
+            await until(lambda: shop.client.request("ORDERS.x", bytes(5000), 30))
         await wait_triage(servers, "", 0)
         servers.processes["n3"].stop()
         for name in ("2.blk", "index.db"):

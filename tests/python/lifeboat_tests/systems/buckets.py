@@ -9,7 +9,7 @@ from pathlib import Path
 
 from nats.js.api import RetentionPolicy
 
-from lifeboat_tests.systems.advice import TRIAGE, cases_of
+from lifeboat_tests.systems.advice import TRIAGE, cases_of, unchecked_streams
 from lifeboat_tests.systems.relay import add_slow_context
 from lifeboat_tests.systems.rollbacks import roll_back
 from lifeboat_tests.systems.servers import Servers
@@ -239,4 +239,4 @@ async def queues_that_were_rolled_back_keep_their_consumers(path: Path) -> None:
         assert "do not delete it" in lines["REPEATED"], lines
         assert "has lost its history" in lines["REUSED"], lines
         assert "start sequence" not in result.stdout, result.stdout
-        assert "as if it were done: PASSED" in result.stdout, result.stdout
+        assert "PASSED" in unchecked_streams(result.json, "workers have finished")

@@ -9,7 +9,7 @@ import shutil
 from dataclasses import dataclass
 from pathlib import Path
 
-from lifeboat_tests.systems.advice import TRIAGE, cases_of
+from lifeboat_tests.systems.advice import TRIAGE, cases_of, unchecked_streams
 from lifeboat_tests.systems.copies import ACCOUNTS
 from lifeboat_tests.systems.jwts import Json
 from lifeboat_tests.systems.plain import Plain, until
@@ -49,14 +49,18 @@ async def feed(client: Plain, queue: str, published: int, worked: int) -> None:
 async def only_an_earlier_eviction_explains_a_purge(path: Path) -> None:
     """The jobs after the second backup reach every limit, or could have by their sizes."""
 
-    async def judge() -> None:
+    async def judge(is_fresh: bool) -> None:
         for command in (LOGINS, f"{TRIAGE} --time-limit 2m"):
             result = await servers.run(f"{command} --backups b")
             cases = cases_of(result.json)
             lost = {
                 one.name for one in queues if cases[f"shop/{one.name}"] != "healthy"
             }
-            assert certain <= lost <= purged, (certain - lost, lost - purged)
+            undecided = set() if is_fresh else unchecked_streams(result.json, "whether")
+            assert certain - undecided <= lost <= purged, (
+                certain - lost,
+                lost - purged,
+            )
 
     variants = itertools.product(LIMITS, (False, True), (0, 10, 40))
     queues = [Queue(*one) for one in variants]
@@ -76,11 +80,11 @@ async def only_an_earlier_eviction_explains_a_purge(path: Path) -> None:
                 await shop.api(f"STREAM.PURGE.{one.name}")
             await feed(shop, one.name, one.added, 2)
         await servers.expect(0, f"backup system b/2 {servers.logins()}")
-        await judge()
+        await judge(is_fresh=True)
         for published in (0, 80):
             for one in queues:
                 await feed(shop, one.name, published, 60)
-            await judge()
+            await judge(is_fresh=False)
 
 
 async def size_limit_hides_no_purge_after_a_restore(path: Path) -> None:
@@ -97,14 +101,16 @@ async def size_limit_hides_no_purge_after_a_restore(path: Path) -> None:
         )
         await work(shop, "DONE", SAVED)
         await shop.api("STREAM.PURGE.PURGED")
-        await servers.expect(0, f"backup system b/2 {logins}")
-        for queue in ("DONE", "PURGED"):
-            await feed(shop, queue, 80, 60)
         result = await servers.run(f"{LOGINS} --backups b")
         assert cases_of(result.json) == {
             "shop/DONE": "healthy",
             "shop/PURGED": "unknown",
         }, result
+        await servers.expect(0, f"backup system b/2 {logins}")
+        for queue in ("DONE", "PURGED"):
+            await feed(shop, queue, 80, 60)
+        result = (await servers.run(f"{LOGINS} --backups b")).expect(0)
+        assert "PURGED" in unchecked_streams(result.json, "restored or created again")
 
 
 async def full_queue_that_is_busy_during_its_backup_is_healthy(path: Path) -> None:

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from random import Random
 
-from lifeboat_tests.systems.advice import TRIAGE, cases_of
+from lifeboat_tests.systems.advice import TRIAGE, cases_of, unchecked_streams
 from lifeboat_tests.systems.jwts import Json
 from lifeboat_tests.systems.plain import Plain, until
 from lifeboat_tests.systems.servers import Servers
@@ -132,4 +132,8 @@ async def triage_agrees_with_a_model_of_rollbacks(path: Path) -> None:
     whole = {name for one in kept for name in (one.name, *one.copies)}
     assert len(harmed) > BUCKETS / 3 and not harmed & whole, (SEED, harmed)
     assert whole <= healthy, f"seed {SEED}: alarms for {whole - healthy}: {text}"
-    assert not harmed & healthy, f"seed {SEED}: missed {harmed & healthy}: {text}"
+    # A key that is gone altogether can have been deleted and compacted.
+    undecided = unchecked_streams(result, "clients have deleted the keys")
+    missed = harmed & healthy
+    assert missed <= undecided, f"seed {SEED}: missed {missed}: {text}"
+    assert len(missed) <= len(harmed) / 4, (SEED, missed, harmed)

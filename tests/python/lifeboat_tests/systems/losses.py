@@ -18,7 +18,7 @@ from pathlib import Path
 
 from lifeboat_tests.paths import ROOT
 from lifeboat_tests.server import VERSION
-from lifeboat_tests.systems.advice import TRIAGE, cases_of
+from lifeboat_tests.systems.advice import TRIAGE, cases_of, unchecked_streams
 from lifeboat_tests.systems.fixtures import fill, follow_triage
 from lifeboat_tests.systems.jwts import Json
 from lifeboat_tests.systems.plain import Plain
@@ -144,9 +144,14 @@ async def back_up(servers: Servers, directory: str) -> None:
         (await servers.run(backup)).expect(0)
 
 
-async def expect(servers: Servers, options: str, harmed: set[str], *texts: str) -> None:
+async def expect(
+    servers: Servers, options: str, harmed: set[str], *texts: str, undecided: str = ""
+) -> None:
+    """A harmed stream may be listed as not checked for the reason `undecided`."""
     result = (await servers.run(f"{TRIAGE} {options}")).expect(10, *texts).json
     found = {s["stream"] for s in result["streams"] if s["case"] != "healthy"}
+    if undecided:
+        found |= harmed & unchecked_streams(result, undecided)
     assert found == harmed, (options, found ^ harmed, result)
 
 
@@ -191,7 +196,9 @@ async def generated_losses_are_found_and_work_is_not(path: Path) -> None:
         await expect(
             servers, "--backups b --time-limit 2m", counted, "were rolled back"
         )
-        await expect(servers, "--backups large", counted, "for lack of time")
+        await expect(
+            servers, "--backups large", counted, "for lack of time", undecided="TTLs"
+        )
         await expect(servers, f"--backups b {LOGIN}", harmed)
         await expect(servers, f"--repo r {LOGIN}", harmed)
         audit = await servers.run("lifeboat audit --context shop --backups b --json")
@@ -199,7 +206,7 @@ async def generated_losses_are_found_and_work_is_not(path: Path) -> None:
         found = {one["stream"] for one in findings if one["kind"].endswith("-gone")}
         assert found == harmed, (found ^ harmed, findings)
         await back_up(servers, "b/2")
-        await expect(servers, f"--backups b {LOGIN}", harmed)
+        await expect(servers, f"--backups b {LOGIN}", harmed, undecided="created again")
         # A message that came and went between two points is no incident.
         harmed -= {name for name in harmed if "new-gap" in name}
         await expect(servers, f"--repo r {LOGIN}", harmed)

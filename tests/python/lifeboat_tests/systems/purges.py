@@ -33,6 +33,8 @@ class Bucket:
     has_grown: bool
     client: KeyValue = field(repr=False)
     keys: list[str] = field(default_factory=list, repr=False)
+    #: The updates and deletions since its backup.
+    writes: int = 0
 
     async def fill(self, random: Random) -> None:
         groups = random.sample(["user", "other", "deleted"], 3)
@@ -55,7 +57,8 @@ class Bucket:
             is_reset = self.has_grown and self.history > 1 and random.random() < 0.5
             for number in range(self.size if is_reset else 0):
                 await self.client.put(f"user.{number}", b"default")
-        for key in random.choices(self.keys, k=random.choice([0, 3, 2 * self.size])):
+        self.writes = random.choice([0, 3, 2 * self.size])
+        for key in random.choices(self.keys, k=self.writes):
             if random.random() < 0.5:
                 await self.client.put(key, b"2")
             else:
@@ -79,7 +82,7 @@ async def triage_and_points_agree_with_a_model_of_purges(path: Path) -> None:
         for target in (directory, "--repo r", f"--repo e --recipient {recipient}"):
             await servers.expect(0, f"backup system {target} {servers.logins()}")
 
-    async def judge(options: str, found: list[Bucket], doubted: list[Bucket]) -> None:
+    async def judge(options: str, found: list[Bucket]) -> None:
         """Other purges have to be named as not checked, and other buckets healthy."""
         result = (await servers.run(f"{TRIAGE} --time-limit 2m {options}")).json
         cases, unchecked = cases_of(result), json.dumps(result["unchecked"])
@@ -87,13 +90,16 @@ async def triage_and_points_agree_with_a_model_of_purges(path: Path) -> None:
             line = [own for own in result["streams"] if one.name in own["stream"]]
             text = f"seed {SEED}, {options}: {one}: {line}, {unchecked}"
             is_healthy = cases[f"shop/KV_{one.name}"] == "healthy"
+            name = one.name if "--context" in options else "shop were rolled back"
             if not one.is_purged:
-                assert is_healthy or one in doubted, text
+                assert is_healthy, text
+            elif is_healthy and one.writes >= one.size:
+                # As many deletions and a compaction would look the same.
+                assert name in unchecked or one.name in held, text
             elif is_healthy:
-                name = one.name if "--context" in options else "shop were rolled back"
                 assert one not in found and name in unchecked, text
 
-    random = Random(SEED)
+    random, held = Random(SEED), ""
     async with Servers(path, accounts=("shop",)) as servers:
         await servers.start()
         client = (await servers.login("shop")).client.jetstream()
@@ -104,20 +110,22 @@ async def triage_and_points_agree_with_a_model_of_purges(path: Path) -> None:
         for one in buckets:
             await one.work(client, random)
         smaller = [one for one in buckets if not one.has_grown]
-        compacted = [one for one in buckets if one.is_compacted]
+        # Counts can't tell a purge from a compaction of as many markers.
+        counted = [one for one in smaller if one.is_compacted]
         for source in ("--backups b", "--repo r", "--repo e"):
-            await judge(source, smaller, compacted)
+            await judge(source, counted)
             is_blind = source == "--repo e"
-            await judge(
-                f"{source} --context shop", smaller if is_blind else buckets, []
-            )
+            await judge(f"{source} --context shop", smaller if is_blind else buckets)
         await save("b/2")
+        for repository in "re":
+            prune = f"repo prune --repo {repository}/accounts/shop --keep-from 2 --dry-run --json"
+            held += json.dumps((await servers.expect(0, prune)).json["holds"])
         for source in ("--backups b", "--repo r"):
-            await judge(source, smaller, compacted)
-            await judge(f"{source} --context shop", buckets, [])
+            await judge(source, counted)
+            await judge(f"{source} --context shop", buckets)
         # A point compares only its own keys, and has no place for doubts.
         buckets = [one for one in buckets if not (one.is_purged and one.has_grown)]
-        await judge("--repo e --context shop", buckets, [])
+        await judge("--repo e --context shop", buckets)
 
 
 async def compaction_during_points_is_no_incident(path: Path) -> None:

@@ -7,7 +7,7 @@ import re
 import shutil
 from pathlib import Path
 
-from lifeboat_tests.systems.advice import cases_of
+from lifeboat_tests.systems.advice import cases_of, unchecked_streams
 from lifeboat_tests.systems.copies import ACCOUNTS
 from lifeboat_tests.systems.fixtures import follow_triage
 from lifeboat_tests.systems.jwts import Json
@@ -217,7 +217,14 @@ async def restored_queues_are_healthy_only_if_their_jobs_are_done(path: Path) ->
                 cases = cases_of(result.json)
                 for name in queues:
                     is_healthy = cases[f"shop/{name}"] == "healthy"
-                    assert is_healthy == name.endswith("DONE"), (name, result)
+                    if (
+                        is_healthy
+                        and not name.endswith("DONE")
+                        and (path / "b/2").exists()
+                    ):
+                        assert name in unchecked_streams(result.json, "whether"), result
+                    else:
+                        assert is_healthy == name.endswith("DONE"), (name, result)
 
     async with Servers(path, accounts=ACCOUNTS, version="2.15.1") as servers:
         await servers.start()
@@ -303,8 +310,9 @@ async def later_work_hides_no_purge_between_two_backups(path: Path) -> None:
             await shop.publish(queue, 100)
             await work(shop, queue, 95)
         await save("b/3")
-        for backups in ("--backups b", "--repo r"):
-            await expect_cases(backups, BUSY="unknown", EMPTY="unknown", DONE="healthy")
+        await expect_cases("--repo r", BUSY="unknown", EMPTY="unknown", DONE="healthy")
+        result = (await servers.run(f"{LOGINS} --backups b")).expect(0).json
+        assert unchecked_streams(result, "workers have finished") == set(waiting)
 
 
 async def purge_counts_until_its_queue_is_restored(path: Path) -> None:
@@ -331,8 +339,12 @@ async def purge_counts_until_its_queue_is_restored(path: Path) -> None:
         for _ in range(2):
             await servers.expect(0, f"backup system {source}")
             await work(shop, "RESTORED", 5)
-            cases = cases_of((await servers.expect(11, f"triage --json {source}")).json)
-            assert cases == {"shop/LOST": "unknown", "shop/RESTORED": "healthy"}, cases
+            result = (await servers.run(f"lifeboat triage --json {source}")).json
+            assert cases_of(result)["shop/RESTORED"] == "healthy", result
+            if version == "2.15.1":
+                assert cases_of(result)["shop/LOST"] == "unknown", result
+            else:
+                assert "LOST" in unchecked_streams(result, "open incident"), result
 
     for version, retries in (("2.12.8", 0), ("2.15.1", 30)):
         async with Servers(path / version, accounts=("shop",), version=version) as one:
