@@ -10,6 +10,7 @@
 pub mod audit;
 pub mod backup;
 pub mod config_files;
+mod continuity;
 mod copies;
 mod deprecated;
 mod forks;

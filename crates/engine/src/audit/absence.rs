@@ -3,10 +3,13 @@
 use std::fmt;
 
 use serde::Serialize;
+use time::OffsetDateTime;
 
 use super::backups::Backup;
+use super::confirmation::{Confirmation, Extent};
 use super::dismissal::is_dismissed;
 use super::finding::Severity;
+use lifeboat_archive::model::Origin;
 
 /// What an account lacks of its backups. These findings are beside those of [`Kind`](super::Kind).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -75,9 +78,9 @@ pub struct Absence {
     /// Whether it relies on what the servers list now. An incident does not.
     #[serde(skip)]
     pub(super) is_observed: bool,
-    /// Whether it is a doubt of the system account that a comparison through a login decides.
+    /// The time of the newest backup that has what is absent.
     #[serde(skip)]
-    pub(crate) needs_login: bool,
+    pub(super) shown_until: Option<OffsetDateTime>,
 }
 
 impl Absence {
@@ -97,7 +100,7 @@ impl Absence {
             evidence: None,
             ack_floor: None,
             is_observed: false,
-            needs_login: false,
+            shown_until: None,
         }
     }
 
@@ -111,7 +114,46 @@ impl Absence {
         paths.any(|path| is_dismissed(account, path, patterns))
     }
 
-    pub(crate) fn summary(&self) -> String {
+    /// Returns the backup or the repository that has what is absent. An incident has none.
+    #[doc(hidden)]
+    pub fn backup(&self) -> Option<&Backup> {
+        self.evidence.as_ref().map(|(backup, _)| backup)
+    }
+
+    /// Returns the record that this was intended, unless it is an incident.
+    #[doc(hidden)]
+    pub fn confirmation(&self, account: &Origin) -> Option<Confirmation> {
+        Some(Confirmation {
+            origin: account.clone(),
+            stream: self.stream.clone(),
+            consumer: self.consumer.clone(),
+            extent: self.extent(),
+            until: self.shown_until?,
+        })
+    }
+
+    /// The confirmations have to be those of its stream.
+    pub(super) fn is_confirmed(&self, confirmations: &[Confirmation]) -> bool {
+        confirmations.iter().any(|confirmation| {
+            confirmation.consumer == self.consumer
+                && confirmation.extent >= self.extent()
+                && self
+                    .shown_until
+                    .is_some_and(|time| time <= confirmation.until)
+        })
+    }
+
+    fn extent(&self) -> Extent {
+        match self.kind {
+            AbsenceKind::StreamGone | AbsenceKind::ConsumerGone => Extent::Whole,
+            AbsenceKind::MessagesGone if self.severity == Severity::Critical => Extent::Most,
+            AbsenceKind::MessagesGone | AbsenceKind::PositionGone => Extent::Part,
+        }
+    }
+
+    /// Describes it without advice.
+    #[doc(hidden)]
+    pub fn summary(&self) -> String {
         let what = self
             .evidence
             .as_ref()

@@ -8,7 +8,7 @@ use super::absence::Absence;
 use super::backups::{AccountBackups, BackupContent, Backups, RejectedBackup};
 use super::facts::{Facts, StreamFacts, Unchecked};
 use super::finding::Kind;
-use super::pair::{Comparison, Pair, is_unanswered};
+use super::pair::{Comparison, Pair};
 use super::reader::Reader;
 use super::text::names;
 use crate::backup::PLACEMENT_PROBE_PREFIX;
@@ -46,7 +46,12 @@ pub(crate) async fn describe_lacks(
     let lacks = results.into_iter().filter_map(|one| {
         let lack = match one.absences.first() {
             Some(absence) => Lack::Found(absence.summary()),
-            None => Lack::Unknown(one.unchecked.filter(|what| is_unanswered(what))?),
+            None => Lack::Unknown(
+                one.omissions
+                    .iter()
+                    .find(|omission| omission.is_unanswered())?
+                    .describe(),
+            ),
         };
         Some((one.stream, lack))
     });
@@ -91,14 +96,23 @@ pub(super) async fn find_absences_through(
                 kind: Kind::BackupOfEarlierStream,
                 reason: String::from("the stream was wiped, created again or restored since"),
             });
-        } else if let Some(what) = result.unchecked {
-            unchecked.entry(what).or_default().push(result.stream);
+        } else {
+            for omission in result.omissions {
+                unchecked
+                    .entry(omission)
+                    .or_default()
+                    .push(result.stream.clone());
+            }
         }
     }
-    for (what, streams) in unchecked {
+    for (omission, streams) in unchecked {
         facts.unchecked.push(Unchecked {
-            what: format!("{what}: {}", names(streams.iter().map(String::as_str), "")),
-            no_response: is_unanswered(what),
+            what: format!(
+                "{}: {}",
+                omission.describe(),
+                names(streams.iter().map(String::as_str), "")
+            ),
+            no_response: omission.is_unanswered(),
         });
     }
     facts.backups = Some(backups);

@@ -27,14 +27,29 @@ pub(crate) fn account_names(
 impl SystemBackups {
     /// Calls [`SavedAccount::dismiss`](super::SavedAccount::dismiss) for each account.
     pub fn dismiss(&mut self, system: &SystemConnection, patterns: &[glob::Pattern]) {
-        let known = Survey {
-            accounts: system.roll_call.accounts(),
-            ..Survey::default()
-        };
-        let names = account_names(&known, &Health::default(), Some(self));
+        let names = self.names(system);
         for (id, saved) in &mut self.accounts {
             saved.dismiss(names.get(id).map(String::as_str), patterns);
         }
         self.dismissed.extend_from_slice(patterns);
+    }
+
+    /// Stops reporting the messages and consumers that matching streams lose.
+    #[doc(hidden)]
+    pub fn allow_deletions(&mut self, system: &SystemConnection, patterns: &[glob::Pattern]) {
+        let names = self.names(system);
+        for (id, saved) in &mut self.accounts {
+            saved
+                .found
+                .allow_deletions(names.get(id).map(String::as_str), patterns);
+        }
+    }
+
+    fn names(&self, system: &SystemConnection) -> BTreeMap<String, String> {
+        let known = Survey {
+            accounts: system.roll_call.accounts(),
+            ..Survey::default()
+        };
+        account_names(&known, &Health::default(), Some(self))
     }
 }

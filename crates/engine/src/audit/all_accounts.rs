@@ -13,21 +13,20 @@ use super::check_jwts::check_jwts;
 use super::collect::{POLL_INTERVAL, SETTLE_TIMEOUT, report_unfinished_restores, skip_busy};
 use super::facts::{Facts, StreamFacts};
 use super::obstacles::describe_hidden_obstacles;
+use super::omission::REGROWN;
 use super::reader::{Reader, SystemView};
 use super::surplus::skip_counts;
 use super::system::SystemFinding;
 use super::system_backups::{NO_BACKUP, SavedAccount, SystemBackups};
 use super::upstreams::{MirrorProgress, Upstream, name_of};
 use crate::copies::StreamKey;
-use crate::jetstream::{Connection, RequestError, ServerReport};
+use crate::jetstream::{Connection, DatedReport, RequestError};
 use crate::survey::{Health, Imports, Quorum, SeenStream, Survey, SystemConnection};
 use lifeboat_archive::model::{NameFilter, SystemFilter};
 
 const SURVEY_WITHIN: Duration = Duration::from_secs(300);
 /// A mirror is counted before and after its upstream.
 const MIN_SURVEYS: usize = 3;
-const UNREAD: &str = "streams that were rolled back or purged and have grown again, because the system account reads no messages; audit an \
-    account with its own login for these";
 
 /// The state of a system.
 #[derive(Debug, Clone, Default)]
@@ -47,6 +46,8 @@ pub struct SystemAudit {
 #[derive(Debug, Clone, Default)]
 #[non_exhaustive]
 pub struct AccountAudit {
+    /// Its name in the configuration, or its public key.
+    pub id: String,
     /// Its streams and their backups.
     pub facts: Facts,
     /// What it lacks of its backups.
@@ -93,7 +94,10 @@ fn audit_system_boxed<'a>(
             let Some(selected) = filter.streams_of(id, name) else {
                 continue;
             };
-            let mut account = AccountAudit::default();
+            let mut account = AccountAudit {
+                id: id.clone(),
+                ..AccountAudit::default()
+            };
             for seen in survey.streams_of(id) {
                 let name = seen.info.name();
                 if selected.matches(name) {
@@ -116,6 +120,7 @@ fn audit_system_boxed<'a>(
                     (connection, &survey),
                     (id, name, &selected),
                     backups,
+                    false,
                     &mut account.facts,
                 );
                 account.absences = absences.await;
@@ -206,9 +211,11 @@ fn system_facts(survey: &Survey, health: &Health, backups: Option<&SystemBackups
         .describe_other_domains()
         .chain(describe_hidden_obstacles(survey))
         .for_each(|what| facts.skip_check(what));
-    facts.skip_check(backups.map_or("backups; use --backups to check them", |_| UNREAD));
     if backups.is_some() {
+        facts.skip_check(format!("streams that {REGROWN}, because the system account reads no messages; audit an account with its own login for these"));
         facts.skip_storage_limits();
+    } else {
+        facts.skip_check("backups; use --backups to check them");
     }
     backups
         .iter()
@@ -222,6 +229,7 @@ pub(crate) async fn compare_with_backups(
     (system, survey): (&Connection, &Survey),
     (id, account, names): (&str, &str, &NameFilter),
     backups: &SystemBackups,
+    is_read_by_login: bool,
     facts: &mut Facts,
 ) -> Vec<Absence> {
     let reader = Reader::System(SystemView {
@@ -229,6 +237,7 @@ pub(crate) async fn compare_with_backups(
         id,
         name: account,
         max_payload: system.max_payload() as u64,
+        is_read_by_login,
     });
     let none = SavedAccount::default();
     backups
@@ -345,15 +354,20 @@ fn next_facts(
         }
     }
     let reports = Vec::from_iter(responding.iter().map(|node| {
-        ServerReport {
-            name: node.clone(),
-            sync_delay: None,
-            replicas: BTreeMap::from_iter(
-                seen.replicas
-                    .get(node)
-                    .map(|one| (facts.name.clone(), one.state)),
-            ),
+        let mut report = DatedReport::default();
+        report.server.name.clone_from(node);
+        if let Some(replica) = seen.replicas.get(node) {
+            report
+                .server
+                .replicas
+                .insert(facts.name.clone(), replica.state);
+            report.first_times_ns.extend(
+                replica
+                    .first_time_ns
+                    .map(|time_ns| (facts.name.clone(), time_ns)),
+            );
         }
+        report
     }));
     facts.record_replicas(&reports);
     facts

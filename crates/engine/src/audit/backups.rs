@@ -7,10 +7,11 @@ use std::path::PathBuf;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
+use super::confirmation::Confirmation;
 use super::finding::Kind;
-use crate::backup::{Baseline, find_dated_sequence};
-use lifeboat_archive::model::{Identity, Life, parse_time_ns};
-use lifeboat_archive::offline::BackupFiles;
+use crate::backup::Baseline;
+use lifeboat_archive::model::Identity;
+use lifeboat_archive::model::continuity::{Sighting, find_other_history};
 
 /// The backups that were found.
 #[derive(Debug, Clone, Default)]
@@ -28,62 +29,33 @@ pub struct BackupContent {
     /// Whether it is of the audited account.
     pub(super) account: Identity,
     /// The newest older backup whose messages the stream had lost before this one, because it began again.
-    pub(super) orphan: Option<(Backup, Ends)>,
-    /// The earlier backups with messages, the newest first. Of directories, only the search of a system keeps all.
+    pub(super) orphan: Option<(Backup, Sighting)>,
+    /// The earlier backups with messages, the newest first.
     pub(crate) earlier: Vec<(Backup, Baseline)>,
-    /// The empty backups that follow one of those directly, by the time of that.
-    pub(super) empty_successors: BTreeMap<OffsetDateTime, Baseline>,
     /// What the next point of a repository has found to be lost of one of those, by the time of that.
     pub(super) recorded_losses: BTreeMap<OffsetDateTime, String>,
-}
-
-/// The first message and the end of a stream.
-#[derive(Debug, Clone)]
-pub(super) struct Ends {
-    pub(super) life: Life,
-    pub(super) last_sequence: u64,
-}
-
-impl Ends {
-    pub(super) fn of(files: &BackupFiles) -> Option<Self> {
-        let (state, manifest) = (files.state()?, files.manifest.as_ref()?);
-        let first = parse_time_ns(&state.first_ts).filter(|_| state.messages > 0);
-        let created = manifest.stream_created.as_deref();
-        let life = Life::new(created, state.last_seq, parse_time_ns(&state.last_ts))
-            .with_dated_sequence(find_dated_sequence(files));
-        Some(Self {
-            life: life.with_messages(first.map(|time_ns| (state.first_seq, time_ns))),
-            last_sequence: state.last_seq,
-        })
-    }
-
-    /// Whether a later state of the stream has another history.
-    pub(super) fn is_lost_in(&self, later: &Self) -> bool {
-        later.last_sequence < self.last_sequence
-            || self.life.compare(&later.life) == Identity::Another
-    }
+    pub(super) confirmations: Vec<Confirmation>,
+    pub(super) allows_deletions: bool,
 }
 
 impl BackupContent {
     /// Adds an older backup or point, with those before it. They can be from another place, so their times can interleave.
-    pub(super) fn add_earlier(&mut self, (backup, older): (Backup, Self), newest: &Backup) {
-        let ends = |baseline: &Baseline, backup: &Backup| Ends {
-            life: baseline.life(),
-            last_sequence: backup.last_sequence,
-        };
-        let (own, has_messages) = (ends(&older.baseline, &backup), backup.messages > 0);
-        let is_orphan = has_messages && own.is_lost_in(&ends(&self.baseline, newest));
+    pub(super) fn add_earlier(&mut self, backup: Backup, older: Self) {
+        let saved = older.baseline.sighting();
+        let has_messages = backup.messages > 0;
+        let is_orphan =
+            has_messages && find_other_history(&saved, &self.baseline.sighting()).is_some();
         let orphans = [
             self.orphan.take(),
             older.orphan,
-            is_orphan.then(|| (backup.clone(), own)),
+            is_orphan.then(|| (backup.clone(), saved)),
         ];
         self.orphan = (orphans.into_iter().flatten()).max_by_key(|(one, _)| one.taken_at);
         self.earlier
             .extend(has_messages.then_some((backup, older.baseline)));
         self.earlier.extend(older.earlier);
         self.earlier.sort_by_key(|(one, _)| Reverse(one.taken_at));
-        self.empty_successors.extend(older.empty_successors);
+
         self.recorded_losses.extend(older.recorded_losses);
     }
 
@@ -98,7 +70,8 @@ impl BackupContent {
             account,
             orphan: None,
             earlier: Vec::new(),
-            empty_successors: BTreeMap::new(),
+            confirmations: Vec::new(),
+            allows_deletions: false,
             recorded_losses: BTreeMap::new(),
         }
     }

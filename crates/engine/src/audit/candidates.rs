@@ -4,12 +4,11 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Instant;
 
-use time::OffsetDateTime;
-
-use super::backups::{AccountBackups, Backup, BackupContent, Ends, RejectedBackup};
+use super::backups::{AccountBackups, Backup, BackupContent, RejectedBackup};
 use super::finding::Kind;
 use super::pair::MAX_EARLIER_READS;
 use crate::backup::Baseline;
+use lifeboat_archive::model::continuity::{Sighting, find_other_history};
 use lifeboat_archive::model::{Identity, NameFilter, Origin};
 use lifeboat_archive::offline::{BackupFiles, assess};
 use lifeboat_archive::{Level, ReadCallback};
@@ -21,10 +20,7 @@ pub(super) struct Candidate {
     pub(super) stream: String,
     pub(super) backup: Backup,
     pub(super) origin: Origin,
-    pub(super) first_sequence: u64,
-    pub(super) ends: Option<Ends>,
-    /// Only the search of a system keeps it.
-    pub(super) outline: Option<Box<Baseline>>,
+    pub(super) outline: Baseline,
 }
 
 /// The result of a search.
@@ -158,13 +154,13 @@ fn add_newest(
         };
         found.unread += usize::from(read.is_none());
         backups.retain(|one| one.origin.compare(account) != Identity::Another);
-        let empty_successors = find_empty_successors(&backups);
+
         backups.retain(|one| one.backup.messages > 0);
         let orphan = find_orphan(&backups, &newest);
         let earlier = backups
             .into_iter()
             .rev()
-            .filter_map(|one| Some((one.backup, *one.outline?)));
+            .map(|candidate| (candidate.backup, candidate.outline));
         let mut earlier = Vec::from_iter(earlier);
         // Clients allow TTLs for every bucket, and an outline can't tell a purge from their work.
         let larger = earlier
@@ -179,11 +175,7 @@ fn add_newest(
         let content = BackupContent {
             orphan,
             earlier,
-            empty_successors,
-            ..BackupContent::new(
-                read.unwrap_or_else(|| *newest.outline.unwrap_or_default()),
-                identity,
-            )
+            ..BackupContent::new(read.unwrap_or(newest.outline), identity)
         };
         found.contents.insert(newest.stream.clone(), content);
         found.backups.newest.insert(newest.stream, newest.backup);
@@ -193,22 +185,18 @@ fn add_newest(
 
 /// Returns the newest of the `earlier` backups whose history has ended. The last later backup with evidence decides: limits
 /// and workers soon remove the messages that show it.
-fn find_orphan(earlier: &[Candidate], newest: &Candidate) -> Option<(Backup, Ends)> {
+fn find_orphan(earlier: &[Candidate], newest: &Candidate) -> Option<(Backup, Sighting)> {
+    let candidates = earlier.iter().chain([newest]);
+    let sightings: Vec<_> = candidates
+        .map(|candidate| candidate.outline.sighting())
+        .collect();
     (0..earlier.len()).rev().find_map(|index| {
-        let (backup, own) = (&earlier[index].backup, earlier[index].ends.as_ref()?);
-        let later = earlier[index + 1..].iter().chain([newest]).rev();
-        let mut later = later.filter_map(|one| Some((one.ends.as_ref()?, one.first_sequence)));
-        let (ends, _) =
-            later.find(|(ends, first)| own.is_lost_in(ends) || *first <= own.last_sequence)?;
-        own.is_lost_in(ends).then(|| (backup.clone(), own.clone()))
+        let saved = &sightings[index];
+        let has_parted = |later| find_other_history(saved, later).is_some();
+        let mut later = sightings[index + 1..].iter().rev();
+        let decisive = later.find(|later| {
+            has_parted(*later) || later.counts.first_sequence <= saved.counts.last_sequence
+        })?;
+        has_parted(decisive).then(|| (earlier[index].backup.clone(), saved.clone()))
     })
-}
-
-/// Returns the empty backups that follow one with messages, by the time of that.
-fn find_empty_successors(backups: &[Candidate]) -> BTreeMap<OffsetDateTime, Baseline> {
-    let neighbours = backups.iter().zip(backups.iter().skip(1));
-    neighbours
-        .filter(|(one, next)| one.backup.messages > 0 && next.backup.messages == 0)
-        .filter_map(|(one, next)| Some((one.backup.taken_at, *next.outline.clone()?)))
-        .collect()
 }

@@ -234,8 +234,11 @@ impl<'a> ReplicaPoller<'a> {
         // A stream that does not respond may be on any server.
         let is_all_known = facts.streams.iter().all(|stream| stream.info.is_some());
         let until = is_all_known.then_some(&expected);
-        let reports = system.server_reports(&account, until, within).await?;
-        let servers: BTreeSet<_> = reports.iter().map(|report| report.name.clone()).collect();
+        let reports = system.dated_reports(&account, until, within).await?;
+        let servers: BTreeSet<_> = reports
+            .iter()
+            .map(|report| report.server.name.clone())
+            .collect();
         for name in expected.difference(&servers) {
             facts.check_unanswered(format!(
                 "state of the replicas on {name}: the server does not respond"
@@ -245,7 +248,7 @@ impl<'a> ReplicaPoller<'a> {
             stream.record_replicas(&reports);
         }
         let delays = reports.into_iter();
-        let delays = delays.map(|report| (report.name, report.sync_delay));
+        let delays = delays.map(|report| (report.server.name, report.server.sync_delay));
         facts.sync_delays = Some(delays.collect());
         Ok(Self {
             system,
@@ -257,7 +260,7 @@ impl<'a> ReplicaPoller<'a> {
     /// Requests the state of the replicas again. Without a response, the previous state remains.
     async fn refresh(&self, streams: &mut [StreamFacts]) {
         let (system, servers) = (self.system, Some(&self.servers));
-        let reports = system.server_reports(&self.account, servers, system.request_timeout());
+        let reports = system.dated_reports(&self.account, servers, system.request_timeout());
         if let Ok(reports) = reports.await {
             for stream in streams {
                 stream.record_replicas(&reports);

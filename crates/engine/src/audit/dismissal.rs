@@ -1,9 +1,10 @@
 //! The losses that users accept. `ORDERS` accepts all of a stream, and `ORDERS@TIME` only those of its backups up to that time.
 
 use glob::Pattern;
-use lifeboat_archive::model::parse_time_ns;
+use lifeboat_archive::model::{Identity, Origin, parse_time_ns};
 
 use super::backups::{AccountBackups, Backup};
+use super::confirmation::{Confirmation, Extent};
 use crate::jetstream::{option_words, quote};
 
 /// Whether a pattern matches a stream or a consumer, alone or after `ACCOUNT/`.
@@ -30,6 +31,39 @@ pub(crate) fn dismissal_pattern(stream: &str, backup: &Backup) -> String {
 }
 
 impl AccountBackups {
+    /// Stops reporting the messages and consumers that matching streams lose. A stream that is gone or wiped is still reported.
+    #[doc(hidden)]
+    pub fn allow_deletions(&mut self, account: Option<&str>, patterns: &[Pattern]) {
+        for (stream, content) in &mut self.contents {
+            content.allows_deletions |= is_dismissed(account, stream, patterns);
+        }
+    }
+
+    /// Stops reporting confirmed deletions. The newest backup of an existing stream stays, because a disaster would need it.
+    #[doc(hidden)]
+    pub fn apply_confirmations(&mut self, account: &Origin, confirmations: &[Confirmation]) {
+        for confirmation in confirmations {
+            let stream = &confirmation.stream;
+            let is_own = confirmation.origin.compare(account) != Identity::Another;
+            let Some(content) = self.contents.get_mut(stream).filter(|_| is_own) else {
+                continue;
+            };
+            content.confirmations.push(confirmation.clone());
+            if confirmation.consumer.is_some() {
+                continue;
+            }
+            let is_covered = |backup: &Backup| backup.taken_at <= confirmation.until;
+            content.earlier.retain(|(backup, _)| !is_covered(backup));
+            content.orphan.take_if(|(backup, _)| is_covered(backup));
+            if confirmation.extent == Extent::Whole
+                && self.backups.newest.get(stream).is_some_and(is_covered)
+            {
+                self.backups.newest.remove(stream);
+                self.contents.remove(stream);
+            }
+        }
+    }
+
     /// Forgets the backups that patterns with a time dismiss.
     pub(super) fn dismiss(&mut self, account: Option<&str>, patterns: &[Pattern]) {
         for pattern in patterns {

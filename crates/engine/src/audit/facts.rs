@@ -6,10 +6,13 @@ use std::time::Duration;
 use serde::Serialize;
 
 use super::backups::Backups;
-use super::replica_counts::{Agreement, ReplicaComparison};
+use super::omission::{STORAGE_LIMITS, is_routine};
+use super::replica_counts::{Agreement, ReplicaComparison, align_expiry};
 use super::text::names;
 use super::upstreams::Upstream;
-use crate::jetstream::{ConsumerInfo, PeerInfo, ReplicaState, ServerReport, StreamInfo};
+use crate::continuity::rules_of;
+use crate::jetstream::{ConsumerInfo, DatedReport, PeerInfo, ReplicaState, StreamInfo};
+use crate::survey::Replica;
 
 /// The collected state of an account.
 #[derive(Debug, Clone, Default)]
@@ -58,6 +61,14 @@ pub struct Unchecked {
     pub no_response: bool,
 }
 
+impl Unchecked {
+    /// Whether a healthy system gets this remark every day.
+    #[doc(hidden)]
+    pub fn is_routine(&self) -> bool {
+        is_routine(&self.what)
+    }
+}
+
 impl Facts {
     /// Records a check that was not requested.
     pub fn skip_check(&mut self, what: impl Into<String>) {
@@ -70,9 +81,7 @@ impl Facts {
     /// Records that the backups were not compared with the limits of a target.
     #[doc(hidden)]
     pub fn skip_storage_limits(&mut self) {
-        self.skip_check(
-            "whether the backups fit into the storage limits; a restore with --dry-run checks that",
-        );
+        self.skip_check(STORAGE_LIMITS);
     }
 
     /// Records a check that got no response.
@@ -185,20 +194,40 @@ impl StreamFacts {
 
     /// Records and compares the state of the replicas, as reported by their servers. A follower whose server
     /// responds without this stream has an empty replica.
-    pub(super) fn record_replicas(&mut self, reports: &[ServerReport]) {
-        let states = reports.iter().filter_map(|report| {
-            let mut followers = self.followers().iter();
-            let is_follower = followers.any(|peer| peer.name == report.name);
-            let reported = report.replicas.get(&self.name).copied();
-            let state = reported.or_else(|| is_follower.then(ReplicaState::default))?;
-            Some((report.name.clone(), state))
-        });
-        self.replica_states = states.collect();
-        let Some(leader) = self.leader().map(str::to_owned) else {
+    pub(super) fn record_replicas(&mut self, reports: &[DatedReport]) {
+        let followers: Vec<_> = self
+            .followers()
+            .iter()
+            .map(|peer| peer.name.clone())
+            .collect();
+        let mut replicas = BTreeMap::new();
+        for DatedReport {
+            server,
+            first_times_ns,
+        } in reports
+        {
+            let reported = server.replicas.get(&self.name).copied();
+            if reported.is_some() || followers.contains(&server.name) {
+                let mut replica = Replica::default();
+                replica.state = reported.unwrap_or_default();
+                replica.first_time_ns = first_times_ns.get(&self.name).copied();
+                replicas.insert(server.name.clone(), replica);
+            }
+        }
+        self.replica_states = replicas
+            .iter()
+            .map(|(node, replica)| (node.clone(), replica.state))
+            .collect();
+        let Some((leader, led)) = self
+            .leader()
+            .and_then(|leader| replicas.get_key_value(leader))
+        else {
             return;
         };
-        let followers = self.followers().iter();
-        let followers: Vec<_> = followers.map(|peer| peer.name.clone()).collect();
-        (self.comparison).add(&leader, &followers, &self.replica_states);
+        let rules = self.info.as_ref().map(rules_of).unwrap_or_default();
+        let aligned = replicas
+            .iter()
+            .map(|(node, replica)| (node.clone(), align_expiry(&rules, *replica, *led).state));
+        self.comparison.add(leader, &followers, &aligned.collect());
     }
 }

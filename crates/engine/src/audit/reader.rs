@@ -1,10 +1,11 @@
-//! Reads what identifies a stream, with the login of its account or through the system account.
+//! Looks at a stream with the login of its account, or through the system account.
 
-use crate::backup::{Baseline, Observation};
+use super::facts::StreamFacts;
+use crate::continuity::{Inquiry, full_copies, sight_stream, workers_of};
 use crate::copies::StreamKey;
-use crate::jetstream::{Connection, DATES_RESTORES_SINCE, RequestError, StreamInfo};
+use crate::jetstream::{Connection, ConsumerList, DATES_RESTORES_SINCE, StreamInfo};
 use crate::survey::Survey;
-use lifeboat_archive::model::Life;
+use lifeboat_archive::model::continuity::{CopyPosition, Sighting};
 
 /// How streams are read.
 #[derive(Clone, Copy)]
@@ -21,39 +22,63 @@ pub(super) struct SystemView<'a> {
     pub(super) id: &'a str,
     pub(super) name: &'a str,
     pub(super) max_payload: u64,
-}
-
-/// Why the position of a copy is unknown.
-pub(super) enum UnreadCopy {
-    Denied,
-    /// It does not respond, or has no leader.
-    Silent,
+    /// Whether a login has compared the account too, and has named what stays open.
+    pub(super) is_read_by_login: bool,
 }
 
 impl SystemView<'_> {
-    pub(super) fn observe(self, stream: &str) -> Observation {
-        let seen = self.survey.streams.get(&StreamKey::new(self.id, stream));
-        Observation {
-            subjects: seen.map_or(u64::MAX, |one| one.subjects),
-            time_ns: self.survey.time_ns,
-            max_payload: self.max_payload,
+    fn sight(self, info: &StreamInfo, copies: &[StreamKey]) -> Sighting {
+        let mut sighting = sight_stream(info, self.max_payload);
+        sighting.read_at_ns = Some(self.survey.time_ns);
+        if let Some(seen) = self
+            .survey
+            .streams
+            .get(&StreamKey::new(self.id, info.name()))
+        {
+            sighting.counts.subjects = Some(seen.subjects);
+            sighting.end.time_ns = seen.last_time_ns();
         }
+        // A survey can read a busy copy before its queue.
+        let positions = copies.iter().filter_map(|key| {
+            let copy = self
+                .survey
+                .streams
+                .get(key)
+                .filter(|copy| self.survey.is_at_rest(copy, info.name()))?;
+            Some(CopyPosition {
+                copy: key.name.clone(),
+                sequence: copy.info.position_in(info.name())?,
+            })
+        });
+        sighting.answers.slowest_copy = positions.min_by_key(|position| position.sequence);
+        sighting
     }
 }
 
-impl Reader<'_> {
+impl<'a> Reader<'a> {
+    pub(super) fn inquire(self, stream: &StreamFacts, info: &'a StreamInfo) -> Inquiry<'a> {
+        let copies = full_copies(&stream.consumers);
+        let mut inquiry = match self {
+            Self::Account(login) => Inquiry::new(
+                Some(login),
+                info,
+                sight_stream(info, login.max_payload() as u64),
+            ),
+            Self::System(view) => Inquiry::new(None, info, view.sight(info, &copies)),
+        };
+        inquiry.stream.workers = Some(workers_of(&ConsumerList {
+            infos: stream.consumers.clone(),
+            unresponsive: stream.unresponsive_consumers.clone(),
+        }));
+        inquiry.copies = copies;
+        inquiry
+    }
+
     /// Returns the name of a stream in options.
     pub(super) fn label(self, stream: &str) -> String {
         match self {
             Self::Account(_) => stream.to_owned(),
             Self::System(view) => format!("{}/{stream}", view.name),
-        }
-    }
-
-    pub(super) fn max_payload(self) -> u64 {
-        match self {
-            Self::Account(connection) => connection.max_payload() as u64,
-            Self::System(view) => view.max_payload,
         }
     }
 
@@ -67,67 +92,4 @@ impl Reader<'_> {
             }
         }
     }
-
-    /// Returns the time of the newest message that a stream has or had.
-    pub(super) async fn last_time_ns(self, stream: &str) -> Option<i64> {
-        match self {
-            Self::Account(connection) => connection.last_time_ns(stream).await.ok()?,
-            Self::System(view) => {
-                let key = StreamKey::new(view.id, stream);
-                view.survey.streams.get(&key)?.last_time_ns()
-            }
-        }
-    }
-
-    /// Returns how far a copy in an account has copied a stream. A login sees only the copies in its own account.
-    pub(super) async fn position_of(
-        self,
-        (copy, account): (&str, &str),
-        stream: &str,
-    ) -> Result<Option<u64>, UnreadCopy> {
-        Ok(match self {
-            Self::Account(connection) => match connection.stream_info(copy).await {
-                Err(error) if error.is_stream_not_found() => None,
-                Err(RequestError::PublishDenied(_)) => return Err(UnreadCopy::Denied),
-                info => {
-                    let info = info.ok().filter(StreamInfo::is_from_leader);
-                    let info = info.ok_or(UnreadCopy::Silent)?;
-                    let is_local =
-                        (info.upstreams()).any(|one| one.name == stream && one.external.is_none());
-                    info.position_in(stream).filter(|_| is_local)
-                }
-            },
-            Self::System(view) => (view.survey.streams.get(&StreamKey::new(account, copy)))
-                .filter(|seen| view.survey.is_at_rest(seen, stream))
-                .and_then(|seen| seen.info.position_in(stream)),
-        })
-    }
-}
-
-/// Describes a stream by its first message, and by its last one up to the end of the backup. Also returns whether that was read.
-pub(super) async fn read_life(
-    reader: Reader<'_>,
-    info: &StreamInfo,
-    baseline: &Baseline,
-) -> (Life, Result<(), RequestError>) {
-    let state = info.state;
-    let first_ns = (state.first_ts).and_then(|time| time.unix_timestamp_nanos().try_into().ok());
-    let first = (first_ns.filter(|_| state.messages > 0)).map(|time_ns| (state.first_seq, time_ns));
-    let last = Some(baseline.last_dated()).filter(|last| (1..=*last).contains(&state.first_seq));
-    let last = match (last, reader) {
-        (Some(last), Reader::Account(connection)) => {
-            connection
-                .guarded(info)
-                .await
-                .message_up_to(info.name(), last)
-                .await
-        }
-        (None, _) | (_, Reader::System(_)) => Ok(None),
-    };
-    let witness = (last.iter().flatten()).map(|one| (one.sequence, one.time_ns));
-    let life = Life::new(info.created.as_deref(), state.last_seq, None);
-    (
-        life.with_messages(first.into_iter().chain(witness)),
-        last.map(drop),
-    )
 }

@@ -5,6 +5,8 @@
 use std::collections::BTreeMap;
 
 use crate::jetstream::ReplicaState;
+use crate::survey::Replica;
+use lifeboat_archive::model::continuity::{Counts, Rules, is_expiry_skew};
 
 /// How a follower's replica compares to the leader's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -65,6 +67,28 @@ impl ReplicaComparison {
         let followers = self.followers.iter();
         followers.filter_map(move |(name, result)| (*result == agreement).then_some(name.as_str()))
     }
+}
+
+/// Returns a follower as if its timer for `max_age` had fired with the leader's.
+pub(super) fn align_expiry(rules: &Rules, mut follower: Replica, leader: Replica) -> Replica {
+    let counts = |replica: Replica| Counts {
+        messages: replica.state.messages,
+        first_sequence: replica.state.first_seq,
+        first_time_ns: replica.first_time_ns,
+        ..Counts::default()
+    };
+    if follower.state.first_seq != leader.state.first_seq
+        && is_expiry_skew(rules, &counts(follower), &counts(leader))
+    {
+        let state = &mut follower.state;
+        state.messages = state
+            .messages
+            .saturating_add(state.first_seq)
+            .saturating_sub(leader.state.first_seq);
+        state.first_seq = leader.state.first_seq;
+        follower.first_time_ns = leader.first_time_ns;
+    }
+    follower
 }
 
 /// Whether two replicas have equal counts. Sizes may differ, since they depend on the blocks.

@@ -3,14 +3,12 @@
 
 use std::time::Duration;
 
-use super::replica_counts::{Agreement, ReplicaComparison};
+use super::replica_counts::{Agreement, ReplicaComparison, align_expiry};
+use crate::continuity::rules_of;
 use crate::survey::{Replica, SeenStream};
 
 /// A difference has to last this long before anything rests on it.
 pub(crate) const LASTING: Duration = Duration::from_secs(4);
-
-/// The timers with which replicas expire messages fire within this time of each other.
-const EXPIRY_SKEW_NS: u64 = 5_000_000_000;
 
 /// How a follower differs from its leader. The worst difference comes first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -39,34 +37,15 @@ pub(crate) fn compare_replicas<'a>(
         .peers
         .iter()
         .filter(|node| *node != leader && responds(node));
-    let expires = now.info.config["max_age"].as_u64() > Some(0);
+    let rules = rules_of(&now.info);
     let differences = followers.filter_map(|node| {
-        let (led, mut own) = (replicas(leader), replicas(node));
-        if expires {
-            own = [0, 1].map(|survey| align_expiry(own[survey], led[survey]));
-        }
+        let led = replicas(leader);
+        let own = [0, 1].map(|survey| align_expiry(&rules, replicas(node)[survey], led[survey]));
         Some((find_difference(led, own)?, node))
     });
     let mut differences = Vec::from_iter(differences);
     differences.sort();
     differences
-}
-
-/// Returns a follower as if its timer had fired with the leader's. When `max_age` is raised, one replica keeps a few
-/// messages that another has just expired.
-fn align_expiry(mut follower: Replica, leader: Replica) -> Replica {
-    let times = follower.first_time_ns.zip(leader.first_time_ns);
-    let is_skew = times.is_some_and(|(own, led)| own.abs_diff(led) <= EXPIRY_SKEW_NS);
-    let state = &mut follower.state;
-    if is_skew && state.first_seq != leader.state.first_seq {
-        state.messages = state
-            .messages
-            .saturating_add(state.first_seq)
-            .saturating_sub(leader.state.first_seq);
-        state.first_seq = leader.state.first_seq;
-        follower.first_time_ns = leader.first_time_ns;
-    }
-    follower
 }
 
 fn find_difference(leader: [Replica; 2], own: [Replica; 2]) -> Option<Difference> {
@@ -122,6 +101,7 @@ fn find_difference(leader: [Replica; 2], own: [Replica; 2]) -> Option<Difference
 #[cfg(test)]
 mod tests {
     use super::*;
+    use lifeboat_archive::model::continuity::Rules;
 
     /// Returns a replica that ends at sequence 1000, of a stream with ten messages per second.
     fn replica(first_seq: u64, is_leader: bool) -> Replica {
@@ -137,7 +117,10 @@ mod tests {
     #[test]
     fn timers_explain_a_few_seconds_of_the_oldest_messages() {
         let leader = replica(500, true);
-        let compare = |follower| find_difference([leader; 2], [align_expiry(follower, leader); 2]);
+        let config = serde_json::json!({ "max_age": 1, "num_replicas": 3 });
+        let rules = Rules::from_config(config.as_object().unwrap());
+        let compare =
+            |follower| find_difference([leader; 2], [align_expiry(&rules, follower, leader); 2]);
         assert_eq!(compare(replica(490, false)), None);
         assert_eq!(compare(replica(510, false)), None);
         assert_eq!(compare(replica(700, false)), Some(Difference::Diverged));

@@ -10,8 +10,8 @@ use std::time::Instant;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-use super::backups::{AccountBackups, Backup, Backups, Ends, RejectedBackup};
-use super::candidates::{Candidate, Candidates, Reading, SALVAGE};
+use super::backups::{AccountBackups, Backup, Backups, RejectedBackup};
+use super::candidates::{Candidate, Candidates, Reading, SALVAGE, read_earlier_gaps};
 use super::finding::Kind;
 use crate::backup::Baseline;
 use lifeboat_archive::model::{NameFilter, Origin, parse_time_ns};
@@ -51,10 +51,12 @@ pub fn find_backups_of(
         on_read,
         deadline: None,
     };
-    Ok(Search::default()
+    let mut found = Search::default()
         .run(directories)?
         .found
-        .choose(account, names, reading))
+        .choose(account, names, reading);
+    read_earlier_gaps(&mut found, reading);
+    Ok(found)
 }
 
 /// Returns the path of the newest backup in a directory. Reads no archives.
@@ -76,7 +78,7 @@ pub(super) struct Search {
     /// The error of the first backup that has a newer format.
     unsupported: Option<OfflineError>,
     deadline: Option<Instant>,
-    keeps_outlines: bool,
+
     is_in_system: bool,
 }
 
@@ -89,11 +91,9 @@ fn began_ns(record: &Result<SystemRecord, OfflineError>) -> i64 {
 }
 
 impl Search {
-    /// Prepares the search of a system, which also compares with earlier backups.
-    pub(super) fn with_outlines(deadline: Option<Instant>) -> Self {
+    pub(super) fn until(deadline: Option<Instant>) -> Self {
         Self {
             deadline,
-            keeps_outlines: true,
             ..Self::default()
         }
     }
@@ -242,11 +242,7 @@ impl Search {
             stream: manifest.stream.clone(),
             backup,
             origin: files.origin(),
-            first_sequence: manifest.first_sequence,
-            ends: Ends::of(&files),
-            outline: self
-                .keeps_outlines
-                .then(|| Box::new(Baseline::outline(&files))),
+            outline: Baseline::outline(&files),
         });
     }
 

@@ -64,7 +64,7 @@ impl SavedAccount {
             if newest.0.taken_at <= older.0.taken_at {
                 std::mem::swap(&mut newest, &mut older);
             }
-            newest.1.add_earlier(older, &newest.0);
+            newest.1.add_earlier(older.0, older.1);
         }
         backups.newest.insert(stream.to_owned(), newest.0);
         contents.insert(stream.to_owned(), newest.1);
@@ -210,10 +210,7 @@ impl SystemBackups {
                     false => on_read(bytes),
                 },
             );
-        let (mut search, mut backups) = (
-            Search::with_outlines(end).run(directories)?,
-            Self::default(),
-        );
+        let (mut search, mut backups) = (Search::until(end).run(directories)?, Self::default());
         backups.ignored.extend(search.unlisted.iter().map(|path| {
             format!("{} and older backups, for lack of time; name only the newest ones, or raise --time-limit", path.display())
         }));

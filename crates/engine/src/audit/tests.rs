@@ -15,7 +15,7 @@ use super::facts::{Facts, StreamFacts};
 use super::finding::{Finding, Kind, Severity};
 use super::rules::Rules;
 use super::{MirrorProgress, Upstream};
-use crate::jetstream::{ReplicaState, ServerReport, UpstreamInfo};
+use crate::jetstream::{DatedReport, ReplicaState, ServerReport, UpstreamInfo};
 
 const NOW: OffsetDateTime = datetime!(2026-11-25 12:00:00 UTC);
 
@@ -256,7 +256,11 @@ fn with_n3_messages(mut stream: StreamFacts, messages: Option<u64>) -> StreamFac
         report("n1", Some(10)),
         report("n2", Some(10)),
         report("n3", messages),
-    ];
+    ]
+    .map(|server| DatedReport {
+        server,
+        ..DatedReport::default()
+    });
     stream.record_replicas(&reports);
     stream.record_replicas(&reports);
     stream

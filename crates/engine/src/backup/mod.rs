@@ -44,7 +44,7 @@ pub(crate) use plan::replaced_copies::refuse_replaced_readers;
 pub use plan::restore_plan::{Action, ExistingStream, RestorePlan};
 pub(crate) use plan::search_budget::SearchBudget;
 pub(crate) use plan::source_position::{Copied, find_position, find_position_within};
-pub(crate) use plan::sourcing_consumers::{Reader, describe_reset, is_waiting, reader_of};
+pub(crate) use plan::sourcing_consumers::{Reader, describe_reset, is_waiting};
 pub use plan::stream_backup::StreamBackup;
 pub(crate) use plan::surviving_copies::{check_foreign_copy, describe_repeats};
 pub(crate) use plan::surviving_upstreams::{
@@ -53,7 +53,7 @@ pub(crate) use plan::surviving_upstreams::{
 #[doc(hidden)]
 pub use plan::surviving_upstreams::{Misfit, find_misfits};
 pub use plan::target_account::TargetAccount;
-pub(crate) use plan::upstream_history::{StayingUpstream, UNRELATED};
+pub(crate) use plan::upstream_history::StayingUpstream;
 pub use progress::Progress;
 pub(crate) use reservations::Reservations;
 pub(crate) use restore::replace::path_next_to;
@@ -77,17 +77,9 @@ pub use save::backup_changes::{Changes, StreamChange, back_up_changes};
 pub use save::backup_changes::{back_up_changes_together, back_up_changes_within};
 pub use save::backup_stream::back_up_stream;
 pub(crate) use save::backup_stream::now;
-pub(crate) use save::changes::audited::find_dated_sequence;
 pub use save::changes::baseline::{Baseline, Continuity};
-pub(crate) use save::changes::jobs::{Afterwards, full_copies};
-pub(crate) use save::changes::last_values::{
-    LastValues, can_remove_oldest, chunks_of, ends_history, replaces_values, store_of,
-    subject_digest,
-};
 #[doc(hidden)]
 pub use save::changes::limits::{Excess, RoundLimits};
 pub use save::changes::losses::Loss;
-pub(crate) use save::changes::losses::{Observation, own_time_ns};
-pub(crate) use save::changes::unreplaced::Unreplaced;
 pub(crate) use subject_guard::withdrawn_subjects;
 pub use summary::{BackupSummary, RestoreSummary};

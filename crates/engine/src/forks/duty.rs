@@ -2,9 +2,9 @@
 
 use serde_json::{Map, Value};
 
-use crate::backup::{can_remove_oldest, replaces_values};
 use crate::copies::{STARTS, UpstreamName, filters_of};
 use crate::jetstream::StreamInfo;
+use lifeboat_archive::model::continuity::Rules;
 use lifeboat_archive::model::{
     Retention, RetentionPolicy, StoredMessage, SubjectPattern, copy_configs,
 };
@@ -59,7 +59,7 @@ impl Duty {
         let is_renamed = links.iter().any(|one| one["subject_transforms"].is_array());
         let excuse = if limits.policy != RetentionPolicy::Limits || links.len() != 1 {
             Excuse::Unknown
-        } else if !replaces_values(own) {
+        } else if !Rules::from_config(own).replaces_values() {
             Excuse::None
         } else if own.contains_key("subject_transform") || !keeps_subjects_apart(links[0]) {
             Excuse::Unknown
@@ -77,8 +77,8 @@ impl Duty {
         let filters = links.iter().flat_map(|one| filters_of(one));
         Self {
             filters: filters.filter_map(|one| one.parse().ok()).collect(),
-            covers_oldest: replaces_values(own)
-                && !can_remove_oldest(own)
+            covers_oldest: Rules::from_config(own).replaces_values()
+                && !Rules::from_config(own).can_remove_oldest()
                 && !links.iter().any(starts_late),
             has_one_link: links.len() == 1,
             excuse,

@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::duty::{Duty, Excuse};
 use super::search::{Depth, Sample, Search};
-use crate::backup::{own_time_ns, replaces_values};
+use crate::continuity::{own_time_ns, rules_of};
 use crate::copies::{SOURCE_HEADER, SourcePosition, UpstreamName};
 use crate::jetstream::{Connection, RequestError, StreamInfo, StreamState};
+use lifeboat_archive::model::continuity::{CopyDoubt, Fit, LastCopied};
 use lifeboat_archive::model::{Identity, Life, StoredMessage, parse_time_ns};
 
 /// The most messages that are compared besides the anchors. In a large stream, each makes the server load a block.
@@ -75,7 +76,7 @@ struct Sourced {
     /// The filters with which it was copied.
     entry: Option<String>,
     /// Whether it is the message that the upstream has there.
-    identity: Identity,
+    fit: Fit,
 }
 
 pub(crate) struct Link<'a> {
@@ -191,7 +192,7 @@ impl<'a> Link<'a> {
             && depth == Depth::All
             && !self.searches_upstream
             && self.search.is_complete()
-            && other.config.as_object().is_some_and(replaces_values)
+            && rules_of(other).replaces_values()
             && self.fork().is_none()
         {
             self.search = search_in([&other.state, &own.state], [1, last.position]);
@@ -252,7 +253,7 @@ impl<'a> Link<'a> {
 
     /// All messages of the source have to be known.
     async fn find_in_source(&mut self, original: &StoredMessage) -> Found {
-        let copies = (self.sourced.iter()).filter(|(_, one)| one.identity != Identity::Another);
+        let copies = (self.sourced.iter()).filter(|(_, one)| one.fit != Fit::Parted);
         match copies
             .rev()
             .find(|(_, one)| one.position <= original.sequence)
@@ -305,22 +306,22 @@ impl<'a> Link<'a> {
             return Ok(false);
         };
         let (position, entry) = (position.sequence, position.filters);
-        let identity = match self.upstream.message_at(position).await? {
-            Some(one) if one.payload == copied.payload => Identity::Same,
-            Some(_) => Identity::Another,
-            None => {
-                // A copy that is still ahead is found by its position.
-                self.has_unread |= position <= self.upstream.info.state.last_seq;
-                Identity::Unknown
+        let fit = match self.upstream.message_at(position).await? {
+            Some(original) => {
+                LastCopied::of_source(position, copied, &self.copy.info.config).fit(&original)
             }
+            None => Fit::Unknown(CopyDoubt::UnreadMessage),
         };
+        // A copy that is still ahead is found by its position.
+        self.has_unread |=
+            matches!(fit, Fit::Unknown(_)) && position <= self.upstream.info.state.last_seq;
         let sourced = Sourced {
             position,
             entry,
-            identity,
+            fit,
         };
         self.sourced.insert(copied.sequence, sourced);
-        Ok(identity == Identity::Another)
+        Ok(fit == Fit::Parted)
     }
 
     /// A source may have messages that its upstream has lost, if it went back with that and has copied the new ones too.
@@ -328,20 +329,20 @@ impl<'a> Link<'a> {
         let (mut lowest, mut lowest_same) = (u64::MAX, BTreeMap::new());
         let mut same = BTreeSet::new();
         for one in self.sourced.values().rev() {
-            if one.identity == Identity::Another && one.position < lowest {
+            if one.fit == Fit::Parted && one.position < lowest {
                 return Some(Fork::Differs(one.position));
-            } else if one.identity == Identity::Same
+            } else if one.fit == Fit::Continues
                 && !same.insert(one.position)
                 && self.duty.has_one_link
             {
                 return Some(Fork::Repeats(one.position));
-            } else if one.identity == Identity::Same
+            } else if one.fit == Fit::Continues
                 && let Some(later) = lowest_same.insert(&one.entry, one.position)
                 && later <= one.position
             {
                 return Some(Fork::Repeats(later));
             }
-            if one.identity != Identity::Another {
+            if one.fit != Fit::Parted {
                 lowest = lowest.min(one.position);
             }
         }

@@ -48,6 +48,15 @@ pub(crate) fn receives_all(config: &Map<String, Value>) -> bool {
         && (config.get("deliver_policy")).is_none_or(|policy| policy == "all")
 }
 
+/// Returns the stream for which a server has created a consumer, and the account of that.
+pub(crate) fn reader_of(config: &Map<String, Value>) -> Option<(&str, Option<&str>)> {
+    let metadata = config.get("metadata")?;
+    ["src", "mirror"].into_iter().find_map(|kind| {
+        let field = |name| metadata[format!("_nats.{kind}.{name}")].as_str();
+        Some((field("stream")?, field("acc")))
+    })
+}
+
 impl ConsumerInfo {
     /// Whether the consumer is durable, so that servers keep it while no client uses it.
     pub fn is_durable(&self) -> bool {

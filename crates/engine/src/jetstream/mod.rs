@@ -64,7 +64,7 @@ pub use command_line::{is_unprintable, option_words, quote};
 pub use connection::Connection;
 pub(crate) use connection::{Exporter, Membership};
 pub use consumer::{ConsumerInfo, ConsumerList};
-pub(crate) use consumer::{is_lasting, receives_all};
+pub(crate) use consumer::{is_lasting, reader_of, receives_all};
 pub use context::{ContextError, read_context, read_key_file, read_secret, selected_context};
 pub use error::{RequestError, Result};
 pub(crate) use gather::Broadcast;
@@ -92,6 +92,7 @@ pub use stream::{ClusterInfo, ExternalApi, PeerInfo, StreamInfo, StreamState, Up
 pub(crate) use subjects::{Lookup, SUBJECTS_PER_PAGE};
 #[doc(hidden)]
 pub use successor::Succession;
+pub(crate) use system::DatedReport;
 pub use system::{ReplicaState, ServerReport};
 pub(crate) use system::{SERVER_PING_JSZ, sync_delay};
 pub(crate) use tenure::DATES_RESTORES_SINCE;

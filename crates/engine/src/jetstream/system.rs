@@ -14,6 +14,7 @@ use super::error::{RequestError, Result};
 use super::gather::Broadcast;
 use super::response::decode;
 use super::settings::ConnectSettings;
+use lifeboat_archive::model::parse_time_ns;
 
 /// Returns the account of a connection as `{"data":{"account":…}}`.
 const USER_INFO: &str = "$SYS.REQ.USER.INFO";
@@ -29,6 +30,13 @@ pub struct ServerReport {
     pub sync_delay: Option<Duration>,
     /// The server's replicas of the account's streams, by name of the stream.
     pub replicas: BTreeMap<String, ReplicaState>,
+}
+
+/// A report, with the time of each replica's first message.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(crate) struct DatedReport {
+    pub(crate) server: ServerReport,
+    pub(crate) first_times_ns: BTreeMap<String, i64>,
 }
 
 /// The state of one replica of a stream.
@@ -80,9 +88,20 @@ impl Connection {
         expected: Option<&BTreeSet<String>>,
         within: Duration,
     ) -> Result<Vec<ServerReport>> {
+        let reports = self.dated_reports(account, expected, within).await?;
+        Ok(reports.into_iter().map(|report| report.server).collect())
+    }
+
+    pub(crate) async fn dated_reports(
+        &self,
+        account: &str,
+        expected: Option<&BTreeSet<String>>,
+        within: Duration,
+    ) -> Result<Vec<DatedReport>> {
         let body = json!({ "account": account, "streams": true });
-        let is_complete = |reports: &[ServerReport]| {
-            let has_responded = |name: &String| reports.iter().any(|report| report.name == *name);
+        let is_complete = |reports: &[DatedReport]| {
+            let has_responded =
+                |name: &String| reports.iter().any(|report| report.server.name == *name);
             !reports.is_empty() && expected.is_some_and(|names| names.iter().all(has_responded))
         };
         let request = Broadcast::new(SERVER_PING_JSZ, &body, within);
@@ -126,7 +145,7 @@ pub(crate) fn sync_delay(config: &Value) -> Option<Duration> {
 }
 
 /// Parses the response of a server. Returns `None` if JetStream is disabled or the response is invalid.
-fn parse_report(payload: &[u8], account: &str) -> Option<ServerReport> {
+fn parse_report(payload: &[u8], account: &str) -> Option<DatedReport> {
     let response: Value = serde_json::from_slice(payload).ok()?;
     let data = &response["data"];
     if data["disabled"] == true {
@@ -137,16 +156,24 @@ fn parse_report(payload: &[u8], account: &str) -> Option<ServerReport> {
         .into_iter()
         // Servers may report a tag as the name, so compare the id as well.
         .filter(|details| details["name"] == account || details["id"] == account)
-        .flat_map(|details| items(&details["stream_detail"]))
-        .filter_map(|replica| {
-            let state = ReplicaState::deserialize(&replica["state"]).unwrap_or_default();
-            Some((replica["name"].as_str()?.to_owned(), state))
-        });
-    Some(ServerReport {
-        name: response["server"]["name"].as_str()?.to_owned(),
-        sync_delay: sync_delay(&data["config"]),
-        replicas: replicas.collect(),
-    })
+        .flat_map(|details| items(&details["stream_detail"]));
+    let mut report = DatedReport::default();
+    report.server.name = response["server"]["name"].as_str()?.to_owned();
+    report.server.sync_delay = sync_delay(&data["config"]);
+    for replica in replicas {
+        let Some(name) = replica["name"].as_str() else {
+            continue;
+        };
+        let state = ReplicaState::deserialize(&replica["state"]).unwrap_or_default();
+        report.server.replicas.insert(name.to_owned(), state);
+        if let Some(time_ns) = replica["state"]["first_ts"]
+            .as_str()
+            .and_then(parse_time_ns)
+        {
+            report.first_times_ns.insert(name.to_owned(), time_ns);
+        }
+    }
+    Some(report)
 }
 
 #[cfg(test)]
@@ -167,7 +194,9 @@ mod tests {
                 ],
             },
         });
-        let report = parse_report(response.to_string().as_bytes(), "A").unwrap();
+        let report = parse_report(response.to_string().as_bytes(), "A")
+            .unwrap()
+            .server;
         assert_eq!(report.sync_delay, Some(Duration::from_secs(120)));
         assert_eq!(report.replicas.keys().collect::<Vec<_>>(), ["S"]);
         assert_eq!(report.replicas["S"].last_seq, 3);
@@ -177,7 +206,9 @@ mod tests {
     fn servers_that_always_sync_have_no_delay() {
         let config = json!({ "sync_interval": 120_000_000_000_u64, "sync_always": true });
         let response = json!({ "server": { "name": "n1" }, "data": { "config": config } });
-        let report = parse_report(response.to_string().as_bytes(), "A").unwrap();
+        let report = parse_report(response.to_string().as_bytes(), "A")
+            .unwrap()
+            .server;
         assert_eq!(report.sync_delay, None);
     }
 

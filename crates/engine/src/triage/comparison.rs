@@ -17,9 +17,7 @@
 //! - A delete marker may be gone only together with the key's earlier values, as after a compaction.
 //! - An object that is still described needs all its chunks, even under a new name.
 //!
-//! A key that was deleted after the backup looks purged once a compaction removes the marker. So does an object that
-//! was renamed and then replaced. The user has to dismiss both. The audit reports lost keys as a warning, or as
-//! critical if half of the saved messages are gone.
+//! An object that was renamed and then replaced looks purged, and the user has to confirm that.
 //!
 //! Up to 100,000 keys of a backup directory are compared. A point records up to 256 keys (of a larger bucket, the 64
 //! that changed last and 192 samples) and up to 256 deleted keys. Fewer fit with more than five values per key. An
@@ -37,7 +35,7 @@ use super::finding::list;
 use super::options::TriageOptions;
 use super::situation::Situation;
 use crate::audit::{
-    Absence, AbsenceKind, Facts, SystemBackups, Unchecked, compare_with_backups, facts_of,
+    Absence, AbsenceKind, Facts, REGROWN, SystemBackups, Unchecked, compare_with_backups, facts_of,
     find_absences,
 };
 use crate::backup::for_each_account;
@@ -74,12 +72,15 @@ impl Situation {
         self.add_forks(forks);
         for (id, name) in &self.names {
             let (mut facts, all) = (self.facts_of_account(id), NameFilter::default());
-            let mut absences =
-                compare_with_backups((system, &self.last), (id, name, &all), backups, &mut facts)
-                    .await;
+            let mut absences = compare_with_backups(
+                (system, &self.last),
+                (id, name, &all),
+                backups,
+                by_logins.contains_key(id),
+                &mut facts,
+            )
+            .await;
             if let Some(mut read) = by_logins.remove(id) {
-                let is_open = read.is_late || read.unchecked.iter().any(|one| one.no_response);
-                absences.retain(|one| !one.needs_login || is_open);
                 read.losses.retain(|one| {
                     !absences.iter().any(|known| {
                         (&known.stream, known.kind, known.severity)
@@ -115,13 +116,13 @@ impl Situation {
         }
         if !unread.is_empty() {
             self.facts.skip_check(format!(
-                "whether streams of {} were rolled back or purged and have grown again; that needs a login, and a meta leader",
+                "whether streams of {} {REGROWN}; that needs a login, and a meta leader",
                 list(unread)
             ));
         }
         if !late.is_empty() {
             self.facts.check_unanswered(format!(
-                "whether streams of {} were rolled back or purged and have grown again, because their messages were not read in time; raise --time-limit",
+                "whether streams of {} {REGROWN}, because their messages were not read in time; raise --time-limit",
                 list(late)
             ));
         }

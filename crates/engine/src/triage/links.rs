@@ -9,10 +9,11 @@ use super::result::Case::{Blocked, Healthy, Repairing, Unknown};
 use super::situation::Situation;
 use super::stream::Stream;
 use crate::audit::{describe_surplus, is_set_back_by_server};
-use crate::backup::{describe_reset, reader_of, restart_source};
+use crate::backup::{describe_reset, restart_source};
 use crate::copies::{
     SourcePosition, StreamKey, UpstreamName, recreation_warning, skipped_messages,
 };
+use crate::jetstream::reader_of;
 use crate::survey::SeenStream;
 use lifeboat_archive::model::count;
 use lifeboat_archive::offline::{is_mirror, short_hash};

@@ -23,8 +23,9 @@ use super::links::resolve_saved;
 use super::options::TriageOptions;
 use super::situation::{Situation, UnfitBackup};
 use crate::audit::SystemBackups;
-use crate::backup::{SearchBudget, StayingUpstream, UNRELATED, for_each_account};
+use crate::backup::{SearchBudget, StayingUpstream, for_each_account};
 use crate::copies::{StreamKey, UpstreamName};
+use lifeboat_archive::model::continuity::{CopyDoubt, Fit};
 
 impl Situation {
     /// Compares their recent backups with their upstreams, and with the recent backups of those. What it can't decide is left to
@@ -56,8 +57,12 @@ impl Situation {
                     if let Some(staying) = self.find_staying(&upstream, &key, backups) {
                         let misfit = misfit(None);
                         checks.push(async move {
-                            let fits = timeout_at(deadline, staying.has_history(&copied, budget));
-                            matches!(fits.await, Ok(Ok(false) | Err(UNRELATED))).then_some(misfit)
+                            let fits = timeout_at(deadline, staying.fit(&copied, budget));
+                            matches!(
+                                fits.await,
+                                Ok(Fit::Parted | Fit::Unknown(CopyDoubt::Unrelated))
+                            )
+                            .then_some(misfit)
                         });
                     }
                 }

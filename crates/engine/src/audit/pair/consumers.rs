@@ -3,6 +3,7 @@
 use super::Pair;
 use crate::audit::absence::{Absence, AbsenceKind};
 use crate::audit::facts::StreamFacts;
+use crate::audit::finding::Severity;
 use crate::audit::reader::Reader;
 use crate::jetstream::{ConsumerInfo, StreamInfo};
 
@@ -20,11 +21,7 @@ impl Pair<'_> {
                 .find_map(|one| one.find_lost_position(consumer, continued?))
         };
         let mut absences = Vec::from_iter(stream.consumers.iter().filter_map(find));
-        // With a login, each backup could cost a request.
-        let is_free = matches!(self.reader, Reader::System(_));
-        for pair in &pairs[..if is_free { pairs.len() } else { 1 }] {
-            absences.extend(pair.find_lost_consumers(stream).await);
-        }
+        absences.extend(self.find_lost_consumers(pairs, stream).await);
         absences
     }
 
@@ -50,34 +47,40 @@ impl Pair<'_> {
             consumer: Some(consumer.name.clone()),
             ack_floor: Some(floor),
             detail: format!("{what}, or pass --dismiss if that is intended"),
-            ..self.absence(AbsenceKind::PositionGone, &what, false)
+            ..self.absence(AbsenceKind::PositionGone, &what, Severity::Warning)
         })
     }
 
-    async fn find_lost_consumers(self, stream: &StreamFacts) -> Vec<Absence> {
-        let (baseline, listed) = (self.baseline, stream.consumers.iter());
-        let mut lacking = baseline.lacking_consumers(
-            listed
-                .map(|one| &one.name)
-                .chain(&stream.unresponsive_consumers),
+    async fn find_lost_consumers(self, pairs: &[Self], stream: &StreamFacts) -> Vec<Absence> {
+        let find_among = |names: &[String]| {
+            let absences = pairs.iter().flat_map(|pair| {
+                let lacking = pair.baseline.lacking_consumers(self.name, names.iter());
+                lacking.into_iter().map(|consumer| Absence {
+                    consumer: Some(consumer),
+                    ..pair.absence(
+                        AbsenceKind::ConsumerGone,
+                        "the stream lacks this consumer",
+                        Severity::Warning,
+                    )
+                })
+            });
+            absences.collect::<Vec<_>>()
+        };
+        let mut listed = stream.unresponsive_consumers.clone();
+        listed.extend(
+            stream
+                .consumers
+                .iter()
+                .map(|consumer| consumer.name.clone()),
         );
+        let absences = find_among(&listed);
         if let Reader::Account(connection) = self.reader
-            && !lacking.is_empty()
+            && !absences.is_empty()
         {
-            // The audit reports a list without a response by itself.
+            // The audit reports a list without a response elsewhere.
             let names = connection.consumer_names(self.name).await;
-            lacking = names
-                .map(|names| baseline.lacking_consumers(names.iter()))
-                .unwrap_or_default();
+            return names.map(|names| find_among(&names)).unwrap_or_default();
         }
-        let absences = lacking.into_iter().map(|consumer| Absence {
-            consumer: Some(consumer),
-            ..self.absence(
-                AbsenceKind::ConsumerGone,
-                "the stream lacks this consumer",
-                false,
-            )
-        });
-        absences.collect()
+        absences
     }
 }

@@ -10,11 +10,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::restore_plan::{Action, RestorePlan};
-use super::sourcing_consumers::reader_of;
 use super::stream_backup::StreamBackup;
 use crate::copies::{StreamKey, UpstreamName};
 use crate::jetstream::{
-    Connection, ConsumerInfo, ConsumerList, StreamInfo, is_lasting, receives_all,
+    Connection, ConsumerInfo, ConsumerList, StreamInfo, is_lasting, reader_of, receives_all,
 };
 use lifeboat_archive::model::parse_time_ns;
 

@@ -4,10 +4,10 @@
 use serde_json::Value;
 
 use super::search_budget::SearchBudget;
-use super::upstream_history::LastCopied;
 use crate::copies::{SOURCE_HEADER, SourcePosition, UpstreamName, filters_of};
 use crate::jetstream::{Connection, RequestError, StreamInfo};
 use lifeboat_archive::model::StoredMessage;
+use lifeboat_archive::model::continuity::LastCopied;
 
 /// The most subjects whose last message is requested.
 const MAX_SUBJECTS: usize = 32;
@@ -69,7 +69,7 @@ pub(crate) async fn find_position(
     let state = copy.state;
     let position = |message: &StoredMessage| {
         let found = SourcePosition::parse(message.header(SOURCE_HEADER)?, key)?;
-        let last = LastCopied::of_source(found.sequence, message, copy);
+        let last = LastCopied::of_source(found.sequence, message, &copy.config);
         let found = unless_filters_changed(found, copy, source);
         Some(
             match message.sequence < state.last_seq && state.has_gaps() {

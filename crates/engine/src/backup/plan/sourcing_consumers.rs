@@ -6,7 +6,7 @@
 use serde_json::{Map, Value};
 
 use super::restore_plan::RestorePlan;
-use crate::jetstream::ConsumerInfo;
+use crate::jetstream::{ConsumerInfo, reader_of};
 
 /// A mirror or a source, and how far it has copied its upstream.
 #[derive(Debug, Clone)]
@@ -15,15 +15,6 @@ pub(crate) struct Reader {
     pub(crate) account: Option<String>,
     pub(crate) stream: String,
     pub(crate) position: u64,
-}
-
-/// Returns the stream for which a server has created a consumer, and the account of that.
-pub(crate) fn reader_of(config: &Map<String, Value>) -> Option<(&str, Option<&str>)> {
-    let metadata = config.get("metadata")?;
-    ["src", "mirror"].into_iter().find_map(|kind| {
-        let field = |name| metadata[format!("_nats.{kind}.{name}")].as_str();
-        Some((field("stream")?, field("acc")))
-    })
 }
 
 /// Returns the number of deliveries after which a consumer of a copy waits.

@@ -21,9 +21,10 @@ use super::sourcing_consumers::Reader;
 use super::stream_backup::StreamBackup;
 use super::surviving_upstreams::{CHECK_TIMEOUT, MAX_CONCURRENT, RECREATE_MIRROR, restart_source};
 use super::target_account::TargetAccount;
-use super::upstream_history::LastCopied;
+use super::upstream_history::is_copy_of;
 use crate::copies::{recreation_warning, short_hash, skipped_messages};
 use crate::jetstream::{Connection, StreamInfo};
+use lifeboat_archive::model::continuity::LastCopied;
 use lifeboat_archive::model::{count, upstream_configs};
 use lifeboat_archive::offline::is_mirror;
 
@@ -180,7 +181,7 @@ impl Survivor<'_> {
         let (copy, last, end) = (self.label, self.copy.state.reached_sequence(), self.end);
         let Some(harm) = skipped_messages(last, end) else {
             let time_ns = self.fetch_last_time(budget).await;
-            let copied = LastCopied::of_mirror((last, time_ns, self.copy.state.messages > 0));
+            let copied = LastCopied::of_mirror(last, time_ns, self.copy.state.messages > 0);
             return (last, self.fork(&copied).await);
         };
         let harm = format!(
@@ -242,7 +243,7 @@ impl Survivor<'_> {
     async fn fork(&self, last: &LastCopied) -> Option<String> {
         // A restored mirror gets the later messages from its own upstream.
         let is_covered = last.sequence <= self.backup.last_sequence();
-        (is_covered && !last.is_in(self.backup).await).then(|| {
+        (is_covered && !is_copy_of(last, self.backup).await).then(|| {
             format!(
                 "stream {} has copied it up to sequence {}, and nothing shows that these are the messages of the backup; if \
                  this stream was rolled back or created again since, the copy keeps the others in their place. Back up the \

@@ -13,10 +13,13 @@ use super::search_budget::SearchBudget;
 use super::sourcing_consumers::Reader;
 use super::stream_backup::StreamBackup;
 use super::target_account::TargetAccount;
-use super::upstream_history::{LastCopied, StayingUpstream, UNRELATED};
+use super::upstream_history::{
+    StayingUpstream, describe_doubt, fit_backups, read_last_copied, with_removed,
+};
 use crate::backup::error::Result;
 use crate::copies::{UpstreamName, recreation_warning, skipped_messages};
 use crate::jetstream::{Connection, ConsumerList, StreamInfo};
+use lifeboat_archive::model::continuity::{CopyDoubt, Fit, LastCopied};
 use lifeboat_archive::model::copy_configs;
 use lifeboat_archive::offline::{SourcePositions, is_mirror};
 
@@ -153,27 +156,29 @@ impl<'a> Upstream<'a> {
             }
             (UpstreamState::Restored(_, other), None) => {
                 let remedy = format!("restore backups of one time, or {recreate}");
-                match copied.fits_backup(backup, (*other)?).await {
-                    Ok(true) => return None,
-                    Ok(false) => Ok(format!(
+                match fit_backups(copied, backup, (*other)?).await {
+                    Fit::Continues => return None,
+                    Fit::Parted => Ok(format!(
                         "{copy}, but the backup of that stream has other messages there; {remedy}"
                     )),
-                    Err(reason) => Err(format!("{}; {remedy}", unknown(reason))),
+                    Fit::Unknown(doubt) => {
+                        Err(format!("{}; {remedy}", unknown(describe_doubt(doubt))))
+                    }
                 }
             }
-            (UpstreamState::Staying(one), None) => match one.has_history(copied, budget).await {
-                Ok(true) => {
+            (UpstreamState::Staying(one), None) => match one.fit(copied, budget).await {
+                Fit::Continues => {
                     let reader = Reader::of(plan, backup.files.origin().account, position);
                     Err(one.find_stall(&reader, consumers)?)
                 }
-                Ok(false) => Ok(format!(
+                Fit::Parted => Ok(format!(
                     "{copy}, but that stream has other messages there now, which it will not receive; restore {label} too, or {recreate}"
                 )),
-                Err(UNRELATED) => Err(format!(
+                Fit::Unknown(doubt @ CopyDoubt::Unrelated) => Err(format!(
                     "{}; restore {label} too, or {recreate}",
-                    unknown(UNRELATED)
+                    unknown(describe_doubt(doubt))
                 )),
-                Err(reason) => Err(unread(reason)),
+                Fit::Unknown(doubt) => Err(unread(describe_doubt(doubt))),
             },
             (UpstreamState::Leaderless(_), None) => Err(unread("it has no leader")),
             (UpstreamState::Unknown(reason), None) => Err(unread(reason)),
@@ -297,13 +302,13 @@ async fn compare(
     };
     let keys = (upstreams.iter()).map(|one| (!is_mirror).then(|| one.key.clone()));
     let copied = match upstreams.iter().any(|one| !is_mirror || is_compared(one)) {
-        true => LastCopied::read(backup, keys.collect()).await?,
+        true => read_last_copied(backup, keys.collect()).await?,
         false => vec![LastCopied::default(); upstreams.len()],
     };
     let mut misfits = Vec::new();
     for (upstream, copied) in upstreams.iter().zip(copied) {
         plan.upstream_end = upstream.end().filter(|_| is_mirror).unwrap_or(0);
-        let copied = copied.with_removed(backup, (!is_mirror).then_some(&upstream.key))?;
+        let copied = with_removed(copied, backup, (!is_mirror).then_some(&upstream.key))?;
         let position = if is_mirror {
             plan.last_sequence
         } else {

@@ -20,13 +20,13 @@ use super::backup_stream::now;
 use super::changes::baseline::{Baseline, Continuity};
 use super::changes::increments::{Capture, Increments};
 use super::changes::limits::RoundLimits;
-use super::changes::losses::Loss;
-use super::changes::unreplaced::Unreplaced;
+use super::changes::losses::{Loss, explain_removals};
 use crate::backup::account_progress::AccountProgress;
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::options::AccountOptions;
 use crate::backup::summary::BackupSummary;
+use crate::continuity::{Unreplaced, sight_stream};
 use crate::jetstream::Connection;
 use lifeboat_archive::Sequences;
 use lifeboat_archive::offline::{
@@ -258,6 +258,7 @@ async fn find_change(
     comparing: &Semaphore,
 ) -> Result<StreamChange> {
     let (mut info, permit) = (capture.info.clone(), comparing.acquire().await);
+    let workers = capture.start.workers.clone();
     let earlier = previous.cloned();
     let compare = move || compare(saved.directory, capture, earlier.as_ref());
     let (mut change, mut unreplaced) = run_blocking(compare).await??;
@@ -273,17 +274,17 @@ async fn find_change(
         {
             info.config = config.clone().into();
         }
-        // The messages that arrived during the backup explain evictions, even if the leader no longer responds.
-        info.state.last_seq = info.state.last_seq.max(change.baseline.cursor());
-        let removal = previous.removal(previous.live() - change.baseline.live());
-        let later = Some(change.baseline.holdings());
-        let counted = removal.count_unexplained(connection, &info, later).await;
-        let first = change.baseline.live().min().unwrap_or(u64::MAX);
-        // Without a response, the snapshot decides: only an incident keeps the earlier point from being pruned.
-        _ = unreplaced.confirm(connection, &info).await;
-        let unreplaced = unreplaced.into_sequences();
-        let values = previous.count_unevicted((connection, &info), unreplaced, first);
-        change.loss.messages = counted.max(values.await);
+        let mut start = sight_stream(&info, connection.max_payload() as u64);
+        start.workers = workers;
+        let mut later = change.baseline.sighting_after(&start);
+        // An incomplete backup lacks keys that the stream has.
+        if change.missing.is_empty() {
+            // Without a response, the backup decides.
+            _ = unreplaced.confirm(connection, &info).await;
+            later.answers.keys = Some(unreplaced.into_changes(false));
+        }
+        let ledger = explain_removals(connection, &info, &previous.sighting(), later).await;
+        change.loss.add_removals(&ledger);
     }
     Ok(change)
 }
@@ -298,8 +299,10 @@ fn compare(
     let (backup, mut baseline) = (BackupFiles::open(&directory)?, capture.baseline);
     let retained = capture.retained.as_ref();
     let mut values = Baseline::begin_values(&backup, previous, retained.is_some());
-    let continuity = baseline.complete(&backup, retained, previous, &mut values)?;
-    let unreplaced = baseline.end_values(&backup, previous, values);
+    let continuity = baseline.complete(&backup, &capture.start, retained, previous, &mut values)?;
+    let unreplaced = values
+        .map(|values| baseline.add_values(values))
+        .unwrap_or_default();
     let mut added = baseline.live().clone();
     if let (Some(previous), Continuity::Continued) = (previous, continuity) {
         added -= previous.live();
@@ -327,10 +330,9 @@ fn compare(
         missing: backup.missing(),
         notes: Vec::new(),
         loss: Loss {
-            messages: 0,
-            doubtful_messages: capture.doubtful_messages,
             consumers: capture.lost_consumers,
             is_copy: capture.info.mirror.is_some() || !capture.info.sources.is_empty(),
+            ..Loss::default()
         },
     };
     Ok((change, unreplaced))

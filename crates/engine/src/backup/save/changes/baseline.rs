@@ -1,7 +1,4 @@
-//! What the earlier backups of a stream contain, and whether a later one continues them.
-//!
-//! The creation time of a stream is no identity: a wiped replica keeps it, and a restart can change it. The times of
-//! messages are.
+//! What the earlier backups of a stream contain, in the form that points store.
 
 use std::time::Duration;
 
@@ -10,17 +7,13 @@ use serde_json::{Value, json};
 use time::OffsetDateTime;
 
 use super::holdings::Holdings;
-use super::last_values::LastValues;
-use super::losses::Removal;
-use super::value_collector::ValueCollector;
-use crate::backup::error::Result;
 use crate::backup::save::preflight::SourceState;
-use crate::jetstream::{
-    ConsumerList, DATES_RESTORES_SINCE, KnownSequences, StreamInfo, StreamState,
-};
-use lifeboat_archive::model::{Life, is_short_lived, parse_time_ns};
-use lifeboat_archive::offline::{BackupFiles, sha256};
-use lifeboat_archive::{Expiry, Level, Sequences, sequences_as_text};
+use crate::continuity::last_values::LastValues;
+use crate::jetstream::{KnownSequences, StreamState};
+use lifeboat_archive::model::continuity::StreamKind;
+use lifeboat_archive::model::{is_short_lived, parse_time_ns};
+use lifeboat_archive::offline::sha256;
+use lifeboat_archive::{Sequences, sequences_as_text};
 
 /// How much the creation times differ that the servers of a cluster report for one stream.
 const CREATION_JITTER_NS: i64 = 1_000_000_000;
@@ -43,9 +36,6 @@ pub struct Baseline {
     pub(super) first_saved: Option<(u64, i64)>,
     /// No message up to the cursor is younger.
     pub(super) latest_time_ns: i64,
-    /// For a backup in a directory, the sequence after which that does not hold.
-    #[serde(skip)]
-    pub(super) dated_sequence: Option<u64>,
     pub(super) created: Option<String>,
     /// The digest of the configuration, the state and the consumers.
     pub(super) fingerprint: String,
@@ -60,13 +50,22 @@ pub struct Baseline {
     #[serde(default, rename = "keys", skip_serializing_if = "Option::is_none")]
     pub(super) last_values: Option<LastValues>,
     #[serde(skip)]
-    needs_full_backup: bool,
-    /// When its consumers were created, if its server can change the creation time of a stream.
+    pub(super) needs_full_backup: bool,
+    /// Not set for a point.
     #[serde(skip)]
-    consumers_created_ns: Vec<i64>,
-    /// For an [outline](Self::outline), the number of gaps between its messages. Their places are unknown.
-    #[serde(skip)]
+    pub(super) directory: Option<DirectoryFacts>,
+}
+
+/// How a backup in a directory differs from a point.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(super) struct DirectoryFacts {
+    /// The sequence after which messages can be younger than the latest time.
+    pub(super) dated_sequence: u64,
+    /// The sequence after which the backup can have left out messages that the stream keeps.
+    pub(super) settled_sequence: u64,
+    /// For an [outline](Baseline::outline), the number of gaps between its messages. Their places are unknown.
     pub(super) gaps: Option<u64>,
+    pub(super) replaces_values: bool,
 }
 
 /// How a backup relates to the earlier ones of its stream.
@@ -121,28 +120,6 @@ impl Baseline {
         }
     }
 
-    /// Returns the last sequence at which a message shows whether a stream has its history.
-    pub(crate) fn last_dated(&self) -> u64 {
-        self.dated_sequence.unwrap_or(self.cursor())
-    }
-
-    pub(crate) fn life(&self) -> Life {
-        let created = self.created.as_deref();
-        Life::new(created, self.last_sequence, Some(self.latest_time_ns))
-            .with_dated_sequence(self.dated_sequence)
-            .with_messages(self.first_saved.into_iter().chain(self.newest))
-    }
-
-    /// Whether a stream was created after this one was read. After a restore or an update, servers can report several
-    /// earlier times for one stream.
-    pub(crate) fn precedes(&self, created: Option<&str>) -> bool {
-        let read_ns = self.holdings.read_at_ns.unwrap_or(self.latest_time_ns);
-        created != self.created.as_deref()
-            && created
-                .and_then(parse_time_ns)
-                .is_none_or(|own| own > read_ns)
-    }
-
     /// Whether a backup is of a stream that this one has replaced. Such a stream lives on behind a partition.
     pub(crate) fn has_replaced(&self, other: &Self, continuity: Continuity) -> bool {
         let created = |one: &Self| parse_time_ns(one.created.as_deref()?);
@@ -167,39 +144,16 @@ impl Baseline {
         self.holdings.keep_consumers_of(&earlier.holdings);
     }
 
-    /// Describes that the stream no longer has these of its messages.
-    pub(crate) fn removal(&self, sequences: Sequences) -> Removal<'_> {
-        Removal {
-            compacted: sequences.intersection_len(&self.holdings.markers),
-            trimmed: self.holdings.markers.len(),
-            is_unreplaced: false,
-            sequences,
-            earlier: &self.holdings,
-            // The messages at its reserved sequences can have evicted others.
-            last_sequence: self.dated_sequence.unwrap_or(self.last_sequence),
-            newest: self.newest,
-        }
-    }
-
     /// Returns its lasting consumers that have none of these names.
     pub(crate) fn lacking_consumers<'a>(
         &self,
+        stream: &str,
         names: impl Iterator<Item = &'a String>,
     ) -> Vec<String> {
-        self.holdings.split_consumers(names).1
-    }
-
-    /// Keeps the earlier consumers that did not respond, and returns those that are gone.
-    pub(super) fn follow_consumers(&mut self, earlier: &Self, now: &SourceState) -> Vec<String> {
-        let (list, state) = (&now.consumers, &now.info.state);
-        if state.last_seq >= earlier.cursor() && !earlier.precedes(now.info.created.as_deref()) {
-            self.holdings
-                .keep_lost_positions(&earlier.holdings, &list.infos, state);
+        if StreamKind::of(stream) == StreamKind::Mqtt {
+            return Vec::new();
         }
-        let silent = earlier.holdings.split_consumers(list.unresponsive.iter());
-        self.holdings.add_consumers(silent.0);
-        let names = list.infos.iter().map(|one| &one.name);
-        earlier.lacking_consumers(names.chain(&list.unresponsive))
+        self.holdings.split_consumers(names).1
     }
 
     /// Estimates the size of the messages that a stream has received since. It is exact unless it has removed others.
@@ -255,7 +209,6 @@ impl Baseline {
         holdings.read_at_ns = before.read_at_ns;
         let state = before.info.state;
         Self {
-            consumers_created_ns: Self::consumer_times(&before.info, &before.consumers),
             last_sequence: state.last_seq,
             totals: Some((state.messages, state.last_seq, state.bytes)),
             latest_time_ns: parse_time_ns(last_time).unwrap_or(0),
@@ -269,127 +222,5 @@ impl Baseline {
     /// A new creation time has to be recorded while messages still show that the stream is the same.
     pub(super) fn has_same_state(&self, other: &Self) -> bool {
         self.fingerprint == other.fingerprint && self.created == other.created
-    }
-
-    /// Whether a stored message shows that its stream has another history.
-    pub(super) fn is_contradicted_by(&self, sequence: u64, time_ns: i64) -> bool {
-        let is_known = sequence <= self.last_sequence || self.live.contains(sequence);
-        let mut ends = self.oldest.into_iter().chain(self.newest);
-        (is_known && time_ns > self.latest_time_ns)
-            || ends.any(|(end, time)| end == sequence && time != time_ns)
-    }
-
-    /// Adds the messages of a backup. `retained` are those that an incremental one has left out.
-    pub(crate) fn complete(
-        &mut self,
-        backup: &BackupFiles,
-        retained: Option<&Sequences>,
-        previous: Option<&Self>,
-        values: &mut Option<ValueCollector>,
-    ) -> Result<Continuity> {
-        let mut contradicting = Sequences::default();
-        if let Some((previous, retained)) = previous.zip(retained) {
-            self.holdings.retain_from(&previous.holdings, retained);
-            self.tenure.clone_from(&previous.tenure);
-        }
-        // A stream that has used TTLs can have had further ones since.
-        self.holdings.has_ttls = match previous.map(|one| one.holdings.has_ttls) {
-            Some(None) if retained.is_some() => None,
-            earlier => earlier.flatten().or(Some(false)),
-        };
-        let archive = backup.require_archive()?;
-        let is_whole_mirror = retained.is_none()
-            && (backup.config().and_then(|one| one.get("mirror"))).is_some_and(Value::is_object);
-        let first = (backup.state().filter(|_| is_whole_mirror)).map(|state| state.first_seq);
-        let scan = archive.scan_with(Level::Checksums, &mut |message| {
-            let (sequence, time_ns) = (message.sequence, message.time_ns);
-            self.holdings.add_message(sequence, time_ns);
-            values.iter_mut().for_each(|all| all.add(message));
-            if Expiry::has_own_ttl(message) {
-                self.holdings.has_ttls = Some(true);
-            }
-            if first == Some(sequence) {
-                self.oldest = Some((sequence, time_ns));
-            }
-            self.first_saved.get_or_insert((sequence, time_ns));
-            self.newest = self.newest.max(Some((sequence, time_ns)));
-            self.latest_time_ns = self.latest_time_ns.max(time_ns);
-            if previous.is_some_and(|previous| previous.is_contradicted_by(sequence, time_ns)) {
-                contradicting.insert(sequence);
-            }
-        })?;
-        scan.defects.check()?;
-        self.last_sequence = self.last_sequence.min(scan.indexed_sequence);
-        self.holdings.add_scan(&scan);
-        self.add_source_positions(backup);
-        self.live = scan.live;
-        let Some(previous) = previous else {
-            return Ok(Continuity::Full);
-        };
-        let continuity = match retained {
-            Some(retained) => {
-                self.live |= retained;
-                Continuity::Continued
-            }
-            None => self.compare(previous, &contradicting),
-        };
-        self.needs_full_backup = false;
-        // Without a common message, only the creation time shows another stream.
-        let is_unrelated = self.live.is_disjoint(&previous.live) && !previous.live.is_empty();
-        if is_unrelated
-            && previous.precedes(self.created.as_deref())
-            && !previous.had_consumer(&self.consumers_created_ns)
-        {
-            return Ok(Continuity::Replaced);
-        }
-        if continuity != Continuity::Replaced {
-            self.first_saved = self
-                .first_saved
-                .into_iter()
-                .chain(previous.first_saved)
-                .min();
-        }
-        if continuity == Continuity::Continued {
-            self.newest = self.newest.max(previous.newest);
-            self.latest_time_ns = self.latest_time_ns.max(previous.latest_time_ns);
-        }
-        Ok(continuity)
-    }
-
-    /// Returns when the consumers of a stream were created, if its server can change the creation time of the stream.
-    pub(crate) fn consumer_times(info: &StreamInfo, consumers: &ConsumerList) -> Vec<i64> {
-        let is_old = info.reported_version() < Some(DATES_RESTORES_SINCE);
-        let all = consumers.infos.iter().filter(|_| is_old);
-        all.filter_map(|one| parse_time_ns(one.created.as_deref()?))
-            .collect()
-    }
-
-    /// Whether one of these consumers was created on this stream. Its deletion would have removed that.
-    pub(crate) fn had_consumer(&self, created_ns: &[i64]) -> bool {
-        let created = self.created.as_deref().and_then(parse_time_ns);
-        (created.zip(self.holdings.read_at_ns))
-            .is_some_and(|(from, to)| created_ns.iter().any(|own| (from..=to).contains(own)))
-    }
-
-    /// Compares a full backup with the earlier ones.
-    fn compare(&self, previous: &Self, contradicting: &Sequences) -> Continuity {
-        let first_new = (&self.live - &previous.live).min().unwrap_or(u64::MAX);
-        // Workers finish the newest job of a queue.
-        let is_rolled_back = !self.holdings.is_queue && previous.count_returned(&self.live) > 0;
-        if self.cursor() < previous.cursor()
-            || is_rolled_back
-            || !contradicting.is_disjoint(&self.live)
-        {
-            Continuity::Replaced
-        } else if first_new <= previous.last_sequence {
-            Continuity::Returned
-        } else if first_new <= previous.cursor()
-            || previous.needs_full_backup
-            || self.needs_full_backup
-        {
-            Continuity::Full
-        } else {
-            Continuity::Continued
-        }
     }
 }

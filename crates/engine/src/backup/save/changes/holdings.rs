@@ -1,18 +1,19 @@
 //! What a backup records of a stream and its consumers, so that later losses can be found.
 
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value, json};
+use serde_json::{Map, Value};
 
 use super::worker::{ConsumerSummary, Worker};
+use crate::continuity::{concealed, digest_of_limits};
 use crate::copies::topology_of;
-use crate::jetstream::{ConsumerInfo, StreamState, is_lasting};
+use crate::jetstream::{ConsumerInfo, StreamState, is_lasting, receives_all};
+use lifeboat_archive::model::continuity;
 use lifeboat_archive::model::{
     Retention, RetentionPolicy, SequencePair, filter_subjects, parse_time_ns, starts_at_end,
 };
-use lifeboat_archive::offline::{BackupFiles, is_mirror, sha256};
+use lifeboat_archive::offline::BackupFiles;
 use lifeboat_archive::{Scan, Sequences, sequences_as_text};
 
 /// The number of messages whose times are kept for each `max_age`.
@@ -37,7 +38,7 @@ pub(crate) struct Holdings {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) late_sequences: Option<u64>,
     /// The digest of the limits. Earlier releases did not record it.
-    limits: String,
+    pub(super) limits: String,
     /// The size of the stream, which no message exceeds, and the number of its subjects.
     pub(super) bytes: Option<u64>,
     pub(super) subjects: Option<u64>,
@@ -66,25 +67,14 @@ pub(crate) struct Holdings {
     /// How far it has copied each of its sources, by the key of that in headers.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) copied: BTreeMap<String, u64>,
-    /// For a backup in a directory, the sequence and time of its first message.
-    #[serde(skip)]
-    pub(super) first: Option<(u64, i64)>,
-    /// For a backup in a directory, the state of its stream, and the number of messages that were removed while it was read.
-    #[serde(skip)]
-    pub(super) state: Option<(StreamState, u64)>,
+    /// The time of the first message, as the server has reported it. Only for a stream with `max_age`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) first_time_ns: Option<i64>,
     /// Only for a queue.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) worker: Option<Worker>,
     #[serde(skip)]
     age_ns: Option<u64>,
-    /// For a backup in a directory, the sequence after which a repair can have left out messages that the stream keeps.
-    #[serde(skip)]
-    pub(super) start_sequence: Option<u64>,
-    #[serde(skip)]
-    pub(super) is_queue: bool,
-    /// Only for a backup in a directory.
-    #[serde(skip)]
-    pub(super) replaces_values: bool,
 }
 
 #[expect(
@@ -95,25 +85,12 @@ fn is_zero(number: &u64) -> bool {
     *number == 0
 }
 
-fn concealed(name: &str) -> String {
-    format!("*{}", &sha256(name.as_bytes())[..12])
-}
-
-pub(super) fn is_set(config: &Map<String, Value>, field: &str) -> bool {
-    config.get(field) == Some(&Value::Bool(true))
-}
-
 /// Counts the sequences without a message between the first and the last one.
-pub(super) fn count_gaps(state: &StreamState) -> u64 {
+fn count_gaps(state: &StreamState) -> u64 {
     let span = state
         .last_seq
         .saturating_sub(state.first_seq.saturating_sub(1));
     span.saturating_sub(state.messages)
-}
-
-fn digest_of_limits(config: &Map<String, Value>) -> String {
-    let limits = json!(Retention::from_config(config));
-    sha256(limits.to_string().as_bytes())[..12].to_owned()
 }
 
 /// The consumer sequence and the stream sequence of an ack floor, and the last stream sequence that was delivered.
@@ -156,8 +133,10 @@ impl Holdings {
                 .collect(),
             topology: Some(topology_of(config)),
             copied: BTreeMap::new(),
-            first: None,
-            state: None,
+            first_time_ns: limits
+                .age_ns
+                .and(state["first_ts"].as_str())
+                .and_then(parse_time_ns),
             worker: worker.filter(|_| is_queue),
             limits: digest_of_limits(config),
             bytes: state["bytes"].as_u64(),
@@ -170,9 +149,6 @@ impl Holdings {
             stamps: Vec::new(),
             markers: Sequences::default(),
             age_ns: limits.age_ns,
-            start_sequence: None,
-            is_queue,
-            replaces_values: false,
         }
     }
 
@@ -216,57 +192,28 @@ impl Holdings {
         }
     }
 
-    /// Completes a possible worker with the configuration and the creation time that it has now.
-    pub(super) fn with_worker_among(&self, live: &[ConsumerInfo]) -> Cow<'_, Self> {
-        let worker = live.iter().find_map(|one| {
-            let delivered = *self.possible_workers.get(&one.name)?;
-            Worker::of(ConsumerSummary {
-                delivered,
-                ..one.into()
-            })
-            .filter(|own| Some(own.created_ns) < self.read_at_ns)
+    /// A point knows one worker by its creation time, and a backup in a directory knows all workers by their names.
+    pub(super) fn workers(&self) -> Vec<continuity::Worker> {
+        let named = self.consumers.iter().map(|name| {
+            let (acknowledged, _, sequence) = self.position(name).unwrap_or_default();
+            continuity::Worker {
+                id: Some(concealed(name)),
+                sequence,
+                acknowledged,
+                deliveries: self
+                    .possible_workers
+                    .get(name)
+                    .map(|delivered| delivered.consumer),
+                ..Default::default()
+            }
         });
-        worker.map_or(Cow::Borrowed(self), |_| {
-            Cow::Owned(Self {
-                worker,
-                ..self.clone()
-            })
-        })
-    }
-
-    /// Returns [`Self::work_since`], if one of its consumers is gone or was created again.
-    pub(super) fn work_of_replaced(&self, live: &[ConsumerInfo]) -> Option<(Worker, u64)> {
-        let is_old =
-            |one: &ConsumerInfo| one.created.as_deref().and_then(parse_time_ns) < self.read_at_ns;
-        let old = live.iter().filter(|one| is_old(one));
-        let (_, replaced) = self.split_consumers(old.map(|one| &one.name));
-        (!replaced.is_empty()).then(|| self.work_since(live, |one, _| is_old(one)))
-    }
-
-    /// Returns how far all of its consumers had come, and the most deliveries that the `live` ones have made since. `counts_on`
-    /// says whether one has kept the acknowledgements that it had then.
-    pub(super) fn work_since(
-        &self,
-        live: &[ConsumerInfo],
-        counts_on: impl Fn(&ConsumerInfo, u64) -> bool,
-    ) -> (Worker, u64) {
-        let deliveries = live.iter().map(|one| {
-            let (acks, ..) = self.position(&one.name).unwrap_or_default();
-            let before = if counts_on(one, acks) { acks } else { 0 };
-            one.delivered.consumer.saturating_sub(before)
+        let dated = self.worker.map(|worker| continuity::Worker {
+            created_ns: Some(worker.created_ns),
+            sequence: worker.sequence,
+            deliveries: Some(worker.deliveries),
+            ..Default::default()
         });
-        let furthest = self.positions.values().map(|(.., delivered)| *delivered);
-        (
-            Worker::up_to(furthest.max().unwrap_or(0)),
-            deliveries.fold(0, u64::saturating_add),
-        )
-    }
-
-    /// Returns the number of deliveries that this very consumer had needed, if it had acknowledged up to a sequence.
-    pub(super) fn deliveries_up_to(&self, now: &ConsumerInfo, sequence: u64) -> Option<u64> {
-        let (deliveries, floor, _) = self.position(&now.name)?;
-        let created_ns = parse_time_ns(now.created.as_deref()?)?;
-        (sequence <= floor && created_ns < self.read_at_ns?).then_some(deliveries)
+        named.chain(dated).collect()
     }
 
     /// Returns the sequence up to which a consumer had acknowledged, if it has started again and so repeats or skips messages.
@@ -275,11 +222,20 @@ impl Holdings {
         let (acks, floor, delivered) = position.unwrap_or_default();
         // The stream sequence alone proves nothing: a restart takes back how far a filter had skipped.
         let is_reset = now.delivered.consumer < acks;
+        let before = stream.first_seq.saturating_sub(1);
+        // After a loss or a rollback, it has delivered every message before its position. Only a client moves it past them.
+        let behind = now
+            .delivered
+            .stream
+            .saturating_sub(before)
+            .saturating_sub(count_gaps(stream));
+        let is_moved = receives_all(&now.config) && behind > now.delivered.consumer;
         let repeats = is_reset
+            && !is_moved
             && now.num_pending > 0
             && now.delivered.stream < floor
             && stream.first_seq <= floor;
-        let before = stream.first_seq.saturating_sub(1);
+
         let passed = now.delivered.stream.saturating_sub(delivered.max(before));
         // Only a consumer that gets every message shows a skip by its count. An archive can lack the start of an unused one.
         let has_too_few = || {
@@ -320,21 +276,6 @@ impl Holdings {
                 earlier.position(&one.name).unwrap_or_default(),
             )
         }));
-    }
-
-    pub(super) fn has_other_limits(&self, config: &Map<String, Value>) -> bool {
-        !self.limits.is_empty() && self.limits != digest_of_limits(config)
-    }
-
-    /// Whether servers remove only the oldest messages of the stream.
-    pub(super) fn makes_no_gaps(&self, config: &Map<String, Value>) -> bool {
-        let limits = Retention::from_config(config);
-        let features = ["allow_rollup_hdrs", "allow_msg_ttl", "allow_msg_schedules"];
-        limits.policy == RetentionPolicy::Limits
-            && limits.per_subject.is_none()
-            && !is_mirror(config)
-            && !features.iter().any(|field| is_set(config, field))
-            && !self.has_other_limits(config)
     }
 
     /// Adds a message. They have to come in the order of their sequences.

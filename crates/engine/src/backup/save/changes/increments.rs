@@ -24,7 +24,6 @@ use serde_json::Value;
 
 use super::baseline::Baseline;
 use super::cost::{SMALL_BACKLOG, needs_snapshot};
-use super::jobs::Afterwards;
 use super::limits::RoundLimits;
 use super::new_messages::{Increment, Source, save_increment, seal_increment};
 use super::witnesses::{check_mirror, has_sequences};
@@ -38,8 +37,10 @@ use crate::backup::save::repair::Additions;
 use crate::backup::save::retry::RetryState;
 use crate::backup::save::source_positions::fetch_source_positions;
 use crate::backup::summary::BackupSummary;
+use crate::continuity::{sight_stream, workers_of};
 use crate::jetstream::{Connection, ConsumerInfo, ConsumerList, ITEMS_PER_PAGE, StreamInfo};
 use lifeboat_archive::Sequences;
+use lifeboat_archive::model::continuity::Sighting;
 use lifeboat_archive::offline::{Manifest, Staging};
 
 /// The time in which a new leader applies its log.
@@ -60,10 +61,9 @@ pub(crate) struct Capture {
     /// The stream before its messages were read.
     pub(crate) baseline: Baseline,
     pub(crate) info: StreamInfo,
+    pub(crate) start: Sighting,
     /// The consumers of its earlier backup that are gone.
     pub(crate) lost_consumers: Vec<String>,
-    /// The jobs of its earlier backup that only a consumer can have received which was created again.
-    pub(crate) doubtful_messages: u64,
     seen_at: String,
     /// The messages that the backup leaves out, unless it is a snapshot.
     pub(crate) retained: Option<Sequences>,
@@ -263,9 +263,10 @@ impl<'a> Increments<'a> {
         };
         let (mut baseline, info) = (Baseline::of(&before, !has_consumers), before.info.clone());
         let has_all_names = has_consumers && before.unnamed_consumers == 0;
+        let mut start = sight_stream(&info, connection.max_payload() as u64);
+        start.workers = has_all_names.then(|| workers_of(&before.consumers));
         let lost_consumers = (previous.filter(|_| has_all_names))
-            .map(|previous| baseline.follow_consumers(previous, &before));
-        let doubtful = count_doubtful(connection, previous, &before, lost_consumers.as_deref());
+            .map(|previous| baseline.follow_consumers(previous, &before, &start));
         if let Some(previous) = previous.filter(|_| !has_all_names) {
             baseline.keep_consumers_of(previous);
         }
@@ -275,7 +276,7 @@ impl<'a> Increments<'a> {
                 baseline: baseline.clone(),
                 info: info.clone(),
                 lost_consumers: lost_consumers.clone().unwrap_or_default(),
-                doubtful_messages: doubtful,
+                start: start.clone(),
                 seen_at: now(),
                 retained,
                 unchanged,
@@ -323,24 +324,6 @@ impl<'a> Increments<'a> {
         });
         Ok(Attempt::Saved(Box::new(summary)))
     }
-}
-
-/// Counts the jobs that a consumer of the same name can't account for. A consumer that is gone is a loss already.
-fn count_doubtful(
-    connection: &Connection,
-    previous: Option<&Baseline>,
-    now: &SourceState,
-    lost: Option<&[String]>,
-) -> u64 {
-    let has_all = lost.is_some_and(<[_]>::is_empty) && now.consumers.unresponsive.is_empty();
-    (previous.filter(|_| has_all)).map_or(0, |one| {
-        let after = Afterwards {
-            info: &now.info,
-            next: None,
-            max_payload: connection.max_payload() as u64,
-        };
-        one.count_unaccounted_jobs(after, &now.consumers.infos)
-    })
 }
 
 fn prepare_consumers(before: &mut SourceState, earlier: &[ConsumerInfo], has_consumers: bool) {

@@ -1,17 +1,16 @@
 //! Backups of what has changed since earlier ones.
 
-pub(crate) mod audited;
+mod audited;
 pub(crate) mod baseline;
 mod cost;
 mod holdings;
 pub(super) mod increments;
-pub(crate) mod jobs;
-pub(crate) mod last_values;
 pub(crate) mod limits;
 pub(crate) mod losses;
 mod new_messages;
+mod sighting;
+mod succession;
 mod topology;
-pub(crate) mod unreplaced;
 mod value_collector;
 mod values;
 mod witnesses;

@@ -5,8 +5,8 @@ use serde_json::{Map, Value};
 use time::OffsetDateTime;
 
 use super::baseline::Baseline;
-use crate::backup::plan::upstream_history::LastCopied;
 use crate::copies::UpstreamName;
+use lifeboat_archive::model::continuity::{LastCopied, Mark, UpstreamStart};
 use lifeboat_archive::model::parse_time_ns;
 use lifeboat_archive::offline::{BackupFiles, is_mirror};
 
@@ -48,17 +48,20 @@ impl Baseline {
         }
         let end = (self.last_sequence, self.latest_time_ns);
         let (sequence, time_ns) = self.newest.unwrap_or(end);
-        let is_stored = self.surely_has(sequence);
+        let is_stored = self.sighting().has(sequence);
         let time_ns = (time_ns > 0).then_some(time_ns);
-        Some(LastCopied::of_mirror((sequence, time_ns, is_stored)))
+        Some(LastCopied::of_mirror(sequence, time_ns, is_stored))
     }
 
     /// Whether its stream was created after a copy was saved, and has none of the messages from before.
     pub(crate) fn begins_after(&self, copied: &LastCopied, saved_at: OffsetDateTime) -> bool {
-        let created = self.created.as_deref();
-        let first = self.first_saved.or(self.holdings.first);
-        let first = first.map(|(sequence, time_ns)| (sequence, time_ns.into()));
-        created.and_then(parse_time_ns).map(i128::from) > Some(saved_at.unix_timestamp_nanos())
-            && copied.is_older_than(created, first)
+        let start = UpstreamStart {
+            created_ns: self.created.as_deref().and_then(parse_time_ns),
+            first: self
+                .first_saved
+                .map(|(sequence, time_ns)| Mark::new(sequence, time_ns)),
+        };
+        start.created_ns.map(i128::from) > Some(saved_at.unix_timestamp_nanos())
+            && copied.predates(start)
     }
 }

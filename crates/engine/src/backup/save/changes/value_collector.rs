@@ -5,12 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Map, Value};
 
-use super::last_values::{
-    LastValues, Run, chunks_of, ends_history, is_marker, replaces_values, store_of, subject_digest,
+use crate::continuity::Unreplaced;
+use crate::continuity::last_values::{
+    LastValues, Run, chunks_of, ends_history, is_marker, store_of, subject_digest,
 };
-use super::unreplaced::Unreplaced;
 use crate::jetstream::SUBJECTS_PER_PAGE;
 use lifeboat_archive::model::Retention;
+use lifeboat_archive::model::continuity::Rules;
 use lifeboat_archive::{Expiry, Message, Sequences};
 
 /// The number of subjects that a point stores.
@@ -88,9 +89,9 @@ fn by_sequence(all: Subjects) -> Vec<Run> {
 }
 
 impl ValueCollector {
-    /// Returns nothing unless the stream [replaces values](replaces_values).
+    /// Returns nothing unless the stream [replaces values](Rules::replaces_values).
     pub(super) fn new(config: &Map<String, Value>, capacity: usize) -> Option<Self> {
-        replaces_values(config).then(|| Self {
+        Rules::from_config(config).replaces_values().then(|| Self {
             capacity,
             history: Retention::from_config(config).per_subject,
             ..Self::default()
@@ -219,8 +220,8 @@ impl ValueCollector {
         let current = described.clone().filter(|(_, own)| live.contains(*own));
         let current = BTreeSet::from_iter(current.map(|(digest, _)| digest));
         let mut found = Unreplaced::default();
-        found.add(&self.earlier.lost_chunks(live, &current));
-        found.add(&self.earlier.lost_markers(live));
+        found.add_needed(&self.earlier.lost_chunks(live, &current));
+        found.add_needed(&self.earlier.lost_markers(live));
         for (digest, gone) in self.earlier.gone_values(live) {
             let Some(own) = self.followed.get(&digest) else {
                 continue;
@@ -239,7 +240,7 @@ impl ValueCollector {
             }
             match &own.name {
                 Some(name) => found.add_short(name, gone),
-                None => found.add(&gone),
+                None => found.add_absent(gone),
             }
         }
         found
@@ -298,7 +299,14 @@ mod tests {
             });
         }
         let (values, gone) = collector.finish(&live.iter().copied().collect());
-        (values, Vec::from_iter(gone.into_sequences()))
+        (
+            values,
+            gone.into_changes(true)
+                .values
+                .into_iter()
+                .flatten()
+                .collect(),
+        )
     }
 
     #[test]

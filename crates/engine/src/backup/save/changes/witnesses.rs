@@ -1,10 +1,13 @@
 //! Asks a server whether a stream still has the messages of its earlier backups, without reading all of them.
 
 use super::baseline::Baseline;
+use super::losses::explain_removals;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::save::preflight::SourceState;
+use crate::continuity::sight_stream;
 use crate::jetstream::{Connection, StreamInfo};
 use lifeboat_archive::Sequences;
+use lifeboat_archive::model::continuity::{Mark, is_recreated};
 use lifeboat_archive::model::parse_time_ns;
 
 /// The number of earlier messages that are requested until one still exists.
@@ -24,7 +27,9 @@ pub(super) async fn has_history(
     for &sequence in &witnesses {
         let message = connection.message_at(stream, sequence).await;
         if let Some(message) = message.map_err(BackupError::request(format!("reading {stream}")))? {
-            return Ok(!previous.is_contradicted_by(sequence, message.time_ns));
+            return Ok(!previous
+                .sighting()
+                .is_contradicted_by(Mark::new(sequence, message.time_ns)));
         }
     }
     Ok(witnesses.len() as u64 == retained.len())
@@ -78,16 +83,17 @@ pub(super) async fn check_mirror(
     else {
         return Ok(());
     };
-    if previous.precedes(info.created.as_deref()) {
+    let earlier = previous.sighting();
+    let mut start = sight_stream(info, connection.max_payload() as u64);
+    start.marks.clear();
+    if is_recreated(&earlier, &start)
+        || (earlier.counts.first_sequence < first
+            && explain_removals(connection, info, &earlier, start)
+                .await
+                .lost
+                > 0)
+    {
         baseline.request_full_backup();
-    }
-    let mut removed = previous.live().clone();
-    removed.remove_range(first..);
-    if !removed.is_empty() {
-        let removal = previous.removal(removed);
-        if removal.count_unexplained(connection, info, None).await > 0 {
-            baseline.request_full_backup();
-        }
     }
     // The time in the state can confirm a message. It can't refute one, because it may be that of a skipped sequence.
     let reported = before.state["first_ts"].as_str().and_then(parse_time_ns);
@@ -99,7 +105,7 @@ pub(super) async fn check_mirror(
         let message = message.map_err(BackupError::request(format!("reading {}", info.name())))?;
         baseline.oldest = message.map(|message| (first, message.time_ns));
     }
-    let differs = |(sequence, time_ns)| previous.is_contradicted_by(sequence, time_ns);
+    let differs = |(sequence, time_ns)| earlier.is_contradicted_by(Mark::new(sequence, time_ns));
     if baseline.oldest.is_some_and(differs) {
         baseline.request_full_backup();
     }

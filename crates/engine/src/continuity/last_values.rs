@@ -8,43 +8,42 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value};
+use serde_json::Value;
 
-use super::holdings::is_set;
 use lifeboat_archive::Sequences;
-use lifeboat_archive::model::{Retention, RetentionPolicy};
+use lifeboat_archive::model::continuity::Sighting;
 
 /// The first and the last of consecutive sequences, and the [digest](subject_digest) of their subject.
-pub(super) type Run = [u64; 3];
+pub(crate) type Run = [u64; 3];
 
 /// The subject of each value after a sequence, and of some earlier ones. The values of deleted keys do not count.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct LastValues {
-    pub(super) after: u64,
+    pub(crate) after: u64,
     /// In the order of their sequences.
     #[serde(with = "numbers_as_text")]
-    pub(super) values: Vec<Run>,
+    pub(crate) values: Vec<Run>,
     /// The sequences of the values that describe an object, each with the digest of the subject of its chunks.
     #[serde(
         default,
         with = "numbers_as_text",
         skip_serializing_if = "Vec::is_empty"
     )]
-    pub(super) objects: Vec<[u64; 2]>,
+    pub(crate) objects: Vec<[u64; 2]>,
     /// The chunks of these objects, and of the latest uploads.
     #[serde(
         default,
         with = "numbers_as_text",
         skip_serializing_if = "Vec::is_empty"
     )]
-    pub(super) chunks: Vec<Run>,
+    pub(crate) chunks: Vec<Run>,
     /// The sequences of the latest markers, each with that of the value which it hides.
     #[serde(
         default,
         with = "numbers_as_text",
         skip_serializing_if = "Vec::is_empty"
     )]
-    pub(super) deletions: Vec<[u64; 2]>,
+    pub(crate) deletions: Vec<[u64; 2]>,
 }
 
 /// Writes `1:ff 2:a0`. Points limit the number of their JSON values.
@@ -52,7 +51,7 @@ mod numbers_as_text {
     use serde::de::Error as _;
     use serde::{Deserialize as _, Deserializer, Serializer};
 
-    pub(super) fn serialize<S: Serializer, const N: usize>(
+    pub(crate) fn serialize<S: Serializer, const N: usize>(
         all: &[[u64; N]],
         to: S,
     ) -> Result<S::Ok, S::Error> {
@@ -62,7 +61,7 @@ mod numbers_as_text {
         to.serialize_str(&Vec::from_iter(all).join(" "))
     }
 
-    pub(super) fn deserialize<'de, D: Deserializer<'de>, const N: usize>(
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>, const N: usize>(
         from: D,
     ) -> Result<Vec<[u64; N]>, D::Error> {
         let text = String::deserialize(from)?;
@@ -85,7 +84,7 @@ fn sequences_of<'a>(runs: impl IntoIterator<Item = &'a Run>) -> Sequences {
 
 impl LastValues {
     /// No values are known up to this sequence.
-    pub(super) fn unknown_until(after: u64) -> Self {
+    pub(crate) fn unknown_until(after: u64) -> Self {
         Self {
             after,
             ..Self::default()
@@ -97,6 +96,19 @@ impl LastValues {
         let mut known = sequences_of(self.values.iter().chain(&self.chunks));
         known.extend(self.deletions.iter().map(|[marker, _]| *marker));
         self.after == 0 || (sequences - known).rank(self.after) == 0
+    }
+
+    /// Whether it [covers](Self::covers) all that its stream has removed. With a history of one, markers hide no values.
+    pub(crate) fn covers_removals(&self, earlier: &Sighting, later: &Sighting) -> bool {
+        let mut removed = earlier.live.clone().unwrap_or_default();
+        let idle_markers = earlier
+            .markers
+            .as_ref()
+            .filter(|_| later.rules.limits.per_subject == Some(1));
+        for sequences in later.live.iter().chain(idle_markers) {
+            removed -= sequences;
+        }
+        self.covers(&removed)
     }
 
     pub(crate) fn subjects(&self) -> BTreeSet<u64> {
@@ -142,7 +154,7 @@ impl LastValues {
 }
 
 /// Whether a message only says that a key was deleted. Clients remove such markers when they compact a bucket.
-pub(super) fn is_marker(operation: Option<&str>) -> bool {
+pub(crate) fn is_marker(operation: Option<&str>) -> bool {
     matches!(operation, Some("DEL" | "PURGE"))
 }
 
@@ -178,25 +190,4 @@ pub(crate) fn subject_digest(subject: &[u8]) -> u64 {
             (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3)
         });
     (hash ^ (hash >> 48)) & ((1 << 48) - 1)
-}
-
-/// Whether servers remove messages of a stream for newer ones of the same subject, and keep those.
-pub(crate) fn replaces_values(config: &Map<String, Value>) -> bool {
-    let limits = Retention::from_config(config);
-    limits.policy == RetentionPolicy::Limits
-        && (limits.per_subject.is_some() || is_set(config, "allow_rollup_hdrs"))
-        && !is_set(config, "allow_msg_schedules")
-}
-
-/// Whether a rollup can replace all messages of a stream. Clients of buckets roll up only single subjects.
-pub(super) fn can_roll_up_all(config: &Map<String, Value>) -> bool {
-    let name = config.get("name").and_then(Value::as_str);
-    is_set(config, "allow_rollup_hdrs")
-        && !name.is_some_and(|name| name.starts_with("KV_") || name.starts_with("OBJ_"))
-}
-
-/// Whether servers can also remove all messages before a sequence.
-pub(crate) fn can_remove_oldest(config: &Map<String, Value>) -> bool {
-    let limits = Retention::from_config(config);
-    (limits.age_ns.or(limits.messages).or(limits.bytes)).is_some() || can_roll_up_all(config)
 }

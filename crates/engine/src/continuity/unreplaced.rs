@@ -6,6 +6,7 @@ use super::last_values::ends_history;
 use crate::jetstream::{Connection, RequestError, StreamInfo};
 use lifeboat_archive::Sequences;
 use lifeboat_archive::model::Retention;
+use lifeboat_archive::model::continuity::KeyChanges;
 
 /// The number of subjects after which the others are taken to lack values too, without requests.
 const CONFIRMED_SUBJECTS: usize = 16;
@@ -13,15 +14,19 @@ const CONFIRMED_SUBJECTS: usize = 16;
 /// The values and chunks of a backup that are gone.
 #[derive(Default)]
 pub(crate) struct Unreplaced {
-    /// Those without a later message.
-    certain: Sequences,
+    /// Those that need no confirmation.
+    certain: KeyChanges,
     /// Those whose subjects have too few later ones. The snapshot of a busy bucket can lack some.
     short: Vec<(String, Sequences)>,
 }
 
 impl Unreplaced {
-    pub(crate) fn add(&mut self, gone: &Sequences) {
-        self.certain |= gone;
+    pub(crate) fn add_needed(&mut self, gone: &Sequences) {
+        self.certain.needed |= gone;
+    }
+
+    pub(crate) fn add_absent(&mut self, gone: Sequences) {
+        self.certain.values.push(gone);
     }
 
     pub(crate) fn add_short(&mut self, subject: &str, gone: Sequences) {
@@ -52,8 +57,15 @@ impl Unreplaced {
         Ok(())
     }
 
-    pub(crate) fn into_sequences(self) -> Sequences {
-        (self.short.into_iter()).fold(self.certain, |all, (_, gone)| all | gone)
+    pub(crate) fn into_changes(self, is_complete: bool) -> KeyChanges {
+        let mut changes = KeyChanges {
+            is_complete,
+            ..self.certain
+        };
+        changes
+            .values
+            .extend(self.short.into_iter().map(|(_, gone)| gone));
+        changes
     }
 }
 

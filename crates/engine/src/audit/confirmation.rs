@@ -1,0 +1,79 @@
+//! The deletions that users have confirmed as intended. A file in a directory of backups keeps them for later audits.
+
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+use time::OffsetDateTime;
+
+use lifeboat_archive::files;
+use lifeboat_archive::model::{Origin, decode_text};
+use lifeboat_archive::offline::OfflineError;
+
+/// Other tools skip hidden files.
+const FILE: &str = ".lifeboat-confirmed.json";
+const VERSION: u64 = 1;
+
+/// How much of a stream or a consumer is gone. A confirmation covers no larger extent.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Extent {
+    Part,
+    Most,
+    Whole,
+}
+
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Confirmation {
+    pub(super) origin: Origin,
+    pub(super) stream: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) consumer: Option<String>,
+    pub(super) extent: Extent,
+    /// The time of the last backup from before the deletion.
+    #[serde(with = "time::serde::rfc3339")]
+    pub(super) until: OffsetDateTime,
+}
+
+#[doc(hidden)]
+#[derive(Debug, Serialize, Deserialize)]
+pub struct ConfirmationFile {
+    version: u64,
+    pub confirmed: Vec<Confirmation>,
+}
+
+impl ConfirmationFile {
+    pub fn path(directory: &Path) -> PathBuf {
+        directory.join(FILE)
+    }
+
+    /// Returns an empty list if the directory has no such file.
+    pub fn read(directory: &Path) -> Result<Self, OfflineError> {
+        let path = Self::path(directory);
+        let invalid = |reason: String| OfflineError::InvalidArgument {
+            what: path.display().to_string(),
+            reason: format!(
+                "{reason}; correct the file, or delete it to see the confirmed deletions again"
+            ),
+        };
+        let bytes = match files::read(&path) {
+            Err(error) if error.kind() == ErrorKind::NotFound => {
+                return Ok(Self {
+                    version: VERSION,
+                    confirmed: Vec::new(),
+                });
+            }
+            bytes => bytes.map_err(|error| invalid(error.to_string()))?,
+        };
+        let text = decode_text(&bytes).map_err(|error| invalid(error.to_string()))?;
+        let file: Self = serde_json::from_str(&text).map_err(|error| invalid(error.to_string()))?;
+        if file.version != VERSION {
+            return Err(invalid(format!(
+                "its version {} needs a newer Lifeboat",
+                file.version
+            )));
+        }
+        Ok(file)
+    }
+}

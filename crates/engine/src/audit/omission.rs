@@ -1,0 +1,117 @@
+//! Says why the comparison of a stream with its backups has left a question open.
+
+use crate::continuity::Unread;
+use lifeboat_archive::model::continuity::{Doubt, Probe};
+
+pub(super) const STORAGE_LIMITS: &str =
+    "whether the backups fit into the storage limits; a restore with --dry-run checks that";
+/// What the system account can't see in a stream.
+pub(crate) const REGROWN: &str = "were rolled back or purged and have grown again";
+
+/// Whether a healthy system gets this remark every day. The released type of a remark has only its text.
+pub(super) fn is_routine(remark: &str) -> bool {
+    let mut routine = Doubt::ROUTINE
+        .map(describe_doubt)
+        .into_iter()
+        .chain([STORAGE_LIMITS, REGROWN]);
+    routine.any(|text| remark.contains(text))
+}
+
+/// The rarest reasons come first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Omission {
+    OpenIncident,
+    RecreatedEarlier,
+    UnreadMessages(Unread),
+    UnreadCopy(Unread),
+    UnknownAccount,
+    ConfirmedLoss,
+    Undecided(Doubt),
+}
+
+impl Omission {
+    pub(super) fn of_failure(probe: Probe, unread: Unread) -> Self {
+        if probe == Probe::Copies {
+            Self::UnreadCopy(unread)
+        } else {
+            Self::UnreadMessages(unread)
+        }
+    }
+
+    /// Whether a server did not respond, which makes the result inconclusive.
+    pub(super) fn is_unanswered(self) -> bool {
+        matches!(
+            self,
+            Self::UnreadMessages(Unread::Silent) | Self::UnreadCopy(Unread::Silent)
+        )
+    }
+
+    /// Whether every audit through the system account has it, and says so once.
+    pub(super) fn needs_login(self) -> bool {
+        matches!(
+            self,
+            Self::Undecided(Doubt::UnreadMessages | Doubt::UncomparedKeys | Doubt::NoCommonMessage)
+        )
+    }
+
+    /// Returns the words before the names of the streams.
+    pub(super) fn describe(self) -> &'static str {
+        match self {
+            Self::OpenIncident => {
+                "whether these queues were restored after their open incident, which `lifeboat repo list` shows"
+            }
+            Self::RecreatedEarlier => {
+                "whether these streams were restored or created again before their newest backup"
+            }
+            Self::UnreadMessages(Unread::Denied) => {
+                "whether these streams were rolled back, because `STREAM.MSG.GET` is denied or could close a leaf connection"
+            }
+            Self::UnreadMessages(Unread::Silent) => {
+                "whether these streams were rolled back, because their messages were not read in time"
+            }
+            Self::UnreadCopy(Unread::Denied) => {
+                "whether the copies of these queues have the jobs that are gone, because `STREAM.INFO` is denied for them"
+            }
+            Self::UnreadCopy(Unread::Silent) => {
+                "whether the copies of these queues have the jobs that are gone, because their state could not be read"
+            }
+            Self::UnknownAccount => {
+                "whether these backups are of this account, because they or the servers do not name it"
+            }
+            Self::ConfirmedLoss => {
+                "whether these streams have lost more than you have confirmed, until their next backup"
+            }
+            Self::Undecided(doubt) => describe_doubt(doubt),
+        }
+    }
+}
+
+fn describe_doubt(doubt: Doubt) -> &'static str {
+    match doubt {
+        Doubt::ReplacedConsumers | Doubt::RecreatedQueue => {
+            "whether former consumers have finished the jobs that are gone"
+        }
+        Doubt::EditedLimits => "whether an edit of the limits or a purge has removed messages",
+        Doubt::UnseenDeletion => {
+            "whether clients have deleted the keys that are gone, or a purge has"
+        }
+        Doubt::ExpirySkew => {
+            "whether the oldest few seconds of messages expired before `max_age` was raised"
+        }
+        Doubt::NearLimit => "whether a limit or a purge has removed the oldest messages",
+        Doubt::Jobs => "whether workers have finished all jobs that are gone",
+        Doubt::Transient => {
+            "whether TTLs, schedules or MQTT sessions account for all messages that are gone"
+        }
+        Doubt::Rollup => "whether a rollup or a purge has removed messages",
+        Doubt::UncomparedKeys => {
+            "whether these buckets were rolled back or purged, because not all keys that have changed since their backup could be compared"
+        }
+        Doubt::UnreadMessages => {
+            "which messages these streams have removed, because only counts could be compared"
+        }
+        Doubt::NoCommonMessage => {
+            "whether these streams were rolled back, because no message of a backup is left to compare"
+        }
+    }
+}

@@ -1,0 +1,143 @@
+//! Words the verdicts of the model as findings, and gives them their severities.
+
+use super::Pair;
+use crate::audit::absence::{Absence, AbsenceKind};
+use crate::audit::finding::Severity;
+use crate::continuity::Verdict;
+use lifeboat_archive::model::continuity::{
+    Doubt, Evidence, Ledger, Parting, Relation, Sighting, is_recreated,
+};
+use lifeboat_archive::model::count;
+
+const RECREATED: &str = "it was created again or restored since its backup";
+
+impl Pair<'_> {
+    pub(super) fn messages_gone(self, what: &str, severity: Severity) -> Absence {
+        self.absence(AbsenceKind::MessagesGone, what, severity)
+    }
+
+    pub(super) fn describe_loss(self, verdict: &Verdict, stream: &Sighting) -> Option<Absence> {
+        let removals = self
+            .describe_removals(&verdict.ledger)
+            .filter(|_| !self.content.allows_deletions);
+        let Relation::Parted(parting) = verdict.relation else {
+            return removals;
+        };
+        let counted = removals
+            .clone()
+            .filter(|_| verdict.ledger.evidence == Evidence::Counts);
+        counted
+            .or_else(|| self.describe_parting(parting, stream))
+            .or(removals)
+    }
+
+    fn describe_parting(self, parting: Parting, stream: &Sighting) -> Option<Absence> {
+        let what = match parting {
+            Parting::Shorter | Parting::OtherMessages => {
+                let what = if self.is_newest() {
+                    "the stream has lost its history: it was wiped, created again or restored"
+                } else {
+                    "before its newest backup, it was rolled back or restored"
+                };
+                // Even a backup without messages has a last sequence, on which copies and consumers rely.
+                let is_critical = self.backup.messages > 0 || stream.counts.last_sequence == 0;
+                return Some(self.messages_gone(what, severity_of(is_critical)));
+            }
+            Parting::Returned(messages) => format!(
+                "it lacks the last message of its backup, and has {} again that it had removed before, as after a rollback",
+                count(messages, "message")
+            ),
+            Parting::Recreated if !self.is_newest() && !self.precedes_recorded_creation(stream) => {
+                return None;
+            }
+            Parting::Recreated => format!(
+                "{RECREATED}, and has none of its messages, which is harmless if you have restored it{}",
+                if stream.rules.is_queue() {
+                    " and its jobs were done"
+                } else {
+                    ""
+                }
+            ),
+        };
+        Some(self.messages_gone(&what, Severity::Warning))
+    }
+
+    /// Whether the stream is still the one whose creation a repository has recorded after this point. Between two directories, a
+    /// restore and a day of work look the same.
+    fn precedes_recorded_creation(self, stream: &Sighting) -> bool {
+        let newest = self.content.baseline.sighting();
+        let has_none_of_its_messages = newest
+            .marks
+            .iter()
+            .all(|mark| mark.sequence > self.backup.last_sequence);
+        self.baseline.is_point() && has_none_of_its_messages && !is_recreated(&newest, stream)
+    }
+
+    /// The loss of half of the backup is critical.
+    fn describe_removals(self, ledger: &Ledger) -> Option<Absence> {
+        if ledger.lost == 0 {
+            return self.describe_unreceived_jobs(ledger);
+        }
+        let lost = count(ledger.lost, "message");
+        let is_most = ledger.lost >= self.backup.messages.div_ceil(2);
+        let unreplaced = "which no newer one has replaced, as after a rollback or a purge";
+        let (what, is_critical) = match &ledger.evidence {
+            Evidence::Counts if self.is_newest() => (
+                format!("it has lost {lost} that its limits do not remove"),
+                is_most,
+            ),
+            Evidence::Counts => (
+                format!("before its newest backup, it lost {lost} that its limits do not remove"),
+                is_most,
+            ),
+            Evidence::Keys { example } if ledger.lost == 1 => {
+                (format!("it lacks message {example}, {unreplaced}"), false)
+            }
+            Evidence::Keys { example } => (
+                format!("it lacks {lost}, such as message {example}, {unreplaced}"),
+                is_most,
+            ),
+            Evidence::Copy(copy) => (
+                format!("it has lost {lost} that its copy {copy} does not have"),
+                false,
+            ),
+        };
+        Some(self.messages_gone(&what, severity_of(is_critical)))
+    }
+
+    /// These doubts are warnings, because the deletion of the consumer or the queue is a fact.
+    fn describe_unreceived_jobs(self, ledger: &Ledger) -> Option<Absence> {
+        let what = if let jobs @ 1.. = ledger.count(Doubt::ReplacedConsumers) {
+            format!(
+                "it has lost {}, unless a consumer that was deleted since has received them",
+                count(jobs, "message")
+            )
+        } else if let jobs @ 1.. = ledger.count(Doubt::RecreatedQueue)
+            && self.is_newest()
+        {
+            format!(
+                "{RECREATED}, and has lost {} that none of its consumers has received",
+                count(jobs, "message")
+            )
+        } else {
+            return None;
+        };
+        Some(self.messages_gone(&what, Severity::Warning))
+    }
+
+    pub(super) fn describe_gaps(self, gaps: u64) -> Absence {
+        let what = format!(
+            "it lacks {} between its first and its last one, which its limits do not remove",
+            count(gaps, "message")
+        );
+        self.messages_gone(&what, Severity::Warning)
+    }
+}
+
+pub(super) fn severity_of(is_critical: bool) -> Severity {
+    if is_critical {
+        Severity::Critical
+    } else {
+        Severity::Warning
+    }
+}

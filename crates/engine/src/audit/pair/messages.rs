@@ -1,0 +1,227 @@
+//! Compares the messages of a stream with each of its backups. An earlier backup shows a loss that later ones have saved.
+
+use super::losses::severity_of;
+use super::{Comparison, MAX_EARLIER_READS, Pair};
+use crate::audit::absence::Absence;
+use crate::audit::coverage::contradicts;
+use crate::audit::facts::StreamFacts;
+use crate::audit::finding::Severity;
+use crate::audit::omission::Omission;
+use crate::continuity::{Inquiry, Verdict};
+use crate::jetstream::StreamInfo;
+use lifeboat_archive::model::continuity::{
+    Doubt, Ledger, Parting, Probe, Relation, Sighting, count_new_gaps, find_other_history,
+    has_expired, is_recreated,
+};
+use lifeboat_archive::model::count;
+
+/// What the model says about one backup.
+struct Outcome<'a> {
+    pair: Pair<'a>,
+    verdict: Verdict,
+    new_gaps: u64,
+    is_recreated: bool,
+}
+
+impl Outcome<'_> {
+    fn has_other_history(&self) -> bool {
+        matches!(
+            self.verdict.relation,
+            Relation::Parted(Parting::Shorter | Parting::OtherMessages)
+        )
+    }
+
+    /// Returns what an open incident says about the jobs that are still gone. Later work hides a purge from the counts.
+    fn recorded_loss(&self) -> Option<&String> {
+        let ledger = &self.verdict.ledger;
+        let lacks_jobs =
+            ledger.explained + ledger.count(Doubt::Jobs) + ledger.count(Doubt::NearLimit) > 0;
+        let loss = self
+            .pair
+            .content
+            .recorded_losses
+            .get(&self.pair.backup.taken_at);
+        loss.filter(|_| lacks_jobs && !self.is_recreated)
+    }
+
+    fn omissions(&self) -> impl Iterator<Item = Omission> {
+        let doubts = &self.verdict.ledger.undecided;
+        let of_relation = match self.verdict.relation {
+            Relation::Unknown(doubt) if doubts.is_empty() => Some(Omission::Undecided(doubt)),
+            Relation::Parted(Parting::Recreated) => Some(Omission::RecreatedEarlier),
+            Relation::Continues | Relation::Parted(_) | Relation::Unknown(_) => None,
+        };
+        doubts
+            .keys()
+            .copied()
+            .map(Omission::Undecided)
+            .chain(of_relation)
+    }
+}
+
+impl<'a> Pair<'a> {
+    pub(super) async fn compare_messages(
+        self,
+        stream: &StreamFacts,
+        info: &'a StreamInfo,
+        result: &mut Comparison,
+    ) {
+        let mut inquiry = self.reader.inquire(stream, info);
+        let outcomes = self.ask_about_each_backup(&mut inquiry).await;
+        let newest = &outcomes[0];
+        if newest.verdict.shares_message {
+            result.omissions.remove(&Omission::UnknownAccount);
+        }
+        let failures = inquiry.failures.iter();
+        result
+            .omissions
+            .extend(failures.map(|(probe, unread)| Omission::of_failure(*probe, *unread)));
+        result.is_void = newest.has_other_history() && !contradicts(self.backup, stream);
+        result.absences.extend(self.find_orphan(&inquiry.stream));
+        result
+            .absences
+            .extend(self.describe_loss(&newest.verdict, &inquiry.stream));
+        if result.absences.is_empty() {
+            result.absences.extend(
+                find_earlier_loss(&outcomes[1..], &inquiry.stream).or_else(|| find_gaps(&outcomes)),
+            );
+        }
+        if result.absences.is_empty() && info.is_queue() {
+            self.add_recorded_loss(&outcomes, info, result);
+        }
+        if result.absences.is_empty() {
+            let recent = outcomes.iter().take(1 + MAX_EARLIER_READS);
+            result
+                .omissions
+                .extend(recent.flat_map(Outcome::omissions).min());
+        }
+        if !self.content.allows_deletions {
+            let pairs: Vec<_> = outcomes.iter().map(|outcome| outcome.pair).collect();
+            let continued = Some(info).filter(|_| !newest.has_other_history());
+            result
+                .absences
+                .extend(self.compare_consumers(&pairs, stream, continued).await);
+        }
+    }
+
+    /// Goes back from the newest backup, until the stream has another history.
+    async fn ask_about_each_backup(self, inquiry: &mut Inquiry<'_>) -> Vec<Outcome<'a>> {
+        let earlier = self.content.earlier.iter();
+        let earlier: Vec<_> = earlier
+            .map(|(backup, baseline)| Self {
+                backup,
+                baseline,
+                ..self
+            })
+            .collect();
+        let mut outcomes = Vec::<Outcome<'_>>::new();
+        let mut edited_limits = None;
+        for pair in [self].into_iter().chain(earlier) {
+            let mut saved = pair.sighting();
+            if outcomes.last().is_some_and(|later| {
+                later.has_other_history() || find_other_history(&saved, &inquiry.stream).is_some()
+            }) {
+                break;
+            }
+            // Other limits at a later backup can have removed the messages of this one too.
+            if saved.has_other_limits_than(&inquiry.stream) {
+                edited_limits.clone_from(&saved.limits_digest);
+            }
+            saved.limits_digest = edited_limits.clone().or(saved.limits_digest);
+            inquiry.stream.has_had_markers |= saved.has_had_markers;
+            let skipped: &[_] = if outcomes.len() > MAX_EARLIER_READS {
+                &[Probe::Witness, Probe::Keys, Probe::Copies]
+            } else {
+                &[]
+            };
+            let mut verdict = inquiry
+                .compare(&saved, pair.baseline.last_values(), skipped)
+                .await;
+            // Without the recount, the work of the last moments can look like a loss.
+            if inquiry.failures.contains_key(&Probe::Recount) {
+                verdict.ledger = Ledger::default();
+            }
+            outcomes.push(Outcome {
+                pair,
+                verdict,
+                new_gaps: count_new_gaps(&saved, &inquiry.stream),
+                is_recreated: is_recreated(&saved, &inquiry.stream),
+            });
+        }
+        outcomes
+    }
+
+    fn sighting(self) -> Sighting {
+        let mut sighting = self.baseline.sighting();
+        // An incomplete backup lacks messages that were never removed.
+        if !self.backup.missing.is_empty() {
+            sighting.settled_sequence = 0;
+        }
+        sighting
+    }
+
+    /// Reports a backup whose history had ended before the newest backup, unless the stream was restored from it since.
+    fn find_orphan(self, stream: &Sighting) -> Option<Absence> {
+        let (backup, saved) = self.content.orphan.as_ref()?;
+        let what = format!(
+            "the stream lost {} before its newest backup: it was wiped, created again or restored",
+            count(backup.messages, "message")
+        );
+        let is_certain = find_other_history(saved, stream).is_some();
+        let is_possible = self.backup.last_sequence > 0
+            && stream.counts.first_sequence > backup.last_sequence
+            && !has_expired(saved, stream);
+        (is_certain || is_possible)
+            .then(|| Self { backup, ..self }.messages_gone(&what, severity_of(is_certain)))
+    }
+
+    /// Before nats-server 2.15, a restore leaves no trace in a queue whose jobs are done.
+    fn add_recorded_loss(
+        self,
+        outcomes: &[Outcome<'_>],
+        info: &StreamInfo,
+        result: &mut Comparison,
+    ) {
+        let recorded = outcomes
+            .iter()
+            .find_map(|outcome| Some((outcome.pair, outcome.recorded_loss()?)));
+        let Some((pair, loss)) = recorded else { return };
+        if self.reader.dates_restores(info) {
+            result
+                .absences
+                .push(pair.messages_gone(&format!("it has lost {loss}"), Severity::Warning));
+        } else {
+            result.omissions.insert(Omission::OpenIncident);
+        }
+    }
+}
+
+/// Returns the newest of the most severe losses.
+fn find_earlier_loss(outcomes: &[Outcome<'_>], stream: &Sighting) -> Option<Absence> {
+    let losses = outcomes
+        .iter()
+        .filter_map(|outcome| outcome.pair.describe_loss(&outcome.verdict, stream));
+    losses.reduce(|newer, older| {
+        if older.severity > newer.severity {
+            Absence {
+                shown_until: newer.shown_until,
+                ..older
+            }
+        } else {
+            newer
+        }
+    })
+}
+
+fn find_gaps(outcomes: &[Outcome<'_>]) -> Option<Absence> {
+    // Any of the backups can have been restored, which leaves out the sequences that only its index has.
+    let late = outcomes
+        .iter()
+        .filter_map(|outcome| outcome.pair.baseline.holdings().late_sequences);
+    let left_out = late.fold(0, u64::saturating_add);
+    let outcome = outcomes
+        .iter()
+        .find(|outcome| outcome.new_gaps > left_out)?;
+    (!outcome.pair.content.allows_deletions)
+        .then(|| outcome.pair.describe_gaps(outcome.new_gaps - left_out))
+}

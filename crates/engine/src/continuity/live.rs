@@ -1,0 +1,95 @@
+//! Turns the reports of servers into sightings.
+
+use serde_json::{Map, Value, json};
+use time::OffsetDateTime;
+
+use crate::copies::StreamKey;
+use crate::jetstream::{ConsumerInfo, ConsumerList, StreamInfo, reader_of, receives_all};
+use lifeboat_archive::model::continuity::{Counts, Mark, Rules, Sighting, Worker};
+use lifeboat_archive::model::{Retention, parse_time_ns};
+use lifeboat_archive::offline::sha256;
+
+pub(crate) fn own_time_ns() -> Option<i64> {
+    OffsetDateTime::now_utc()
+        .unix_timestamp_nanos()
+        .try_into()
+        .ok()
+}
+
+/// Returns the digest that stands for the name of a consumer. Points store it, so it must not change.
+pub(crate) fn concealed(name: &str) -> String {
+    if name.starts_with('*') {
+        return name.to_owned();
+    }
+    format!("*{}", &sha256(name.as_bytes())[..12])
+}
+
+/// Points store the digest, so it must not change.
+pub(crate) fn digest_of_limits(config: &Map<String, Value>) -> String {
+    let limits = json!(Retention::from_config(config));
+    sha256(limits.to_string().as_bytes())[..12].to_owned()
+}
+
+pub(crate) fn rules_of(info: &StreamInfo) -> Rules {
+    info.config
+        .as_object()
+        .map(Rules::from_config)
+        .unwrap_or_default()
+}
+
+pub(crate) fn first_time_ns(info: &StreamInfo) -> Option<i64> {
+    info.state.first_ts?.unix_timestamp_nanos().try_into().ok()
+}
+
+/// Describes a stream by its state alone.
+pub(crate) fn sight_stream(info: &StreamInfo, max_payload: u64) -> Sighting {
+    let state = info.state;
+    let first_time_ns = first_time_ns(info).filter(|time_ns| state.messages > 0 && *time_ns > 0);
+    Sighting {
+        created_ns: info.created.as_deref().and_then(parse_time_ns),
+        read_at_ns: own_time_ns(),
+        rules: Rules {
+            max_payload,
+            ..rules_of(info)
+        },
+        limits_digest: info.config.as_object().map(digest_of_limits),
+        counts: Counts {
+            messages: state.messages,
+            first_sequence: state.first_seq,
+            last_sequence: state.last_seq,
+            first_time_ns,
+            bytes: Some(state.bytes),
+            subjects: None,
+        },
+        marks: Vec::from_iter(first_time_ns.map(|time_ns| Mark::new(state.first_seq, time_ns))),
+        ..Sighting::default()
+    }
+}
+
+pub(crate) fn workers_of(consumers: &ConsumerList) -> Vec<Worker> {
+    let responding = consumers.infos.iter().map(|info| Worker {
+        id: Some(concealed(&info.name)),
+        created_ns: info.created.as_deref().and_then(parse_time_ns),
+        sequence: info.delivered.stream,
+        deliveries: info.is_led().then_some(info.delivered.consumer),
+        acknowledged: info.ack_floor.consumer,
+        receives_all: receives_all(&info.config),
+        serves_copy: reader_of(&info.config).is_some(),
+    });
+    let silent = consumers.unresponsive.iter().map(|name| Worker {
+        id: Some(concealed(name)),
+        ..Worker::default()
+    });
+    responding.chain(silent).collect()
+}
+
+/// Returns the mirrors and sources that receive every job of a queue.
+pub(crate) fn full_copies(consumers: &[ConsumerInfo]) -> Vec<StreamKey> {
+    let unfiltered = consumers
+        .iter()
+        .filter(|consumer| receives_all(&consumer.config));
+    let copies = unfiltered.filter_map(|consumer| reader_of(&consumer.config));
+    copies
+        .filter_map(|(stream, account)| Some(StreamKey::new(account?, stream)))
+        .collect()
+}

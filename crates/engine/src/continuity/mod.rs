@@ -1,0 +1,14 @@
+//! Reads from servers what the [model of continuity](lifeboat_archive::model::continuity) asks for. The model decides.
+
+mod inquiry;
+mod keys;
+pub(crate) mod last_values;
+mod live;
+mod unreplaced;
+
+pub(crate) use inquiry::{Inquiry, Unread, Verdict};
+pub(crate) use live::{
+    concealed, digest_of_limits, first_time_ns, full_copies, own_time_ns, rules_of, sight_stream,
+    workers_of,
+};
+pub(crate) use unreplaced::Unreplaced;
