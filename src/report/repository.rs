@@ -292,6 +292,7 @@ pub(crate) fn prune_json(summary: &PruneSummary, options: &PruneOptions) -> Valu
         "bytes": summary.bytes,
         "dropped": summary.dropped,
         "forgotten": summary.forgotten,
+        "holds": summary.holds,
         "incidents": summary.incidents,
     })
 }
@@ -315,6 +316,13 @@ pub(crate) fn prune_text(summary: &PruneSummary, options: &PruneOptions) -> Stri
         ));
     }
     lines.extend(since.map(|time| format!("every moment since {time} stays restorable")));
+    if !summary.holds.is_empty() {
+        let holds: Vec<_> = summary.holds.iter().map(ToString::to_string).collect();
+        lines.push(format!(
+            "{kept} for a week longer, in case these were lost: {}",
+            holds.join(", ")
+        ));
+    }
     lines.extend(
         summary
             .forgotten

@@ -335,3 +335,22 @@ fn the_second_format_opens() {
         (&json!("OWN"), &json!(2))
     );
 }
+
+/// The sample has a held point from before `max_msgs` was lowered.
+#[test]
+fn the_third_format_opens() {
+    let lifeboat = crate::support::Lifeboat::new();
+    let sample = root().join("tests/compat/samples/repository-3");
+    let call = |words: &[&str]| {
+        let options = ["--json", "--repo", sample.to_str().unwrap()];
+        lifeboat
+            .call(&[words, &options].concat())
+            .expect_code(0)
+            .json()
+    };
+    call(&["repo", "verify"]);
+    let pruned = call(&["repo", "prune", "--keep-from", "2", "--dry-run"]);
+    assert_eq!(pruned["holds"][0]["messages"], 2);
+    let exported = call(&["repo", "export", "out", "--at", "1"]);
+    assert_eq!(exported["point"]["streams"]["S"]["messages"], 3);
+}

@@ -10,11 +10,13 @@ use time::format_description::well_known::Rfc3339;
 
 use crate::document::{self, POINTS, PRUNES};
 use crate::error::{RepositoryError, Result, unless_damaged};
+use crate::hold::Hold;
 use crate::incident::Incident;
 use crate::point::{Point, time_text};
 use crate::repository::Repository;
 use crate::store::Store;
 use lifeboat_archive::Sequences;
+use lifeboat_archive::model::NameFilter;
 
 /// The number of points that are tried until one is undamaged.
 pub(crate) const MAX_DAMAGED: usize = 64;
@@ -25,12 +27,15 @@ pub(crate) struct Pruned {
     pub(crate) number: u64,
     /// Earlier points are no longer listed, except for those that are `kept`.
     pub(crate) first: u64,
-    /// The points before incidents.
+    /// The points before incidents, and the held points.
     pub(crate) kept: BTreeSet<u64>,
     /// The newest point at that time.
     pub(crate) newest: u64,
     /// The open incidents up to that point.
     pub(crate) incidents: Vec<Incident>,
+    /// The holds up to that point.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) holds: Vec<Hold>,
     /// The last point whose version of a stream is removed.
     #[serde(default)]
     pub(crate) dropped: BTreeMap<String, u64>,
@@ -81,6 +86,20 @@ impl Pruned {
             .filter(|incident| incident.point > self.newest)
             .cloned()
             .collect()
+    }
+
+    /// Returns the holds of a point that this prune has not seen.
+    pub(crate) fn later_holds(&self, point: &Point) -> Vec<Hold> {
+        point
+            .holds
+            .iter()
+            .filter(|hold| hold.point_before >= self.newest)
+            .cloned()
+            .collect()
+    }
+
+    pub(crate) fn open_holds(&self, newest: &Point) -> Vec<Hold> {
+        [self.holds.clone(), self.later_holds(newest)].concat()
     }
 
     pub(crate) fn open_incidents(&self, newest: &Point) -> Vec<Incident> {
@@ -223,6 +242,22 @@ impl Catalog {
 
     pub(crate) async fn newest_undamaged(&self) -> Result<Option<Point>> {
         self.newest_among(&self.listed).await
+    }
+
+    /// Whether one of these streams has an open incident or a [`Hold`], which a prune can forget.
+    ///
+    /// # Errors
+    /// If the store can't be read.
+    pub async fn can_forget(&self, names: &NameFilter) -> Result<bool> {
+        let Some(newest) = self.newest_undamaged().await? else {
+            return Ok(false);
+        };
+        let incidents = self.pruned.open_incidents(&newest);
+        let holds = self.pruned.open_holds(&newest);
+        Ok(incidents
+            .iter()
+            .any(|incident| names.matches(&incident.stream))
+            || holds.iter().any(|hold| names.matches(&hold.stream)))
     }
 
     /// Returns the incidents that were not forgotten, oldest first.

@@ -13,6 +13,7 @@ use time::serde::rfc3339;
 
 use crate::document::{self, POINTS};
 use crate::error::{RepositoryError, Result};
+use crate::hold::Hold;
 use crate::incident::Incident;
 use crate::part::PartId;
 use crate::store::Store;
@@ -55,6 +56,9 @@ pub struct Point {
     pub(crate) unexplained: Vec<String>,
     /// The incidents so far, apart from those that a prune has taken over.
     pub(crate) incidents: Vec<Incident>,
+    /// The largest holds that no prune has taken over.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) holds: Vec<Hold>,
     /// The number of the point that has the version of each stream.
     pub(crate) streams: BTreeMap<String, u64>,
     /// The streams that have changed.

@@ -16,6 +16,7 @@ use crate::chain::find_chain;
 use crate::document::{self, POINTS, PRUNES};
 use crate::dropping::{decide_drops, dropped_states};
 use crate::error::{RepositoryError, Result};
+use crate::hold::{EXTRA_TIME, Hold, keep_largest};
 use crate::incident::Incident;
 use crate::part::{self, DATA, PartId, directory_of};
 use crate::point::Point;
@@ -59,6 +60,8 @@ pub struct PruneSummary {
     pub forgotten: Vec<Incident>,
     /// The incidents that are still open.
     pub incidents: Vec<Incident>,
+    /// The holds that keep an old point.
+    pub holds: Vec<Hold>,
     /// The dropped streams, each with the last point whose version of it is removed.
     pub dropped: BTreeMap<String, u64>,
     /// The number of deleted parts.
@@ -71,8 +74,8 @@ pub struct PruneSummary {
 type Needed = BTreeMap<String, Sequences>;
 
 impl Repository {
-    /// Removes old points. It keeps the newest one, and the one before each open incident. An interrupted prune is completed
-    /// by the next one.
+    /// Removes old points. It keeps the newest one, and the one before each open incident or [`Hold`]. An interrupted prune is
+    /// completed by the next one.
     ///
     /// # Errors
     /// If the store can't be changed, or another prune runs. Damage that hides what a kept point needs is an error too, and so
@@ -90,6 +93,12 @@ impl Repository {
         let mut summary = PruneSummary {
             removed: catalog.numbers() - &kept,
             incidents: pruned.incidents.clone(),
+            holds: pruned
+                .holds
+                .iter()
+                .filter(|hold| hold.point_before < pruned.first)
+                .cloned()
+                .collect(),
             kept,
             forgotten,
             dropped,
@@ -100,7 +109,8 @@ impl Repository {
             let newest = pruned.read_point(&self.store, newest.number).await?;
             self.check_restorable(&newest, options.is_quick).await?;
         }
-        if (deletes || !summary.forgotten.is_empty()) && !options.dry_run {
+        let has_new_holds = !catalog.pruned.later_holds(&newest).is_empty();
+        if (deletes || options.forget.is_some() || has_new_holds) && !options.dry_run {
             if deletes {
                 // The decision hides the points at once, also if the store then refuses to delete them.
                 let absent = vec![POINTS.name(0), format!("{DATA}/=absent")];
@@ -197,6 +207,19 @@ impl Repository {
     }
 }
 
+/// Returns the holds that remain if the points before `first` are removed.
+async fn end_old_holds(catalog: &Catalog, holds: Vec<Hold>, first: u64) -> Result<Vec<Hold>> {
+    let (mut old, recent): (Vec<_>, Vec<_>) = holds
+        .into_iter()
+        .partition(|hold| hold.point_before < first);
+    if !old.is_empty() {
+        let kept_since = catalog.point(first).await?.ended_at;
+        old.retain(|hold| kept_since - hold.noticed_at < EXTRA_TIME);
+        keep_largest(&mut old);
+    }
+    Ok([old, recent].concat())
+}
+
 /// Returns what stays listed, and the incidents that are closed.
 async fn decide(
     (catalog, newest): (&Catalog, &Point),
@@ -229,11 +252,26 @@ async fn decide(
             incident.stream
         )));
     }
-    if options.forget.is_some() && forgotten.is_empty() {
+    let mut holds = earlier.open_holds(newest);
+    let is_released = |hold: &mut Hold| {
+        options
+            .forget
+            .as_ref()
+            .is_some_and(|names| names.matches(&hold.stream))
+    };
+    let released = holds.extract_if(.., is_released).count();
+    if options.forget.is_some() && forgotten.is_empty() && released == 0 {
         let reason = "no stream of this name has an open incident; `lifeboat repo list` shows them";
         return Err(RepositoryError::InvalidInput(reason.into()));
     }
+    let holds = end_old_holds(catalog, holds, first).await?;
     let mut kept: BTreeSet<u64> = incidents.iter().map(|one| one.point_before).collect();
+    kept.extend(
+        holds
+            .iter()
+            .map(|hold| hold.point_before)
+            .filter(|number| *number < first),
+    );
     if options.keep_since.is_none() && options.keep_from.is_none() {
         kept.extend(&earlier.kept);
     }
@@ -243,6 +281,7 @@ async fn decide(
         first,
         newest: newest.number,
         incidents,
+        holds,
         dropped: earlier
             .dropped
             .clone()

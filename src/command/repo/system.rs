@@ -173,10 +173,11 @@ pub(crate) async fn prune_system(
         options.forget = forget.and_then(|filter| filter.streams_of(id, name));
         let pruning = async {
             let account = Repository::open(&location).await?;
-            let incidents = account.catalog().await?.incidents().await?;
-            options
-                .forget
-                .take_if(|names| !incidents.iter().any(|one| names.matches(&one.stream)));
+            if let Some(names) = &options.forget
+                && !account.catalog().await?.can_forget(names).await?
+            {
+                options.forget = None;
+            }
             account.prune(&options).await
         };
         match pruning.await.map_err(Failure::from) {

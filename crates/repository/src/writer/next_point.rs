@@ -7,6 +7,7 @@ use time::{Duration, OffsetDateTime};
 
 use super::owner::Ownership;
 use super::state::State;
+use crate::hold::{Hold, keep_largest};
 use crate::incident::{Incident, IncidentKind};
 use crate::point::{ClockStep, Point, Unconfirmed, now};
 use lifeboat_archive::model::{Identity, NameFilter};
@@ -46,6 +47,7 @@ pub(super) fn next_point(
         unexplained: changes.record.unexplained.clone(),
         incidents: previous
             .map_or_else(Vec::new, |previous| state.pruned.later_incidents(previous)),
+        holds: Vec::new(),
         streams: BTreeMap::new(),
         versions: BTreeMap::new(),
         reserved: BTreeMap::new(),
@@ -67,6 +69,7 @@ pub(super) fn next_point(
     if let Some(previous) = previous {
         follow_clock(&mut point, previous, state.pruned.first);
         carry_over(&mut point, (state, previous), changes);
+        add_holds(&mut point, state, previous, changes);
         point.reserved.clone_from(&previous.reserved);
         point.reserved.retain(|stream, _| {
             let record = changes.record.streams.get(stream);
@@ -259,6 +262,21 @@ fn carry_over(point: &mut Point, (state, previous): (&State, &Point), changes: &
                 }),
         );
     }
+}
+
+fn add_holds(point: &mut Point, state: &State, previous: &Point, changes: &Changes) {
+    point.holds = state.pruned.later_holds(previous);
+    for (stream, change) in &changes.streams {
+        if change.loss.undecided_messages > 0 {
+            point.holds.push(Hold {
+                stream: stream.clone(),
+                point_before: previous.number,
+                noticed_at: point.ended_at,
+                messages: change.loss.undecided_messages,
+            });
+        }
+    }
+    keep_largest(&mut point.holds);
 }
 
 /// Whether a point without changed streams says anything new.
