@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::builder::PossibleValuesParser;
 use clap::{ArgGroup, Args};
 
-use super::shared::dismissal;
+use super::shared::{dismissal, pattern};
 use super::{Connect, EXIT_CODES, Names, Output};
 
 #[derive(Debug, Args)]
@@ -43,6 +43,20 @@ pub(crate) struct Audit {
     /// up to that time, so later losses are still reported.
     #[arg(long, value_name = "PATTERN", requires = "sources", value_parser = dismissal)]
     pub dismiss: Vec<glob::Pattern>,
+    /// Record that what these streams lack now was deleted on purpose; can be repeated
+    ///
+    /// This closes their incidents in each --repo, and writes .lifeboat-confirmed.json to each --backups. Later audits and
+    /// triages need no option, and still report later losses.
+    #[arg(long, value_name = "PATTERN", requires = "sources", value_parser = pattern)]
+    pub confirm: Vec<glob::Pattern>,
+    /// Do not report the messages and consumers that clients delete from these streams; can be repeated
+    ///
+    /// A stream that is gone, wiped or rolled back is still reported.
+    #[arg(long, value_name = "PATTERN", value_parser = pattern, requires = "sources")]
+    pub allow_deletions: Vec<glob::Pattern>,
+    /// Print every line, even if nothing is wrong
+    #[arg(long)]
+    pub verbose: bool,
     /// Maximum number of operations that a replica may be behind its leader
     #[arg(long, value_name = "OPERATIONS", default_value_t = 0)]
     pub max_lag: u64,

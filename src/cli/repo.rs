@@ -181,7 +181,7 @@ pub(crate) struct ToRepo {
 }
 
 /// The point that a restore uses.
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Repository")]
 pub(crate) struct FromRepo {
     /// Use a point of this repository: a directory, or s3://, gs:// or az:// with a bucket and a prefix

@@ -71,6 +71,14 @@ pub(crate) struct Triage {
     /// shop/ORDERS@TIME ignores only the backups of the stream up to that time, so later losses are still reported.
     #[arg(long, value_name = "PATTERN", value_parser = dismissal)]
     pub dismiss: Vec<glob::Pattern>,
+    /// Do not report the messages and consumers that clients delete from these streams; can be repeated
+    ///
+    /// A stream that is gone, wiped or rolled back is still reported.
+    #[arg(long, value_name = "PATTERN", value_parser = pattern)]
+    pub allow_deletions: Vec<glob::Pattern>,
+    /// Print every line, even if nothing is wrong
+    #[arg(long)]
+    pub verbose: bool,
     /// Answer within this time, from 10s to 1h; what was not read by then is listed as not checked, and can cause exit code 11
     #[arg(long, value_name = "TIME", default_value = "15s", value_parser = triage_limit)]
     pub time_limit: Duration,

@@ -1,7 +1,7 @@
 //! Reads the backups and repositories that audits and triages compare with the streams.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use lifeboat_repository::{
@@ -13,9 +13,10 @@ use super::offline::run_with_progress;
 use super::repo_source::open_system;
 use lifeboat_archive::files::{is_repository, is_system_repository};
 use lifeboat_archive::model::{Identity, NameFilter, Origin};
+use lifeboat_archive::offline::OfflineError;
 use lifeboat_engine::audit::{
-    Absence, AbsenceKind, Backup, BackupContent, Kind, RejectedBackup, SavedAccount, Severity,
-    SystemBackups, find_backups_of,
+    Absence, AbsenceKind, Backup, BackupContent, Confirmation, ConfirmationFile, Kind,
+    RejectedBackup, SavedAccount, Severity, SystemBackups, find_backups_of,
 };
 use lifeboat_engine::backup::for_each_account;
 
@@ -36,13 +37,25 @@ pub(super) struct Sources {
     no_progress: bool,
 }
 
+pub(super) fn is_any_repository(path: &Path) -> bool {
+    is_repository(path) || is_system_repository(path)
+}
+
+fn read_confirmations(directories: &[PathBuf]) -> Result<Vec<Confirmation>, OfflineError> {
+    let mut confirmations = Vec::new();
+    for directory in directories {
+        confirmations.extend(ConfirmationFile::read(directory)?.confirmed);
+    }
+    Ok(confirmations)
+}
+
 impl Sources {
     /// Returns nothing if there are none.
     pub(super) fn new(backups: &[PathBuf], repo: &[String], no_progress: bool) -> Option<Self> {
         let (repositories, directories): (Vec<_>, Vec<_>) = backups
             .iter()
             .cloned()
-            .partition(|path| is_repository(path) || is_system_repository(path));
+            .partition(|path| is_any_repository(path));
         let repositories = repositories
             .iter()
             .map(|path| path.display().to_string())
@@ -62,9 +75,13 @@ impl Sources {
     ) -> Result<SavedAccount, Failure> {
         let (selected, account, mut saved) =
             (names.clone(), origin.clone(), SavedAccount::default());
-        let find =
-            move |on_read| find_backups_of(&account, &self.directories, &selected, Some(&on_read));
-        saved.found = run_with_progress("reading backups", self.no_progress, find).await?;
+        let find = move |on_read| {
+            let found = find_backups_of(&account, &self.directories, &selected, Some(&on_read))?;
+            read_confirmations(&self.directories).map(|confirmations| (found, confirmations))
+        };
+        let (found, confirmations) =
+            run_with_progress("reading backups", self.no_progress, find).await?;
+        saved.found = found;
         for location in &self.repositories {
             Box::pin(add_repository(
                 &mut saved,
@@ -74,6 +91,7 @@ impl Sources {
             ))
             .await?;
         }
+        saved.found.apply_confirmations(&origin, &confirmations);
         Ok(saved)
     }
 
@@ -86,17 +104,24 @@ impl Sources {
     ) -> Result<SystemBackups, Failure> {
         let (system, began) = (origin.clone(), tokio::time::Instant::now());
         let share = within.map(|time| time / 5 * 4);
-        let find = move |on_read| SystemBackups::find(&system, &self.directories, share, on_read);
+        let find = move |on_read| {
+            let mut backups = SystemBackups::find(&system, &self.directories, share, on_read)?;
+            // A damaged file must not stop a triage.
+            let confirmations = read_confirmations(&self.directories)
+                .map_err(|error| backups.ignored.push(error.to_string()));
+            Ok::<_, OfflineError>((backups, confirmations.unwrap_or_default()))
+        };
         let finding = run_with_progress("reading backups", self.no_progress, find);
         // A network file system can block a read forever.
-        let mut backups = tokio::time::timeout(within.unwrap_or(Duration::MAX), finding)
-            .await
-            .unwrap_or_else(|_| {
-                let mut none = SystemBackups::default();
-                none.ignored
-                    .push(format!("the directory of --backups: {LATE}"));
-                Ok(none)
-            })?;
+        let (mut backups, confirmations) =
+            tokio::time::timeout(within.unwrap_or(Duration::MAX), finding)
+                .await
+                .unwrap_or_else(|_| {
+                    let mut none = SystemBackups::default();
+                    none.ignored
+                        .push(format!("the directory of --backups: {LATE}"));
+                    Ok((none, Vec::new()))
+                })?;
         for location in &self.repositories {
             let adding = Box::pin(add_accounts(&mut backups, (location, use_of), &origin));
             let reason = match within {
@@ -109,6 +134,11 @@ impl Sources {
             backups
                 .ignored
                 .extend(reason.map(|reason| format!("repository {location}: {reason}")));
+        }
+        let mut account = origin;
+        for (id, saved) in &mut backups.accounts {
+            account.account = Some(id.clone());
+            saved.found.apply_confirmations(&account, &confirmations);
         }
         Ok(backups)
     }
@@ -203,13 +233,13 @@ async fn add_repository(
         }
         point => point?,
     };
-    saved.newest_points.insert(location.into(), point.number);
-    (saved.encrypted).extend(repository.is_encrypted().then(|| location.into()));
     let identity = point.origin.compare(account);
     if point.owner().compare(account) == Identity::Another {
         saved.found.other_accounts.insert(point.owner().to_string());
         return Ok(());
     }
+    saved.newest_points.insert(location.into(), point.number);
+    (saved.encrypted).extend(repository.is_encrypted().then(|| location.into()));
     let mut incidents = catalog.incidents().await?;
     incidents.retain(|one| names.matches(&one.stream));
     let add =

@@ -7,7 +7,7 @@ use super::saved::{Incidents, Sources};
 use super::{Failure, Outcome};
 use crate::cli::Triage;
 use crate::exit::Exit;
-use crate::report::triage_text;
+use crate::report::{brief_triage_text, triage_text};
 use crate::ui;
 use lifeboat_engine::jetstream::option_words;
 use lifeboat_engine::triage::{TriageOptions, Verdict, triage};
@@ -40,6 +40,7 @@ pub(super) async fn run(arguments: Triage) -> Outcome {
         let reading = sources.read_system(system.origin(), Incidents::AreBackups, Some(limit / 3));
         let backups = options.backups.insert(reading.await?);
         backups.dismiss(&system, &arguments.dismiss);
+        backups.allow_deletions(&system, &arguments.allow_deletions);
     }
     (options.logins, options.system_words) = (logins, arguments.connect.words());
     let directories = arguments
@@ -54,10 +55,21 @@ pub(super) async fn run(arguments: Triage) -> Outcome {
     if limit > USUAL_LIMIT {
         options.triage_words = option_words("--time-limit", &format!("{}s", limit.as_secs()));
     }
+    for pattern in &arguments.allow_deletions {
+        options
+            .triage_words
+            .extend(option_words("--allow-deletions", pattern.as_str()));
+    }
     (options.lost, options.dismissed) = (arguments.lost, arguments.dismiss);
     options.within = limit.saturating_sub(began.elapsed() + RESERVE);
     let result = triage(&system, &options).await?;
-    print_result(arguments.json, || &result, || triage_text(&result))?;
+    let is_brief = result.verdict == Verdict::Healthy && !arguments.verbose;
+    let text = if is_brief {
+        brief_triage_text
+    } else {
+        triage_text
+    };
+    print_result(arguments.json, || &result, || text(&result))?;
     Ok(match result.verdict {
         Verdict::Healthy => Exit::Done,
         Verdict::NeedsAction => Exit::Failed,

@@ -173,10 +173,30 @@ impl<'a> AuditReport<'a> {
         let mut lines: Vec<String> = self.rows.iter().map(finding_line).collect();
         lines.extend(self.unchecked().iter().map(unchecked_line));
         lines.extend(self.system.into_iter().flat_map(quorum_lines));
+        lines.push(self.summary());
+        lines.join("\n")
+    }
+
+    /// Formats an audit that has passed. Only warnings and critical findings are never left out.
+    pub(crate) fn brief_text(&self) -> String {
+        let (notes, alarms): (Vec<_>, Vec<_>) = self
+            .rows
+            .iter()
+            .partition(|row| row.severity == Severity::Note);
+        let mut details: Vec<_> = notes.into_iter().map(finding_line).collect();
+
+        details.extend(self.system.into_iter().flat_map(quorum_lines));
+        let mut lines: Vec<_> = alarms.into_iter().map(finding_line).collect();
+        lines.extend(abridge(&self.unchecked(), details));
+        lines.push(self.summary());
+        lines.join("\n")
+    }
+
+    fn summary(&self) -> String {
         let accounts = self
             .system
             .map(|system| count(system.accounts.len() as u64, "account") + ", ");
-        lines.push(format!(
+        format!(
             "{} critical, {}, {}; {}{}, {}",
             self.count(Severity::Critical),
             count(self.count(Severity::Warning), "warning"),
@@ -184,8 +204,7 @@ impl<'a> AuditReport<'a> {
             accounts.unwrap_or_default(),
             count(self.streams().count() as u64, "stream"),
             count(self.consumers(), "consumer")
-        ));
-        lines.join("\n")
+        )
     }
 
     pub(crate) fn json(&self) -> Value {
@@ -216,6 +235,23 @@ impl<'a> AuditReport<'a> {
         }
         json
     }
+}
+
+/// Shortens the details of a healthy result, because a daily page of them teaches users to skip the output.
+pub(super) fn abridge(unchecked: &[Unchecked], notes: Vec<String>) -> Vec<String> {
+    const MAX_LINES: usize = 3;
+    let (routine, unusual): (Vec<_>, Vec<_>) =
+        unchecked.iter().partition(|check| check.is_routine());
+    let mut lines: Vec<_> = unusual.into_iter().map(unchecked_line).collect();
+    lines.extend(notes);
+    lines.extend(routine.into_iter().map(unchecked_line));
+    if lines.len() > MAX_LINES {
+        let hidden = lines.split_off(MAX_LINES - 1).len();
+        lines.push(format!(
+            "--verbose prints {hidden} more lines, with all that was not checked"
+        ));
+    }
+    lines
 }
 
 pub(super) fn unchecked_line(unchecked: &Unchecked) -> String {

@@ -79,7 +79,7 @@ pub(crate) use system::{
     system_round_json, system_round_text, system_verification_json, system_verification_text,
 };
 pub use text::summary;
-pub(crate) use triage::triage_text;
+pub(crate) use triage::{brief_triage_text, triage_text};
 pub(crate) use writer_status::{Target, WriterStatus};
 
 use lifeboat_drill::summary::{align_right, text_table};

@@ -1,6 +1,6 @@
 //! Formats a triage: what has happened, what is at stake, and what to do.
 
-use super::audit::{meta_group_line, unchecked_line};
+use super::audit::{abridge, meta_group_line, unchecked_line};
 use lifeboat_engine::triage::{Case, Condition, Step, StreamTriage, Triage};
 
 /// The most lines for the streams of one case. The last line then has all further streams.
@@ -17,6 +17,13 @@ pub(crate) fn triage_text(triage: &Triage) -> String {
     let sections = [head_lines(triage), streams, step_lines(&triage.steps)];
     let sections = sections.iter().filter(|lines| !lines.is_empty());
     Vec::from_iter(sections.map(|lines| lines.join("\n"))).join("\n\n")
+}
+
+/// Formats a triage that has found nothing to do.
+pub(crate) fn brief_triage_text(triage: &Triage) -> String {
+    let mut lines = vec![triage.summary.clone()];
+    lines.extend(abridge(&triage.unchecked, Vec::new()));
+    lines.join("\n")
 }
 
 fn head_lines(triage: &Triage) -> Vec<String> {

@@ -62,12 +62,13 @@ async fn the_point_before_is_kept_and_has_to_be_chosen(#[case] disaster: Disaste
         1
     );
 
-    for line in [
-        "restore account",
-        "restore stream S",
-        "restore test",
-        "repo export out",
-    ] {
+    assert!(
+        context
+            .run("restore test", 0)
+            .stdout
+            .contains("15 messages")
+    );
+    for line in ["restore account", "restore stream S", "repo export out"] {
         let refused = context.run(line, 15);
         assert!(
             refused.stderr.contains("point 2 has it with 10 messages"),
@@ -351,7 +352,7 @@ async fn new_values_of_one_key_hide_no_purge_of_the_others() {
         context
             .run("audit", 10)
             .stdout
-            .contains("has lost 9 messages")
+            .contains("lacks 10 messages")
     );
     assert_eq!(context.add_point()["incidents"][0]["kind"], "emptied");
     context.run("backup stream S --full", 0);

@@ -1,5 +1,6 @@
 //! `audit`: reports what an account would lose if a node failed.
 
+use super::confirm::{AuditedAccount, suggest_confirmation};
 use super::result::{finish, rules_of};
 use crate::cli::Audit;
 use crate::command::output::start_output;
@@ -10,7 +11,9 @@ use crate::exit::Exit;
 use crate::report::{AuditReport, AuditView};
 use crate::ui::TransferProgress;
 use lifeboat_archive::model::NameFilter;
-use lifeboat_engine::audit::{check, check_room, check_system, observe};
+use lifeboat_engine::audit::{
+    Absence, Facts, SavedAccount, check, check_room, check_system, observe,
+};
 use lifeboat_engine::backup::Progress as _;
 use lifeboat_engine::jetstream::{ConnectSettings, Connection};
 
@@ -53,19 +56,19 @@ pub(super) async fn run(
     if let Some(Err(error)) = system {
         facts.check_unanswered(format!("replica states of each server: {error}"));
     }
-    let mut absences = match backups {
-        Some(mut saved) => {
-            facts.skip_storage_limits();
-            saved.dismiss(None, &options.dismiss);
-            saved.compare(&connection, &mut facts).await
-        }
+    let absences = match backups {
+        Some(saved) => Box::pin(compare(saved, &connection, &mut facts, options)).await?,
         None => {
             facts.skip_check("backups; use --backups to check them");
             Vec::new()
         }
     };
-    absences.retain(|one| !one.is_dismissed(None, &options.dismiss));
-    if facts.streams.is_empty() && absences.is_empty() && names.has_patterns() {
+
+    if facts.streams.is_empty()
+        && absences.is_empty()
+        && names.has_patterns()
+        && options.confirm.is_empty()
+    {
         let all = connection.stream_names().await.unwrap_or_default();
         return Err(Failure::new(Exit::Usage, names.no_match_message(&all)));
     }
@@ -78,4 +81,30 @@ pub(super) async fn run(
     };
     let report = AuditReport::new(&view, &absences).with_system(&of_system);
     finish(&report, options, metrics)
+}
+
+/// Returns what the account lacks of its backups, apart from what the user accepts.
+async fn compare(
+    mut saved: SavedAccount,
+    connection: &Connection,
+    facts: &mut Facts,
+    options: &Audit,
+) -> Result<Vec<Absence>, Failure> {
+    saved.dismiss(None, &options.dismiss);
+    saved.found.allow_deletions(None, &options.allow_deletions);
+    let mut absences = saved.compare(connection, facts).await;
+    facts.skip_storage_limits();
+    if !options.confirm.is_empty() {
+        let account = AuditedAccount {
+            name: None,
+            origin: connection.account_origin().await?,
+            saved: &saved,
+        };
+        account.confirm(&mut absences, options).await?;
+    }
+    absences.retain(|absence| !absence.is_dismissed(None, &options.dismiss));
+    if !absences.is_empty() {
+        suggest_confirmation(options);
+    }
+    Ok(absences)
 }

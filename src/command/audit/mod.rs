@@ -1,6 +1,7 @@
 //! `audit`: of one account, or of all accounts through the system account.
 
 mod account;
+mod confirm;
 mod result;
 mod system;
 

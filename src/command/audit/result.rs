@@ -21,13 +21,21 @@ pub(super) fn rules_of(options: &Audit) -> Rules {
 }
 
 pub(super) fn finish(report: &AuditReport<'_>, options: &Audit, metrics: MetricsFile) -> Outcome {
+    let exit = exit_code(report, &options.fail_on);
+    let is_brief = exit == Exit::Done && !options.verbose;
     print_result(
         options.output.json,
         || AUDIT.add_to(report.json()),
-        || report.text(),
+        || {
+            if is_brief {
+                report.brief_text()
+            } else {
+                report.text()
+            }
+        },
     )?;
     metrics.write(|| report.metrics())?;
-    Ok(exit_code(report, &options.fail_on))
+    Ok(exit)
 }
 
 /// Findings take precedence over checks that got no response.

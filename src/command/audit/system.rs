@@ -2,6 +2,7 @@
 
 use futures_util::future::OptionFuture;
 
+use super::confirm::{AuditedAccount, suggest_confirmation};
 use super::result::{finish, rules_of};
 use crate::cli::Audit;
 use crate::command::report_files::MetricsFile;
@@ -29,6 +30,7 @@ pub(super) async fn run(
     .transpose()?;
     if let Some(backups) = &mut backups {
         backups.dismiss(&system, &options.dismiss);
+        backups.allow_deletions(&system, &options.allow_deletions);
     }
     let mut audit = audit_system(&system, &filter, backups.as_ref()).await?;
     if filter.streams.has_patterns()
@@ -43,9 +45,29 @@ pub(super) async fn run(
         ));
     }
     for (name, account) in &mut audit.accounts {
+        if let Some(saved) = backups
+            .as_ref()
+            .and_then(|backups| backups.accounts.get(&account.id))
+        {
+            let mut origin = system.origin();
+            origin.account = Some(account.id.clone());
+            let audited = AuditedAccount {
+                name: Some(name),
+                origin,
+                saved,
+            };
+            Box::pin(audited.confirm(&mut account.absences, options)).await?;
+        }
         account
             .absences
             .retain(|one| !one.is_dismissed(Some(name), &options.dismiss));
+    }
+    if audit
+        .accounts
+        .values()
+        .any(|account| !account.absences.is_empty())
+    {
+        suggest_confirmation(options);
     }
     let rules = &rules_of(options);
     let facts = || {

@@ -4,11 +4,12 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use lifeboat_harness::{Cache, Runtime, ServerBinary, ServerConfig, ServerRequest, ServerSource};
+use lifeboat_repository::Moment;
 use semver::Version;
 
 use super::stream::overrides;
 use crate::artifacts::RunDirectory;
-use crate::cli::{RestoreTest as Options, RestoreTestArgs, ServerArgs};
+use crate::cli::{FromRepo, RestoreTest as Options, RestoreTestArgs, ServerArgs};
 use crate::command::drill::scenarios::find_server;
 use crate::command::interrupt::supervise;
 use crate::command::output::print_result;
@@ -86,12 +87,30 @@ pub(crate) async fn run(options: Options) -> Outcome {
     }
 }
 
+async fn open_source(
+    directory: Option<&Path>,
+    from: &FromRepo,
+    names: &NameFilter,
+) -> Result<Source, Failure> {
+    match Box::pin(Source::of_account(directory, from, names)).await {
+        Err(failure) if failure.is_of_system() => {
+            Box::pin(Source::of_system(None, from, &names.clone().into())).await
+        }
+        source => source,
+    }
+}
+
 async fn test_backup(options: &Options) -> Result<RestoreTest, Failure> {
     let names = NameFilter::from(&options.names);
-    let source = match Source::of_account(options.backup.as_deref(), &options.source, &names).await
-    {
-        Err(failure) if failure.is_of_system() => {
-            Source::of_system(None, &options.source, &names.clone().into()).await?
+    let directory = options.backup.as_deref();
+    let source = match open_source(directory, &options.source, &names).await {
+        // A restore needs the user's choice after an incident, but a test changes nothing.
+        Err(failure) if failure.exit == Exit::Refused && options.source.at.is_none() => {
+            let last_good = FromRepo {
+                at: Some(Moment::LastGood),
+                ..options.source.clone()
+            };
+            open_source(directory, &last_good, &names).await?
         }
         source => source?,
     };
