@@ -411,3 +411,21 @@ cases! {
     point_has_the_limits_that_were_set_during_its_round,
     restore_fails_if_a_message_vanishes_before_the_comparison,
 }
+
+cases! {
+    deletions:
+    #[ignore = "slow"]
+    deletion_is_confirmed_once,
+    confirmation_hides_no_larger_loss_and_no_other_account,
+    first_format_of_confirmations_opens,
+    allowed_deletions_hide_no_wipe,
+    prune_keeps_the_point_before_an_undecided_removal,
+    directory_after_a_point_hides_no_wipe,
+    devices_that_disconnect_lose_nothing,
+}
+
+#[test]
+#[ignore = "slow"]
+fn ordinary_week_on_three_nodes_raises_no_alarm() {
+    run_python("months.run --seed 4 --cases 1 --days 7");
+}

@@ -1,0 +1,102 @@
+"""What operators and applications do to a healthy system. None of it loses data."""
+
+from __future__ import annotations
+
+import asyncio
+
+from lifeboat_tests.months.shop import SECOND, Shop, in_seconds
+from lifeboat_tests.systems.plain import until
+
+#: The field of each stream that is edited, and its two values.
+LIMITS = {
+    "TICKS": ("max_age", {2 * SECOND, 60 * SECOND}),
+    "RING": ("max_msgs", {20, 40}),
+    "SIZED": ("max_bytes", {5000, 8000}),
+    "KV_config": ("max_msgs_per_subject", {2, 5}),
+}
+
+
+async def update(shop: Shop, stream: str, **changes: object) -> None:
+    config = (await shop.client.api(f"STREAM.INFO.{stream}"))["config"]
+    await shop.client.api(f"STREAM.UPDATE.{stream}", config | changes)
+
+
+async def edit_limits(shop: Shop) -> None:
+    # These expire during the edit, on each replica by its own timer.
+    for _ in range(50):
+        await shop.client.client.publish("TICKS.now", b"tick")
+        await asyncio.sleep(0.01)
+    await asyncio.sleep(1.7)
+    for stream, (field, values) in LIMITS.items():
+        config = (await shop.client.api(f"STREAM.INFO.{stream}"))["config"]
+        await update(shop, stream, **{field: min(values - {config[field]})})
+
+
+async def compact(shop: Shop) -> None:
+    async def probe() -> None:
+        for name in ("carts", "config"):
+            bucket = await shop.client.client.jetstream().key_value(name)
+            await bucket.purge_deletes(olderthan=shop.random.choice([-1, 5]))
+
+    await until(probe)
+
+
+async def exchange_consumers(shop: Shop) -> None:
+    """The deletion of a consumer without `inactive_threshold` needs a confirmation."""
+    for stream in ("ORDERS", "MAILS"):
+        if not await shop.client.api(f"CONSUMER.DELETE.{stream}.guest"):
+            await shop.add_consumer(stream, "guest", inactive_threshold=3600 * SECOND)
+            await shop.consume(stream, "guest")
+    await shop.add_consumer("RING", f"reader{next(shop.numbers)}")
+
+
+async def pause_consumer(shop: Shop) -> None:
+    if shop.site.has_version("2.11.11"):
+        await shop.client.api(
+            "CONSUMER.PAUSE.JOBS.worker", {"pause_until": in_seconds(6)}
+        )
+
+
+async def reset_consumers(shop: Shop) -> None:
+    if shop.site.has_version("2.14.6"):
+        floor = (await shop.client.api("CONSUMER.INFO.ORDERS.billing"))["ack_floor"]
+        await shop.client.api(
+            "CONSUMER.RESET.ORDERS.billing", {"seq": floor["stream_seq"] // 2 + 2}
+        )
+        # The reset of a worker with few deliveries looks like a purge of its queue.
+        worker = await shop.client.api("CONSUMER.INFO.JOBS.worker")
+        if worker["delivered"]["consumer_seq"] > 80:
+            await shop.client.api("CONSUMER.RESET.JOBS.worker")
+
+
+async def scale(shop: Shop) -> None:
+    stream = shop.random.choice(shop.streams)
+    for replicas in (1, 3):
+        await update(shop, stream, num_replicas=replicas)
+        await shop.site.settle()
+        await asyncio.sleep(2)
+
+
+async def elect(shop: Shop) -> None:
+    for stream in ["TICKS", *shop.random.sample(shop.streams, 3)]:
+        await shop.client.api(f"STREAM.LEADER.STEPDOWN.{stream}")
+    await shop.client.api("CONSUMER.LEADER.STEPDOWN.JOBS.worker")
+
+
+async def restart(shop: Shop) -> None:
+    await shop.site.restart(shop.random.choice(shop.site.nodes))
+
+
+async def upgrade(shop: Shop) -> None:
+    await shop.site.upgrade()
+    await shop.deploy()
+
+
+#: One for each day.
+MONTH = [
+    *[edit_limits, elect] * 6,
+    *[compact, exchange_consumers] * 4,
+    *[pause_consumer, reset_consumers, restart] * 2,
+    *[scale] * 3,
+    upgrade,
+]

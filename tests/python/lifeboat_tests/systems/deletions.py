@@ -1,0 +1,172 @@
+"""Deletions that are intended, or that may be: none raises an alarm twice."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+from lifeboat_tests.months import devices
+from lifeboat_tests.server import reserve_port
+from lifeboat_tests.systems.fixtures import fill, follow_triage
+from lifeboat_tests.systems.plain import until
+from lifeboat_tests.systems.servers import Servers
+
+PLACES = "--backups b --repo r"
+ACCOUNT_AUDIT = f"audit --context shop {PLACES}/accounts/shop"
+SYSTEM_AUDIT = f"audit --sys-context sys {PLACES}"
+TRIAGE = f"triage --sys-context sys --context shop --time-limit 2m {PLACES}"
+
+
+async def save(servers: Servers, *targets: str) -> None:
+    for target in targets:
+        await servers.expect(0, f"backup system {target} {servers.logins()}")
+
+
+async def find_losses(servers: Servers, audit: str) -> set[str]:
+    findings = (await servers.run(f"lifeboat {audit} --json")).json["findings"]
+    return {row["stream"] for row in findings if row["kind"].endswith("-gone")}
+
+
+async def expect_quiet(servers: Servers, options: str = "") -> None:
+    for audit in (ACCOUNT_AUDIT, SYSTEM_AUDIT):
+        assert not await find_losses(servers, f"{audit} {options}")
+    result = await servers.expect(0, f"{TRIAGE} {options}")
+    assert len(result.stdout.splitlines()) <= 4, result.stdout
+
+
+async def deletion_is_confirmed_once(path: Path) -> None:
+    async with Servers(path, accounts=("shop",)) as servers:
+        await fill(servers, has_copies=False)
+        shop = await servers.login("shop")
+        for stream in ("OLD", "LOG"):
+            await shop.create(stream)
+            await shop.publish(stream, 10)
+        await save(servers, "b/1", "--repo r")
+        await shop.api("STREAM.DELETE.OLD")
+        await shop.api("STREAM.PURGE.LOG")
+        await shop.api("CONSUMER.DELETE.ORDERS.worker")
+        await servers.expect(
+            10, f"{ACCOUNT_AUDIT} --confirm OLD", "after the next point"
+        )
+        await save(servers, "--repo r")
+        await servers.expect(0, "restore test --repo r", "3 streams, 40 messages")
+
+        assert await find_losses(servers, f"{ACCOUNT_AUDIT} --confirm OLD") == {
+            "LOG",
+            "ORDERS",
+        }
+        await servers.expect(0, f"{SYSTEM_AUDIT} --confirm 'shop/*'", "closed incident")
+        await expect_quiet(servers)
+        await servers.expect(0, "repo export out --repo r")
+
+        await shop.publish("LOG", 10)
+        await save(servers, "b/2")
+        await expect_quiet(servers)
+        await shop.api("STREAM.PURGE.LOG")
+        assert await find_losses(servers, ACCOUNT_AUDIT) == {"LOG"}
+
+
+async def confirmation_hides_no_larger_loss_and_no_other_account(path: Path) -> None:
+    async with Servers(path, accounts=("shop", "billing")) as servers:
+        before = await fill(servers, has_copies=False)
+        await save(servers, "b")
+        shop, billing = await servers.login("shop"), await servers.login("billing")
+        for client in (shop, billing):
+            await client.api("STREAM.PURGE.ORDERS", {"keep": 18})
+        await servers.expect(0, "audit --context shop --backups b --confirm ORDERS")
+        await servers.expect(0, "verify b")
+        assert not await find_losses(servers, "audit --context shop --backups b")
+        assert await find_losses(servers, "audit --context billing --backups b")
+        await shop.api("STREAM.PURGE.ORDERS")
+        await follow_triage(servers, "--backups b --dismiss billing/ORDERS")
+        assert await shop.read("ORDERS") == before["shop", "ORDERS"]
+
+
+async def first_format_of_confirmations_opens(path: Path) -> None:
+    entry = {
+        "origin": {"account": "shop"},
+        "stream": "ORDERS",
+        "consumer": "worker",
+        "extent": "whole",
+        "until": "2200-01-01T00:00:00Z",
+    }
+    async with Servers(path, accounts=("shop",)) as servers:
+        await fill(servers, has_copies=False)
+        await save(servers, "b/1")
+        await (await servers.login("shop")).api("CONSUMER.DELETE.ORDERS.worker")
+        audit, name = "audit --context shop --backups b", "b/.lifeboat-confirmed.json"
+        servers.write(name, json.dumps({"version": 1, "confirmed": [entry]}))
+        assert not await find_losses(servers, audit)
+        servers.write(name, "{")
+        await servers.expect(2, audit, name, "delete it")
+        await servers.expect(11, "triage --sys-context sys --backups b", name)
+
+
+async def allowed_deletions_hide_no_wipe(path: Path) -> None:
+    allowed = "--allow-deletions ORDERS"
+    async with Servers(path, accounts=("shop",)) as servers:
+        await fill(servers, has_copies=False)
+        await save(servers, "b/1", "--repo r")
+        shop = await servers.login("shop")
+        await shop.api("STREAM.MSG.DELETE.ORDERS", {"seq": 5})
+        await shop.api("CONSUMER.DELETE.ORDERS.worker")
+        assert await find_losses(servers, ACCOUNT_AUDIT)
+        await expect_quiet(servers, allowed)
+        await shop.api("STREAM.DELETE.ORDERS")
+        await shop.create("ORDERS")
+        assert await find_losses(servers, f"{ACCOUNT_AUDIT} {allowed}")
+
+
+async def prune_keeps_the_point_before_an_undecided_removal(path: Path) -> None:
+    async with Servers(path, accounts=("shop",)) as servers:
+        await fill(servers, has_copies=False)
+        shop = await servers.login("shop")
+        point = "backup account --repo r --context shop"
+        await servers.expect(0, point)
+        config = (await shop.api("STREAM.INFO.ORDERS"))["config"]
+        await shop.api("STREAM.UPDATE.ORDERS", config | {"max_msgs": 1000})
+        await shop.api("STREAM.PURGE.ORDERS")
+        await servers.expect(
+            0, "audit --repo r --context shop --verbose", "an edit of the limits"
+        )
+        for number in (2, 3):
+            await shop.publish("ORDERS", 1)
+            await servers.expect(0, point)
+            await servers.expect(
+                0,
+                f"repo prune --repo r --keep-from {number}",
+                "point 1 (20 messages of ORDERS)",
+            )
+        await servers.expect(0, "repo export out --repo r --at 1", "20 messages")
+        await servers.expect(0, "repo prune --repo r --keep-from 3 --forget ORDERS")
+        await servers.expect(2, "repo export again --repo r --at 1")
+
+
+async def directory_after_a_point_hides_no_wipe(path: Path) -> None:
+    async with Servers(path, accounts=("shop",)) as servers:
+        await fill(servers, has_copies=False)
+        await save(servers, "--repo r")
+        shop = await servers.login("shop")
+        await shop.api("STREAM.DELETE.ORDERS")
+        await shop.create("ORDERS")
+        await shop.publish("ORDERS", 30)
+        await save(servers, "b/1")
+        await servers.expect(10, ACCOUNT_AUDIT, "lost 20 messages")
+        await servers.expect(11, TRIAGE, "two histories")
+
+
+async def devices_that_disconnect_lose_nothing(path: Path) -> None:
+    async def has_no_session() -> None:
+        assert not (await shop.api("STREAM.INFO.$MQTT_sess"))["state"]["messages"]
+
+    async with Servers(path, accounts=("shop",)) as servers:
+        port = reserve_port(servers)
+        servers.extra_config = {"mqtt": {"listen": f"127.0.0.1:{port}"}}
+        await servers.start()
+        shop = await servers.login("shop")
+        device = await until(lambda: devices.connect(port, "lamp"))
+        await save(servers, "b/1", "--repo r")
+        devices.disconnect(device)
+        await until(has_no_session)
+        await save(servers, "--repo r")
+        await expect_quiet(servers)
