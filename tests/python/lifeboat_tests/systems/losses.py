@@ -42,7 +42,7 @@ HARMS = {
     "feed": "skip",
     "OBJ_": "no-chunks",
     "keys": "purge no-consumer new",
-    "queue": "purge no-consumer new new-worker",
+    "queue": "purge no-consumer new",
     "interest": "purge new new-worker",
 }
 
