@@ -422,6 +422,8 @@ cases! {
     prune_keeps_the_point_before_an_undecided_removal,
     directory_after_a_point_hides_no_wipe,
     devices_that_disconnect_lose_nothing,
+    chunks_count_for_the_loss_of_objects,
+    new_worker_of_a_work_queue_raises_no_alarm,
 }
 
 #[test]

@@ -56,7 +56,7 @@ pub(crate) struct Audit {
     pub allow_deletions: Vec<glob::Pattern>,
     /// Print every line, even if nothing is wrong
     #[arg(long)]
-    pub verbose: bool,
+    pub details: bool,
     /// Maximum number of operations that a replica may be behind its leader
     #[arg(long, value_name = "OPERATIONS", default_value_t = 0)]
     pub max_lag: u64,

@@ -78,7 +78,7 @@ pub(crate) struct Triage {
     pub allow_deletions: Vec<glob::Pattern>,
     /// Print every line, even if nothing is wrong
     #[arg(long)]
-    pub verbose: bool,
+    pub details: bool,
     /// Answer within this time, from 10s to 1h; what was not read by then is listed as not checked, and can cause exit code 11
     #[arg(long, value_name = "TIME", default_value = "15s", value_parser = triage_limit)]
     pub time_limit: Duration,

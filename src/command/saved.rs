@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use lifeboat_repository::{
-    Incident, IncidentKind, Moment, Repository, RepositoryError, StreamAtPoint,
+    Hold, Incident, IncidentKind, Moment, Repository, RepositoryError, StreamAtPoint,
 };
 
 use super::Failure;
@@ -240,6 +240,9 @@ async fn add_repository(
     }
     saved.newest_points.insert(location.into(), point.number);
     (saved.encrypted).extend(repository.is_encrypted().then(|| location.into()));
+    saved
+        .holds
+        .extend(describe_holds(&catalog.largest_holds(&point), location));
     let mut incidents = catalog.incidents().await?;
     incidents.retain(|one| names.matches(&one.stream));
     let add =
@@ -306,6 +309,11 @@ fn is_needed() -> impl FnMut(&Incident) -> bool {
         *seen += usize::from(!incident.is_severe());
         incident.is_severe() || *seen <= MOST_OTHERS
     }
+}
+
+fn describe_holds(holds: &[Hold], location: &str) -> Option<String> {
+    let points: Vec<_> = holds.iter().map(ToString::to_string).collect();
+    (!points.is_empty()).then(|| format!("{} of {location}", points.join(", ")))
 }
 
 fn backup_of(stream: &StreamAtPoint, location: &str) -> Backup {

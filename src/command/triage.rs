@@ -63,7 +63,7 @@ pub(super) async fn run(arguments: Triage) -> Outcome {
     (options.lost, options.dismissed) = (arguments.lost, arguments.dismiss);
     options.within = limit.saturating_sub(began.elapsed() + RESERVE);
     let result = triage(&system, &options).await?;
-    let is_brief = result.verdict == Verdict::Healthy && !arguments.verbose;
+    let is_brief = result.verdict == Verdict::Healthy && !arguments.details;
     let text = if is_brief {
         brief_triage_text
     } else {

@@ -248,7 +248,7 @@ pub(super) fn abridge(unchecked: &[Unchecked], notes: Vec<String>) -> Vec<String
     if lines.len() > MAX_LINES {
         let hidden = lines.split_off(MAX_LINES - 1).len();
         lines.push(format!(
-            "--verbose prints {hidden} more lines, with all that was not checked"
+            "--details prints {hidden} more lines, with all that was not checked"
         ));
     }
     lines

@@ -10,7 +10,7 @@ use time::format_description::well_known::Rfc3339;
 
 use crate::document::{self, POINTS, PRUNES};
 use crate::error::{RepositoryError, Result, unless_damaged};
-use crate::hold::Hold;
+use crate::hold::{Hold, keep_largest};
 use crate::incident::Incident;
 use crate::point::{Point, time_text};
 use crate::repository::Repository;
@@ -242,6 +242,13 @@ impl Catalog {
 
     pub(crate) async fn newest_undamaged(&self) -> Result<Option<Point>> {
         self.newest_among(&self.listed).await
+    }
+
+    /// Returns the largest holds up to the newest point.
+    pub fn largest_holds(&self, newest: &Point) -> Vec<Hold> {
+        let mut holds = self.pruned.open_holds(newest);
+        keep_largest(&mut holds);
+        holds
     }
 
     /// Whether one of these streams has an open incident or a [`Hold`], which a prune can forget.

@@ -22,7 +22,7 @@ pub(super) fn rules_of(options: &Audit) -> Rules {
 
 pub(super) fn finish(report: &AuditReport<'_>, options: &Audit, metrics: MetricsFile) -> Outcome {
     let exit = exit_code(report, &options.fail_on);
-    let is_brief = exit == Exit::Done && !options.verbose;
+    let is_brief = exit == Exit::Done && !options.details;
     print_result(
         options.output.json,
         || AUDIT.add_to(report.json()),

@@ -81,6 +81,9 @@ pub struct Absence {
     /// The time of the newest backup that has what is absent.
     #[serde(skip)]
     pub(super) shown_until: Option<OffsetDateTime>,
+    /// See [`Confirmation::messages`].
+    #[serde(skip)]
+    pub(super) messages: Option<u64>,
 }
 
 impl Absence {
@@ -101,6 +104,7 @@ impl Absence {
             ack_floor: None,
             is_observed: false,
             shown_until: None,
+            messages: None,
         }
     }
 
@@ -128,6 +132,7 @@ impl Absence {
             stream: self.stream.clone(),
             consumer: self.consumer.clone(),
             extent: self.extent(),
+            messages: self.messages,
             until: self.shown_until?,
         })
     }
@@ -136,6 +141,7 @@ impl Absence {
     pub(super) fn is_confirmed(&self, confirmations: &[Confirmation]) -> bool {
         confirmations.iter().any(|confirmation| {
             confirmation.consumer == self.consumer
+                && confirmation.messages.is_none()
                 && confirmation.extent >= self.extent()
                 && self
                     .shown_until

@@ -10,7 +10,7 @@ use super::facts::{Facts, StreamFacts, Unchecked};
 use super::finding::Kind;
 use super::pair::{Comparison, Pair};
 use super::reader::Reader;
-use super::text::names;
+
 use crate::backup::PLACEMENT_PROBE_PREFIX;
 use crate::jetstream::Connection;
 
@@ -107,11 +107,7 @@ pub(super) async fn find_absences_through(
     }
     for (omission, streams) in unchecked {
         facts.unchecked.push(Unchecked {
-            what: format!(
-                "{}: {}",
-                omission.describe(),
-                names(streams.iter().map(String::as_str), "")
-            ),
+            what: omission.remark_about(&streams),
             no_response: omission.is_unanswered(),
         });
     }

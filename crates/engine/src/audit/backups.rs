@@ -43,8 +43,11 @@ impl BackupContent {
     pub(super) fn add_earlier(&mut self, backup: Backup, older: Self) {
         let saved = older.baseline.sighting();
         let has_messages = backup.messages > 0;
+        let newest = self.baseline.sighting();
+        // A point is dated by its end, so it can have read a stream before a backup that ran at the same time.
+        let is_read_later = newest.read_at_ns.is_none() || newest.read_at_ns > saved.end.time_ns;
         let is_orphan =
-            has_messages && find_other_history(&saved, &self.baseline.sighting()).is_some();
+            has_messages && is_read_later && find_other_history(&saved, &newest).is_some();
         let orphans = [
             self.orphan.take(),
             older.orphan,
@@ -126,5 +129,36 @@ impl Backup {
     /// Returns the time when the backup was taken, in RFC 3339.
     pub fn taken_at_text(&self) -> String {
         self.taken_at.format(&Rfc3339).unwrap_or_default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn content(last_sequence: u64, read_at_ns: i64) -> BackupContent {
+        let mut stored = json!(Baseline::default());
+        stored["last_sequence"] = json!(last_sequence);
+        stored["latest_time_ns"] = json!(read_at_ns - 1);
+        stored["holdings"]["read_at_ns"] = json!(read_at_ns);
+        BackupContent::new(serde_json::from_value(stored).unwrap(), Identity::Same)
+    }
+
+    #[test]
+    fn shorter_point_shows_a_loss_only_if_it_was_read_later() {
+        let backup = Backup {
+            path: PathBuf::new(),
+            taken_at: OffsetDateTime::UNIX_EPOCH,
+            messages: 20,
+            last_sequence: 20,
+            missing: Vec::new(),
+        };
+        for (read_at_ns, is_loss) in [(50, false), (150, true)] {
+            let mut point = content(10, read_at_ns);
+            point.add_earlier(backup.clone(), content(20, 100));
+            assert_eq!(point.orphan().is_some(), is_loss);
+        }
     }
 }

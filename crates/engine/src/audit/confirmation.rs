@@ -31,6 +31,9 @@ pub struct Confirmation {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) consumer: Option<String>,
     pub(super) extent: Extent,
+    /// The number of deleted messages, if a later audit counts the same. A larger loss is then reported again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) messages: Option<u64>,
     /// The time of the last backup from before the deletion.
     #[serde(with = "time::serde::rfc3339")]
     pub(super) until: OffsetDateTime,

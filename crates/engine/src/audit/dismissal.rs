@@ -49,7 +49,7 @@ impl AccountBackups {
                 continue;
             };
             content.confirmations.push(confirmation.clone());
-            if confirmation.consumer.is_some() {
+            if confirmation.consumer.is_some() || confirmation.messages.is_some() {
                 continue;
             }
             let is_covered = |backup: &Backup| backup.taken_at <= confirmation.until;

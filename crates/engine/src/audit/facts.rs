@@ -62,7 +62,7 @@ pub struct Unchecked {
 }
 
 impl Unchecked {
-    /// Whether a healthy system gets this remark every day.
+    /// Whether a healthy system often gets this remark.
     #[doc(hidden)]
     pub fn is_routine(&self) -> bool {
         is_routine(&self.what)

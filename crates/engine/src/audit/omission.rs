@@ -5,16 +5,15 @@ use lifeboat_archive::model::continuity::{Doubt, Probe};
 
 pub(super) const STORAGE_LIMITS: &str =
     "whether the backups fit into the storage limits; a restore with --dry-run checks that";
+pub(super) const UNDECIDED: &str = "it is undecided";
 /// What the system account can't see in a stream.
 pub(crate) const REGROWN: &str = "were rolled back or purged and have grown again";
 
-/// Whether a healthy system gets this remark every day. The released type of a remark has only its text.
+/// Whether a healthy system often gets this remark. The released type of a remark has only its text.
 pub(super) fn is_routine(remark: &str) -> bool {
-    let mut routine = Doubt::ROUTINE
-        .map(describe_doubt)
-        .into_iter()
-        .chain([STORAGE_LIMITS, REGROWN]);
-    routine.any(|text| remark.contains(text))
+    [UNDECIDED, STORAGE_LIMITS, REGROWN]
+        .iter()
+        .any(|text| remark.contains(text))
 }
 
 /// The rarest reasons come first.
@@ -26,6 +25,7 @@ pub(super) enum Omission {
     UnreadCopy(Unread),
     UnknownAccount,
     ConfirmedLoss,
+    AllowedDeletions,
     Undecided(Doubt),
 }
 
@@ -54,6 +54,15 @@ impl Omission {
         )
     }
 
+    pub(super) fn remark_about(self, streams: &[String]) -> String {
+        let remark = format!("{}: {}", self.describe(), streams.join(", "));
+        if matches!(self, Self::Undecided(_) | Self::AllowedDeletions) {
+            format!("{UNDECIDED} {remark}")
+        } else {
+            remark
+        }
+    }
+
     /// Returns the words before the names of the streams.
     pub(super) fn describe(self) -> &'static str {
         match self {
@@ -78,8 +87,9 @@ impl Omission {
             Self::UnknownAccount => {
                 "whether these backups are of this account, because they or the servers do not name it"
             }
-            Self::ConfirmedLoss => {
-                "whether these streams have lost more than you have confirmed, until their next backup"
+            Self::ConfirmedLoss => "whether these streams have lost more than you have confirmed",
+            Self::AllowedDeletions => {
+                "whether clients have meant all that --allow-deletions accepts"
             }
             Self::Undecided(doubt) => describe_doubt(doubt),
         }
@@ -88,7 +98,7 @@ impl Omission {
 
 fn describe_doubt(doubt: Doubt) -> &'static str {
     match doubt {
-        Doubt::ReplacedConsumers | Doubt::RecreatedQueue => {
+        Doubt::ReplacedConsumers | Doubt::ReplacedInterest | Doubt::RecreatedQueue => {
             "whether former consumers have finished the jobs that are gone"
         }
         Doubt::EditedLimits => "whether an edit of the limits or a purge has removed messages",

@@ -14,6 +14,7 @@ use super::backups::{AccountBackups, Backup, BackupContent, Backups, RejectedBac
 use super::candidates::{Reading, read_earlier_gaps};
 use super::facts::Facts;
 use super::finding::Kind;
+use super::omission::UNDECIDED;
 use super::pair::MAX_EARLIER_READS;
 use super::reader::Reader;
 use super::search::Search;
@@ -34,6 +35,9 @@ pub struct SavedAccount {
     pub found: AccountBackups,
     /// The open incidents of its repositories.
     pub incidents: Vec<Absence>,
+    /// Descriptions of the points that its repositories hold.
+    #[doc(hidden)]
+    pub holds: Vec<String>,
     /// The number of the newest point of each repository.
     #[doc(hidden)]
     pub newest_points: BTreeMap<PathBuf, u64>,
@@ -112,6 +116,12 @@ impl SavedAccount {
             facts.skip_check(format!(
                 "what {} has lost, because all of its backups are dismissed",
                 reader.label(stream)
+            ));
+        }
+        if !self.holds.is_empty() {
+            facts.skip_check(format!(
+                "{UNDECIDED} whether messages were lost after {}",
+                self.holds.join("; ")
             ));
         }
         let backups = facts.backups.insert(self.found.backups.clone());

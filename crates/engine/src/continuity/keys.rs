@@ -150,10 +150,6 @@ impl KeyReader {
             described.contains(&chunks) || (!is_complete && self.subject(chunks).is_some())
         };
         let mut unreplaced = Unreplaced::default();
-        if let Some(live) = live {
-            unreplaced.add_needed(&gone.saved.lost_chunks(live, &described));
-            unreplaced.add_needed(&gone.saved.lost_markers(live));
-        }
         for (digest, values) in &gone.by_subject {
             match (self.subject(*digest), self.firsts.get(digest)) {
                 (None, _) if gone.saved.object_of(values).is_some_and(may_be_renamed) => {}
@@ -166,6 +162,11 @@ impl KeyReader {
                 }
                 (Some(_), _) => {}
             }
+        }
+        if let Some(live) = live {
+            unreplaced.add_chunks(gone.saved, live);
+            unreplaced.add_needed(&gone.saved.lost_chunks(live, &described));
+            unreplaced.add_needed(&gone.saved.lost_markers(live));
         }
         unreplaced
     }

@@ -133,6 +133,19 @@ impl LastValues {
         Some(self.objects[index.ok()?][1])
     }
 
+    /// Returns the chunks of the objects that these values describe.
+    pub(crate) fn chunks_behind(&self, values: &[Sequences]) -> Sequences {
+        let objects: BTreeSet<_> = values
+            .iter()
+            .filter_map(|values| self.object_of(values))
+            .collect();
+        sequences_of(
+            self.chunks
+                .iter()
+                .filter(|[.., digest]| objects.contains(digest)),
+        )
+    }
+
     /// Returns the markers that a stream lacks although it has the values before them. Their keys are no longer deleted.
     pub(crate) fn lost_markers(&self, stored: &Sequences) -> Sequences {
         let is_lost = |[own, value]: &&[u64; 2]| !stored.contains(*own) && stored.contains(*value);

@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use super::last_values::ends_history;
+use super::last_values::{LastValues, ends_history};
 use crate::jetstream::{Connection, RequestError, StreamInfo};
 use lifeboat_archive::Sequences;
 use lifeboat_archive::model::Retention;
@@ -27,6 +27,11 @@ impl Unreplaced {
 
     pub(crate) fn add_absent(&mut self, gone: Sequences) {
         self.certain.values.push(gone);
+    }
+
+    /// Adds the chunks that are gone with the absent objects.
+    pub(crate) fn add_chunks(&mut self, saved: &LastValues, live: &Sequences) {
+        self.certain.needed |= saved.chunks_behind(&self.certain.values) - live;
     }
 
     pub(crate) fn add_short(&mut self, subject: &str, gone: Sequences) {

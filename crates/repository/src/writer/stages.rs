@@ -22,7 +22,7 @@ use crate::scratch::Scratch;
 use crate::store::Store;
 use lifeboat_archive::model::NameFilter;
 use lifeboat_engine::backup::{
-    AccountJob, AccountOptions, AccountProgress, Baseline, Changes, Loss, back_up_changes_together,
+    AccountJob, AccountOptions, AccountProgress, Baseline, Changes, back_up_changes_together,
 };
 use lifeboat_engine::jetstream::Connection;
 
@@ -335,7 +335,12 @@ impl Writer {
 fn adjust(changes: &mut Changes, repository: &Repository, allowed: Option<&NameFilter>) {
     for (stream, change) in &mut changes.streams {
         if allowed.is_some_and(|names| names.matches(stream)) {
-            change.loss = Loss::default();
+            let allowed = std::mem::take(&mut change.loss);
+            let removed = allowed.messages.max(allowed.undecided_messages);
+            // A purge of most messages can be an accident even here.
+            if removed >= change.baseline.live().len() {
+                change.loss.undecided_messages = removed;
+            }
         }
         if repository.is_encrypted() {
             change.baseline.conceal_consumers();

@@ -89,7 +89,6 @@ async def restart(shop: Shop) -> None:
 
 async def upgrade(shop: Shop) -> None:
     await shop.site.upgrade()
-    await shop.deploy()
 
 
 #: One for each day.

@@ -60,6 +60,10 @@ async def live_through(month: Month, site: Site) -> None:
         await chore(shop)
         await site.settle()
         await watch.check(day)
+        if chore is chores.upgrade:
+            # An audit rightly warns of a stream that has no backup yet.
+            await shop.deploy()
+            await site.settle()
         await watch.back_up(day)
     await watch.end_month()
 

@@ -9,6 +9,7 @@ from lifeboat_tests.months import devices
 from lifeboat_tests.server import reserve_port
 from lifeboat_tests.systems.fixtures import fill, follow_triage
 from lifeboat_tests.systems.plain import until
+from lifeboat_tests.systems.queues import wait_empty, work
 from lifeboat_tests.systems.servers import Servers
 
 PLACES = "--backups b --repo r"
@@ -77,6 +78,8 @@ async def confirmation_hides_no_larger_loss_and_no_other_account(path: Path) -> 
         await servers.expect(0, "verify b")
         assert not await find_losses(servers, "audit --context shop --backups b")
         assert await find_losses(servers, "audit --context billing --backups b")
+        await shop.api("STREAM.PURGE.ORDERS", {"keep": 17})
+        assert await find_losses(servers, "audit --context shop --backups b")
         await shop.api("STREAM.PURGE.ORDERS")
         await follow_triage(servers, "--backups b --dismiss billing/ORDERS")
         assert await shop.read("ORDERS") == before["shop", "ORDERS"]
@@ -124,14 +127,20 @@ async def prune_keeps_the_point_before_an_undecided_removal(path: Path) -> None:
         point = "backup account --repo r --context shop"
         await servers.expect(0, point)
         config = (await shop.api("STREAM.INFO.ORDERS"))["config"]
-        await shop.api("STREAM.UPDATE.ORDERS", config | {"max_msgs": 1000})
-        await shop.api("STREAM.PURGE.ORDERS")
+        await shop.api(
+            "STREAM.UPDATE.ORDERS",
+            config | {"max_age": 10**8, "duplicate_window": 10**8},
+        )
+        await wait_empty(shop, "ORDERS")
         await servers.expect(
-            0, "audit --repo r --context shop --verbose", "an edit of the limits"
+            0, "audit --repo r --context shop --details", "an edit of the limits"
         )
         for number in (2, 3):
-            await shop.publish("ORDERS", 1)
+            await shop.create(f"S{number}")
             await servers.expect(0, point)
+            await servers.expect(
+                0, "audit --repo r --context shop", "lost after point 1"
+            )
             await servers.expect(
                 0,
                 f"repo prune --repo r --keep-from {number}",
@@ -170,3 +179,34 @@ async def devices_that_disconnect_lose_nothing(path: Path) -> None:
         await until(has_no_session)
         await save(servers, "--repo r")
         await expect_quiet(servers)
+
+
+async def chunks_count_for_the_loss_of_objects(path: Path) -> None:
+    async with Servers(path, accounts=("shop",)) as servers:
+        await servers.start()
+        shop = await servers.login("shop")
+        store = await shop.client.jetstream().create_object_store("files")
+        await store.put("large", bytes(1_000_000))
+        await save(servers, "b/1", "--repo r")
+        await shop.api("STREAM.PURGE.OBJ_files")
+        await store.put("small", b"1")
+        await servers.expect(10, "audit --context shop --backups b", "lacks 9 messages")
+        await save(servers, "--repo r")
+        await servers.expect(15, "repo export out --repo r", "lost 9 messages")
+
+
+async def new_worker_of_a_work_queue_raises_no_alarm(path: Path) -> None:
+    async with Servers(path, accounts=("shop",)) as servers:
+        await servers.start()
+        shop = await servers.login("shop")
+        await shop.create("JOBS", retention="workqueue")
+        await shop.add_consumer("JOBS", "worker")
+        await shop.publish("JOBS", 10)
+        await save(servers, "b/1", "--repo r")
+        await work(shop, "JOBS", 10)
+        await wait_empty(shop, "JOBS")
+        await shop.api("CONSUMER.DELETE.JOBS.worker")
+        await shop.add_consumer("JOBS", "worker")
+        await save(servers, "--repo r")
+        await expect_quiet(servers)
+        await servers.expect(0, TRIAGE, "point 1 (10 messages of JOBS)")

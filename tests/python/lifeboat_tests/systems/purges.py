@@ -110,7 +110,7 @@ async def triage_and_points_agree_with_a_model_of_purges(path: Path) -> None:
         for one in buckets:
             await one.work(client, random)
         smaller = [one for one in buckets if not one.has_grown]
-        # Counts can't tell a purge from a compaction of as many markers.
+        # Without a login, a purge can pass for the compaction of the saved markers.
         counted = [one for one in smaller if one.is_compacted]
         for source in ("--backups b", "--repo r", "--repo e"):
             await judge(source, counted)

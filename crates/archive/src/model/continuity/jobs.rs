@@ -5,6 +5,7 @@ use super::sighting::Worker;
 use super::span::Span;
 use super::verdict::{Doubt, Evidence, Ledger};
 use crate::Sequences;
+use crate::model::retention::RetentionPolicy;
 
 /// Counts the removed jobs after a position that a number of deliveries does not cover. A crash loses the count of the last
 /// deliveries, so a small difference proves nothing.
@@ -62,6 +63,12 @@ impl Span<'_> {
             // An earlier job shows that it was restored, perhaps with other counts of deliveries.
             return (self.survivors() == 0).then_some(Doubt::RecreatedQueue);
         }
+        let is_interest = self.later.rules.limits.policy == RetentionPolicy::Interest;
+        let doubt = if is_interest {
+            Doubt::ReplacedInterest
+        } else {
+            Doubt::ReplacedConsumers
+        };
         let mut named = self
             .earlier
             .workers
@@ -70,7 +77,7 @@ impl Span<'_> {
             .filter(|worker| worker.id.is_some());
         named
             .any(|before| self.follow(before).is_none())
-            .then_some(Doubt::ReplacedConsumers)
+            .then_some(doubt)
     }
 
     fn count_missed_by_all(&self, removed: &Sequences, replacement: Doubt) -> u64 {

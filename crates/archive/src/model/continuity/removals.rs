@@ -10,9 +10,15 @@ use super::verdict::{Doubt, Ledger};
 pub fn explain(earlier: &Sighting, later: &Sighting) -> Ledger {
     let span = Span::new(earlier, later);
     let mut ledger = Ledger::default();
+    ledger.add_doubt(Doubt::UnreadMessages, span.hidden());
+    // New limits explain nothing, because the edit can be the accident.
+    if earlier.has_other_limits_than(later) {
+        ledger.add_doubt(Doubt::EditedLimits, span.removed.len());
+        return ledger;
+    }
     let rest = span.apply_limits(span.removed.clone(), &mut ledger);
-    if let Some(doubt) = find_general_doubt(earlier, later) {
-        ledger.add_doubt(doubt, rest.len());
+    if has_transient_messages(earlier, later) {
+        ledger.add_doubt(Doubt::Transient, rest.len());
     } else if later.rules.is_queue() {
         span.account_for_jobs(&rest, &mut ledger);
     } else if later.rules.replaces_values() {
@@ -25,21 +31,13 @@ pub fn explain(earlier: &Sighting, later: &Sighting) -> Ledger {
         ledger.lost -= skewed;
         ledger.add_doubt(Doubt::ExpirySkew, skewed);
     }
-    ledger.add_doubt(Doubt::UnreadMessages, span.hidden());
     ledger
 }
 
-/// Finds a cause that can have removed any message.
-fn find_general_doubt(earlier: &Sighting, later: &Sighting) -> Option<Doubt> {
+fn has_transient_messages(earlier: &Sighting, later: &Sighting) -> bool {
     let rules = &later.rules;
     let has_ttls = rules.allows_ttls && (earlier.may_have_ttls || later.may_have_ttls);
-    if has_ttls || rules.allows_schedules || rules.kind == StreamKind::Mqtt {
-        Some(Doubt::Transient)
-    } else {
-        earlier
-            .has_other_limits_than(later)
-            .then_some(Doubt::EditedLimits)
-    }
+    has_ttls || rules.allows_schedules || rules.kind == StreamKind::Mqtt
 }
 
 /// Counts the new gaps of a stream whose configuration makes none. Their messages can be newer than the earlier sighting.

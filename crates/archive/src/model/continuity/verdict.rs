@@ -27,6 +27,8 @@ pub enum Parting {
 pub enum Doubt {
     /// No consumer has received the jobs, unless a consumer that was deleted since has.
     ReplacedConsumers,
+    /// The same in an interest stream, which drops the jobs of a deleted consumer.
+    ReplacedInterest,
     /// The same in a queue that was restored or created again.
     RecreatedQueue,
     EditedLimits,
@@ -48,19 +50,23 @@ pub enum Doubt {
 }
 
 impl Doubt {
-    /// A busy stream has these doubts at every sighting, so they single out no moment.
-    pub const ROUTINE: [Self; 7] = [
-        Self::NearLimit,
-        Self::Jobs,
-        Self::Transient,
-        Self::Rollup,
-        Self::UncomparedKeys,
-        Self::UnreadMessages,
-        Self::NoCommonMessage,
-    ];
-
+    /// Whether a busy stream has this doubt at every sighting, so that it singles out no moment.
     pub fn is_routine(self) -> bool {
-        Self::ROUTINE.contains(&self)
+        match self {
+            Self::ReplacedConsumers
+            | Self::ReplacedInterest
+            | Self::RecreatedQueue
+            | Self::EditedLimits
+            | Self::UnseenDeletion
+            | Self::ExpirySkew => false,
+            Self::NearLimit
+            | Self::Jobs
+            | Self::Transient
+            | Self::Rollup
+            | Self::UncomparedKeys
+            | Self::UnreadMessages
+            | Self::NoCommonMessage => true,
+        }
     }
 }
 

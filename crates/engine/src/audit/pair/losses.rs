@@ -107,7 +107,7 @@ impl Pair<'_> {
 
     /// These doubts are warnings, because the deletion of the consumer or the queue is a fact.
     fn describe_unreceived_jobs(self, ledger: &Ledger) -> Option<Absence> {
-        let what = if let jobs @ 1.. = ledger.count(Doubt::ReplacedConsumers) {
+        let what = if let jobs @ 1.. = ledger.count(Doubt::ReplacedInterest) {
             format!(
                 "it has lost {}, unless a consumer that was deleted since has received them",
                 count(jobs, "message")

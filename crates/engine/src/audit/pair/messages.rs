@@ -7,6 +7,7 @@ use crate::audit::coverage::contradicts;
 use crate::audit::facts::StreamFacts;
 use crate::audit::finding::Severity;
 use crate::audit::omission::Omission;
+use crate::audit::reader::Reader;
 use crate::continuity::{Inquiry, Verdict};
 use crate::jetstream::StreamInfo;
 use lifeboat_archive::model::continuity::{
@@ -29,6 +30,21 @@ impl Outcome<'_> {
             self.verdict.relation,
             Relation::Parted(Parting::Shorter | Parting::OtherMessages)
         )
+    }
+
+    fn lost_messages(&self) -> u64 {
+        self.verdict.ledger.lost.max(self.new_gaps)
+    }
+
+    fn forget_confirmed_loss(&mut self) {
+        let mut confirmations = self.pair.content.confirmations.iter();
+        if confirmations.any(|confirmation| {
+            self.pair.backup.taken_at <= confirmation.until
+                && confirmation.messages >= Some(self.lost_messages())
+        }) {
+            self.verdict.ledger.lost = 0;
+            self.new_gaps = 0;
+        }
     }
 
     /// Returns what an open incident says about the jobs that are still gone. Later work hides a purge from the counts.
@@ -67,7 +83,9 @@ impl<'a> Pair<'a> {
         result: &mut Comparison,
     ) {
         let mut inquiry = self.reader.inquire(stream, info);
-        let outcomes = self.ask_about_each_backup(&mut inquiry).await;
+        let mut outcomes = self.ask_about_each_backup(&mut inquiry).await;
+        let stable_count = self.count_stable_loss(&outcomes, &inquiry.stream);
+        outcomes.iter_mut().for_each(Outcome::forget_confirmed_loss);
         let newest = &outcomes[0];
         if newest.verdict.shares_message {
             result.omissions.remove(&Omission::UnknownAccount);
@@ -86,6 +104,9 @@ impl<'a> Pair<'a> {
                 find_earlier_loss(&outcomes[1..], &inquiry.stream).or_else(|| find_gaps(&outcomes)),
             );
         }
+        for absence in &mut result.absences {
+            absence.messages = stable_count;
+        }
         if result.absences.is_empty() && info.is_queue() {
             self.add_recorded_loss(&outcomes, info, result);
         }
@@ -95,13 +116,29 @@ impl<'a> Pair<'a> {
                 .omissions
                 .extend(recent.flat_map(Outcome::omissions).min());
         }
-        if !self.content.allows_deletions {
+        if self.content.allows_deletions {
+            result
+                .omissions
+                .extend((newest.lost_messages() > 0).then_some(Omission::AllowedDeletions));
+        } else {
             let pairs: Vec<_> = outcomes.iter().map(|outcome| outcome.pair).collect();
             let continued = Some(info).filter(|_| !newest.has_other_history());
             result
                 .absences
                 .extend(self.compare_consumers(&pairs, stream, continued).await);
         }
+    }
+
+    /// Counts the lost messages, if only a further loss can raise that number. The work of a queue can raise it, and so can a
+    /// login for a bucket.
+    fn count_stable_loss(self, outcomes: &[Outcome<'_>], stream: &Sighting) -> Option<u64> {
+        let lacks_keys = stream.rules.replaces_values() && matches!(self.reader, Reader::System(_));
+        let has_parted = self.find_orphan(stream).is_some()
+            || outcomes
+                .iter()
+                .any(|outcome| matches!(outcome.verdict.relation, Relation::Parted(_)));
+        let most = outcomes.iter().map(Outcome::lost_messages).max();
+        most.filter(|_| !stream.rules.is_queue() && !lacks_keys && !has_parted)
     }
 
     /// Goes back from the newest backup, until the stream has another history.

@@ -26,7 +26,7 @@ impl Loss {
         // A consumer that is gone is a loss already.
         if self.consumers.is_empty() {
             self.doubtful_messages =
-                ledger.count(Doubt::ReplacedConsumers) + ledger.count(Doubt::RecreatedQueue);
+                ledger.count(Doubt::ReplacedInterest) + ledger.count(Doubt::RecreatedQueue);
         }
         let unusual = ledger
             .undecided

@@ -243,6 +243,7 @@ impl ValueCollector {
                 None => found.add_absent(gone),
             }
         }
+        found.add_chunks(&self.earlier, live);
         found
     }
 
