@@ -289,8 +289,9 @@ impl RestoreJob<'_> {
             (first.saturating_add(newer)..=last.saturating_add(newer)).contains(&found.last_seq)
         });
         // The server may already have removed messages. The comparison explains which ones.
-        let may_lack_messages =
-            plan.may_remove_messages() || (plan.has_limits() && found.last_seq > last);
+        let has_schedules = restored.config["allow_msg_schedules"] == true;
+        let may_lack_messages = plan.may_remove_messages()
+            || ((plan.has_limits() || has_schedules) && found.last_seq > last);
         if is_expected || (may_lack_messages && found.last_seq >= first.min(last)) {
             return Ok(());
         }
