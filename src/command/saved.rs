@@ -274,11 +274,7 @@ async fn add_repository(
     incidents.sort_by_key(|one| std::cmp::Reverse(one.point));
     incidents.retain(is_needed());
     for incident in &incidents {
-        let at = if incident.is_severe() && firsts.contains(incident) {
-            String::from("last-good")
-        } else {
-            incident.point_before.to_string()
-        };
+        let at = moment_before(incident, &firsts);
         let before = async {
             repository
                 .stream(
@@ -296,6 +292,15 @@ async fn add_repository(
         }
     }
     Ok(())
+}
+
+/// Returns the value of `--at` for the state before an incident.
+fn moment_before(incident: &Incident, firsts: &[Incident]) -> String {
+    if incident.is_severe() && firsts.contains(incident) {
+        String::from("last-good")
+    } else {
+        incident.point_before.to_string()
+    }
 }
 
 /// Selects the severe incidents, and the first few others of each stream, with and without lost messages. A stream can have one

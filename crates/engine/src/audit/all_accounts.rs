@@ -94,10 +94,7 @@ fn audit_system_boxed<'a>(
             let Some(selected) = filter.streams_of(id, name) else {
                 continue;
             };
-            let mut account = AccountAudit {
-                id: id.clone(),
-                ..AccountAudit::default()
-            };
+            let mut account = AccountAudit::new(id);
             for seen in survey.streams_of(id) {
                 let name = seen.info.name();
                 if selected.matches(name) {
@@ -148,6 +145,13 @@ fn audit_system_boxed<'a>(
 }
 
 impl AccountAudit {
+    fn new(id: &str) -> Self {
+        Self {
+            id: id.to_owned(),
+            ..Self::default()
+        }
+    }
+
     fn note_silent_upstreams(&mut self, id: &str, survey: &Survey, imports: &Imports) {
         for copy in self.resilience.keys() {
             let key = StreamKey::new(id, copy);

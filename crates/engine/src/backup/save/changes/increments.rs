@@ -263,8 +263,7 @@ impl<'a> Increments<'a> {
         };
         let (mut baseline, info) = (Baseline::of(&before, !has_consumers), before.info.clone());
         let has_all_names = has_consumers && before.unnamed_consumers == 0;
-        let mut start = sight_stream(&info, connection.max_payload() as u64);
-        start.workers = has_all_names.then(|| workers_of(&before.consumers));
+        let start = sight_start(connection, &before, has_all_names);
         let lost_consumers = (previous.filter(|_| has_all_names))
             .map(|previous| baseline.follow_consumers(previous, &before, &start));
         if let Some(previous) = previous.filter(|_| !has_all_names) {
@@ -323,6 +322,13 @@ impl<'a> Increments<'a> {
                 .map(|one| one.baseline.totals = Some(totals))
         });
         Ok(Attempt::Saved(Box::new(summary)))
+    }
+}
+
+fn sight_start(connection: &Connection, before: &SourceState, has_all_consumers: bool) -> Sighting {
+    Sighting {
+        workers: has_all_consumers.then(|| workers_of(&before.consumers)),
+        ..sight_stream(&before.info, connection.max_payload() as u64)
     }
 }
 
