@@ -46,12 +46,13 @@ pub(crate) struct Audit {
     /// Record that what these streams lack now was deleted on purpose; can be repeated
     ///
     /// This closes their incidents in each --repo, and writes .lifeboat-confirmed.json to each --backups. Later audits and
-    /// triages need no option, and still report later losses.
+    /// triages need no option, and still report later losses. In a queue or a bucket, a second loss before the next backup can
+    /// stay unreported.
     #[arg(long, value_name = "PATTERN", requires = "sources", value_parser = pattern)]
     pub confirm: Vec<glob::Pattern>,
     /// Do not report the messages and consumers that clients delete from these streams; can be repeated
     ///
-    /// A stream that is gone, wiped or rolled back is still reported.
+    /// That includes a purge of all messages. A stream that is gone, wiped or rolled back is still reported.
     #[arg(long, value_name = "PATTERN", value_parser = pattern, requires = "sources")]
     pub allow_deletions: Vec<glob::Pattern>,
     /// Print every line, even if nothing is wrong

@@ -109,7 +109,8 @@ pub(crate) struct RepoPrune {
     pub quick: bool,
     /// Close the incidents of streams with matching names; can be repeated
     ///
-    /// Restores then use the newest point again, and --keep removes the point before the incident like any other.
+    /// Restores then use the newest point again, and --keep removes the point before the incident like any other. The points
+    /// that are held before undecided removals of these streams are released too.
     #[arg(long, value_name = "PATTERN", value_parser = pattern)]
     pub forget: Vec<glob::Pattern>,
     /// Print what would be removed
@@ -190,7 +191,8 @@ pub(crate) struct FromRepo {
     /// Use the last point before this time: 2026-12-24T14:05Z, `10m ago`, the number of a point, `latest` or `last-good`
     ///
     /// By default it is the newest point. After a stream was deleted, wiped, created again, restored or emptied, --at is
-    /// required. `last-good` gives each stream its state before its incident. A time without a zone is in UTC.
+    /// required, except for `restore test`, which then uses `last-good`. That gives each stream its state before its incident.
+    /// A time without a zone is in UTC.
     #[arg(long, value_name = "TIME", requires = "repo", value_parser = moment)]
     pub at: Option<Moment>,
     /// File with private keys of age, or `-` for standard input; can be repeated

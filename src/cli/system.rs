@@ -73,7 +73,7 @@ pub(crate) struct Triage {
     pub dismiss: Vec<glob::Pattern>,
     /// Do not report the messages and consumers that clients delete from these streams; can be repeated
     ///
-    /// A stream that is gone, wiped or rolled back is still reported.
+    /// That includes a purge of all messages. A stream that is gone, wiped or rolled back is still reported.
     #[arg(long, value_name = "PATTERN", value_parser = pattern)]
     pub allow_deletions: Vec<glob::Pattern>,
     /// Print every line, even if nothing is wrong

@@ -16,7 +16,7 @@ use crate::chain::find_chain;
 use crate::document::{self, POINTS, PRUNES};
 use crate::dropping::{decide_drops, dropped_states};
 use crate::error::{RepositoryError, Result};
-use crate::hold::{EXTRA_TIME, Hold, keep_largest};
+use crate::hold::{Hold, end_old_holds};
 use crate::incident::Incident;
 use crate::part::{self, DATA, PartId, directory_of};
 use crate::point::Point;
@@ -36,6 +36,8 @@ pub struct PruneOptions {
     pub keep_since: Option<OffsetDateTime>,
     /// The streams whose incidents are closed, so that `keep_since` applies to the points before them.
     pub forget: Option<NameFilter>,
+    /// Whether `forget` leaves the [`Hold`]s of these streams. Otherwise it releases them.
+    pub keeps_holds: bool,
     /// The first point that stays listed, instead of a time.
     pub keep_from: Option<u64>,
     /// The streams to remove from all points. Backups must no longer select them.
@@ -207,19 +209,6 @@ impl Repository {
     }
 }
 
-/// Returns the holds that remain if the points before `first` are removed.
-async fn end_old_holds(catalog: &Catalog, holds: Vec<Hold>, first: u64) -> Result<Vec<Hold>> {
-    let (mut old, recent): (Vec<_>, Vec<_>) = holds
-        .into_iter()
-        .partition(|hold| hold.point_before < first);
-    if !old.is_empty() {
-        let kept_since = catalog.point(first).await?.ended_at;
-        old.retain(|hold| kept_since - hold.noticed_at < EXTRA_TIME);
-        keep_largest(&mut old);
-    }
-    Ok([old, recent].concat())
-}
-
 /// Returns what stays listed, and the incidents that are closed.
 async fn decide(
     (catalog, newest): (&Catalog, &Point),
@@ -254,17 +243,20 @@ async fn decide(
     }
     let mut holds = earlier.open_holds(newest);
     let is_released = |hold: &mut Hold| {
-        options
-            .forget
-            .as_ref()
-            .is_some_and(|names| names.matches(&hold.stream))
+        !options.keeps_holds
+            && options
+                .forget
+                .as_ref()
+                .is_some_and(|names| names.matches(&hold.stream))
     };
     let released = holds.extract_if(.., is_released).count();
     if options.forget.is_some() && forgotten.is_empty() && released == 0 {
         let reason = "no stream of this name has an open incident; `lifeboat repo list` shows them";
         return Err(RepositoryError::InvalidInput(reason.into()));
     }
-    let holds = end_old_holds(catalog, holds, first).await?;
+    if holds.iter().any(|hold| hold.point_before < first) {
+        holds = end_old_holds(holds, first, catalog.point(first).await?.ended_at);
+    }
     let mut kept: BTreeSet<u64> = incidents.iter().map(|one| one.point_before).collect();
     kept.extend(
         holds

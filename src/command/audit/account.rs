@@ -1,6 +1,6 @@
 //! `audit`: reports what an account would lose if a node failed.
 
-use super::confirm::{AuditedAccount, suggest_confirmation};
+use super::confirm::{AuditedAccount, suggest_confirmation, warn_of_unused_patterns};
 use super::result::{finish, rules_of};
 use crate::cli::Audit;
 use crate::command::output::start_output;
@@ -94,6 +94,11 @@ async fn compare(
     saved.found.allow_deletions(None, &options.allow_deletions);
     let mut absences = saved.compare(connection, facts).await;
     facts.skip_storage_limits();
+    warn_of_unused_patterns(options, |patterns| {
+        absences
+            .iter()
+            .any(|absence| absence.has_stream_among(None, patterns))
+    });
     if !options.confirm.is_empty() {
         let account = AuditedAccount {
             name: None,

@@ -31,7 +31,7 @@ impl AuditedAccount<'_> {
     ) -> Result<(), Failure> {
         let confirmed: Vec<_> = absences
             .extract_if(.., |absence| {
-                self.is_named(absence, &options.confirm) && self.is_recorded(absence)
+                absence.has_stream_among(self.name, &options.confirm) && self.is_recorded(absence)
             })
             .collect();
         for directory in options
@@ -57,7 +57,7 @@ impl AuditedAccount<'_> {
         }
         for absence in absences
             .iter()
-            .filter(|absence| self.is_named(absence, &options.confirm))
+            .filter(|absence| absence.has_stream_among(self.name, &options.confirm))
         {
             ui::status(&format!(
                 "warning: {} is not confirmed, because its repository has not recorded the change; repeat this after the next point",
@@ -72,12 +72,6 @@ impl AuditedAccount<'_> {
             || stream.to_owned(),
             |account| format!("{account}/{stream}"),
         )
-    }
-
-    fn is_named(&self, absence: &Absence, patterns: &[Pattern]) -> bool {
-        patterns.iter().any(|pattern| {
-            pattern.matches(&absence.stream) || pattern.matches(&self.label(&absence.stream))
-        })
     }
 
     /// What the newest point of a repository still has becomes an incident only with the next point.
@@ -106,16 +100,30 @@ impl AuditedAccount<'_> {
     async fn close_incidents(&self, stream: &str) -> Result<(), Failure> {
         let names = only_stream(stream)?;
         let mut options = PruneOptions::default();
-        options.forget = Some(names.clone());
+        options.forget = Some(names);
+        // A hold is no finding, so the user has not confirmed its removal.
+        options.keeps_holds = true;
         for location in self.saved.newest_points.keys() {
             let repository = Repository::open(&location.to_string_lossy()).await?;
-            if repository.catalog().await?.can_forget(&names).await? {
+            let incidents = repository.catalog().await?.incidents().await?;
+            if incidents.iter().any(|incident| incident.stream == stream) {
                 for incident in Box::pin(repository.prune(&options)).await?.forgotten {
                     ui::status(&format!("closed incident: {incident}"));
                 }
             }
         }
         Ok(())
+    }
+}
+
+/// Warns of each pattern of `--confirm` that names no finding, such as a mistyped name.
+pub(super) fn warn_of_unused_patterns(options: &Audit, has_finding: impl Fn(&[Pattern]) -> bool) {
+    for pattern in &options.confirm {
+        if !has_finding(std::slice::from_ref(pattern)) {
+            ui::status(&format!(
+                "warning: --confirm {pattern} has no effect, because no stream of this name lacks anything"
+            ));
+        }
     }
 }
 

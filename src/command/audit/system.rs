@@ -2,7 +2,7 @@
 
 use futures_util::future::OptionFuture;
 
-use super::confirm::{AuditedAccount, suggest_confirmation};
+use super::confirm::{AuditedAccount, suggest_confirmation, warn_of_unused_patterns};
 use super::result::{finish, rules_of};
 use crate::cli::Audit;
 use crate::command::report_files::MetricsFile;
@@ -44,6 +44,14 @@ pub(super) async fn run(
             "no stream of any account matches the selected names",
         ));
     }
+    warn_of_unused_patterns(options, |patterns| {
+        audit.accounts.iter().any(|(name, account)| {
+            account
+                .absences
+                .iter()
+                .any(|absence| absence.has_stream_among(Some(name), patterns))
+        })
+    });
     for (name, account) in &mut audit.accounts {
         if let Some(saved) = backups
             .as_ref()

@@ -87,6 +87,12 @@ pub struct Absence {
 }
 
 impl Absence {
+    /// Whether a pattern matches its stream, alone or after `ACCOUNT/`.
+    #[doc(hidden)]
+    pub fn has_stream_among(&self, account: Option<&str>, patterns: &[glob::Pattern]) -> bool {
+        is_dismissed(account, &self.stream, patterns)
+    }
+
     /// Describes an absence. That of a stream is critical, and the others are warnings.
     pub fn new(kind: AbsenceKind, stream: &str, detail: String) -> Self {
         Self {

@@ -146,6 +146,11 @@ async def prune_keeps_the_point_before_an_undecided_removal(path: Path) -> None:
                 f"repo prune --repo r --keep-from {number}",
                 "point 1 (20 messages of ORDERS)",
             )
+        await shop.api("CONSUMER.DELETE.ORDERS.worker")
+        await servers.expect(0, point)
+        confirm = "audit --repo r --context shop --confirm ORDERS --confirm ODRERS"
+        await servers.expect(0, confirm, "closed incident", "ODRERS has no effect")
+        await servers.expect(0, "repo prune --repo r --keep-from 3")
         await servers.expect(0, "repo export out --repo r --at 1", "20 messages")
         await servers.expect(0, "repo prune --repo r --keep-from 3 --forget ORDERS")
         await servers.expect(2, "repo export again --repo r --at 1")
