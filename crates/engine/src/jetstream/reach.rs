@@ -53,9 +53,11 @@ impl StreamInfo {
             .count()
     }
 
-    /// Whether its leader is about to step down.
+    /// Whether its leader is about to step down: a follower has just failed, and too few others respond.
     pub(crate) fn is_losing_quorum(&self) -> bool {
-        self.just_lost_followers() > self.followers().len() / 2
+        let followers = self.cluster.iter().flat_map(|group| &group.replicas);
+        let silent = followers.filter(|follower| follower.last_seen() >= Some(JUST_LOST.start));
+        self.just_lost_followers() > 0 && silent.count() > self.followers().len() / 2
     }
 }
 
@@ -310,6 +312,27 @@ impl Connection {
         match was_silent && self.is_continuous() {
             true => self.short_timeout(),
             false => self.request_timeout(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn follower_that_failed_long_ago_counts_against_the_quorum() {
+        for (silent_seconds, is_losing) in
+            [([120_u64, 5], true), ([120, 1], false), ([5, 1], false)]
+        {
+            let followers = silent_seconds.map(|seconds| json!({ "name": format!("n{seconds}"), "active": seconds * 1_000_000_000 }));
+            let report = json!({
+                "config": { "name": "ORDERS", "num_replicas": 3 },
+                "state": { "messages": 0, "bytes": 0, "first_seq": 0, "last_seq": 0 },
+                "cluster": { "leader": "n0", "replicas": followers },
+            });
+            let info = StreamInfo::deserialize(report).unwrap();
+            assert_eq!(info.is_losing_quorum(), is_losing, "{silent_seconds:?}");
         }
     }
 }
