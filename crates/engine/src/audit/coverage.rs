@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use time::OffsetDateTime;
-use time::format_description::well_known::Rfc3339;
-
 use super::backups::Backup;
 use super::facts::{Facts, StreamFacts};
 use super::rules::Rules;
+use crate::continuity::first_time_ns;
+use lifeboat_archive::model::continuity::{LastCopied, Mark, UpstreamStart};
+use lifeboat_archive::model::parse_time_ns;
 
 /// How well backups cover a stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -77,13 +77,13 @@ fn is_of_earlier_stream(backup: &Backup, stream: &StreamFacts) -> bool {
     let Some(info) = &stream.info else {
         return false;
     };
-    let created = info.created.as_deref();
-    let created = created.and_then(|text| OffsetDateTime::parse(text, &Rfc3339).ok());
-    let times = created.zip(info.state.first_ts);
-    let is_younger =
-        times.is_some_and(|(created, first)| created > backup.taken_at && first >= created);
-    // A restored stream whose old messages have expired continues with later sequences.
-    is_younger && info.state.first_seq <= backup.last_sequence
+    let start = UpstreamStart {
+        created_ns: info.created.as_deref().and_then(parse_time_ns),
+        first: first_time_ns(info).map(|time_ns| Mark::new(info.state.first_seq, time_ns)),
+    };
+    // A backup relates to its stream as a mirror does to its upstream.
+    let taken_ns = backup.taken_at.unix_timestamp_nanos().try_into().ok();
+    LastCopied::at(backup.last_sequence, taken_ns).predates(start)
 }
 
 /// Returns the age of a backup, or zero if its time is in the future.

@@ -4,9 +4,11 @@ use serde_json::{Map, Value, json};
 use time::OffsetDateTime;
 
 use crate::copies::StreamKey;
-use crate::jetstream::{ConsumerInfo, ConsumerList, StreamInfo, reader_of, receives_all};
-use lifeboat_archive::model::continuity::{Counts, Mark, Rules, Sighting, Worker};
-use lifeboat_archive::model::{Retention, parse_time_ns};
+use crate::jetstream::{
+    ConsumerInfo, ConsumerList, StreamInfo, StreamState, reader_of, receives_all,
+};
+use lifeboat_archive::model::continuity::{Counts, CurrentPosition, Mark, Rules, Sighting, Worker};
+use lifeboat_archive::model::{Retention, filter_subjects, parse_time_ns, starts_at_end};
 use lifeboat_archive::offline::sha256;
 
 pub(crate) fn own_time_ns() -> Option<i64> {
@@ -54,16 +56,37 @@ pub(crate) fn sight_stream(info: &StreamInfo, max_payload: u64) -> Sighting {
         },
         limits_digest: info.config.as_object().map(digest_of_limits),
         counts: Counts {
-            messages: state.messages,
-            first_sequence: state.first_seq,
-            last_sequence: state.last_seq,
             first_time_ns,
-            bytes: Some(state.bytes),
-            subjects: None,
+            ..counts_of(&state)
         },
         marks: Vec::from_iter(first_time_ns.map(|time_ns| Mark::new(state.first_seq, time_ns))),
         ..Sighting::default()
     }
+}
+
+pub(crate) fn counts_of(state: &StreamState) -> Counts {
+    Counts {
+        messages: state.messages,
+        first_sequence: state.first_seq,
+        last_sequence: state.last_seq,
+        bytes: Some(state.bytes),
+        ..Counts::default()
+    }
+}
+
+/// Returns nothing unless the leader of the consumer has sent the report.
+pub(crate) fn sight_consumer(info: &ConsumerInfo) -> Option<CurrentPosition> {
+    let config = &info.config;
+    info.is_led().then(|| CurrentPosition {
+        delivered: info.delivered,
+        pending: info.num_pending,
+        receives_all: receives_all(config),
+        is_unfiltered: filter_subjects(config).all(|filter| filter == ">")
+            && config
+                .get("deliver_policy")
+                .is_some_and(|policy| policy != "last_per_subject"),
+        starts_at_end: starts_at_end(config),
+    })
 }
 
 pub(crate) fn workers_of(consumers: &ConsumerList) -> Vec<Worker> {

@@ -8,7 +8,7 @@ mod unreplaced;
 
 pub(crate) use inquiry::{Inquiry, Unread, Verdict};
 pub(crate) use live::{
-    concealed, digest_of_limits, first_time_ns, full_copies, own_time_ns, rules_of, sight_stream,
-    workers_of,
+    concealed, counts_of, digest_of_limits, first_time_ns, full_copies, own_time_ns, rules_of,
+    sight_consumer, sight_stream, workers_of,
 };
 pub(crate) use unreplaced::Unreplaced;

@@ -7,7 +7,34 @@ use super::verdict::{Doubt, Ledger};
 use crate::Sequences;
 
 /// The clocks of servers, and the timers with which they expire messages, agree within this time.
-const EXPIRY_SKEW_NS: u64 = 5_000_000_000;
+pub const EXPIRY_SKEW_NS: u64 = 5_000_000_000;
+
+/// Whether `max_bytes` can have evicted messages.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Fullness {
+    /// Two more messages of average size would not fit.
+    Full,
+    /// The eviction of one large message can have left this much room.
+    NearLimit,
+    BelowLimit,
+}
+
+impl Fullness {
+    pub fn of(rules: &Rules, bytes: u64, messages: u64) -> Self {
+        let Some(limit) = rules.limits.bytes else {
+            return Self::BelowLimit;
+        };
+        let room = limit.saturating_sub(bytes);
+        let average = bytes.checked_div(messages).unwrap_or(0);
+        if room > rules.largest_message() {
+            Self::BelowLimit
+        } else if room > average.saturating_mul(2) {
+            Self::NearLimit
+        } else {
+            Self::Full
+        }
+    }
+}
 
 /// Whether two replicas begin at different messages only because each has its own timer. When `max_age` is raised, one
 /// replica keeps a few messages that another has just expired.
@@ -94,10 +121,9 @@ impl Span<'_> {
         } else {
             now
         };
-        let peak = before
-            .saturating_add(added)
-            .min(plausible.saturating_add(largest));
+        let peak = before.saturating_add(added);
         rules.limits.bytes.is_some_and(|limit| peak >= limit)
+            && Fullness::of(rules, plausible, self.later.counts.messages) != Fullness::BelowLimit
     }
 
     fn may_be_rolled_up(&self) -> bool {
@@ -110,5 +136,23 @@ impl Span<'_> {
         later.rules.can_roll_up_all()
             && later.counts.first_sequence > self.earlier.end.sequence
             && (later.answers.begins_with_rollup.is_none() || may_be_unseen)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn room_for_one_large_message_is_near_the_limit() {
+        let mut rules = Rules {
+            max_payload: 1000,
+            ..Rules::default()
+        };
+        assert_eq!(Fullness::of(&rules, 9990, 999), Fullness::BelowLimit);
+        rules.limits.bytes = Some(10_000);
+        assert_eq!(Fullness::of(&rules, 9990, 999), Fullness::Full);
+        assert_eq!(Fullness::of(&rules, 8500, 850), Fullness::NearLimit);
+        assert_eq!(Fullness::of(&rules, 5000, 500), Fullness::BelowLimit);
     }
 }

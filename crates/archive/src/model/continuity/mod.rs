@@ -6,6 +6,7 @@
 //! - [`explain`] says which removed messages are explained, lost or undecided.
 //! - [`wanted`] lists the reads that could change these verdicts.
 //! - [`LastCopied`] relates a mirror or a source to its upstream.
+//! - [`find_lost_position`] relates a consumer to its saved position.
 //!
 //! A message counts as lost only if no ordinary work can have removed it. Missing evidence leads to a [`Doubt`].
 
@@ -13,6 +14,7 @@ mod copies;
 mod history;
 mod jobs;
 mod limits;
+mod positions;
 mod probes;
 mod remains;
 mod removals;
@@ -24,7 +26,8 @@ mod verdict;
 
 pub use copies::{CopiedContent, CopyDoubt, Fit, LastCopied, SavedUpstream, UpstreamStart};
 pub use history::{find_other_history, has_expired, is_recreated, relate};
-pub use limits::is_expiry_skew;
+pub use limits::{EXPIRY_SKEW_NS, Fullness, is_expiry_skew};
+pub use positions::{CurrentPosition, LostPosition, SavedPosition, find_lost_position};
 pub use probes::{Probe, wanted};
 pub(crate) use remains::{Remains, relate_remains, relate_unordered};
 pub use removals::{count_new_gaps, explain};

@@ -1,24 +1,18 @@
 //! Explains the messages of a backup that a restored stream lacks. The server may have removed them for a valid
 //! reason, or they are lost.
 
-use std::time::Duration;
-
 use futures_util::StreamExt as _;
-use serde_json::Value;
-use time::OffsetDateTime;
 
 use super::acknowledgements::{Acknowledged, Acknowledgements};
 use super::rollups::find_rolled_up;
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::restore_job::RestoreJob;
+use crate::continuity::own_time_ns;
 use crate::jetstream::read_messages;
-use lifeboat_archive::model::Retention;
+use lifeboat_archive::model::continuity::{EXPIRY_SKEW_NS, Fullness, Rules};
 use lifeboat_archive::model::count;
 use lifeboat_archive::{Expiry, Message, Sequences};
-
-/// Tolerance for expired messages. Clocks differ, and servers do not expire messages at the exact time.
-const CLOCK_SKEW: Duration = Duration::from_secs(5);
 
 /// The header with the time at which a scheduled message is sent (ADR-51).
 const SCHEDULE_HEADER: &str = "nats-schedule";
@@ -42,6 +36,8 @@ enum Reason {
     /// The message was delivered, but the server does not report whether it was acknowledged.
     PossiblyConsumed,
     Evicted,
+    /// The stream is too close to `max_bytes` to rule an eviction out.
+    PossiblyEvicted,
     Sent,
 }
 
@@ -99,6 +95,7 @@ impl MissingMessages {
         };
         let reasons = run_blocking(find_reasons).await??;
         let (mut unexplained, mut unclear) = (Vec::new(), 0);
+        let mut near_limit = Sequences::new();
         for (sequence, reason) in reasons {
             match reason {
                 Some(Reason::Expired) => explained.expired += 1,
@@ -106,6 +103,10 @@ impl MissingMessages {
                 Some(Reason::Sent) => explained.sent += 1,
                 Some(Reason::Evicted) if explained.evicted < max_evicted => explained.evicted += 1,
                 Some(Reason::PossiblyConsumed) => unclear += 1,
+                Some(Reason::PossiblyEvicted) => {
+                    near_limit.insert(sequence);
+                    unexplained.push(sequence);
+                }
                 Some(Reason::Evicted) | None => unexplained.push(sequence),
             }
         }
@@ -115,7 +116,15 @@ impl MissingMessages {
             unexplained.retain(|sequence| !rolled_up.contains(*sequence));
         }
         let stream = &job.plan.stream;
-        check_stored(job, unexplained, may_be_deleted).await?;
+        let doubt = if unexplained
+            .iter()
+            .all(|sequence| near_limit.contains(*sequence))
+        {
+            Some("`max_bytes` may have evicted them")
+        } else {
+            may_be_deleted.then_some("clients may have deleted them")
+        };
+        check_stored(job, unexplained, doubt).await?;
         if unclear > 0 {
             let reason = format!(
                 "consumers delivered and removed {}, but it is unknown whether clients acknowledged the deliveries",
@@ -131,7 +140,7 @@ impl MissingMessages {
 async fn check_stored(
     job: &RestoreJob<'_>,
     sequences: Vec<u64>,
-    may_be_deleted: bool,
+    doubt: Option<&str>,
 ) -> Result<()> {
     if sequences.is_empty() {
         return Ok(());
@@ -146,8 +155,8 @@ async fn check_stored(
             Err(error) if error.is_message_not_found() => {
                 let first = sequences.get(index).copied().unwrap_or_default();
                 let difference = format!("message {first} is missing, and up to {total} in total");
-                if may_be_deleted {
-                    let reason = format!("{difference}; clients may have deleted them");
+                if let Some(doubt) = doubt {
+                    let reason = format!("{difference}; {doubt}");
                     return Err(BackupError::comparison_incomplete(stream, &reason));
                 }
                 return Err(BackupError::ContentMismatch {
@@ -174,6 +183,7 @@ struct RemovalRules {
     first_sequence: u64,
     /// Whether the stream has reached one of its limits.
     is_full: bool,
+    is_near_limit: bool,
     /// Whether new messages can evict older ones with the same subject.
     evicts_per_subject: bool,
     max_evicted: u64,
@@ -187,22 +197,24 @@ impl RemovalRules {
     async fn fetch(job: &RestoreJob<'_>) -> Result<Self> {
         let (connection, plan) = (job.connection, job.plan);
         let failed = |error| BackupError::comparison_incomplete(&plan.stream, &error);
-        let retention = Retention::from_config(&plan.config);
+        let rules = Rules {
+            max_payload: connection.max_payload() as u64,
+            ..Rules::from_config(&plan.config)
+        };
+        let retention = &rules.limits;
         let consumers = connection.list_consumers(&plan.stream).await;
         let consumers = consumers.map_err(failed)?;
         let info = connection.leader_info(&plan.stream).await.map_err(failed)?;
         let state = info.state;
         let newer = state.last_seq.saturating_sub(job.backup.last_sequence());
         let reaches = |limit: Option<u64>, stored: u64| limit.is_some_and(|limit| stored >= limit);
-        // The stream counts as full if another message of average size would not fit.
-        let average = state.bytes / state.messages.max(1);
-        let is_full_of_bytes = reaches(retention.bytes, state.bytes + 2 * average);
-        let is_set = |field: &str| plan.config.get(field) == Some(&Value::Bool(true));
-        let now_ns = OffsetDateTime::now_utc().unix_timestamp_nanos();
-        let skew_ns = i64::try_from(CLOCK_SKEW.as_nanos()).unwrap_or(0);
+        let fullness = Fullness::of(&rules, state.bytes, state.messages);
+        let is_full_of_bytes = fullness == Fullness::Full;
         Ok(Self {
-            now_ns: i64::try_from(now_ns).unwrap_or(i64::MAX) + skew_ns,
-            has_schedules: is_set("allow_msg_schedules"),
+            now_ns: own_time_ns()
+                .unwrap_or(i64::MAX)
+                .saturating_add_unsigned(EXPIRY_SKEW_NS),
+            has_schedules: rules.allows_schedules,
             expiry: Expiry::from_config(&plan.config),
             acknowledgements: Acknowledgements::of(
                 retention.policy,
@@ -211,12 +223,13 @@ impl RemovalRules {
             ),
             first_sequence: state.first_seq,
             is_full: newer > 0 && (reaches(retention.messages, state.messages) || is_full_of_bytes),
+            is_near_limit: newer > 0 && fullness == Fullness::NearLimit,
             evicts_per_subject: newer > 0 && retention.per_subject.is_some(),
             // Each new message evicts at most one, unless the size is limited: then a large message may evict
             // several.
             max_evicted: if is_full_of_bytes { u64::MAX } else { newer },
-            has_rollups: newer > 0 && is_set("allow_rollup_hdrs"),
-            may_be_deleted: newer > 0 && is_set("allow_rollup_hdrs") && !job.is_copy(),
+            has_rollups: newer > 0 && rules.allows_rollups,
+            may_be_deleted: newer > 0 && rules.allows_rollups && !job.is_copy(),
         })
     }
 
@@ -237,6 +250,8 @@ impl RemovalRules {
             Some(Reason::Evicted)
         } else if acknowledged == Acknowledged::Unknown {
             Some(Reason::PossiblyConsumed)
+        } else if self.is_near_limit && message.sequence < self.first_sequence {
+            Some(Reason::PossiblyEvicted)
         } else {
             None
         }

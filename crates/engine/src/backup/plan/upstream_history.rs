@@ -92,7 +92,9 @@ pub(super) async fn read_last_copied(
             let header = message.header(SOURCE_HEADER).unwrap_or_default();
             for (key, last) in keys.iter().zip(&mut all) {
                 let sequence = match key {
-                    Some(key) => SourcePosition::parse(header, key).map(|one| one.sequence),
+                    Some(key) => {
+                        SourcePosition::parse(header, key).map(|position| position.sequence)
+                    }
                     None => Some(message.sequence),
                 };
                 let Some(sequence) = sequence else { continue };
@@ -120,16 +122,16 @@ pub(super) fn with_removed(
 ) -> Result<LastCopied> {
     let position = if let Some(key) = key {
         let is_it =
-            |one: &&Value| UpstreamName::of(one).is_some_and(|name| name.header_key() == key);
+            |source: &&Value| UpstreamName::of(source).is_some_and(|name| name.header_key() == key);
         let recorded = backup.files.source_positions()?;
         copy_configs(backup.config()?)
             .filter(is_it)
-            .filter_map(|one| recorded.get(one))
+            .filter_map(|source| recorded.get(source))
             .max()
     } else {
         (!last.is_stored()).then(|| backup.last_sequence())
     };
-    let later = position.filter(|own| last.sequence < *own);
+    let later = position.filter(|position| last.sequence < *position);
     Ok(later.map_or(last, |sequence| {
         LastCopied::at(sequence, backup.end_time_ns())
     }))

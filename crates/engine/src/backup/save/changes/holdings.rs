@@ -6,13 +6,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::worker::{ConsumerSummary, Worker};
-use crate::continuity::{concealed, digest_of_limits};
+use crate::continuity::{concealed, counts_of, digest_of_limits, sight_consumer};
 use crate::copies::topology_of;
-use crate::jetstream::{ConsumerInfo, StreamState, is_lasting, receives_all};
+use crate::jetstream::{ConsumerInfo, StreamState, is_lasting};
 use lifeboat_archive::model::continuity;
-use lifeboat_archive::model::{
-    Retention, RetentionPolicy, SequencePair, filter_subjects, parse_time_ns, starts_at_end,
-};
+use lifeboat_archive::model::{Retention, RetentionPolicy, SequencePair, parse_time_ns};
 use lifeboat_archive::offline::BackupFiles;
 use lifeboat_archive::{Scan, Sequences, sequences_as_text};
 
@@ -83,14 +81,6 @@ pub(crate) struct Holdings {
 )]
 fn is_zero(number: &u64) -> bool {
     *number == 0
-}
-
-/// Counts the sequences without a message between the first and the last one.
-fn count_gaps(state: &StreamState) -> u64 {
-    let span = state
-        .last_seq
-        .saturating_sub(state.first_seq.saturating_sub(1));
-    span.saturating_sub(state.messages)
 }
 
 /// The consumer sequence and the stream sequence of an ack floor, and the last stream sequence that was delivered.
@@ -218,40 +208,22 @@ impl Holdings {
 
     /// Returns the sequence up to which a consumer had acknowledged, if it has started again and so repeats or skips messages.
     pub(crate) fn lost_ack_floor(&self, now: &ConsumerInfo, stream: &StreamState) -> Option<u64> {
+        let current = sight_consumer(now)?;
         let position = self.position(&now.name);
         let (acks, floor, delivered) = position.unwrap_or_default();
-        // The stream sequence alone proves nothing: a restart takes back how far a filter had skipped.
-        let is_reset = now.delivered.consumer < acks;
-        let before = stream.first_seq.saturating_sub(1);
-        // After a loss or a rollback, it has delivered every message before its position. Only a client moves it past them.
-        let behind = now
-            .delivered
-            .stream
-            .saturating_sub(before)
-            .saturating_sub(count_gaps(stream));
-        let is_moved = receives_all(&now.config) && behind > now.delivered.consumer;
-        let repeats = is_reset
-            && !is_moved
-            && now.num_pending > 0
-            && now.delivered.stream < floor
-            && stream.first_seq <= floor;
-
-        let passed = now.delivered.stream.saturating_sub(delivered.max(before));
-        // Only a consumer that gets every message shows a skip by its count. An archive can lack the start of an unused one.
-        let has_too_few = || {
-            (position.is_some() || self.read_at_ns < now.created.as_deref().and_then(parse_time_ns))
-                && filter_subjects(&now.config).all(|filter| filter == ">")
-                && now
-                    .config
-                    .get("deliver_policy")
-                    .is_some_and(|one| one != "last_per_subject")
-                && passed.saturating_sub(count_gaps(stream)) > now.delivered.consumer
+        let is_recreated = || {
+            self.read_at_ns < now.created.as_deref().and_then(parse_time_ns)
                 && !self.split_consumers([&now.name].into_iter()).0.is_empty()
         };
-        let skips = starts_at_end(&now.config)
-            && passed > now.delivered.consumer
-            && (is_reset || has_too_few());
-        (now.is_led() && (repeats || skips)).then_some(floor)
+        let saved = continuity::SavedPosition {
+            ack_floor: SequencePair {
+                consumer: acks,
+                stream: floor,
+            },
+            delivered,
+            is_known: position.is_some() || is_recreated(),
+        };
+        continuity::find_lost_position(saved, current, &counts_of(stream)).map(|_| floor)
     }
 
     fn position(&self, name: &str) -> Option<Position> {

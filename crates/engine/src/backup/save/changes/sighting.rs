@@ -10,6 +10,17 @@ impl Baseline {
     }
 
     pub(crate) fn sighting(&self) -> Sighting {
+        let gaps = self.directory.and_then(|facts| facts.gaps);
+        Sighting {
+            live: (gaps.unwrap_or(0) == 0).then(|| self.live.clone()),
+            markers: gaps.is_none().then(|| self.holdings.markers.clone()),
+            workers: Some(self.holdings.workers()),
+            ..self.brief_sighting()
+        }
+    }
+
+    /// Leaves out the sequences and consumers, which are too costly to copy for each idle stream of each point.
+    pub(super) fn brief_sighting(&self) -> Sighting {
         let holdings = &self.holdings;
         let mark = |&(sequence, time_ns): &(u64, i64)| Mark::new(sequence, time_ns);
         let messages = [self.first_saved, self.oldest, self.newest];
@@ -44,11 +55,8 @@ impl Baseline {
                 .map_or(self.last_sequence, |facts| facts.settled_sequence),
             marks: messages.iter().flatten().map(mark).collect(),
             ages: holdings.stamps.iter().map(mark).collect(),
-            live: (gaps.unwrap_or(0) == 0).then(|| self.live.clone()),
-            markers: gaps.is_none().then(|| holdings.markers.clone()),
             has_had_markers: !holdings.markers.is_empty(),
             may_have_ttls: holdings.has_ttls != Some(false),
-            workers: Some(holdings.workers()),
             ..Sighting::default()
         }
     }

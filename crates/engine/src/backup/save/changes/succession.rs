@@ -21,7 +21,7 @@ impl Baseline {
         let consumers = &now.consumers;
         if now.info.state.last_seq >= earlier.cursor()
             && !consumers.infos.is_empty()
-            && !is_recreated(&earlier.sighting(), start)
+            && !is_recreated(&earlier.brief_sighting(), start)
         {
             self.holdings
                 .keep_lost_positions(&earlier.holdings, &consumers.infos, &now.info.state);
