@@ -73,6 +73,10 @@ async def scale(shop: Shop) -> None:
     stream = shop.random.choice(shop.streams)
     for replicas in (1, 3):
         await update(shop, stream, num_replicas=replicas)
+        if replicas == 3 and stream in ("ARCHIVE", "TOTAL"):
+            # A mirror or source that was scaled up can stop copying until an election.
+            await asyncio.sleep(3)
+            await shop.client.api(f"STREAM.LEADER.STEPDOWN.{stream}")
         await shop.site.settle()
         await asyncio.sleep(2)
 
