@@ -136,6 +136,26 @@ impl Tool {
         .await
     }
 
+    /// Runs a command as the user would: with the terminal for prompts and errors, and with the user's `kuberc`.
+    pub(crate) async fn run_attended(&self, arguments: &[&str], within: Duration) -> Result<()> {
+        let mut command = Command::new(&self.program);
+        command
+            .args(&self.arguments)
+            .args(arguments)
+            .stdout(Stdio::null())
+            .kill_on_drop(true);
+        let late = |_| Error::Failed(format!("{} did not end within {within:?}", self.name));
+        let status = timeout(within, command.status())
+            .await
+            .map_err(late)?
+            .map_err(io_error(self.name))?;
+        if status.success() {
+            Ok(())
+        } else {
+            Err(Error::Failed(format!("{} ended with {status}", self.name)))
+        }
+    }
+
     pub(crate) async fn json(&self, arguments: &[&str]) -> Result<Value> {
         self.parse(&self.run(arguments).await?)
     }
@@ -161,6 +181,8 @@ impl Tool {
     ) -> Result<Vec<u8>> {
         let verb = command.as_std().get_args().nth(self.arguments.len());
         let what = format!("{} {}", self.name, verb.unwrap_or_default().display());
+        let mut output = Vec::new();
+        let mut errors = Vec::new();
         let run = async {
             let mut child = command.stderr(Stdio::piped()).spawn()?;
             let pipe = child.stdin.take();
@@ -171,41 +193,51 @@ impl Tool {
                 }
                 Ok(())
             };
-            let (output, errors) = (read(child.stdout.take()), read(child.stderr.take()));
-            let ((), output, errors) = tokio::try_join!(write, output, errors)?;
-            io::Result::Ok((child.wait().await?, output, errors))
+            tokio::try_join!(
+                write,
+                read(child.stdout.take(), &mut output),
+                read(child.stderr.take(), &mut errors)
+            )?;
+            child.wait().await
         };
-        let late = |_| Error::Failed(format!("{what} did not end within {within:?}"));
-        let (status, output, errors) = timeout(within, run)
+        let status = timeout(within, run)
             .await
-            .map_err(late)?
+            .ok()
+            .transpose()
             .map_err(io_error(&what))?;
-        if status.success() {
-            return Ok(output);
-        }
-        let errors = String::from_utf8_lossy(&errors);
-        let lines = errors
-            .lines()
-            .map(str::trim)
-            .filter(|line| !line.is_empty());
-        let errors = Vec::from_iter(lines).join(" ");
-        let start = errors
-            .char_indices()
-            .nth_back(MAX_ERROR)
-            .map_or(0, |(index, _)| index);
-        Err(Error::Failed(match &errors[start..] {
-            "" => format!("{what} ended with {status}"),
-            errors => format!("{what}: {errors}"),
-        }))
+        // After a timeout, the error output can have the prompt of a login that has expired.
+        Err(Error::Failed(
+            match (status, last_words(&errors).as_str()) {
+                (Some(status), _) if status.success() => return Ok(output),
+                (Some(status), "") => format!("{what} ended with {status}"),
+                (Some(_), errors) => format!("{what}: {errors}"),
+                (None, "") => format!("{what} did not end within {within:?}"),
+                (None, errors) => format!("{what} did not end within {within:?}: {errors}"),
+            },
+        ))
     }
 }
 
-async fn read(pipe: Option<impl AsyncRead + Unpin>) -> io::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
+/// Returns the end of an error output, in one line.
+fn last_words(errors: &[u8]) -> String {
+    let errors = String::from_utf8_lossy(errors);
+    let lines = errors
+        .lines()
+        .map(str::trim)
+        .filter(|line| !line.is_empty());
+    let mut errors = Vec::from_iter(lines).join(" ");
+    let start = errors
+        .char_indices()
+        .nth_back(MAX_ERROR)
+        .map_or(0, |(index, _)| index);
+    errors.split_off(start)
+}
+
+async fn read(pipe: Option<impl AsyncRead + Unpin>, bytes: &mut Vec<u8>) -> io::Result<()> {
     if let Some(pipe) = pipe
-        && pipe.take(MAX_OUTPUT).read_to_end(&mut bytes).await? as u64 == MAX_OUTPUT
+        && pipe.take(MAX_OUTPUT).read_to_end(bytes).await? as u64 == MAX_OUTPUT
     {
         return Err(io::Error::other("it prints more than 64 MiB"));
     }
-    Ok(bytes)
+    Ok(())
 }

@@ -1,5 +1,7 @@
 //! A named context of the user's kubeconfig.
 
+use std::time::Duration;
+
 use lifeboat_harness::observed::new_password;
 use serde_json::Value;
 
@@ -10,6 +12,34 @@ use crate::tool::Tool;
 
 /// The namespaces of drills have this prefix, and twelve hexadecimal digits.
 pub(super) const PREFIX: &str = "lifeboat-";
+
+/// The time to enter a device code in a browser.
+const LOGIN_WITHIN: Duration = Duration::from_mins(5);
+const DEFAULT_CLASS_ANNOTATIONS: [&str; 2] = [
+    "storageclass.kubernetes.io/is-default-class",
+    "storageclass.beta.kubernetes.io/is-default-class",
+];
+
+/// Sends the first request of a context. Later requests ignore the user's `kuberc`, so this one has to fail if that file
+/// forbids the plugin.
+async fn log_in(kubectl: &Tool, context: &str) -> Result<()> {
+    // A default output in `kuberc` would conflict with `--raw`.
+    let request = ["get", "--raw=/version", "--output="];
+    let outcome = kubectl.run_attended(&request, LOGIN_WITHIN).await;
+    outcome.map_err(|error| Error::Failed(format!("the login to context `{context}` failed: {error}; check that kubectl works with this context")))
+}
+
+fn default_class(classes: &[Value]) -> Option<&Value> {
+    let is_default = |class: &&Value| {
+        DEFAULT_CLASS_ANNOTATIONS
+            .iter()
+            .any(|key| class["metadata"]["annotations"][key] == "true")
+    };
+    classes
+        .iter()
+        .filter(is_default)
+        .max_by_key(|class| text(&class["metadata"]["creationTimestamp"]))
+}
 
 pub(crate) fn new_name() -> String {
     format!("{PREFIX}{}", &new_password()[..12])
@@ -24,10 +54,10 @@ pub struct Context {
 }
 
 impl Context {
-    /// Finds `kubectl` and a context. It does not connect.
+    /// Finds `kubectl` and a context. It connects only if the context has a login plugin, which can then prompt the user.
     ///
     /// # Errors
-    /// If one of them is missing.
+    /// If one of them is missing, or the login fails.
     pub async fn find(name: &str) -> Result<Self> {
         let advice = "`kubectl config get-contexts` lists them";
         // For kubectl, an empty name is the current context.
@@ -47,6 +77,9 @@ impl Context {
             return Err(Error::Input(format!(
                 "context `{name}` has no server; {advice}"
             )));
+        }
+        if config["users"][0]["user"]["exec"].is_object() {
+            log_in(&kubectl, name).await?;
         }
         Ok(Self { kubectl, cluster })
     }
@@ -80,11 +113,8 @@ impl Context {
             self.list("/apis/storage.k8s.io/v1/storageclasses"),
             self.list("/api/v1/persistentvolumes")
         )?;
+        let default = default_class(items(&classes["items"]));
         let classes = items(&classes["items"]).iter();
-        let defaults = (classes.clone()).filter(|one| {
-            one["metadata"]["annotations"]["storageclass.kubernetes.io/is-default-class"] == "true"
-        });
-        let default = defaults.max_by_key(|one| text(&one["metadata"]["creationTimestamp"]));
         let free = items(&volumes["items"])
             .iter()
             .filter(|one| one["spec"]["claimRef"].is_null());
@@ -108,5 +138,22 @@ impl Context {
                 && one["spec"]["persistentVolumeReclaimPolicy"] == "Retain"
         });
         Ok(retained.map(|one| name_of(one).to_owned()).collect())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn beta_annotation_marks_the_default_class() {
+        let annotations = json!({ "storageclass.beta.kubernetes.io/is-default-class": "true" });
+        let classes = [
+            json!({ "metadata": { "name": "old", "annotations": annotations } }),
+            json!({ "metadata": { "name": "other" } }),
+        ];
+        assert_eq!(default_class(&classes).map(name_of), Some("old"));
     }
 }

@@ -75,7 +75,12 @@ impl Namespace {
         );
         let none = json!({ "services.loadbalancers": 0, "services.nodeports": 0, "count/ingresses.networking.k8s.io": 0 });
         let own_pods = json!([{ "podSelector": {} }]);
-        let dns = json!([{ "port": 53, "protocol": "UDP" }, { "port": 53, "protocol": "TCP" }]);
+        // A policy sees the port of the DNS pods, which is 5353 on OpenShift.
+        let dns = [53, 5353]
+            .map(|port| {
+                ["UDP", "TCP"].map(|protocol| json!({ "port": port, "protocol": protocol }))
+            })
+            .concat();
         let objects = json!([
             { "apiVersion": "v1", "kind": "ResourceQuota", "metadata": metadata, "spec": { "hard": none } },
             { "apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": metadata, "spec": {
