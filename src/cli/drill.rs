@@ -110,6 +110,8 @@ pub(crate) struct DrillInit {
     #[arg(long, value_name = "VERSION")]
     pub server_version: Option<String>,
     /// Write drills for a release of this Helm chart: a path, or a reference such as nats/nats
+    ///
+    /// For the official chart, also as a dependency of your own, values-drill.yaml overrides the values that a drill refuses.
     #[arg(long, value_name = "CHART", conflicts_with_all = ["server_config", "server_version"])]
     pub helm_chart: Option<String>,
     /// Version of a chart in a repository

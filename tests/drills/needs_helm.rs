@@ -1,6 +1,8 @@
 //! The checks of charts and of scenarios for Kubernetes, with the real Helm and without a cluster. `lifeboat_tests.kubernetes` has
 //! the drills on a cluster.
 
+mod production;
+
 use std::fs;
 use std::io::ErrorKind;
 use std::net::TcpListener;
@@ -311,7 +313,9 @@ fn documented_scenario_is_valid() {
     let lifeboat = Lifeboat::new();
     let page = fs::read_to_string(root().join("docs/drill/kubernetes.md")).unwrap();
     let (name, text) = shown_files(&page).next().unwrap();
-    lifeboat.scenario(&name, &text.replace("charts/nats", CHART));
+    fs::create_dir(lifeboat.home.path().join("drills")).unwrap();
+    let name = format!("drills/{}", name.trim_start_matches("drills/"));
+    lifeboat.scenario(&name, &text.replace("../charts/nats", CHART));
     lifeboat.scenario("values-prod.yaml", "");
     let _valid = lifeboat.call(&["drill", "check", &name]).expect_code(0);
 }

@@ -3,6 +3,8 @@
 use std::fmt;
 use std::io;
 
+use crate::cause::Cause;
+
 /// The result of most functions in this crate.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
@@ -17,10 +19,7 @@ pub enum Error {
     #[error("{0}")]
     Input(String),
     /// The release could reach beyond its namespace, or a drill can't run on it.
-    #[error(
-        "this release is refused:{}\nFor the drill, override these values in another file.",
-        .0.iter().map(|one| ["\n  ", &one.to_string()].concat()).collect::<String>()
-    )]
+    #[error("{}", describe(.0))]
     Refused(Vec<Refusal>),
     /// A request to the cluster, or an operation on this machine, failed.
     #[error("{0}")]
@@ -40,6 +39,9 @@ pub struct Refusal {
     pub reason: String,
     /// The path of the value that causes it, unless that is a default of the chart.
     pub value: Option<String>,
+    pub(crate) cause: Cause,
+    /// What to do. The refusals of a release share it, because one file overrides them all.
+    pub(crate) advice: Option<String>,
 }
 
 impl Refusal {
@@ -48,8 +50,30 @@ impl Refusal {
             place: place.into(),
             reason: reason.into(),
             value: None,
+            cause: Cause::Other,
+            advice: None,
         }
     }
+
+    pub(crate) fn caused_by(self, cause: Cause) -> Self {
+        Self { cause, ..self }
+    }
+}
+
+impl Error {
+    pub(crate) fn refused(mut refusals: Vec<Refusal>, advice: &str) -> Self {
+        for refusal in &mut refusals {
+            refusal.advice = Some(advice.to_owned());
+        }
+        Self::Refused(refusals)
+    }
+}
+
+fn describe(refusals: &[Refusal]) -> String {
+    let mut lines = vec![String::from("this release is refused:")];
+    lines.extend(refusals.iter().map(|refusal| format!("  {refusal}")));
+    lines.extend(refusals.iter().find_map(|refusal| refusal.advice.clone()));
+    lines.join("\n")
 }
 
 impl fmt::Display for Refusal {

@@ -56,3 +56,44 @@ pub(crate) fn entry<'a, 'k>(
         &mut value[key]
     })
 }
+
+/// Extends a JSON pointer by a key.
+pub(crate) fn below(pointer: &str, key: &str) -> String {
+    format!("{pointer}/{}", key.replace('~', "~0").replace('/', "~1"))
+}
+
+/// Splits a JSON pointer into its keys.
+pub(crate) fn keys_of(pointer: &str) -> Vec<String> {
+    let keys = pointer.split('/').skip(1);
+    keys.map(|key| key.replace("~1", "/").replace("~0", "~"))
+        .collect()
+}
+
+/// Returns the value at a JSON pointer, or null.
+pub(crate) fn at<'a>(root: &'a Value, pointer: &str) -> &'a Value {
+    root.pointer(pointer).unwrap_or(&Value::Null)
+}
+
+/// Returns a value and everything inside it, each after its JSON pointer. Outer values come first.
+pub(crate) fn descendants(root: &Value) -> Vec<(String, &Value)> {
+    let mut found = vec![(String::new(), root)];
+    let mut next = 0;
+    while let Some((pointer, value)) = found.get(next).cloned() {
+        found.extend(entries(value).map(|(key, child)| (below(&pointer, key), child)));
+        let elements = items(value).iter().enumerate();
+        found.extend(elements.map(|(index, child)| (format!("{pointer}/{index}"), child)));
+        next += 1;
+    }
+    found
+}
+
+/// Merges values as Helm merges files: maps by key, and anything else as a whole.
+pub(crate) fn merge(earlier: &mut Value, later: &Value) {
+    for (key, value) in entries(later) {
+        if earlier[key].is_object() && value.is_object() {
+            merge(&mut earlier[key], value);
+        } else {
+            earlier[key] = value.clone();
+        }
+    }
+}

@@ -11,11 +11,12 @@ mod cluster;
 
 mod chart;
 
+mod cause;
 mod error;
 mod json;
 mod tool;
 
-pub use chart::{Chart, Guard, Summary, check_chart};
+pub use chart::{Chart, Guard, OverridesFile, Summary, check_chart, find_overrides};
 pub use cluster::{Context, Sweep};
 pub use error::{Error, Refusal, Result};
 pub use release::{Goal, Release, ReleaseOptions};

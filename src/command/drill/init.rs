@@ -9,7 +9,7 @@ use std::sync::Arc;
 use lifeboat_archive::model::NameFilter;
 use lifeboat_engine::config_files::{SaveOptions, save};
 use lifeboat_harness::{DEFAULT_VERSION, KNOWN_VERSIONS, ServerConfig, choose_version};
-use lifeboat_kubernetes::{Chart, check_chart};
+use lifeboat_kubernetes::{Chart, check_chart, find_overrides};
 use semver::Version;
 
 use super::scenarios::find_binary;
@@ -25,6 +25,7 @@ use crate::ui;
 
 /// The directory for the definitions of a live system.
 const STREAMS: &str = "streams";
+const OVERRIDES: &str = "values-drill.yaml";
 
 pub(crate) async fn run(options: DrillInit) -> Outcome {
     let directory = NewDirectory::create(&options.directory)?;
@@ -125,6 +126,8 @@ async fn for_release(
     (release.version, release.definitions) = (options.chart_version.clone(), definitions);
     (chart.directory, chart.chart) = (path.clone(), release.chart.clone());
     (chart.version, chart.values) = (release.version.clone(), release.values.clone());
+    let untested = add_overrides(&mut chart).await?;
+    release.values.clone_from(&chart.values);
     let summary = check_chart(&chart).await?;
     if summary.pods == 0 {
         let reason = "the StatefulSet of the chart has 0 replicas; set their number in the values";
@@ -134,12 +137,31 @@ async fn for_release(
             "the release has no volumes, so the loss of all pods loses every stream",
         )]);
     }
+    if !untested.is_empty() {
+        ui::status(&format!(
+            "{} overrides some of your values. The drills do not test:\n  {}\n",
+            path.join(OVERRIDES).display(),
+            untested.join("\n  ")
+        ));
+    }
     (release.pods, release.unused_accounts) = (summary.pods, summary.unused_accounts);
     let command = format!(
         "drill run {}/*.toml --runtime kubernetes --kube-context NAME",
         quote_path(path)
     );
     Ok((release_files(&release, path)?, command))
+}
+
+/// Writes the overrides that a chart needs, and adds them to its values. Returns what the drills then do not test.
+async fn add_overrides(chart: &mut Chart) -> Result<Vec<String>, Failure> {
+    let Some(overrides) = find_overrides(chart).await? else {
+        return Ok(Vec::new());
+    };
+    let path = chart.directory.join(OVERRIDES);
+    // The file can repeat secrets of the user's values.
+    create(&path, &overrides.text, 0o600).map_err(|error| cannot("write", &path, &error))?;
+    chart.values.push(OVERRIDES.to_owned());
+    Ok(overrides.untested)
 }
 
 /// Lets the server check the settings, as `drill check` does. [`store_limits`] reports an unreadable file.
@@ -203,9 +225,13 @@ fn write(path: &Path, file: &StarterFile) -> io::Result<()> {
     } else {
         0o666
     };
+    create(path, &file.text, mode)
+}
+
+fn create(path: &Path, text: &str, mode: u32) -> io::Result<()> {
     let mut options = OpenOptions::new();
     let mut opened = options.write(true).create_new(true).mode(mode).open(path)?;
-    opened.write_all(file.text.as_bytes())
+    opened.write_all(text.as_bytes())
 }
 
 fn cannot(verb: &str, path: &Path, error: &io::Error) -> Failure {

@@ -4,8 +4,9 @@ use std::collections::VecDeque;
 
 use serde_json::Value;
 
-use crate::error::Refusal;
-use crate::json::{entries, items};
+use super::bounds::Inspection;
+use crate::error::{Refusal, Result};
+use crate::json::{below, entries, items};
 
 const MAX_RENDERINGS: usize = 100;
 
@@ -24,11 +25,7 @@ impl Path {
         // Of two values of the same depth, the later one is named. A switch says less than what it switches on.
         keys.sort_by_key(|key| *key != "enabled");
         let keys = keys.into_iter().map(|key| Self {
-            pointer: format!(
-                "{}/{}",
-                self.pointer,
-                key.replace('~', "~0").replace('/', "~1")
-            ),
+            pointer: below(&self.pointer, key),
             text: format!("{}{dot}{key}", self.text),
         });
         keys.collect()
@@ -55,24 +52,26 @@ impl Path {
     }
 }
 
-/// Sets the value of each refusal. `check` returns the refusals with other values, or nothing if the chart rejects those.
+/// Sets the value of each refusal. `inspect` renders the chart with other values. Returns the JSON pointers of the values
+/// that cause any refusal, outer ones first.
 pub(super) async fn blame(
     refusals: &mut [Refusal],
     values: &Value,
-    check: impl AsyncFn(&Value) -> Option<Vec<Refusal>>,
-) {
+    inspect: impl AsyncFn(&Value) -> Result<Inspection>,
+) -> Vec<String> {
     let mut open = VecDeque::from(Path::default().children(values));
+    let mut causes = Vec::new();
     for _ in 0..MAX_RENDERINGS {
-        let Some(path) = open.pop_front() else { return };
+        let Some(path) = open.pop_front() else { break };
         let mut reduced = values.clone();
         path.remove_from(&mut reduced);
-        let Some(remaining) = check(&reduced).await else {
+        let Ok(remaining) = inspect(&reduced).await else {
             open.extend(path.children(values));
             continue;
         };
         let mut is_cause = false;
         for refusal in &mut *refusals {
-            if remaining.iter().all(|one| one.place != refusal.place) {
+            if !remaining.has(refusal) {
                 (refusal.value, is_cause) = (Some(path.text.clone()), true);
             }
         }
@@ -80,6 +79,8 @@ pub(super) async fn blame(
         if is_cause && !path.text.ends_with(']') {
             open.extend(path.children(values));
             open.extend(path.elements(values));
+            causes.push(path.pointer);
         }
     }
+    causes
 }

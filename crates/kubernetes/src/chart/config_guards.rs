@@ -4,13 +4,14 @@ use serde_json::Value;
 
 use super::objects::Objects;
 use super::server::Server;
+use crate::cause::{Cause, Setting};
 use crate::error::Refusal;
 use crate::json::{is_set, items, name_of, setting, settings, text};
 
 const JOINS: &str = "could join other servers";
 const UNSUPPORTED: &str = "is not supported in drills";
 
-const OPERATOR_KEYS: [&str; 7] = [
+pub(super) const OPERATOR_KEYS: [&str; 7] = [
     "operator",
     "operators",
     "roots",
@@ -33,47 +34,54 @@ pub(super) fn check_config(objects: &Objects, server: &Server, namespace: &str) 
                 .any(|list| list.as_array().is_none_or(|list| !list.is_empty()))
     });
     let jetstream = setting(config, &["jetstream"]);
-    let rules = [
-        (has(&["gateway"]), "gateway", JOINS),
-        (has_remotes, "leafnodes.remotes", JOINS),
+    let features = [
+        (Setting::Gateway, has(&["gateway"])),
+        (Setting::LeafRemotes, has_remotes),
+        (Setting::Advertise, has(&["client_advertise"])),
+        (Setting::Operator, has(&OPERATOR_KEYS)),
+        (Setting::ClientTls, has(&["tls"])),
         (
-            settings(config, &["cluster"]).any(Value::is_null),
-            "a variable for cluster",
-            JOINS,
-        ),
-        (
-            has(&["client_advertise"]),
-            "client_advertise",
-            "could lead clients to other servers",
-        ),
-        (has(&OPERATOR_KEYS), "operator mode", UNSUPPORTED),
-        (has(&["tls"]), "TLS for clients", UNSUPPORTED),
-        (
+            Setting::AuthCallout,
             has_login(&["auth_callout", "auth_hook"]),
-            "auth_callout",
-            UNSUPPORTED,
         ),
         (
+            Setting::SingleLogin,
             has_login(&["token", "user", "username"]),
+        ),
+        (Setting::Monitoring, server.monitor_port().is_none()),
+        (
+            Setting::Routes,
+            settings(config, &["cluster"]).any(Value::is_null),
+        ),
+    ];
+    let refused = features.into_iter().filter(|(_, is_refused)| *is_refused);
+    let mut refusals: Vec<_> = refused.map(|(feature, _)| refusal_of(feature)).collect();
+    if !jetstream.is_object() && (!is_set(jetstream) || jetstream == "disabled") {
+        refusals.push(refusal("jetstream", "is not enabled").caused_by(Cause::NoJetStream));
+    }
+    refusals.extend(check_routes(objects, server, namespace));
+    refusals
+}
+
+fn refusal_of(feature: Setting) -> Refusal {
+    let refusal = match feature {
+        Setting::Gateway => refusal("gateway", JOINS),
+        Setting::LeafRemotes => refusal("leafnodes.remotes", JOINS),
+        Setting::Routes => refusal("a variable for cluster", JOINS),
+        Setting::Advertise => refusal("client_advertise", "could lead clients to other servers"),
+        Setting::Operator => refusal("operator mode", UNSUPPORTED),
+        Setting::ClientTls => refusal("TLS for clients", UNSUPPORTED),
+        Setting::AuthCallout => refusal("auth_callout", UNSUPPORTED),
+        Setting::SingleLogin => refusal(
             "a single login in authorization",
             "leaves no room for the users of the drill; write it as `users`",
         ),
-        (
-            server.monitor_port().is_none(),
+        Setting::Monitoring => refusal(
             "http_port",
             "is missing; a drill reads the state of each server there, without TLS",
         ),
-        (
-            !jetstream.is_object() && (!is_set(jetstream) || jetstream == "disabled"),
-            "jetstream",
-            "is not enabled",
-        ),
-    ];
-    let broken = rules.into_iter().filter(|(is_broken, ..)| *is_broken);
-    let refusals = broken.map(|(_, place, reason)| refusal(place, reason));
-    refusals
-        .chain(check_routes(objects, server, namespace))
-        .collect()
+    };
+    refusal.caused_by(Cause::Setting(feature))
 }
 
 fn refusal(place: &str, reason: &str) -> Refusal {
@@ -83,7 +91,10 @@ fn refusal(place: &str, reason: &str) -> Refusal {
 fn check_routes(objects: &Objects, server: &Server, namespace: &str) -> Vec<Refusal> {
     let mut refusals = Vec::new();
     for cluster in settings(&server.config, &["cluster"]) {
-        for names in [&["routes"][..], &["advertise", "cluster_advertise"]] {
+        for (feature, names) in [
+            (Setting::Routes, &["routes"][..]),
+            (Setting::Advertise, &["advertise", "cluster_advertise"]),
+        ] {
             let addresses = settings(cluster, names).flat_map(|one| match one.is_array() {
                 true => items(one),
                 false => std::slice::from_ref(one),
@@ -97,10 +108,13 @@ fn check_routes(objects: &Objects, server: &Server, namespace: &str) -> Vec<Refu
                 } else {
                     host
                 };
-                refusals.push(refusal(
-                    &format!("cluster.{}", names[0]),
-                    &format!("has {host}, so it {JOINS}"),
-                ));
+                refusals.push(
+                    refusal(
+                        &format!("cluster.{}", names[0]),
+                        &format!("has {host}, so it {JOINS}"),
+                    )
+                    .caused_by(Cause::Setting(feature)),
+                );
             }
         }
     }

@@ -12,76 +12,21 @@ use tempfile::NamedTempFile;
 
 use super::arguments::{OUTPUT_OPTIONS, VALUE_OPTIONS, installs, is_template, split_options};
 use super::blame::blame;
-use super::config_guards::check_config;
+use super::bounds::Bounds;
 use super::logins::Logins;
-use super::object_guards::{Storage, check_objects};
-use super::objects::{Objects, parse_yaml};
-use super::server::Server;
-use crate::error::{Error, Refusal, Result, io_error};
+use super::objects::{Objects, parse_manifest};
+use crate::error::{Error, Result, io_error};
 use crate::json::{items, text};
 use crate::tool::{CALL_WITHIN, Tool};
 
+const JETSTREAM_OFF: &str = "This upgrade switches JetStream off. Helm drops the earlier values when it gets new ones, so pass all of your values files.";
+const PASS_OVERRIDES: &str = "Pass the overrides of the drill to Helm too, as in `-f values-drill.yaml`. `lifeboat drill init --helm-chart` finds overrides for new values.";
+
 /// A chart as Helm has rendered it.
-pub(super) struct Rendering {
-    pub(super) objects: Objects,
+struct Rendering {
+    objects: Objects,
     /// The values of the user, without the defaults of the chart.
-    pub(super) values: Value,
-}
-
-/// Where a release may be installed.
-#[derive(Clone, Default, Serialize, Deserialize)]
-pub(crate) struct Bounds {
-    pub(crate) namespace: String,
-    pub(crate) storage: Storage,
-}
-
-impl Bounds {
-    fn check(&self, objects: &Objects) -> Result<Server, Vec<Refusal>> {
-        let mut refusals = check_objects(objects, &self.namespace, &self.storage);
-        match Server::find(objects, &self.namespace) {
-            Ok(server) => {
-                refusals.extend(check_config(objects, &server, &self.namespace));
-                if refusals.is_empty() {
-                    return Ok(server);
-                }
-            }
-            Err(refusal) => refusals.push(refusal),
-        }
-        Err(refusals)
-    }
-
-    /// Returns the server of a rendering. `render` takes other values in place of the user's.
-    pub(super) async fn admit(
-        &self,
-        rendering: &Rendering,
-        render: impl AsyncFn(&Value) -> Result<Objects>,
-    ) -> Result<Server> {
-        let mut refusals = match self.check(&rendering.objects) {
-            Ok(server) => return Ok(server),
-            Err(refusals) => refusals,
-        };
-        let check = async |values: &Value| {
-            Some(
-                self.check(&render(values).await.ok()?)
-                    .err()
-                    .unwrap_or_default(),
-            )
-        };
-        blame(&mut refusals, &rendering.values, check).await;
-        Err(Error::Refused(refusals))
-    }
-
-    /// Checks the objects that Helm has rendered with the users of the drill.
-    pub(super) fn admit_logins(
-        &self,
-        logins: &Logins,
-        original: &Server,
-        objects: &Objects,
-    ) -> Result<()> {
-        let changed = self.check(objects).map_err(Error::Refused)?;
-        (logins.check_added(original, &changed))
-            .map_or(Ok(()), |one| Err(Error::Refused(vec![one])))
-    }
+    values: Value,
 }
 
 /// Values in a private file, which is removed with it.
@@ -223,16 +168,28 @@ impl Guard {
             let objects = render(&file.after(arguments)).await?;
             Ok::<_, Error>((file, objects))
         };
-        let bare = split_options(arguments, &VALUE_OPTIONS).1;
-        let server = self
-            .bounds
-            .admit(&rendering, async |values| {
-                Ok(render(&bare, values).await?.1)
-            })
-            .await?;
-        self.logins.add_to(&mut rendering.values, &server);
+        let mut inspection = self.bounds.inspect(rendering.objects);
+        let Some(server) = inspection.admitted_server() else {
+            let mut bare = split_options(arguments, &VALUE_OPTIONS).1;
+            if !is_template(&bare) && bare.iter().any(|word| word == "upgrade") {
+                // Otherwise, Helm would fill in the values of the last revision.
+                bare.push("--reset-values".into());
+            }
+            let inspect =
+                async |values: &Value| Ok(self.bounds.inspect(render(&bare, values).await?.1));
+            blame(&mut inspection.refusals, &rendering.values, inspect).await;
+            let advice = if inspection.lacks_jetstream() {
+                JETSTREAM_OFF
+            } else {
+                PASS_OVERRIDES
+            };
+            return Err(Error::refused(inspection.refusals, advice));
+        };
+        self.logins.add_to(&mut rendering.values, server);
         let (file, objects) = render(arguments, &rendering.values).await?;
-        self.bounds.admit_logins(&self.logins, &server, &objects)?;
+        self.bounds
+            .inspect(objects)
+            .admit_logins(&self.logins, server)?;
         Ok(file)
     }
 }
@@ -263,9 +220,4 @@ async fn dry_run(helm: &Tool, arguments: &[OsString], input: Stdio) -> Result<Re
             serde_json::json!({})
         },
     })
-}
-
-pub(super) fn parse_manifest(text: &str) -> Result<Objects> {
-    let objects = parse_yaml(text).map(Objects);
-    objects.map_err(|error| Error::Input(format!("the rendered chart is invalid: {error}")))
 }

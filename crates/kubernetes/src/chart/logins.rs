@@ -196,8 +196,11 @@ impl Logins {
             }
         }
         for (path, user) in self.lists(config) {
+            let rendered = path.iter().fold(config, |block, key| &block[key]);
             let list = entry(merged, path);
-            let others = items(list).iter().filter(|one| !is_own(one)).cloned();
+            // The list would replace the users that the chart has as its defaults.
+            let existing = if list.is_null() { rendered } else { &*list };
+            let others = items(existing).iter().filter(|one| !is_own(one)).cloned();
             *list = others.chain([user]).collect();
         }
         if let Some(merged) = merged.as_object_mut() {

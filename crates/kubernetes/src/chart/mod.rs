@@ -6,21 +6,26 @@
 
 mod arguments;
 mod blame;
+mod bounds;
 mod client_view;
 mod config_guards;
+mod copied_lists;
 mod guard;
 mod logins;
 mod object_guards;
 mod objects;
 mod offline;
+mod overrides;
 mod permissions;
 mod server;
+mod source;
 
+pub(crate) use bounds::Bounds;
 pub(crate) use client_view::{Change, ClientView, Target, target_of};
-pub(crate) use guard::Bounds;
 pub use guard::Guard;
 pub(crate) use logins::Logins;
 pub(crate) use object_guards::Storage;
 pub(crate) use offline::render_chart;
-pub use offline::{Chart, Summary, check_chart};
+pub use offline::{OverridesFile, Summary, check_chart, find_overrides};
 pub(crate) use server::Server;
+pub use source::Chart;

@@ -3,11 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::objects::{Objects, label};
+use crate::cause::{Cause, Part, Reference};
 use crate::error::Refusal;
-use crate::json::{entries, is_set, items, text};
+use crate::json::{at, below, entries, is_set, items, text};
 
 /// The kinds that affect only their namespace, each after its group, and the path of their pods.
 const KINDS: [(&str, &str, &str); 14] = [
@@ -48,6 +49,23 @@ const POD_FIELDS: [(&str, &str); 7] = [
     ),
     ("/priorityClassName", "could evict other pods"),
 ];
+/// The capabilities that the pod security standard `baseline` allows.
+const CAPABILITIES: [&str; 13] = [
+    "AUDIT_WRITE",
+    "CHOWN",
+    "DAC_OVERRIDE",
+    "FOWNER",
+    "FSETID",
+    "KILL",
+    "MKNOD",
+    "NET_BIND_SERVICE",
+    "SETFCAP",
+    "SETGID",
+    "SETPCAP",
+    "SETUID",
+    "SYS_CHROOT",
+];
+const TAKES_TRAFFIC: &str = "could take the traffic of other servers";
 const EXISTING_VOLUME: &str = "could mount an existing volume";
 
 /// What a cluster does with claims.
@@ -62,34 +80,60 @@ pub(crate) struct Storage {
 
 pub(super) fn check_objects(objects: &Objects, namespace: &str, storage: &Storage) -> Vec<Refusal> {
     let mut refusals = Vec::new();
-    for object in &objects.0 {
+    for (index, object) in objects.0.iter().enumerate() {
         let mut check = Check {
             objects,
             storage,
-            label: label(object),
+            index,
+            object,
             refusals: &mut refusals,
         };
-        check.object(object, namespace);
+        check.object(namespace);
     }
     refusals
 }
 
+/// Its methods take the JSON pointer of a part of the object.
 struct Check<'a> {
     objects: &'a Objects,
     storage: &'a Storage,
-    label: String,
+    index: usize,
+    object: &'a Value,
     refusals: &'a mut Vec<Refusal>,
 }
 
+fn removal(pointer: String) -> Part {
+    Part::Field {
+        pointer,
+        replacement: None,
+    }
+}
+
 impl Check<'_> {
-    fn refuse(&mut self, field: &str, reason: impl Into<String>) {
-        let refusal = Refusal::new(format!("{}: {field}", self.label), reason);
-        if !self.refusals.contains(&refusal) {
-            self.refusals.push(refusal);
+    fn refuse(&mut self, part: Part, field: &str, reason: &str) {
+        let place = format!("{}: {field}", label(self.object));
+        if self.refusals.iter().all(|refusal| refusal.place != place) {
+            self.refusals
+                .push(Refusal::new(place, reason).caused_by(Cause::Object(self.index, part)));
         }
     }
 
-    fn object(&mut self, object: &Value, namespace: &str) {
+    fn refuse_if_set(&mut self, pointer: String, field: &str, reason: &str) {
+        if is_set(at(self.object, &pointer)) {
+            self.refuse(removal(pointer), field, reason);
+        }
+    }
+
+    /// Returns the pointers of the elements of a list.
+    fn elements(&self, parent: &str, list: &str) -> Vec<String> {
+        let length = items(&at(self.object, parent)[list]).len();
+        (0..length)
+            .map(|index| format!("{parent}/{list}/{index}"))
+            .collect()
+    }
+
+    fn object(&mut self, namespace: &str) {
+        let object = self.object;
         let group = text(&object["apiVersion"])
             .rsplit_once('/')
             .unwrap_or_default()
@@ -99,134 +143,192 @@ impl Check<'_> {
             .find(|(own, kind, _)| *own == group && object["kind"] == *kind);
         let Some((_, kind, pod)) = known else {
             return self.refuse(
+                Part::Kind,
                 "this kind",
                 "could affect more than the namespace of the drill",
             );
         };
         let (metadata, spec) = (&object["metadata"], &object["spec"]);
         if is_set(&metadata["namespace"]) && metadata["namespace"] != namespace {
-            self.refuse("metadata.namespace", "is not the namespace of the drill");
-        }
-        if entries(&metadata["annotations"]).any(|(key, _)| key.starts_with("external-dns.")) {
             self.refuse(
-                "an annotation for external-dns",
-                "could take over a host name",
+                Part::Namespace,
+                "metadata.namespace",
+                "is not the namespace of the drill",
             );
         }
         match *kind {
             "Service" => {
                 if is_set(&spec["type"]) && spec["type"] != "ClusterIP" {
                     self.refuse(
+                        Part::ServiceType,
                         &format!("type {}", text(&spec["type"])),
                         "leads out of the namespace, or into it",
                     );
                 }
-                if is_set(&spec["externalIPs"]) {
-                    self.refuse("externalIPs", "could take the traffic of other servers");
+                self.refuse_if_set("/spec/externalIPs".into(), "externalIPs", TAKES_TRAFFIC);
+            }
+            "PersistentVolumeClaim" => self.claim(""),
+            _ => {
+                for claim in self.elements("/spec", "volumeClaimTemplates") {
+                    self.claim(&claim);
                 }
             }
-            "PersistentVolumeClaim" => self.claim(object),
-            _ => items(&spec["volumeClaimTemplates"])
-                .iter()
-                .for_each(|claim| self.claim(claim)),
         }
-        if let Some(pod) = object.pointer(pod).filter(|_| !pod.is_empty()) {
+        for (key, _) in entries(&metadata["annotations"]) {
+            if key.starts_with("external-dns.") {
+                self.refuse(
+                    removal(below("/metadata/annotations", key)),
+                    "an annotation for external-dns",
+                    "could take over a host name",
+                );
+            }
+        }
+        if !pod.is_empty() {
             self.pod(pod);
         }
     }
 
-    fn claim(&mut self, claim: &Value) {
-        let spec = &claim["spec"];
+    fn claim(&mut self, claim: &str) {
         for field in ["volumeName", "selector", "dataSource", "dataSourceRef"] {
-            if is_set(&spec[field]) {
-                self.refuse(&format!("{field} of a claim"), EXISTING_VOLUME);
-            }
+            self.refuse_if_set(
+                format!("{claim}/spec/{field}"),
+                &format!("{field} of a claim"),
+                EXISTING_VOLUME,
+            );
         }
-        let annotated =
-            claim["metadata"]["annotations"]["volume.beta.kubernetes.io/storage-class"].as_str();
-        let named = annotated.or(spec["storageClassName"].as_str());
+        let mut pointer =
+            format!("{claim}/metadata/annotations/volume.beta.kubernetes.io~1storage-class");
+        if !at(self.object, &pointer).is_string() {
+            pointer = format!("{claim}/spec/storageClassName");
+        }
+        let named = at(self.object, &pointer).as_str();
         let class = named
             .or(self.storage.default_class.as_deref())
             .unwrap_or_default();
         if named == Some("") {
-            self.refuse("the empty storageClassName", EXISTING_VOLUME);
+            self.refuse(
+                removal(pointer),
+                "the empty storageClassName",
+                EXISTING_VOLUME,
+            );
         } else if let Some(volume) = self.storage.free_volumes.get(class) {
             let reason = format!(
                 "could mount the existing volume {volume}; choose a class that has no free volumes"
             );
-            self.refuse(&format!("the storage class `{class}`"), reason);
+            self.refuse(
+                removal(pointer),
+                &format!("the storage class `{class}`"),
+                &reason,
+            );
         }
     }
 
-    fn pod(&mut self, pod: &Value) {
+    fn pod(&mut self, pod: &str) {
         for (field, reason) in POD_FIELDS {
-            if pod.pointer(field).is_some_and(is_set) {
-                self.refuse(&field[1..].replace('/', "."), reason);
+            self.refuse_if_set(
+                format!("{pod}{field}"),
+                &field[1..].replace('/', "."),
+                reason,
+            );
+        }
+        self.needs("ServiceAccount", at(self.object, pod), "serviceAccountName");
+        for volume in self.elements(pod, "volumes") {
+            self.volume(&volume);
+        }
+        for list in ["containers", "initContainers"] {
+            for container in self.elements(pod, list) {
+                self.container(&container);
             }
         }
-        for volume in items(&pod["volumes"]) {
-            for (kind, _) in entries(volume)
-                .filter(|(kind, one)| !VOLUMES.contains(&kind.as_str()) && !one.is_null())
-            {
+    }
+
+    fn volume(&mut self, pointer: &str) {
+        let volume = at(self.object, pointer);
+        let name = text(&volume["name"]);
+        for (kind, source) in entries(volume) {
+            if !VOLUMES.contains(&kind.as_str()) && !source.is_null() {
+                let part = Part::Field {
+                    pointer: pointer.to_owned(),
+                    replacement: Some(json!({ "name": name, "emptyDir": {} })),
+                };
                 self.refuse(
-                    &format!("the {kind} volume {}", text(&volume["name"])),
+                    part,
+                    &format!("the {kind} volume {name}"),
                     "could have existing data",
                 );
             }
-            if is_set(&volume["ephemeral"]) {
-                self.claim(&volume["ephemeral"]["volumeClaimTemplate"]);
-            }
-            self.needs(
-                "PersistentVolumeClaim",
-                &volume["persistentVolumeClaim"],
-                "claimName",
-            );
-            self.needs("ConfigMap", &volume["configMap"], "name");
-            self.needs("Secret", &volume["secret"], "secretName");
         }
-        for container in items(&pod["containers"])
-            .iter()
-            .chain(items(&pod["initContainers"]))
-        {
-            if is_set(&container["securityContext"]["privileged"]) {
-                self.refuse("a privileged container", "could change its node");
-            }
-            if items(&container["ports"])
-                .iter()
-                .any(|port| is_set(&port["hostPort"]))
-            {
-                self.refuse("hostPort", "could take the traffic of other servers");
-            }
-            for variable in items(&container["env"]) {
-                self.needs("Secret", &variable["valueFrom"]["secretKeyRef"], "name");
-                self.needs(
-                    "ConfigMap",
-                    &variable["valueFrom"]["configMapKeyRef"],
-                    "name",
+        if is_set(&volume["ephemeral"]) {
+            self.claim(&format!("{pointer}/ephemeral/volumeClaimTemplate"));
+        }
+        self.needs(
+            "PersistentVolumeClaim",
+            &volume["persistentVolumeClaim"],
+            "claimName",
+        );
+        self.needs("ConfigMap", &volume["configMap"], "name");
+        self.needs("Secret", &volume["secret"], "secretName");
+        for source in items(&volume["projected"]["sources"]) {
+            self.needs("ConfigMap", &source["configMap"], "name");
+            self.needs("Secret", &source["secret"], "name");
+        }
+    }
+
+    fn container(&mut self, pointer: &str) {
+        let container = at(self.object, pointer);
+        self.refuse_if_set(
+            format!("{pointer}/securityContext/privileged"),
+            "a privileged container",
+            "could change its node",
+        );
+        for added in self.elements(&format!("{pointer}/securityContext/capabilities"), "add") {
+            let name = text(at(self.object, &added));
+            if !CAPABILITIES.contains(&name) {
+                self.refuse(
+                    removal(added),
+                    &format!("the capability {name}"),
+                    "is forbidden by the pod security standard `baseline`",
                 );
             }
-            for source in items(&container["envFrom"]) {
-                self.needs("Secret", &source["secretRef"], "name");
-                self.needs("ConfigMap", &source["configMapRef"], "name");
-            }
+        }
+        for port in self.elements(pointer, "ports") {
+            self.refuse_if_set(format!("{port}/hostPort"), "hostPort", TAKES_TRAFFIC);
+        }
+        for variable in items(&container["env"]) {
+            self.needs("Secret", &variable["valueFrom"]["secretKeyRef"], "name");
+            self.needs(
+                "ConfigMap",
+                &variable["valueFrom"]["configMapKeyRef"],
+                "name",
+            );
+        }
+        for source in items(&container["envFrom"]) {
+            self.needs("Secret", &source["secretRef"], "name");
+            self.needs("ConfigMap", &source["configMapRef"], "name");
         }
     }
 
     /// A new namespace has only what the chart creates, and what Kubernetes adds to each.
-    fn needs(&mut self, kind: &str, reference: &Value, field: &str) {
+    fn needs(&mut self, kind: &'static str, reference: &Value, field: &str) {
         let name = text(&reference[field]);
-        let exists = self.objects.has(kind, name) || name == "kube-root-ca.crt";
+        let is_built_in = matches!(
+            (kind, name),
+            ("ConfigMap", "kube-root-ca.crt") | ("ServiceAccount", "default")
+        );
+        let exists = is_built_in || self.objects.has(kind, name);
         if !name.is_empty() && !exists && !is_set(&reference["optional"]) {
             let reason = "is not created by the chart, and the drill uses no existing one";
-            self.refuse(&format!("the {kind} {name}"), reason);
+            let part = Part::Reference(Reference {
+                kind,
+                name: name.to_owned(),
+            });
+            self.refuse(part, &format!("the {kind} {name}"), reason);
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     fn refused_places(pod: &Value) -> Vec<String> {

@@ -1,6 +1,7 @@
 //! Finds the server in a rendered chart, and reads its configuration as a pod would.
 
-use std::collections::BTreeMap;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};
 use std::{fs, io};
 
@@ -22,6 +23,7 @@ pub(crate) struct Server {
     pub(crate) pods: usize,
     /// All settings, after includes and variables. A variable without a value gives null.
     pub(crate) config: Value,
+    pub(super) unset_variables: BTreeSet<String>,
     /// The storage classes of its claims. The default class has no name.
     pub(crate) classes: Vec<Option<String>>,
 }
@@ -45,25 +47,29 @@ impl Server {
             )));
         }
         let pod = &set["spec"]["template"]["spec"];
-        let containers = items(&pod["containers"]);
-        let named = containers.iter().find(|one| one["name"] == "nats");
-        let container = named.or(containers.first()).unwrap_or(&Value::Null);
+        let container = server_container(pod);
         let variables = variables(objects, container, (name_of(set), namespace));
         let path = config_path(container).map_err(refuse)?;
-        let root = tempfile::tempdir_in(lifeboat_harness::temp_dir())
-            .and_then(|root| write_mounts(objects, (pod, container), root.path()).map(|()| root));
+        let root = MountedFiles::write(objects, set);
         let root =
             root.map_err(|error| refuse(format!("has files that can't be read: {error}")))?;
-        let file = inside(root.path(), path).filter(|file| file.is_file());
+        let file = root.find(path);
         let file = file.ok_or_else(|| {
             refuse(format!(
                 "reads {path}, which no ConfigMap or Secret of the chart has"
             ))
         })?;
-        let config = read_config(&file, &|name| variables.get(name).cloned()).map_err(|error| {
+        let unset_variables = RefCell::new(BTreeSet::new());
+        let look_up = |name: &str| {
+            if !variables.contains_key(name) {
+                unset_variables.borrow_mut().insert(name.to_owned());
+            }
+            variables.get(name).cloned()
+        };
+        let config = read_config(&file, &look_up).map_err(|error| {
             let error = error
                 .to_string()
-                .replace(&*root.path().to_string_lossy(), "");
+                .replace(&*root.0.path().to_string_lossy(), "");
             refuse(format!("has an invalid configuration: {error}"))
         })?;
         let claims = items(&set["spec"]["volumeClaimTemplates"]).iter();
@@ -73,6 +79,7 @@ impl Server {
             container: text(&container["name"]).to_owned(),
             pods: usize::try_from(pods).unwrap_or(usize::MAX),
             config,
+            unset_variables: unset_variables.into_inner(),
             classes: claims
                 .map(|one| one["spec"]["storageClassName"].as_str().map(str::to_owned))
                 .collect(),
@@ -105,6 +112,37 @@ impl Server {
         crate::json::settings(setting(&self.config, &["jetstream"]), &names)
             .next()
             .is_some()
+    }
+}
+
+pub(super) fn server_container(pod: &Value) -> &Value {
+    let containers = items(&pod["containers"]);
+    let named = containers
+        .iter()
+        .find(|container| container["name"] == "nats");
+    named.or(containers.first()).unwrap_or(&Value::Null)
+}
+
+/// A private copy of the files that the chart gives to a server.
+pub(super) struct MountedFiles(tempfile::TempDir);
+
+impl MountedFiles {
+    pub(super) fn write(objects: &Objects, set: &Value) -> io::Result<Self> {
+        let pod = &set["spec"]["template"]["spec"];
+        let root = tempfile::tempdir_in(lifeboat_harness::temp_dir())?;
+        write_mounts(objects, (pod, server_container(pod)), root.path())?;
+        Ok(Self(root))
+    }
+
+    /// Returns the copy of a file of the container.
+    pub(super) fn find(&self, path: &str) -> Option<PathBuf> {
+        let file = self
+            .0
+            .path()
+            .join(path.trim_start_matches('/'))
+            .canonicalize()
+            .ok()?;
+        (file.is_file() && file.starts_with(self.0.path().canonicalize().ok()?)).then_some(file)
     }
 }
 

@@ -1,0 +1,242 @@
+//! Values, charts and logins as teams have them in production.
+
+use std::fs;
+use std::os::unix::fs::{PermissionsExt as _, symlink};
+use std::process::Command;
+
+use rstest::rstest;
+
+use super::{CHART, RUN, call, check, release};
+use crate::support::{Called, Lifeboat, root};
+
+const PRODUCTION: &str = include_str!("../../fixtures/values-production.yaml");
+const INIT: &str = "drill init --helm-chart nats --values values.yaml";
+
+fn write(lifeboat: &Lifeboat, name: &str, text: &str) {
+    let path = lifeboat.home.path().join(name);
+    fs::create_dir_all(path.parent().unwrap()).unwrap();
+    fs::write(&path, text).unwrap();
+    fs::set_permissions(path, fs::Permissions::from_mode(0o700)).unwrap();
+}
+
+fn with_chart_at(directory: &str, values: &str) -> Lifeboat {
+    let lifeboat = Lifeboat::new();
+    let path = lifeboat.home.path().join(directory);
+    fs::create_dir_all(path.parent().unwrap()).unwrap();
+    symlink(root().join("tests/fixtures/patchable-chart"), path).unwrap();
+    write(&lifeboat, "values.yaml", values);
+    lifeboat
+}
+
+/// Returns what Helm itself makes of the values and their overrides.
+fn render(lifeboat: &Lifeboat, chart: &str) -> String {
+    let mut helm = Command::new("helm");
+    helm.args([
+        "template",
+        chart,
+        "--values=values.yaml,drills/values-drill.yaml",
+    ])
+    .current_dir(lifeboat.home.path());
+    Called::from(helm.output().unwrap()).expect_code(0).stdout
+}
+
+#[test]
+fn overrides_remove_only_what_is_refused() {
+    let lifeboat = with_chart_at("nats", PRODUCTION);
+    let report = call(&lifeboat, INIT).expect_code(0).stderr;
+    assert!(
+        report.contains("gateways") && !report.contains("hush"),
+        "{report}"
+    );
+    let manifest = render(&lifeboat, "nats");
+    for removed in [
+        "production",
+        "cert_file",
+        "gateway",
+        ".invalid",
+        "limits.conf",
+        "max_connections",
+        "auth_callout",
+        "IPC_LOCK",
+        "priorityClassName",
+        "LoadBalancer",
+        "externalTrafficPolicy",
+        "ServiceMonitor",
+    ] {
+        assert!(!manifest.contains(removed), "{removed}: {manifest}");
+    }
+    for kept in ["leafnodes", "$PASSWORD", "$NKEY", "CHOWN", "kept"] {
+        assert!(manifest.contains(kept), "{kept}: {manifest}");
+    }
+    let file = lifeboat.home.path().join("drills/values-drill.yaml");
+    assert_eq!(file.metadata().unwrap().permissions().mode() & 0o077, 0);
+    let _valid = call(&lifeboat, "drill check drills/upgrade.toml").expect_code(0);
+}
+
+#[rstest]
+#[case(
+    "config: {resolver: {enabled: true}, merge: {Operator: gone, system_account: gone, resolver_preload: {A: gone}}}",
+    "operator mode"
+)]
+#[case(
+    "config: {merge: {authorization: {user: gone, password: gone}}}",
+    "single user"
+)]
+#[case(
+    "config: {merge: {cluster: {routes: ['nats://nats-0.gone:6222']}}}",
+    "routes"
+)]
+#[case(
+    "config: {merge: {$include: users.conf, no_auth_user: gone}}",
+    "users.conf"
+)]
+#[case("promExporter: {podMonitor: {enabled: true}}", "PodMonitor")]
+#[case(
+    "extraResources: [{kind: Ingress, metadata: {name: \"gone\\nx: [\"}}]",
+    "Ingress gone x"
+)]
+fn override_says_what_is_not_tested(#[case] values: &str, #[case] untested: &str) {
+    let lifeboat = with_chart_at("nats", values);
+    let _written = call(&lifeboat, INIT).expect_code(0);
+    let file = fs::read_to_string(lifeboat.home.path().join("drills/values-drill.yaml")).unwrap();
+    assert!(
+        file.lines()
+            .any(|line| line.contains("# Not tested: ") && line.contains(untested)),
+        "{file}"
+    );
+    assert!(!render(&lifeboat, "nats").contains("gone"));
+}
+
+#[test]
+fn overrides_hide_no_later_change_of_a_list() {
+    let lifeboat = with_chart_at("nats", "config: {merge: {operator: a}}");
+    let _written = call(&lifeboat, INIT).expect_code(0);
+    write(
+        &lifeboat,
+        "values.yaml",
+        "config: {merge: {operator: a}, patch: [{op: remove, path: /jetstream/store_dir}]}",
+    );
+    let error = call(&lifeboat, "drill check drills/lost-pod.toml")
+        .expect_code(2)
+        .stderr;
+    assert!(error.contains("replaces `config.patch`"), "{error}");
+}
+
+#[test]
+fn dependency_with_an_alias_keeps_the_defaults_of_its_parent() {
+    let lifeboat = with_chart_at("shop/charts/nats", "");
+    write(
+        &lifeboat,
+        "shop/Chart.yaml",
+        "{apiVersion: v2, name: shop, version: 1.0.0, dependencies: [{name: nats, version: 1.0.0, alias: bus}]}",
+    );
+    let values = format!(
+        "database: {{enabled: true}}\nbus:\n  {}",
+        PRODUCTION.replace('\n', "\n  ")
+    );
+    write(&lifeboat, "shop/values.yaml", &values);
+    let database = "{{ if .Values.database.enabled }}{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: database}}{{ end }}";
+    write(&lifeboat, "shop/templates/database.yaml", database);
+    let _written = call(&lifeboat, "drill init --helm-chart shop").expect_code(0);
+    let manifest = render(&lifeboat, "shop");
+    assert!(
+        manifest.contains("kept") && !manifest.contains("database"),
+        "{manifest}"
+    );
+
+    write(
+        &lifeboat,
+        "shop/templates/certificate.yaml",
+        "kind: Certificate",
+    );
+    let error = call(&lifeboat, "drill init other --helm-chart shop")
+        .expect_code(15)
+        .stderr;
+    assert!(
+        error.contains("(templates/certificate.yaml)") && !error.contains("hush"),
+        "{error}"
+    );
+}
+
+#[rstest]
+#[case("config: {merge: {operator: hush}}")]
+#[case("config: {merge: {authorization: {token: hush}}}")]
+#[case(
+    "{service: {type: NodePort}, container: {securityContext: {capabilities: {add: [IPC_LOCK]}}}}"
+)]
+fn error_has_a_working_override_for_another_chart(#[case] values: &str) {
+    let lifeboat = release(values, ("run = '1s'", ""));
+    let init = format!("drill init --helm-chart {CHART} --values values.yaml");
+    let error = call(&lifeboat, &init).expect_code(15).stderr;
+    write(
+        &lifeboat,
+        "advice.yaml",
+        error.split_once("\n\n").expect(&error).1,
+    );
+    let _written = call(&lifeboat, &format!("{init} --values advice.yaml")).expect_code(0);
+}
+
+#[test]
+fn missing_jetstream_gets_no_override() {
+    let error = check("config: {merge: {jetstream: disabled}}")
+        .expect_code(15)
+        .stderr;
+    assert!(error.contains("switches JetStream off"), "{error}");
+}
+
+#[test]
+fn notice_of_a_registry_is_no_object() {
+    let lifeboat = with_chart_at("nats", "{}");
+    write(
+        &lifeboat,
+        "bin/helm",
+        "#!/bin/sh\nprintf 'Pulled: registry.example/nats:1\\nDigest: sha256:0\\n'\nPATH=${PATH#*:} exec helm \"$@\"",
+    );
+    let mut init = lifeboat.command(&Vec::from_iter(INIT.split(' ')));
+    init.env(
+        "PATH",
+        format!(
+            "{}/bin:{}",
+            lifeboat.home.path().display(),
+            std::env::var("PATH").unwrap()
+        ),
+    );
+    let _written = Called::from(init.output().unwrap()).expect_code(0);
+    assert!(
+        !lifeboat
+            .home
+            .path()
+            .join("drills/values-drill.yaml")
+            .exists()
+    );
+}
+
+#[test]
+fn login_plugin_prompts_under_the_users_kuberc() {
+    let lifeboat = release("", ("run = '1s'", ""));
+    let server = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    write(
+        &lifeboat,
+        "login",
+        "#!/bin/sh\necho \"enter a code; $KUBERC\" >&2; exit 1",
+    );
+    write(
+        &lifeboat,
+        "kuberc",
+        "{apiVersion: kubectl.config.k8s.io/v1beta1, kind: Preference, defaults: [{command: get, options: [{name: output, default: wide}]}]}",
+    );
+    let kubeconfig = format!(
+        "clusters: [{{name: a, cluster: {{server: 'https://{}'}}}}]\ncontexts: [{{name: a, context: {{cluster: a, user: a}}}}]\n\
+         users: [{{name: a, user: {{exec: {{apiVersion: client.authentication.k8s.io/v1beta1, command: ./login}}}}}}]",
+        server.local_addr().unwrap()
+    );
+    write(&lifeboat, "kubeconfig", &kubeconfig);
+    let mut run = lifeboat.command(&Vec::from_iter(RUN.split(' ')));
+    run.arg("--kube-context=a")
+        .envs([("KUBECONFIG", "kubeconfig"), ("KUBERC", "kuberc")]);
+    let output = Called::from(run.output().unwrap()).expect_code(14).stderr;
+    assert!(
+        output.lines().any(|line| line == "enter a code; kuberc"),
+        "{output}"
+    );
+}
