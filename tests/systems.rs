@@ -424,6 +424,8 @@ cases! {
     devices_that_disconnect_lose_nothing,
     chunks_count_for_the_loss_of_objects,
     new_worker_of_a_work_queue_raises_no_alarm,
+    #[ignore = "slow"]
+    expiry_of_a_last_message_fails_no_restore,
 }
 
 #[test]

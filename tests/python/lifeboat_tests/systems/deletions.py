@@ -6,6 +6,7 @@ import json
 from pathlib import Path
 
 from lifeboat_tests.months import devices
+from lifeboat_tests.months.site import Site
 from lifeboat_tests.server import reserve_port
 from lifeboat_tests.systems.fixtures import fill, follow_triage
 from lifeboat_tests.systems.plain import until
@@ -215,3 +216,22 @@ async def new_worker_of_a_work_queue_raises_no_alarm(path: Path) -> None:
         await save(servers, "--repo r")
         await expect_quiet(servers)
         await servers.expect(0, TRIAGE, "point 1 (10 messages of JOBS)")
+
+
+async def expiry_of_a_last_message_fails_no_restore(path: Path) -> None:
+    """nats-server 2.11.11 then misses the earlier messages of the subject."""
+
+    async def has_expired() -> None:
+        assert (await shop.api("STREAM.INFO.TOKENS"))["state"]["messages"] == 3
+
+    async with Site(path, "2.11.11") as site:
+        await site.start()
+        shop = await site.login("shop")
+        await shop.create("TOKENS", allow_msg_ttl=True)
+        for key, ttl in [("a", "1h"), ("a", "1h"), ("a", "15s"), ("b", "1h")]:
+            await shop.client.request(
+                f"TOKENS.{key}", b"", 30, headers={"Nats-TTL": ttl}
+            )
+        await site.expect(0, "backup stream TOKENS b --context shop", "4 messages")
+        await until(has_expired)
+        await site.expect(0, "restore test b --server-version 2.11.11")

@@ -46,6 +46,20 @@ async fn read_subjects(
     Ok(newest)
 }
 
+/// What the reads by subject have found.
+enum SubjectIndex {
+    Correct,
+    /// The server has removed the last message of the subject since the restore, and now misses the earlier ones.
+    /// nats-server 2.11.11 does that in any stream, so it says nothing about the backup.
+    Outdated {
+        subject: String,
+    },
+    Wrong {
+        subject: String,
+        sequence: u64,
+    },
+}
+
 impl RestoreJob<'_> {
     /// Checks that the leader finds the subjects of evenly spread messages. Returns a note if they can't be read.
     /// `has_all` says that it has every message of the archive.
@@ -53,9 +67,12 @@ impl RestoreJob<'_> {
         let stream = &self.plan.stream;
         let failed = |error| BackupError::comparison_incomplete(stream, &error);
         let connection = &self.guarded().await?;
-        match self.find_hidden_message(connection, has_all).await {
-            Ok(None) => Ok(None),
-            Ok(Some((sequence, subject))) => Err(BackupError::ContentMismatch {
+        match self.check_index(connection, has_all).await {
+            Ok(SubjectIndex::Correct) => Ok(None),
+            Ok(SubjectIndex::Outdated { subject }) => Ok(Some(format!(
+                "the server has removed the last message of {subject}, and a read of that subject misses the earlier ones; restart or upgrade nats-server"
+            ))),
+            Ok(SubjectIndex::Wrong { subject, sequence }) => Err(BackupError::ContentMismatch {
                 stream: stream.clone(),
                 difference: format!(
                     "it stores message {sequence}, but a read of its subject {subject} does not find it; `lifeboat \
@@ -82,11 +99,11 @@ impl RestoreJob<'_> {
         reading.await.ok()?
     }
 
-    async fn find_hidden_message(
+    async fn check_index(
         &self,
         connection: &Connection,
         has_all: bool,
-    ) -> Result<Option<(u64, String)>, RequestError> {
+    ) -> Result<SubjectIndex, RequestError> {
         let (stream, live) = (&self.plan.stream, &self.backup.scan.live);
         let average = self.plan.bytes / live.len().max(1);
         let reads = (MAX_BYTES / average.max(1))
@@ -124,12 +141,55 @@ impl RestoreJob<'_> {
                 on_message,
             )
             .await?;
+        let mut hidden = BTreeMap::new();
         for (subject, sequence) in doubtful {
             // It can have been removed between the two reads.
             if connection.message_at(stream, *sequence).await?.is_some() {
-                return Ok(Some((*sequence, subject.clone())));
+                hidden.insert(subject.clone(), *sequence);
             }
         }
-        Ok(None)
+        self.explain_hidden(connection, hidden).await
+    }
+
+    /// `hidden` has a stored message of each subject that a read does not find.
+    async fn explain_hidden(
+        &self,
+        connection: &Connection,
+        hidden: BTreeMap<String, u64>,
+    ) -> Result<SubjectIndex, RequestError> {
+        let mut index = SubjectIndex::Correct;
+        if hidden.is_empty() {
+            return Ok(index);
+        }
+        for (subject, sequence) in self.last_archived(hidden.clone()).await.unwrap_or(hidden) {
+            if connection
+                .message_at(&self.plan.stream, sequence)
+                .await?
+                .is_some()
+            {
+                return Ok(SubjectIndex::Wrong { subject, sequence });
+            }
+            index = SubjectIndex::Outdated { subject };
+        }
+        Ok(index)
+    }
+
+    /// Raises the sequence of each subject to that of its last message in the archive.
+    async fn last_archived(
+        &self,
+        mut subjects: BTreeMap<String, u64>,
+    ) -> Option<BTreeMap<String, u64>> {
+        let archive = self.backup.archive.clone();
+        let live = self.backup.scan.live.clone();
+        let reading = run_blocking(move || {
+            let read = archive.messages(Some(&live), &mut |message| {
+                if let Some(last) = subjects.get_mut(&*message.subject_text()) {
+                    *last = message.sequence;
+                }
+                Ok(())
+            });
+            read.ok().map(|()| subjects)
+        });
+        reading.await.ok()?
     }
 }
