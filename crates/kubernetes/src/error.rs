@@ -39,7 +39,7 @@ pub struct Refusal {
     pub reason: String,
     /// The path of the value that causes it, unless that is a default of the chart.
     pub value: Option<String>,
-    pub(crate) cause: Cause,
+    pub(crate) cause: Box<Cause>,
     /// What to do. The refusals of a release share it, because one file overrides them all.
     pub(crate) advice: Option<String>,
 }
@@ -50,13 +50,16 @@ impl Refusal {
             place: place.into(),
             reason: reason.into(),
             value: None,
-            cause: Cause::Other,
+            cause: Box::new(Cause::Other),
             advice: None,
         }
     }
 
     pub(crate) fn caused_by(self, cause: Cause) -> Self {
-        Self { cause, ..self }
+        Self {
+            cause: Box::new(cause),
+            ..self
+        }
     }
 }
 

@@ -166,14 +166,13 @@ fn dependency_with_an_alias_keeps_the_defaults_of_its_parent() {
 )]
 fn error_has_a_working_override_for_another_chart(#[case] values: &str) {
     let lifeboat = release(values, ("run = '1s'", ""));
-    let init = format!("drill init --helm-chart {CHART} --values values.yaml");
+    let mut init = format!("drill init --helm-chart {CHART} --values values.yaml");
     let error = call(&lifeboat, &init).expect_code(15).stderr;
-    write(
-        &lifeboat,
-        "advice.yaml",
-        error.split_once("\n\n").expect(&error).1,
-    );
-    let _written = call(&lifeboat, &format!("{init} --values advice.yaml")).expect_code(0);
+    for (number, file) in error.split("\n\n").skip(1).enumerate() {
+        write(&lifeboat, &format!("{number}.yaml"), file);
+        init = format!("{init} --values {number}.yaml");
+    }
+    let _written = call(&lifeboat, &init).expect_code(0);
 }
 
 #[test]

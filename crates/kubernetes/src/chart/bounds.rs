@@ -33,7 +33,7 @@ impl Inspection {
     pub(super) fn lacks_jetstream(&self) -> bool {
         self.refusals
             .iter()
-            .any(|refusal| refusal.cause == Cause::NoJetStream)
+            .any(|refusal| *refusal.cause == Cause::NoJetStream)
     }
 
     pub(super) fn has(&self, refusal: &Refusal) -> bool {

@@ -292,6 +292,7 @@ mod tests {
     fn changes(path: &str, value: Value) -> String {
         let view = |all: &Value| {
             let server = Server {
+                unset_variables: BTreeSet::new(),
                 stateful_set: String::new(),
                 container: String::new(),
                 pods: 1,

@@ -77,6 +77,17 @@ impl Overrides {
             .any(|(pointer, entry)| self.is_copy(pointer, entry))
     }
 
+    /// Returns the values that an earlier file has to set, so that Helm replaces maps instead of merging them.
+    pub(super) fn resets(&self) -> Option<Value> {
+        let mut resets = Value::Null;
+        for (pointer, Entry { value, .. }) in &self.entries {
+            if value.is_object() && at(&self.original, pointer).is_object() {
+                *entry(&mut resets, keys_of(pointer).iter().map(String::as_str)) = Value::Null;
+            }
+        }
+        resets.is_object().then_some(resets)
+    }
+
     fn is_copy(&self, pointer: &str, entry: &Entry) -> bool {
         !items(&entry.value).is_empty() && is_set(at(&self.original, pointer))
     }

@@ -7,7 +7,7 @@ use super::official::{Official, find_official_set};
 use crate::cause::{Cause, Part};
 use crate::chart::bounds::{Bounds, Inspection};
 use crate::chart::objects::Template;
-use crate::chart::server::MountedFiles;
+use crate::chart::server::{MountedFiles, Server};
 use crate::chart::source::{Chart, Values};
 use crate::error::{Error, Refusal, Result};
 use crate::json::{at, descendants, keys_of};
@@ -124,10 +124,16 @@ impl<'a> Search<'a> {
             Some(overrides) if overrides.has_copies() => String::from(
                 "`lifeboat drill init NEW_DIRECTORY --helm-chart CHART --values FILE...` writes the overrides for these values. List that file last.",
             ),
-            Some(overrides) => format!(
-                "The release is accepted with these overrides. Save them in a file, and list that file after your values:\n\n{}",
-                overrides.to_yaml()
-            ),
+            Some(overrides) => match overrides.resets() {
+                None => format!(
+                    "The release is accepted with these overrides. Save them in a file, and list that file after your values:\n\n{}",
+                    overrides.to_yaml()
+                ),
+                Some(resets) => format!(
+                    "The release is accepted with these overrides. Helm empties a map only after a null, so save them in two files, and list both after your values:\n\n# First file\n{resets}\n\n# Second file\n{}",
+                    overrides.to_yaml()
+                ),
+            },
             None => {
                 let mut lines = vec![String::from("No override was found for:")];
                 lines.extend(
@@ -151,7 +157,7 @@ impl<'a> Search<'a> {
 
     fn locate(&self, refusal: &Refusal) -> String {
         let mut line = format!("  {}", refusal.place);
-        if let Cause::Object(index, _) = refusal.cause {
+        if let Cause::Object(index, _) = *refusal.cause {
             line = format!(
                 "{line} (templates/{})",
                 Template::of(&self.inspection.objects.0[index]).file
@@ -170,7 +176,7 @@ fn next_override(official: &Official<'_>) -> Option<Override> {
     } = official.inspection;
     let files = MountedFiles::write(objects, official.set).ok()?;
     let of_objects = |is_due: fn(&Part) -> bool| {
-        refusals.iter().find_map(|refusal| match &refusal.cause {
+        refusals.iter().find_map(|refusal| match &*refusal.cause {
             Cause::Object(index, part) if is_due(part) => {
                 official.override_object(&objects.0[*index], part, &refusal.place)
             }
@@ -179,7 +185,7 @@ fn next_override(official: &Official<'_>) -> Option<Override> {
     };
     let of_settings = || {
         let server = server.as_ref()?;
-        let refused = refusals.iter().find_map(|refusal| match refusal.cause {
+        let refused = refusals.iter().find_map(|refusal| match *refusal.cause {
             Cause::Setting(feature) => official.override_setting(server, feature),
             Cause::Object(..) | Cause::NoJetStream | Cause::Other => None,
         });
@@ -204,7 +210,8 @@ fn ways_to_clear(values: &Value, pointer: &str) -> Vec<Override> {
         Value::String(_) if pointer.ends_with("/type") => vec![json!("ClusterIP")],
         Value::String(_) => vec![json!(""), Value::Null],
         Value::Array(_) => vec![json!([]), Value::Null],
-        Value::Null | Value::Number(_) | Value::Object(_) => vec![Value::Null],
+        Value::Object(_) => vec![Value::Null, json!({})],
+        Value::Null | Value::Number(_) => vec![Value::Null],
     };
     let untested = if current.is_object() || current.is_array() {
         format!("everything in {name}; to keep a part, edit a copy of your values instead")
@@ -219,6 +226,14 @@ fn ways_to_clear(values: &Value, pointer: &str) -> Vec<Override> {
     replacements.into_iter().map(to_override).collect()
 }
 
+/// A chart can pass a null on to the server, which reads it as a text and rejects it.
+fn count_nulls(server: &Server) -> usize {
+    descendants(&server.config)
+        .iter()
+        .filter(|(_, value)| *value == "null")
+        .count()
+}
+
 /// Whether a guess has ended a refusal or removed a surplus `StatefulSet`, and has kept the servers and their volumes.
 fn is_progress(before: &Inspection, after: &Inspection) -> bool {
     let sets = |inspection: &Inspection| inspection.objects.of_kind("StatefulSet").count();
@@ -226,16 +241,16 @@ fn is_progress(before: &Inspection, after: &Inspection) -> bool {
     // A feature that is switched off can take its Secret with it, and a server that is found shows its settings.
     let is_tolerable = |refusal: &Refusal| {
         before.has(refusal)
-            || matches!(refusal.cause, Cause::Object(_, Part::Reference(_)))
-            || (before.server.is_none() && matches!(refusal.cause, Cause::Setting(_)))
+            || matches!(*refusal.cause, Cause::Object(_, Part::Reference(_)))
+            || (before.server.is_none() && matches!(*refusal.cause, Cause::Setting(_)))
     };
     if find_official_set(&after.objects).is_some() && sets(after) < sets(before) {
         return true;
     }
-    let keeps_servers = before
-        .server
-        .iter()
-        .zip(&after.server)
-        .all(|(old, new)| old.pods == new.pods && old.classes.len() == new.classes.len());
+    let keeps_servers = before.server.iter().zip(&after.server).all(|(old, new)| {
+        count_nulls(new) <= count_nulls(old)
+            && old.pods == new.pods
+            && old.classes.len() == new.classes.len()
+    });
     has_ended && keeps_servers && after.refusals.iter().all(is_tolerable)
 }
