@@ -14,6 +14,10 @@ use crate::spec::{Diagnostic, StreamSpec};
 const NEXT_VALUES: &str = "values-next.yaml";
 const NEXT_VALUES_TEXT: &str = "# The values that your next upgrade changes. upgrade.toml applies them after the current ones.\n{}\n";
 
+const SINGLE_STREAM: &str = r#"  # No other replica can repair this stream if its server starts empty.
+  { name = "SINGLE", subjects = ["single"], replicas = 1 },
+"#;
+
 /// What is known of a release. Its paths are relative to the drills.
 #[derive(Debug, Default)]
 #[non_exhaustive]
@@ -37,19 +41,17 @@ pub(crate) fn release_files(
     release: &StarterRelease,
     directory: &Path,
 ) -> Result<Vec<StarterFile>, Diagnostic> {
-    let line = match &release.definitions[..] {
-        [] => format!(
-            "# For your own streams, replace this with `definitions`.\n\
-             stream = [{{ name = \"ORDERS\", subjects = [\"orders\"], replicas = {}, consumers = [\"worker\"] }}]",
-            if release.pods < 3 { 1 } else { 3 }
-        ),
-        paths => format!("definitions = {}", Value::from(paths.to_vec())),
-    };
+    let line = streams_line(release, &[]);
     let streams = read_streams(&line, directory)?;
     let drills = Drills {
         release,
         line,
         streams: &streams,
+    };
+    let single = (release.pods >= 3).then_some(SINGLE_STREAM);
+    let upgrade = Drills {
+        line: streams_line(release, single.as_slice()),
+        ..drills
     };
     let next = StarterFile {
         name: NEXT_VALUES.to_owned(),
@@ -58,11 +60,24 @@ pub(crate) fn release_files(
     let all = [
         drills.lost_pod(),
         drills.rolling_restart(),
-        drills.upgrade(),
+        upgrade.upgrade(),
         drills.lost_volumes(),
         next,
     ];
     Ok(all.into_iter().chain(scripts()).collect())
+}
+
+/// Names the user's streams, or else an example stream and `more`.
+fn streams_line(release: &StarterRelease, more: &[&str]) -> String {
+    if !release.definitions.is_empty() {
+        return format!("definitions = {}", Value::from(release.definitions.clone()));
+    }
+    format!(
+        "# For your own streams, replace this with `definitions`.\n\
+         stream = [\n  {{ name = \"ORDERS\", subjects = [\"orders\"], replicas = {}, consumers = [\"worker\"] }},\n{}]",
+        if release.pods < 3 { 1 } else { 3 },
+        more.concat()
+    )
 }
 
 struct Drills<'a> {

@@ -31,6 +31,8 @@ pub(super) struct SettledStream {
     pub(super) spec: StreamSpec,
     /// The running nodes with its replicas.
     pub(super) nodes: Vec<String>,
+    /// If its members are unknown: the nodes that Kubernetes has failed to start. Their volumes can have replicas.
+    pub(super) absent_nodes: Vec<String>,
     /// Whether its replicas became complete and equal.
     pub(super) is_settled: bool,
     /// Whether the running servers show that it does not exist.
@@ -78,11 +80,15 @@ async fn settle_stream(
     if stream.has_standby {
         record_first_cluster(context, stream).await;
     }
+    let mut absent_nodes = Vec::new();
     let members = match context.cluster().stream_members(name).await {
         Ok(members) => Some(running_members(context.cluster(), &members)),
         Err(HarnessError::Rejected { err_code, .. }) if err_code == STREAM_NOT_FOUND => None,
         Err(error) => {
             context.note(format!("the replicas of {name} are unknown: {error}"));
+            if let Some(release) = context.clusters.release() {
+                absent_nodes = release.absent_servers();
+            }
             Some(find_copies(context, name).await)
         }
     };
@@ -101,9 +107,11 @@ async fn settle_stream(
         let others = others.join(", ");
         context.note(format!("{others} have copies of {name} but are no members"));
     }
+    absent_nodes.retain(|node| !nodes.contains(node));
     SettledStream {
         spec: stream.clone(),
         nodes,
+        absent_nodes,
         is_settled,
         is_missing,
     }

@@ -27,10 +27,23 @@ pub(super) async fn read_replicas(
     for SettledStream {
         spec,
         nodes,
+        absent_nodes,
         is_missing,
         ..
     } in streams
     {
+        let mut nodes = nodes.clone();
+        for node in absent_nodes {
+            let target = context.artifacts.store(&spec.name, node);
+            let copied = context
+                .clusters
+                .take_replica((context.cluster(), node), &spec.name, &target)
+                .await;
+            // The read below records an error.
+            if copied != Ok(false) {
+                nodes.push(node.clone());
+            }
+        }
         if nodes.is_empty() && !is_missing {
             search_disks(context, &spec.name).await;
         }

@@ -60,6 +60,14 @@ impl Release {
         self.never()
     }
 
+    pub(crate) fn absent_servers(&self) -> Vec<String> {
+        self.never()
+    }
+
+    pub(crate) fn jetstream_error(&self) -> Ready<Option<String>> {
+        ready(self.never())
+    }
+
     pub(crate) fn has_readable_volumes(&self) -> bool {
         self.never()
     }

@@ -198,6 +198,14 @@ impl Release {
             .prepare_command(variables, programs, &std::env::current_exe()?)
     }
 
+    pub(crate) fn absent_servers(&self) -> Vec<String> {
+        self.inner.absent_servers()
+    }
+
+    pub(crate) async fn jetstream_error(&self) -> Option<String> {
+        self.inner.jetstream_error().await
+    }
+
     pub(crate) fn has_readable_volumes(&self) -> bool {
         self.inner.has_readable_volumes()
     }

@@ -30,11 +30,11 @@ pub(crate) struct ReleaseTable {
     /// Image with `sh`, `sleep` and `tar` that reads the volumes [default: that of the server]
     #[schemars(title = "image")]
     reader_image: Option<String>,
-    /// Value that the chart merges into the server configuration; it gets the users of the drill [default: config.merge]
+    /// Value that the chart merges into the server configuration; it gets the users of the drill [default: config.merge of the chart or dependency that has the servers]
     config_value: Option<At<String>>,
     /// Time limit for the pods to become ready, at the start and at the end [default: 5m]
     within: Option<Time>,
-    /// What the steps may change although clients depend on it, such as `user shop: password`, `service nats` or `user *`
+    /// What the steps may change although clients depend on it, such as `user shop: password`, `service nats` or `user *`; `stores` lets servers start empty
     #[serde(default)]
     may_change: Vec<String>,
 }

@@ -8,12 +8,15 @@ use serde_json::Value;
 
 use super::pod::Pod;
 use super::state::{Baseline, Release};
+use super::store_history::EmptyStart;
 use crate::chart::{Change, ClientView, Logins, Server, Target, target_of};
 use crate::error::{Error, Result};
 use crate::json::{entries, items, name_of, text};
 
 /// The most changes that an error lists.
 const MAX_CHANGES: usize = 10;
+/// The entry of `may_change` that lets servers start empty.
+const STORES: &str = "stores";
 
 /// Adds the kind and the name of each `ConfigMap` and `Secret` that a part of a pod refers to.
 fn add_references<'a>(part: &'a Value, found: &mut BTreeSet<(&'a str, &'a str)>) {
@@ -166,14 +169,17 @@ impl Release {
             )));
         }
         let slots = self.slots();
-        let unclaimed = slots
-            .values()
-            .find(|slot| slot.has_pod && slot.has_had_claim && slot.store().is_none());
-        if let Some(slot) = unclaimed {
-            return Ok(Some(format!(
-                "the store of pod {} is no longer on a claim, so it is lost with the pod",
-                slot.pod.name
-            )));
+        let (stores, may_change): (Vec<_>, Vec<_>) = may_change
+            .iter()
+            .cloned()
+            .partition(|entry| entry == STORES);
+        if let Some(start) = self.find_empty_start(&objects).await? {
+            if stores.is_empty() {
+                return Ok(Some(format!(
+                    "{start}. That loses every stream with one replica. If it is intended, add \"{STORES}\" to `may_change` in [kubernetes]"
+                )));
+            }
+            self.note(format!("as `may_change` allows, {start}"));
         }
         let mut pods = self.current_pods();
         if pods.is_empty() {
@@ -195,7 +201,45 @@ impl Release {
             )));
         }
         let changes = (self.baseline()?.view).changes(&ClientView::of(&now, &objects, &pods));
-        Ok(self.describe_unintended(changes, may_change))
+        Ok(self.describe_unintended(changes, &may_change))
+    }
+
+    /// Describes a server that has started without its data, other than through a fault of the drill.
+    async fn find_empty_start(&self, objects: &[Value]) -> Result<Option<String>> {
+        for slot in self.slots().values() {
+            for start in slot.stores.empty_starts() {
+                let is_harm = match start {
+                    EmptyStart::LeftClaim | EmptyStart::Moved { .. } => true,
+                    EmptyStart::Renamed { .. } => self.server.is_clustered(),
+                    EmptyStart::WithoutClaim => self.is_upgraded(objects).await?,
+                };
+                if is_harm {
+                    return Ok(Some(format!(
+                        "the server of pod {} has started empty, because {start}",
+                        slot.pod.name
+                    )));
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    /// Whether Helm has a later revision, or a script has changed the pods or their files.
+    async fn is_upgraded(&self, objects: &[Value]) -> Result<bool> {
+        let has_changed = |installed: &Value| {
+            let now = find(objects, (text(&installed["kind"]), name_of(installed)));
+            ["/data", "/spec/template/spec"]
+                .iter()
+                .any(|part| installed.pointer(part) != now.and_then(|object| object.pointer(part)))
+        };
+        let revisions = [
+            "get",
+            "secrets",
+            "--selector=owner=helm,status=superseded",
+            "--output=name",
+        ];
+        Ok(self.baseline()?.objects.iter().any(has_changed)
+            || !self.kubectl.run(&revisions).await?.is_empty())
     }
 
     fn describe_unintended(&self, changes: Vec<Change>, may_change: &[String]) -> Option<String> {

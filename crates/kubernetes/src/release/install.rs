@@ -132,7 +132,11 @@ impl Release {
     }
 
     pub(super) async fn run_helm(&self, verb: &str, chart: &Chart, within: Duration) -> Result<()> {
-        let arguments = chart.arguments(verb);
+        let mut arguments = chart.arguments(verb);
+        if verb == "upgrade" && self.chart.values.is_empty() {
+            // Helm would reuse the lists of users that the drill has set, and so hide new defaults of the chart.
+            arguments.push("--reset-values".into());
+        }
         let values = self
             .guard
             .prepare(&self.helm, &arguments, Stdio::null())

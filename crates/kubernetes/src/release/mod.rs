@@ -10,6 +10,7 @@ mod readiness;
 mod records;
 mod scripts;
 mod state;
+mod store_history;
 mod volumes;
 mod watch;
 

@@ -13,6 +13,7 @@ use tokio::task::{AbortHandle, JoinSet};
 
 use super::forward::forward;
 use super::pod::{Pod, Slot};
+use super::store_history::StoreHistory;
 use super::watch::{Objects, list_path, watch};
 use crate::json::name_of;
 use crate::tool::{MAX_OUTPUT, Tool};
@@ -94,7 +95,7 @@ impl Observer {
                     has_pod: true,
                     server: None,
                     has_server: false,
-                    has_had_claim: false,
+                    stores: StoreHistory::default(),
                 };
                 slots.entry(*ordinal).or_insert_with(new).pod = pod.clone();
             }
@@ -120,8 +121,7 @@ impl Observer {
                 if let Some(slot) =
                     slot.filter(|slot| slot.has_pod && slot.pod.running_container() == Some(&own))
                 {
-                    (slot.server, slot.has_server) = (Some(server), true);
-                    slot.has_had_claim |= slot.store().is_some();
+                    slot.set_server(server);
                 }
             });
         };

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use semver::Version;
 use serde_json::Value;
 
+use super::store_history::{Location, Store, StoreHistory};
 use crate::json::{items, name_of, text};
 
 #[derive(Debug, Clone, PartialEq)]
@@ -48,8 +49,7 @@ pub(super) struct Slot {
     /// Its server, or its last one.
     pub(super) server: Option<Endpoint>,
     pub(super) has_server: bool,
-    /// Whether the store of one of its servers was on a claim.
-    pub(super) has_had_claim: bool,
+    pub(super) stores: StoreHistory,
 }
 
 impl Pod {
@@ -139,6 +139,22 @@ impl Pod {
 }
 
 impl Slot {
+    pub(super) fn set_server(&mut self, server: Endpoint) {
+        let location = match self.pod.claim_of(&server.store) {
+            Some((name, path)) => Location::Claim {
+                name: name.to_owned(),
+                path,
+            },
+            None => Location::Pod(self.pod.uid.clone()),
+        };
+        self.stores.add(Store {
+            server_name: server.name.clone(),
+            location,
+        });
+        self.server = Some(server);
+        self.has_server = true;
+    }
+
     pub(super) fn store(&self) -> Option<(&str, PathBuf)> {
         self.pod.claim_of(&self.server.as_ref()?.store)
     }

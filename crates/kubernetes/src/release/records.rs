@@ -2,12 +2,42 @@
 
 use std::fs;
 
-use lifeboat_harness::observed::find_panic;
+use lifeboat_harness::observed::{find_panic, monitor_at};
 use serde_json::{Value, json};
 
+use super::pod::Slot;
 use super::state::Release;
 use crate::error::{Result, io_error};
 use crate::json::text;
+
+/// How servers report that they can't load or store a stream. Their health checks name only the effects.
+const JETSTREAM_ERRORS: [&str; 4] = [
+    "Error recreating stream",
+    "Stream create failed",
+    "resource limits exceeded",
+    "out of resources",
+];
+
+fn find_jetstream_error(log: &str) -> Option<&str> {
+    let since_start = log.rsplit("Starting nats-server").next()?;
+    let line = since_start
+        .lines()
+        .find(|line| JETSTREAM_ERRORS.iter().any(|error| line.contains(error)))?;
+    // A line begins like `[7] 2026/03/01 12:00:00.000000 [WRN] `.
+    line.splitn(3, "] ").last().map(str::trim)
+}
+
+/// A server that starts with more data than its limit logs nothing of that.
+async fn find_exceeded_limit(slot: &Slot) -> Option<String> {
+    let server = slot.server.as_ref().filter(|_| slot.has_server)?;
+    let report: Value = monitor_at(&slot.pod.name, server.monitor)
+        .get("/jsz")
+        .await
+        .ok()?;
+    let stored = report["storage"].as_u64()?;
+    let limit = report["config"]["max_storage"].as_u64()?;
+    (stored > limit).then(|| format!("{stored} bytes are stored, but max_file_store is {limit}"))
+}
 
 impl Release {
     /// Returns the events by time.
@@ -56,6 +86,9 @@ impl Release {
             let line = log.lines().rfind(|line| !line.trim().is_empty());
             return format!("; the log of {pod} ends with: {}", line.unwrap_or_default());
         }
+        if let Some(error) = self.jetstream_error().await {
+            return format!("; {error}");
+        }
         let events = self.events().await.unwrap_or_default();
         let warning = events.iter().rfind(|event| {
             let pod = text(&event["object"]).strip_prefix("Pod ");
@@ -68,6 +101,18 @@ impl Release {
                 text(&one["message"])
             )
         })
+    }
+
+    /// Describes a server that is beyond its storage limit, or has failed to load a stream since its last start.
+    pub async fn jetstream_error(&self) -> Option<String> {
+        for slot in self.slots().values() {
+            let pod = &slot.pod.name;
+            let logged = || find_jetstream_error(&self.log(pod)).map(str::to_owned);
+            if let Some(error) = find_exceeded_limit(slot).await.or_else(logged) {
+                return Some(format!("the server of pod {pod} reports: {error}"));
+            }
+        }
+        None
     }
 
     /// Returns each server that has panicked, and its message.

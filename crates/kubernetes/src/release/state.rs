@@ -124,6 +124,20 @@ impl Release {
             .collect()
     }
 
+    /// Returns the servers that the `StatefulSet` asks for, and that do not run.
+    pub fn absent_servers(&self) -> Vec<String> {
+        let sets = self.with_servers(&self.sets.borrow());
+        let wanted = sets
+            .first()
+            .and_then(|set| set["spec"]["replicas"].as_u64())
+            .unwrap_or(0);
+        let slots = self.slots().into_values();
+        let absent = slots.filter(|slot| {
+            (slot.pod.ordinal as u64) < wanted && slot.server.is_some() && !slot.has_server
+        });
+        absent.map(|slot| slot.name().to_owned()).collect()
+    }
+
     /// Returns the accounts with JetStream that the drill does not use.
     pub fn unused_accounts(&self) -> Vec<String> {
         self.logins.unused_accounts(&self.server)

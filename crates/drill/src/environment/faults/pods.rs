@@ -87,7 +87,11 @@ impl DrillContext<'_> {
         (self.recorder.listener).stage("waiting until all pods are ready");
         if !self.intent.lock().is_finished() {
             let waited = release.wait_ready(self.cluster(), AFTER_FAILURE).await;
-            return waited.unwrap_or_else(|error| self.note(error.reason().to_owned()));
+            waited.unwrap_or_else(|error| self.note(error.reason().to_owned()));
+            if let Some(reason) = release.jetstream_error().await {
+                self.note(reason);
+            }
+            return;
         }
         let finished = async {
             release.wait_ready(self.cluster(), spec.within).await?;
@@ -103,7 +107,14 @@ impl DrillContext<'_> {
             join_all(checks).await.into_iter().collect::<Outcome>()
         };
         if let Err(error) = finished.await {
-            let reason = format!("after the last step, {}", error.reason());
+            let mut reason = format!("after the last step, {}", error.reason());
+            if let Some(cause) = release
+                .jetstream_error()
+                .await
+                .filter(|cause| !reason.contains(cause))
+            {
+                reason = format!("{reason}; {cause}");
+            }
             self.record(Event::DrillAborted { reason });
         }
     }
