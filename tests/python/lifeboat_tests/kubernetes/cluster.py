@@ -22,12 +22,14 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from lifeboat_tests.paths import ROOT
+
 HERE = Path(__file__).resolve().parent
 DEBIAN = (
     "base-files bash dash coreutils findutils sed grep mount util-linux iproute2 openssl "
-    "libgcc-s1 containerd runc containernetworking-plugins busybox-static"
+    "libgcc-s1 containerd runc containernetworking-plugins busybox-static age"
 )
-CONDA = "kubernetes-server kubernetes-node kubernetes-client etcd coredns"
+CONDA = "kubernetes-server kubernetes-node kubernetes-client etcd coredns minio-server"
 ARCHITECTURE = {"x86_64": "amd64", "aarch64": "arm64"}[platform.machine()]
 
 
@@ -158,6 +160,8 @@ def start(lifeboat: Path, server: Path, helm: str) -> Iterator[Cluster]:
         shutil.copy(server, shared / "bin/nats-server")
         write_images(state / "images", root, shared / "bin/lifeboat", server)
         (state / "volumes").mkdir()
+        role = ROOT / "examples/kubernetes-drill-role.yaml"
+        shutil.copy(role, state / "drill-role.yaml")
         call("tar", "-c", "--exclude=./usr", "-f", work / "root.tar", "-C", root, ".")
         call("docker", "import", work / "root.tar", name)
         stack.callback(call, "docker", "rmi", "--force", name)

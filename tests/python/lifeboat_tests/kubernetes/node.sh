@@ -37,14 +37,16 @@ ip route add default dev pods
 openssl req -x509 -newkey rsa:2048 -nodes -days 2 -subj /CN=kubernetes -addext "subjectAltName=IP:127.0.0.1,IP:$address" \
     -config /dev/null -keyout key.pem -out certificate.pem 2>log/openssl
 token=$(openssl rand -hex 16)
-echo "$token,admin,admin,system:masters" >tokens.csv
+drill_token=$(openssl rand -hex 16)
+printf '%s\n' "$token,admin,admin,system:masters" "$drill_token,drills,drills" >tokens.csv
+# Drills use the context `test`, which gets only the documented role.
 cat >kubeconfig <<EOF
 apiVersion: v1
 kind: Config
 clusters: [{ name: test, cluster: { server: "https://127.0.0.1:6443", certificate-authority: /state/certificate.pem } }]
-users: [{ name: admin, user: { token: "$token" } }]
-contexts: [{ name: test, context: { cluster: test, user: admin } }]
-current-context: test
+users: [{ name: admin, user: { token: "$token" } }, { name: drills, user: { token: "$drill_token" } }]
+contexts: [{ name: admin, context: { cluster: test, user: admin } }, { name: test, context: { cluster: test, user: drills } }]
+current-context: admin
 EOF
 cat >containerd.toml <<EOF
 version = 2
@@ -82,7 +84,7 @@ cat >Corefile <<EOF
 cluster.local {
     bind $address
     kubernetes {
-        kubeconfig /state/kubeconfig test
+        kubeconfig /state/kubeconfig admin
         ttl 1
     }
 }
@@ -120,6 +122,8 @@ kind: StorageClass
 metadata: { name: standard, annotations: { storageclass.kubernetes.io/is-default-class: "true" } }
 provisioner: kubernetes.io/host-path
 EOF
+kubectl create -f drill-role.yaml >/dev/null
+kubectl create clusterrolebinding lifeboat-drills --clusterrole lifeboat-drills --user drills >/dev/null
 retry kubectl wait --for condition=Ready node --all
 retry kubectl get serviceaccount default
 echo ready

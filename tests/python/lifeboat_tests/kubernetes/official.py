@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import os
 import shutil
+from pathlib import Path
 
 from lifeboat_tests.kubernetes.case import Case, Json
 from lifeboat_tests.kubernetes.drills import UPGRADE
+from lifeboat_tests.kubernetes.production import drill_as_dependency
 
 
 def install(case: Case, has_volumes: bool = True) -> None:
@@ -58,7 +60,12 @@ def official_pods_without_volumes_fail(case: Case) -> None:
     case.expect_all_lost(case.drill("fail"))
 
 
+def official_production_values_pass(case: Case) -> None:
+    drill_as_dependency(case, Path(os.environ["NATS_CHART"]))
+
+
 CASES = [
+    official_production_values_pass,
     official_new_prefix_fails,
     official_harmless_upgrade_passes,
     official_lost_pod_passes,

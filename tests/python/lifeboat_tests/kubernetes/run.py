@@ -17,7 +17,14 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from lifeboat_tests.kubernetes import cluster, drills, guards, official
+from lifeboat_tests.kubernetes import (
+    cluster,
+    drills,
+    examples,
+    guards,
+    official,
+    production,
+)
 from lifeboat_tests.kubernetes.case import Case, until
 from lifeboat_tests.paths import find_lifeboat
 
@@ -50,7 +57,7 @@ def main() -> int:
     parser.add_argument("--out", type=Path, help="keeps the files of failed cases")
     arguments = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    tests = [*drills.CASES, *guards.CASES]
+    tests = [*drills.CASES, *guards.CASES, *production.CASES, *examples.CASES]
     tests += official.CASES if "NATS_CHART" in os.environ else []
     tests = [one for one in tests if arguments.only in one.__name__] * arguments.repeat
     if not tests:
