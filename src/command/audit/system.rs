@@ -11,7 +11,7 @@ use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
 use crate::report::{AuditReport, AuditView};
 use lifeboat_archive::model::{NameFilter, SystemFilter};
-use lifeboat_engine::audit::{audit_system, check};
+use lifeboat_engine::audit::{SystemAudit, audit_system, check};
 use lifeboat_engine::jetstream::ConnectSettings;
 use lifeboat_engine::system::SystemConnection;
 
@@ -44,14 +44,7 @@ pub(super) async fn run(
             "no stream of any account matches the selected names",
         ));
     }
-    warn_of_unused_patterns(options, |patterns| {
-        audit.accounts.iter().any(|(name, account)| {
-            account
-                .absences
-                .iter()
-                .any(|absence| absence.has_stream_among(Some(name), patterns))
-        })
-    });
+    warn_of_unused_patterns(options, |patterns| has_absence(&audit, patterns));
     for (name, account) in &mut audit.accounts {
         if let Some(saved) = backups
             .as_ref()
@@ -94,4 +87,13 @@ pub(super) async fn run(
         options,
         metrics,
     )
+}
+
+fn has_absence(audit: &SystemAudit, patterns: &[glob::Pattern]) -> bool {
+    audit.accounts.iter().any(|(name, account)| {
+        account
+            .absences
+            .iter()
+            .any(|absence| absence.has_stream_among(Some(name), patterns))
+    })
 }
