@@ -260,6 +260,7 @@ impl Cluster {
             if self.wait_formed(timeout, count).await? == Formation::Complete {
                 self.topology.update_targets(|_, _| true);
                 if let Some(operator) = &self.topology.settings.operator {
+                    self.load_accounts(timeout).await?;
                     operator.mark_deployed();
                 }
                 return Ok(());

@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use serde::de::IgnoredAny;
+
 use crate::cluster::Cluster;
 use crate::error::{Error, Result};
 use crate::monitor::MetaView;
@@ -71,6 +73,27 @@ impl Cluster {
         };
         let names = nodes.iter().map(|node| node.name());
         Ok(find_missing_peer(&view, names, peers))
+    }
+
+    /// Makes every server load the accounts of the operator, which it would do at their first use. A server that loads an
+    /// account while it creates the first stream of that account can delete the files of the stream.
+    pub(crate) async fn load_accounts(&self, within: Duration) -> Result<()> {
+        for node in self.nodes() {
+            let monitor = node.monitor()?;
+            for login in &self.topology.settings.accounts {
+                let endpoint = format!("/connz?acc={}", login.account_id);
+                let loaded = until(within, || async {
+                    match monitor.get::<IgnoredAny>(&endpoint).await {
+                        Ok(_) => Probe::Ready(()),
+                        Err(error) => Probe::Pending(error.to_string()),
+                    }
+                });
+                loaded.await.map_err(|timed_out| {
+                    Error::timed_out("the accounts to be loaded", timed_out)
+                })?;
+            }
+        }
+        Ok(())
     }
 
     /// Checks that no server has exited unexpectedly.

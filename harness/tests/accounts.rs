@@ -81,6 +81,15 @@ async fn accounts_of_an_operator_copy_the_streams_that_they_import() {
 }
 
 #[tokio::test]
+async fn servers_have_loaded_the_accounts_of_an_operator_before_the_first_client() {
+    let cluster = start(Cluster::builder().nodes(2).operator().accounts(["A", "B"])).await;
+    for node in cluster.nodes() {
+        let view: Value = node.monitor().unwrap().get("/jsz").await.unwrap();
+        assert_eq!(view["accounts"], 2, "{view}");
+    }
+}
+
+#[tokio::test]
 async fn wiped_resolver_loses_the_accounts_but_not_their_stores() {
     let builder = Cluster::builder().nodes(2).operator().accounts(["A", "B"]);
     let cluster = start(builder.stream_account("S", "B")).await;

@@ -186,6 +186,15 @@ class Servers(contextlib.AsyncExitStack):
         await until(probe)
         for jwt in self.jwts.values() if pushes and self.has_operator else []:
             await system.client.request("$SYS.REQ.CLAIMS.UPDATE", jwt.encode(), 10)
+        if pushes and self.has_operator and len(self.nodes) > 1:
+            await self.load_accounts(system)
+
+    async def load_accounts(self, system: Plain) -> None:
+        """A server can lose a stream that it creates while it loads the account."""
+        for node in self.nodes:
+            for name in self.accounts:
+                body = {"server_name": node, "acc": self.keys[name].public}
+                await system.request("$SYS.REQ.SERVER.PING.CONNZ", body)
 
     def kill(self, *nodes: str, wipe: str | None = None) -> None:
         """`wipe` is the part of the disk that is lost: ".", "jwt" or "jetstream"."""
