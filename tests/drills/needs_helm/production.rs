@@ -87,7 +87,7 @@ fn overrides_remove_only_what_is_refused() {
     "routes"
 )]
 #[case(
-    "config: {merge: {$include: users.conf, no_auth_user: gone}}",
+    "config: {merge: {$include: ../private/users.conf, no_auth_user: gone}}",
     "users.conf"
 )]
 #[case("promExporter: {podMonitor: {enabled: true}}", "PodMonitor")]
@@ -105,6 +105,59 @@ fn override_says_what_is_not_tested(#[case] values: &str, #[case] untested: &str
         "{file}"
     );
     assert!(!render(&lifeboat, "nats").contains("gone"));
+}
+
+#[test]
+fn overrides_hide_no_mistake_that_production_would_fail_on() {
+    let lifeboat = with_chart_at("nats", "config: {merge: {$include: mistyped.conf}}");
+    let error = call(&lifeboat, INIT).expect_code(15).stderr;
+    assert!(error.contains("mistyped.conf"), "{error}");
+
+    let lifeboat = with_chart_at(
+        "nats",
+        "config: {gateway: {enabled: true}, merge: {no_auth_user: mistyped}}",
+    );
+    let _written = call(&lifeboat, INIT).expect_code(0);
+    assert!(render(&lifeboat, "nats").contains("mistyped"));
+}
+
+#[rstest]
+#[case("leafnodes {remotes: []}", true)]
+#[case("websocket {port: 443, tls {cert_file: /etc/more/tls.crt}}", true)]
+#[case("websocket {port: 443, tls {cert_file: /vault/tls.crt}}", false)]
+#[case("accounts {shop {jetstream: enabled}}", false)]
+fn included_file_stays_unless_the_drill_must_change_it(
+    #[case] settings: &str,
+    #[case] stays: bool,
+) {
+    let values = r"
+config: {merge: {$include: ../more/more.conf}}
+container: {merge: {volumeMounts: [{name: config, mountPath: /etc/nats-config}, {name: more, mountPath: /etc/more}]}}
+podTemplate: {merge: {spec: {volumes: [{name: config, configMap: {name: nats}}, {name: more, configMap: {name: more}}]}}}
+extraResources: [{apiVersion: v1, kind: ConfigMap, metadata: {name: more}, data: {more.conf: 'SETTINGS', tls.crt: a}}]";
+    let lifeboat = with_chart_at("nats", &values.replace("SETTINGS", settings));
+    let report = call(&lifeboat, INIT).expect_code(0).stderr;
+    assert_eq!(!report.contains("more.conf"), stays, "{report}");
+}
+
+#[test]
+fn parent_chart_can_write_the_configuration_of_its_dependency() {
+    let lifeboat = Lifeboat::new();
+    for (file, directory) in [
+        ("Chart.yaml", "shop/charts/nats"),
+        ("values.yaml", "shop/charts/nats"),
+        ("templates/stateful-set.yaml", "shop/charts/nats"),
+        ("Chart.yaml", "shop"),
+        ("values.yaml", "shop"),
+        ("templates/_edit.tpl", "shop"),
+        ("templates/config-map.yaml", "shop"),
+        ("templates/headless-service.yaml", "shop"),
+    ] {
+        let text =
+            fs::read_to_string(root().join("tests/fixtures/patchable-chart").join(file)).unwrap();
+        write(&lifeboat, &format!("{directory}/{file}"), &text);
+    }
+    let _written = call(&lifeboat, "drill init --helm-chart shop").expect_code(0);
 }
 
 #[test]

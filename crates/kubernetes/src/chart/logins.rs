@@ -200,7 +200,7 @@ impl Logins {
             let list = entry(merged, path);
             // The list would replace the users that the chart has as its defaults.
             let existing = if list.is_null() { rendered } else { &*list };
-            let others = items(existing).iter().filter(|one| !is_own(one)).cloned();
+            let others = items(existing).iter().filter(|user| !is_own(user)).cloned();
             *list = others.chain([user]).collect();
         }
         if let Some(merged) = merged.as_object_mut() {

@@ -39,17 +39,29 @@ pub struct OverridesFile {
 
 /// Checks a chart, and returns its server and the users for it.
 pub(crate) async fn render_chart(chart: &Chart, bounds: &Bounds) -> Result<(Server, Logins)> {
-    let mut values = chart.read_values().await?;
+    let values = chart.read_values().await?;
     let inspection = bounds.inspect(chart.render(&bounds.namespace).await?);
     let Some(server) = inspection.admitted_server() else {
         return Err(Box::pin(explain_refusal(chart, bounds, values, inspection)).await);
     };
     let config_value = find_config_value(chart, &inspection.objects);
-    let logins = Logins::choose(server, chart.account.as_deref(), &config_value)?;
-    logins.add_to(&mut values.given, server);
-    let objects = chart.render_with(&values.given, &bounds.namespace).await?;
-    bounds.inspect(objects).admit_logins(&logins, server)?;
-    Ok((server.clone(), logins))
+    let add_logins = async |config_value: &str| {
+        let logins = Logins::choose(server, chart.account.as_deref(), config_value)?;
+        let mut given = values.given.clone();
+        logins.add_to(&mut given, server);
+        chart
+            .inspect(&given, bounds)
+            .await?
+            .admit_logins(&logins, server)?;
+        Ok((server.clone(), logins))
+    };
+    match add_logins(&config_value).await {
+        // A parent chart can write the configuration for the servers of its dependency.
+        Err(error) if config_value != chart.config_value => {
+            add_logins(&chart.config_value).await.or(Err(error))
+        }
+        result => result,
+    }
 }
 
 /// If a dependency has the servers, the default value is below the name of that dependency.
@@ -73,9 +85,7 @@ async fn explain_refusal(
     inspection: Inspection,
 ) -> Error {
     let mut refusals = inspection.refusals.clone();
-    let inspect = async |values: &Value| {
-        Ok(bounds.inspect(chart.render_with(values, &bounds.namespace).await?))
-    };
+    let inspect = async |values: &Value| chart.inspect(values, bounds).await;
     let causes = blame(&mut refusals, &values.given, inspect).await;
     if inspection.lacks_jetstream() {
         return Error::refused(refusals, JETSTREAM_OFF);

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
+use super::bounds::{Bounds, Inspection};
 use super::copied_lists::find_outdated_list;
 use super::guard::ValuesFile;
 use super::objects::{Objects, parse_manifest, parse_yaml, without_pull_notice};
@@ -95,11 +96,11 @@ impl Chart {
         self.template(self.arguments("template"), namespace).await
     }
 
-    /// Renders the chart with these values in place of its files.
-    pub(super) async fn render_with(&self, values: &Value, namespace: &str) -> Result<Objects> {
+    /// Renders the chart with these values in place of its files, and applies the guards.
+    pub(super) async fn inspect(&self, values: &Value, bounds: &Bounds) -> Result<Inspection> {
         let file = ValuesFile::write(values, &lifeboat_harness::temp_dir())?;
-        self.template(file.after(&self.bare_arguments("template")), namespace)
-            .await
+        let arguments = file.after(&self.bare_arguments("template"));
+        Ok(bounds.inspect(self.template(arguments, &bounds.namespace).await?))
     }
 
     /// Merges the files as Helm does, which does not print the result.

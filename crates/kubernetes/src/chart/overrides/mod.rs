@@ -8,6 +8,7 @@
 //! switch values off. Either way, only the guards decide whether the result is safe.
 
 mod document;
+mod includes;
 mod objects;
 mod official;
 mod search;

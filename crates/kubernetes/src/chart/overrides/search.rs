@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 
 use super::document::{Override, Overrides};
 use super::official::{Official, find_official_set};
+use super::settings::find_orphans;
 use crate::cause::{Cause, Part};
 use crate::chart::bounds::{Bounds, Inspection};
 use crate::chart::objects::Template;
@@ -23,6 +24,8 @@ pub(in crate::chart) struct Search<'a> {
     inspection: Inspection,
     /// Why the chart has rejected a known override.
     obstacle: Option<Error>,
+    /// The settings that refer to nothing even without overrides.
+    mistakes: Vec<&'static str>,
 }
 
 impl<'a> Search<'a> {
@@ -32,9 +35,14 @@ impl<'a> Search<'a> {
         values: Values,
         inspection: Inspection,
     ) -> Self {
+        let complete_server = inspection
+            .server
+            .as_ref()
+            .filter(|server| server.unset_variables.is_empty());
         Self {
             chart,
             bounds,
+            mistakes: complete_server.map(find_orphans).unwrap_or_default(),
             overrides: Overrides::new(values),
             inspection,
             obstacle: None,
@@ -52,17 +60,17 @@ impl<'a> Search<'a> {
     }
 
     async fn inspect(&self, overrides: &Overrides) -> Result<Inspection> {
-        let objects = self
-            .chart
-            .render_with(&overrides.values.given, &self.bounds.namespace)
-            .await?;
-        Ok(self.bounds.inspect(objects))
+        self.chart
+            .inspect(&overrides.values.given, self.bounds)
+            .await
     }
 
     async fn apply_known_overrides(&mut self) -> Result<()> {
         for _ in 0..MAX_RENDERINGS {
             let official = Official::find(&self.inspection, &self.overrides.values.effective);
-            let Some(change) = official.and_then(|official| next_override(&official)) else {
+            let Some(change) =
+                official.and_then(|official| next_override(&official, &self.mistakes))
+            else {
                 break;
             };
             let overrides = self.overrides.with(change);
@@ -168,7 +176,7 @@ impl<'a> Search<'a> {
 }
 
 /// A patch fails if a later override removes its target, or moves it in a list. So whole features come before their parts.
-fn next_override(official: &Official<'_>) -> Option<Override> {
+fn next_override(official: &Official<'_>, mistakes: &[&str]) -> Option<Override> {
     let Inspection {
         objects,
         server,
@@ -199,7 +207,7 @@ fn next_override(official: &Official<'_>) -> Option<Override> {
         .or_else(of_settings)
         .or_else(|| of_objects(|part| matches!(part, Part::Reference(_))))
         .or_else(|| of_objects(|_| true))
-        .or_else(|| official.override_orphans(server.as_ref()?))
+        .or_else(|| official.override_orphans(server.as_ref()?, mistakes))
 }
 
 fn ways_to_clear(values: &Value, pointer: &str) -> Vec<Override> {

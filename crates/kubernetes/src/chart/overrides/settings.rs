@@ -1,6 +1,5 @@
 //! Overrides for the server configuration of the official chart.
 
-use lifeboat_harness::observed::read_config;
 use serde_json::{Value, json};
 
 use super::document::Override;
@@ -9,14 +8,13 @@ use crate::cause::Setting;
 use crate::chart::config_guards::OPERATOR_KEYS;
 use crate::chart::logins::logins_of;
 use crate::chart::server::{MountedFiles, Server};
-use crate::json::{at, descendants, entries, items, setting, settings, text};
+use crate::json::{at, descendants, setting, settings, text};
 
 pub(super) const PATCH: &str = "/config/patch";
 const GATEWAYS: &str = "gateways to other clusters";
 const OPERATOR_MODE: &str =
     "operator mode, the limits of its accounts, and the recovery of their JWTs";
 const CLIENT_TLS: &str = "TLS for clients";
-const CONFIG_DIRECTORY: &str = "/etc/nats-config";
 const LISTENERS: [&str; 4] = ["cluster", "leafnodes", "websocket", "mqtt"];
 /// The settings that servers reject without an operator.
 const OPERATOR_COMPANIONS: [&str; 5] = [
@@ -26,17 +24,7 @@ const OPERATOR_COMPANIONS: [&str; 5] = [
     "resolver_pinned_accounts",
     "default_sentinel",
 ];
-/// The settings that a drill has to change. No value reaches them in an included file.
-const CHANGED_SETTINGS: [&str; 8] = [
-    "accounts",
-    "authorization",
-    "users",
-    "token",
-    "auth_callout",
-    "gateway",
-    "remotes",
-    "tls",
-];
+pub(super) const TLS_FILES: [&str; 3] = ["cert_file", "key_file", "ca_file"];
 
 /// Returns the patches that remove these settings, as far as the server has them. Servers ignore the case of names.
 fn removals(server: &Server, paths: &[&str]) -> Vec<Value> {
@@ -122,11 +110,8 @@ impl Official<'_> {
         files: &MountedFiles,
     ) -> Option<Override> {
         let listener = LISTENERS.into_iter().find(|listener| {
-            settings(
-                &server.config[listener]["tls"],
-                &["cert_file", "key_file", "ca_file"],
-            )
-            .any(|path| files.find(text(path)).is_none())
+            settings(&server.config[listener]["tls"], &TLS_FILES)
+                .any(|path| files.find(text(path)).is_none())
         })?;
         let untested = format!("TLS for {listener} connections");
         self.disable(&format!("/config/{listener}/tls"), &untested)
@@ -140,69 +125,32 @@ impl Official<'_> {
             })
     }
 
-    /// Removes an included file that the chart does not create, or that has settings which a drill has to change.
-    pub(super) fn override_include(&self, files: &MountedFiles) -> Option<Override> {
-        let is_usable = |name: &str| {
-            let Some(file) = files.find(&format!("{CONFIG_DIRECTORY}/{name}")) else {
-                return false;
-            };
-            // A syntax error is for the user to see.
-            let config = read_config(&file, &|_| None).unwrap_or_default();
-            let has_changed =
-                |(_, block): &(String, &Value)| settings(block, &CHANGED_SETTINGS).next().is_some();
-            settings(&config, &OPERATOR_KEYS).next().is_none()
-                && !descendants(&config).iter().any(has_changed)
-        };
-        let is_removed = |pointer: &str| items(self.value(PATCH)).contains(&removal(pointer));
-        let (pointer, name) = self
-            .includes()
-            .into_iter()
-            .find(|(pointer, name)| !is_removed(pointer) && !is_usable(name))?;
-        self.append(
-            PATCH,
-            &[removal(&pointer)],
-            &format!("all settings in the included file {name}"),
-        )
-    }
-
-    /// Returns the name of each included file, after its pointer in the server configuration.
-    fn includes(&self) -> Vec<(String, &str)> {
-        let mut blocks = vec![(String::new(), self.value("/config/merge"))];
-        let enabled =
-            entries(self.value("/config")).filter(|(_, section)| section["enabled"] == true);
-        blocks.extend(enabled.map(|(name, section)| (format!("/{name}"), &section["merge"])));
-        blocks.extend(
-            items(self.value(PATCH))
-                .iter()
-                .map(|patch| (text(&patch["path"]).to_owned(), &patch["value"])),
-        );
-        let mut includes = Vec::new();
-        for (parent, block) in blocks {
-            let texts = descendants(block)
-                .into_iter()
-                .filter_map(|(pointer, value)| {
-                    Some((format!("{parent}{pointer}"), value.as_str()?))
-                });
-            includes.extend(texts.filter(|(pointer, _)| pointer.ends_with("$include")));
-        }
-        includes
-    }
-
     /// Removes the settings that refer to a user or an operator that other overrides have removed.
-    pub(super) fn override_orphans(&self, server: &Server) -> Option<Override> {
-        let config = &server.config;
-        let mut orphans = vec!["resolver_preload", "default_sentinel"];
-        let default_user = at(config, "/no_auth_user");
-        if !logins_of(config)
-            .iter()
-            .any(|login| setting(login.user, &["user", "username", "nkey"]) == default_user)
-        {
-            orphans.push("no_auth_user");
-        }
+    /// `mistakes` are the orphans of the user's own values, on which the drill has to fail as production would.
+    pub(super) fn override_orphans(&self, server: &Server, mistakes: &[&str]) -> Option<Override> {
+        let mut orphans = find_orphans(server);
+        orphans.retain(|name| !mistakes.contains(name));
         self.append(
             PATCH,
             &removals(server, &orphans),
             "the default user or the preloaded accounts",
         )
     }
+}
+
+/// Returns the names of the settings that would refer to a missing user or operator.
+pub(super) fn find_orphans(server: &Server) -> Vec<&'static str> {
+    let config = &server.config;
+    let mut orphans = Vec::new();
+    if settings(config, &OPERATOR_KEYS).next().is_none() {
+        orphans.extend(["resolver_preload", "default_sentinel"]);
+    }
+    let default_user = at(config, "/no_auth_user");
+    if !logins_of(config)
+        .iter()
+        .any(|login| setting(login.user, &["user", "username", "nkey"]) == default_user)
+    {
+        orphans.push("no_auth_user");
+    }
+    orphans
 }
