@@ -32,27 +32,19 @@ pub(super) async fn read_replicas(
         ..
     } in streams
     {
-        let mut nodes = nodes.clone();
-        for node in absent_nodes {
-            let target = context.artifacts.store(&spec.name, node);
-            let copied = context
-                .clusters
-                .take_replica((context.cluster(), node), &spec.name, &target)
-                .await;
-            // The read below records an error.
-            if copied != Ok(false) {
-                nodes.push(node.clone());
-            }
-        }
-        if nodes.is_empty() && !is_missing {
-            search_disks(context, &spec.name).await;
-        }
         let reads = nodes
             .iter()
-            .map(|node| read_replica(context, spec, node, probes));
-        for (node, read) in nodes.iter().zip(join_all(reads).await) {
+            .chain(absent_nodes)
+            .map(async |node| (node, read_replica(context, spec, node, probes).await));
+        let mut reads = join_all(reads).await;
+        // A member without files is an empty replica. An absent node without files may never have been a member.
+        reads.retain(|(node, read)| nodes.contains(node) || !matches!(read, Ok(None)));
+        if reads.is_empty() && !is_missing {
+            search_disks(context, &spec.name).await;
+        }
+        for (node, read) in reads {
             let (stream, node) = (spec.name.clone(), node.clone());
-            context.record(match read {
+            context.record(match read.map(Option::unwrap_or_default) {
                 Ok((messages, defects)) => Event::ReplicaRead {
                     stream,
                     node,
@@ -100,21 +92,20 @@ async fn search_disks(context: &DrillContext<'_>, stream: &str) {
     context.record(Event::StreamMissing { stream });
 }
 
-/// Records the messages of a replica. Returns their number, and its defects.
+/// Records the messages of a replica. Returns their number and its defects, or nothing if the node has no files of it.
 async fn read_replica(
     context: &DrillContext<'_>,
     spec: &StreamSpec,
     node: &str,
     probes: &[Digest],
-) -> Result<(u64, Vec<String>), String> {
+) -> Result<Option<(u64, Vec<String>)>, String> {
     let (stream, cluster) = (spec.name.clone(), context.cluster());
     let target = context.artifacts.store(&stream, node);
     let taken = context
         .clusters
         .take_replica((cluster, node), &stream, &target);
     if !taken.await? {
-        // A member without files is an empty replica.
-        return Ok((0, Vec::new()));
+        return Ok(None);
     }
     let account = &cluster.stream_credentials(&stream).account_id;
     let (config, keys) = (
@@ -139,7 +130,7 @@ async fn read_replica(
                 messages += 1;
             }
         })?;
-        Ok((messages, defects))
+        Ok(Some((messages, defects)))
     });
     read.await.map_err(|error| error.to_string())?
 }

@@ -25,6 +25,8 @@ const MOUNT: &str = "/volume";
 /// `kubectl exec` can exit with 0 although it has lost the end of the output. So the output ends with one of these words.
 const COMPLETE: &str = "complete";
 const ABSENT: &str = "absent";
+/// How many seconds the command stays after its output, in each attempt. That lets a slow connection deliver the end.
+const LINGER_SECONDS: [u32; 3] = [0, 2, 10];
 /// It walks down the path, because a directory that it may not read would look like a missing one.
 const COPY: &str = r#"cd "$0" || exit
 for part; do
@@ -176,26 +178,39 @@ impl Release {
         let Some(store) = reader.clone().map_err(Error::Failed)? else {
             return Ok(false);
         };
-        let failed = || {
-            io_error(format!(
-                "copying {} to {}",
-                directory.display(),
-                to.display()
-            ))
-        };
+        let source = store.join(directory);
+        for seconds in LINGER_SECONDS {
+            let script = format!("({COPY}) && sleep {seconds}");
+            let mut command = self.kubectl.command(&[
+                "exec",
+                &reader_name(ordinal),
+                "--",
+                "sh",
+                "-c",
+                &script,
+                MOUNT,
+            ]);
+            match self.transfer(command.args(&source), to).await? {
+                Transfer::Complete => return Ok(true),
+                Transfer::Absent => return Ok(false),
+                Transfer::CutOff => {}
+            }
+        }
+        Err(Error::Failed(format!(
+            "copying {}: the transfer ended early in {} attempts",
+            directory.display(),
+            LINGER_SECONDS.len()
+        )))
+    }
+
+    async fn transfer(&self, command: &mut tokio::process::Command, to: &Path) -> Result<Transfer> {
+        let failed = || io_error(format!("copying a store to {}", to.display()));
         let parent = to.parent().unwrap_or(to);
         let file = fs::create_dir_all(parent)
             .and_then(|()| tempfile::tempfile_in(parent))
             .map_err(failed())?;
-        let mut command =
-            self.kubectl
-                .command(&["exec", &reader_name(ordinal), "--", "sh", "-c", COPY, MOUNT]);
-        command
-            .args(&store.join(directory))
-            .stdout(file.try_clone().map_err(failed())?);
-        self.kubectl
-            .finish(&mut command, None, COPIED_WITHIN)
-            .await?;
+        command.stdout(file.try_clone().map_err(failed())?);
+        self.kubectl.finish(command, None, COPIED_WITHIN).await?;
         let target = to.to_owned();
         let unpacked = tokio::task::spawn_blocking(move || unpack(file, &target)).await;
         unpacked
@@ -205,16 +220,23 @@ impl Release {
     }
 }
 
-fn unpack(mut file: File, to: &Path) -> io::Result<bool> {
+#[derive(Debug, PartialEq, Eq)]
+enum Transfer {
+    Complete,
+    Absent,
+    CutOff,
+}
+
+fn unpack(mut file: File, to: &Path) -> io::Result<Transfer> {
     let (length, mut end) = (file.metadata()?.len(), Vec::new());
     file.seek(SeekFrom::Start(
         length.saturating_sub(COMPLETE.len() as u64),
     ))?;
     file.read_to_end(&mut end)?;
     if end == ABSENT.as_bytes() {
-        return Ok(false);
+        return Ok(Transfer::Absent);
     } else if end != COMPLETE.as_bytes() {
-        return Err(io::Error::other("the transfer ended early"));
+        return Ok(Transfer::CutOff);
     }
     file.rewind()?;
     fs::create_dir_all(to)?;
@@ -226,7 +248,7 @@ fn unpack(mut file: File, to: &Path) -> io::Result<bool> {
             entry.unpack_in(to)?;
         }
     }
-    Ok(true)
+    Ok(Transfer::Complete)
 }
 
 #[cfg(test)]
@@ -235,14 +257,14 @@ mod tests {
 
     use super::*;
 
-    fn copy(volume: &Path, path: &str, cut: u64) -> (io::Result<bool>, tempfile::TempDir) {
+    fn copy(volume: &Path, path: &str, cut: u64) -> (Transfer, tempfile::TempDir) {
         let (file, to) = (tempfile::tempfile().unwrap(), tempfile::tempdir().unwrap());
         let mut command = Command::new("sh");
         command.args(["-c", COPY]).arg(volume).args(Path::new(path));
         command.stdout(file.try_clone().unwrap()).status().unwrap();
         file.set_len(file.metadata().unwrap().len().saturating_sub(cut))
             .unwrap();
-        (unpack(file, to.path()), to)
+        (unpack(file, to.path()).unwrap(), to)
     }
 
     #[test]
@@ -252,12 +274,18 @@ mod tests {
         fs::create_dir_all(&stream).unwrap();
         fs::write(stream.join("1.blk"), "messages").unwrap();
         let (copied, to) = copy(volume.path(), "$G/streams/-S", 0);
-        assert!(copied.unwrap());
+        assert_eq!(copied, Transfer::Complete);
         assert_eq!(fs::read(to.path().join("1.blk")).unwrap(), b"messages");
-        assert!(!copy(volume.path(), "$G/streams/T", 0).0.unwrap());
+        assert_eq!(copy(volume.path(), "$G/streams/T", 0).0, Transfer::Absent);
         for cut in [1, 8, u64::MAX] {
-            assert!(copy(volume.path(), "$G/streams/-S", cut).0.is_err());
+            assert_eq!(
+                copy(volume.path(), "$G/streams/-S", cut).0,
+                Transfer::CutOff
+            );
         }
-        assert!(copy(&volume.path().join("unmounted"), "$G", 0).0.is_err());
+        assert_eq!(
+            copy(&volume.path().join("unmounted"), "$G", 0).0,
+            Transfer::CutOff
+        );
     }
 }
