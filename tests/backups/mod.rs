@@ -15,6 +15,7 @@ mod killed;
 mod lifetimes;
 mod model;
 mod nats_cli;
+mod near_limit;
 mod parallel;
 mod peculiar;
 mod power;

@@ -120,9 +120,9 @@ impl MissingMessages {
             .iter()
             .all(|sequence| near_limit.contains(*sequence))
         {
-            Some("`max_bytes` may have evicted them")
+            Some(Doubt::Evicted)
         } else {
-            may_be_deleted.then_some("clients may have deleted them")
+            may_be_deleted.then_some(Doubt::Deleted)
         };
         check_stored(job, unexplained, doubt).await?;
         if unclear > 0 {
@@ -136,11 +136,27 @@ impl MissingMessages {
     }
 }
 
+/// What may have removed missing messages after the restore.
+#[derive(Clone, Copy)]
+enum Doubt {
+    Evicted,
+    Deleted,
+}
+
+impl Doubt {
+    fn describe(self) -> &'static str {
+        match self {
+            Self::Evicted => "`max_bytes` may have evicted them",
+            Self::Deleted => "clients may have deleted them",
+        }
+    }
+}
+
 /// Reads messages that a snapshot lacked. If the stream has them, only the snapshot was incomplete.
 async fn check_stored(
     job: &RestoreJob<'_>,
     sequences: Vec<u64>,
-    doubt: Option<&str>,
+    doubt: Option<Doubt>,
 ) -> Result<()> {
     if sequences.is_empty() {
         return Ok(());
@@ -156,7 +172,7 @@ async fn check_stored(
                 let first = sequences.get(index).copied().unwrap_or_default();
                 let difference = format!("message {first} is missing, and up to {total} in total");
                 if let Some(doubt) = doubt {
-                    let reason = format!("{difference}; {doubt}");
+                    let reason = format!("{difference}; {}", doubt.describe());
                     return Err(BackupError::comparison_incomplete(stream, &reason));
                 }
                 return Err(BackupError::ContentMismatch {

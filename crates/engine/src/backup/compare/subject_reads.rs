@@ -86,12 +86,19 @@ impl RestoreJob<'_> {
         }
     }
 
-    /// Like [`read_subjects`], without requests. It reads the whole archive.
-    async fn archived_subjects(&self, sequences: Sequences) -> Option<BTreeMap<String, u64>> {
+    /// Like [`read_subjects`], without requests and only for the wanted subjects. It reads the whole archive.
+    async fn archived_subjects(
+        &self,
+        sequences: Sequences,
+        is_wanted: impl Fn(&str) -> bool + Send + 'static,
+    ) -> Option<BTreeMap<String, u64>> {
         let (archive, mut newest) = (self.backup.archive.clone(), BTreeMap::new());
         let reading = run_blocking(move || {
             let read = archive.messages(Some(&sequences), &mut |message| {
-                newest.insert(message.subject_text().into_owned(), message.sequence);
+                let subject = message.subject_text();
+                if is_wanted(&subject) {
+                    newest.insert(subject.into_owned(), message.sequence);
+                }
                 Ok(())
             });
             read.ok().map(|()| newest)
@@ -114,7 +121,7 @@ impl RestoreJob<'_> {
             .collect();
         let _link = connection.reserve_link(reads * average).await;
         let newest = match has_all && self.plan.bytes <= MAX_BYTES {
-            true => self.archived_subjects(sequences.clone()).await,
+            true => self.archived_subjects(sequences.clone(), |_| true).await,
             false => None,
         };
         let mut newest = match newest {
@@ -155,13 +162,18 @@ impl RestoreJob<'_> {
     async fn explain_hidden(
         &self,
         connection: &Connection,
-        hidden: BTreeMap<String, u64>,
+        mut hidden: BTreeMap<String, u64>,
     ) -> Result<SubjectIndex, RequestError> {
         let mut index = SubjectIndex::Correct;
         if hidden.is_empty() {
             return Ok(index);
         }
-        for (subject, sequence) in self.last_archived(hidden.clone()).await.unwrap_or(hidden) {
+        let wanted = hidden.clone();
+        let archived = self.archived_subjects(self.backup.scan.live.clone(), move |subject| {
+            wanted.contains_key(subject)
+        });
+        hidden.extend(archived.await.unwrap_or_default());
+        for (subject, sequence) in hidden {
             if connection
                 .message_at(&self.plan.stream, sequence)
                 .await?
@@ -172,24 +184,5 @@ impl RestoreJob<'_> {
             index = SubjectIndex::Outdated { subject };
         }
         Ok(index)
-    }
-
-    /// Raises the sequence of each subject to that of its last message in the archive.
-    async fn last_archived(
-        &self,
-        mut subjects: BTreeMap<String, u64>,
-    ) -> Option<BTreeMap<String, u64>> {
-        let archive = self.backup.archive.clone();
-        let live = self.backup.scan.live.clone();
-        let reading = run_blocking(move || {
-            let read = archive.messages(Some(&live), &mut |message| {
-                if let Some(last) = subjects.get_mut(&*message.subject_text()) {
-                    *last = message.sequence;
-                }
-                Ok(())
-            });
-            read.ok().map(|()| subjects)
-        });
-        reading.await.ok()?
     }
 }
