@@ -72,6 +72,15 @@ pub(crate) enum Drill {
     /// The state is saved after each run. The same command continues an interrupted exploration.
     #[command(after_help = EXPLORE_HELP)]
     Explore(DrillExplore),
+    /// Update the overrides of Kubernetes drills after a change of your Helm values
+    ///
+    /// It rewrites each generated file, such as values-drill.yaml, for the values that the scenarios list before that file.
+    /// The previous content stays in a file that ends in .bak.
+    Overrides {
+        /// Scenario files
+        #[arg(required = true)]
+        scenarios: Vec<String>,
+    },
     /// Delete the Kubernetes namespaces that killed drills have left
     ///
     /// A running drill changes its namespace every ten seconds. The sweep watches for 40 seconds, deletes the

@@ -168,6 +168,7 @@ async fn run_drills(drill: Drill) -> Outcome {
         Drill::Check { scenarios, server } => drill::scenarios::check(&scenarios, &server).await,
         Drill::Matrix(options) => drill::matrix::run(options).await,
         Drill::Explore(options) => drill::explore::run(options).await,
+        Drill::Overrides { scenarios } => drill::overrides::update(&scenarios).await,
         Drill::Sweep {
             kube_context,
             dry_run,

@@ -17,5 +17,6 @@ pub use lifeboat_drill::scenario::{
 pub(crate) use kubernetes_tools::warn_of_kubernetes_tools;
 pub(crate) use lifeboat_drill::scenario::{Control, load_unfinished};
 pub(crate) use starter::{
-    StarterFile, StarterRelease, StoreLimits, System, release_files, starter_files,
+    NEXT_OVERRIDES, OVERRIDES, StarterFile, StarterRelease, StoreLimits, System, release_files,
+    starter_files,
 };

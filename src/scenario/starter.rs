@@ -21,7 +21,7 @@ use parts::{
     back_up, delete_streams, lose, remove_peer, restore, run, step, stop_publishers, wait_for,
     workload_and_steps,
 };
-pub(crate) use release::{StarterRelease, release_files};
+pub(crate) use release::{NEXT_OVERRIDES, OVERRIDES, StarterRelease, release_files};
 
 const WORKFLOW: &str = include_str!("starter/workflow.yml");
 

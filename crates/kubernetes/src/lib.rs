@@ -16,7 +16,9 @@ mod error;
 mod json;
 mod tool;
 
-pub use chart::{Chart, Guard, OverridesFile, Summary, check_chart, find_overrides};
+pub use chart::{
+    Chart, Generated, Guard, OverridesFile, Summary, check_chart, find_overrides, update_overrides,
+};
 pub use cluster::{Context, Sweep};
 pub use error::{Error, Refusal, Result};
 pub use release::{Goal, Release, ReleaseOptions};

@@ -19,13 +19,13 @@ use crate::command::{Failure, Outcome, connect};
 use crate::exit::Exit;
 use crate::model::quote_path;
 use crate::scenario::{
-    Source, StarterFile, StarterRelease, StoreLimits, System, release_files, starter_files,
+    NEXT_OVERRIDES, OVERRIDES, Source, StarterFile, StarterRelease, StoreLimits, System,
+    release_files, starter_files,
 };
 use crate::ui;
 
 /// The directory for the definitions of a live system.
 const STREAMS: &str = "streams";
-const OVERRIDES: &str = "values-drill.yaml";
 
 pub(crate) async fn run(options: DrillInit) -> Outcome {
     let directory = NewDirectory::create(&options.directory)?;
@@ -157,9 +157,11 @@ async fn add_overrides(chart: &mut Chart) -> Result<Vec<String>, Failure> {
     let Some(overrides) = find_overrides(chart).await? else {
         return Ok(Vec::new());
     };
-    let path = chart.directory.join(OVERRIDES);
-    // The file can repeat secrets of the user's values.
-    create(&path, &overrides.text, 0o600).map_err(|error| cannot("write", &path, &error))?;
+    for name in [OVERRIDES, NEXT_OVERRIDES] {
+        let path = chart.directory.join(name);
+        // The file can repeat secrets of the user's values.
+        create(&path, &overrides.text, 0o600).map_err(|error| cannot("write", &path, &error))?;
+    }
     chart.values.push(OVERRIDES.to_owned());
     Ok(overrides.untested)
 }

@@ -8,6 +8,7 @@ pub(super) mod matrix;
 mod matrix_files;
 pub(super) mod merge;
 pub(super) mod negative_control;
+pub(super) mod overrides;
 mod partition_file;
 pub(super) mod run;
 pub(super) mod scenarios;

@@ -11,6 +11,9 @@ use super::parts::{
 };
 use crate::spec::{Diagnostic, StreamSpec};
 
+pub(crate) const OVERRIDES: &str = "values-drill.yaml";
+/// The next values can need other overrides.
+pub(crate) const NEXT_OVERRIDES: &str = "values-drill-next.yaml";
 const NEXT_VALUES: &str = "values-next.yaml";
 const NEXT_VALUES_TEXT: &str = "# The values that your next upgrade changes. upgrade.toml applies them after the current ones.\n{}\n";
 
@@ -145,13 +148,10 @@ impl Drills<'_> {
     }
 
     fn upgrade(&self) -> StarterFile {
-        let values = Vec::from_iter(
-            self.release
-                .values
-                .iter()
-                .map(String::as_str)
-                .chain([NEXT_VALUES]),
-        );
+        let mut values: Vec<_> = self.release.values.iter().map(String::as_str).collect();
+        let overrides = values.pop_if(|name| *name == OVERRIDES);
+        values.push(NEXT_VALUES);
+        values.extend(overrides.map(|_| NEXT_OVERRIDES));
         let comment =
             "For your own script, use exec = { command = \"./upgrade.sh $LIFEBOAT_RELEASE\" }.";
         let upgrade = step(

@@ -1,8 +1,11 @@
 //! Values, charts and logins as teams have them in production.
 
 use std::fs;
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::TcpListener;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::process::Command;
+use std::sync::mpsc;
 
 use rstest::rstest;
 
@@ -160,19 +163,40 @@ fn parent_chart_can_write_the_configuration_of_its_dependency() {
     let _written = call(&lifeboat, "drill init --helm-chart shop").expect_code(0);
 }
 
-#[test]
-fn overrides_hide_no_later_change_of_a_list() {
-    let lifeboat = with_chart_at("nats", "config: {merge: {operator: a}}");
+#[rstest]
+#[case::list(
+    "  merge:\n    $include",
+    "  patch: [{op: remove, path: /jetstream/store_dir}]\n  merge:\n    $include"
+)]
+#[case::removed_field("priorityClassName: high, ", "")]
+#[case::key_of_a_secret("key: shop", "key: store")]
+#[case::nothing_to_override(PRODUCTION, "{}")]
+fn outdated_overrides_are_noticed_and_updated(#[case] old: &str, #[case] new: &str) {
+    let lifeboat = with_chart_at("nats", PRODUCTION);
     let _written = call(&lifeboat, INIT).expect_code(0);
-    write(
-        &lifeboat,
-        "values.yaml",
-        "config: {merge: {operator: a}, patch: [{op: remove, path: /jetstream/store_dir}]}",
-    );
+    let file = lifeboat.home.path().join("drills/values-drill.yaml");
+    let before = fs::read(&file).unwrap();
+    write(&lifeboat, "values.yaml", &PRODUCTION.replace(old, new));
     let error = call(&lifeboat, "drill check drills/lost-pod.toml")
         .expect_code(2)
         .stderr;
-    assert!(error.contains("replaces `config.patch`"), "{error}");
+    assert!(error.contains("lifeboat drill overrides"), "{error}");
+    let _updated = call(&lifeboat, "drill overrides drills/lost-pod.toml").expect_code(0);
+    let _valid = call(&lifeboat, "drill check drills/lost-pod.toml").expect_code(0);
+    assert_eq!(fs::read(file.with_extension("yaml.bak")).unwrap(), before);
+    assert_eq!(file.metadata().unwrap().permissions().mode() & 0o077, 0);
+}
+
+#[test]
+fn next_values_that_need_the_same_overrides_need_no_update() {
+    let lifeboat = with_chart_at("nats", PRODUCTION);
+    let _written = call(&lifeboat, INIT).expect_code(0);
+    write(
+        &lifeboat,
+        "drills/values-next.yaml",
+        &PRODUCTION.replace("name: servers", "name: pods"),
+    );
+    let _valid = call(&lifeboat, "drill check drills/upgrade.toml").expect_code(0);
 }
 
 #[test]
@@ -264,9 +288,37 @@ fn notice_of_a_registry_is_no_object() {
 }
 
 #[test]
+fn search_for_overrides_downloads_a_chart_once() {
+    let lifeboat = with_chart_at("nats", PRODUCTION);
+    let home = lifeboat.home.path();
+    let packed = Command::new("helm")
+        .args(["package", "nats"])
+        .current_dir(home)
+        .output();
+    let _packed = Called::from(packed.unwrap()).expect_code(0);
+    let archive = fs::read(home.join("nats-1.0.0.tgz")).unwrap();
+    let server = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}/nats-1.0.0.tgz", server.local_addr().unwrap());
+    let (requested, requests) = mpsc::channel();
+    std::thread::spawn(move || {
+        for mut client in server.incoming().flatten() {
+            BufReader::new(&client)
+                .lines()
+                .find(|line| line.as_ref().unwrap().is_empty());
+            requested.send(()).unwrap();
+            write!(client, "HTTP/1.0 200 OK\r\n\r\n").unwrap();
+            client.write_all(&archive).unwrap();
+        }
+    });
+    let _written = call(&lifeboat, &INIT.replace("nats", &url)).expect_code(0);
+    // The checks before and after the search make the other six.
+    assert_eq!(requests.try_iter().count(), 7);
+}
+
+#[test]
 fn login_plugin_prompts_under_the_users_kuberc() {
     let lifeboat = release("", ("run = '1s'", ""));
-    let server = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let server = TcpListener::bind("127.0.0.1:0").unwrap();
     write(
         &lifeboat,
         "login",

@@ -6,16 +6,24 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use futures_util::future::LocalBoxFuture;
-use lifeboat_kubernetes::Summary;
+use lifeboat_kubernetes::{Chart, Summary};
 
 use super::run::{DrillError, Site, run_and_check, unknown_server};
 use super::script::Steps;
 use super::stage::{OnHang, Stage};
 use crate::checker::RunRecord;
-use crate::environment::{Clusters, KubeContext, ProgressListener, Release, check_charts};
+use crate::environment::{
+    Clusters, KubeContext, ProgressListener, Release, charts_of, check_charts,
+};
 use crate::history::{AccountFact, Event};
 use crate::scenario::{Scenario, Source};
 use crate::summary::KUBERNETES;
+
+/// Returns the chart that a scenario installs, and then those of its upgrades.
+#[doc(hidden)]
+pub fn release_charts(scenario: &Scenario) -> Vec<Chart> {
+    charts_of(&scenario.setup, &scenario.effects.charts)
+}
 
 /// Checks the charts of a scenario, and with a context also the volumes that they would get. Returns nothing if the
 /// scenario has no release.

@@ -28,7 +28,7 @@ mod subject_probe;
 mod task_scope;
 
 #[cfg(feature = "kubernetes")]
-pub use kubernetes::{check_release, run_on_kubernetes};
+pub use kubernetes::{check_release, release_charts, run_on_kubernetes};
 pub use lab::{LabPlan, run_lab};
 pub use lab_access::{LabAccess, LabClients};
 pub use lab_channels::{LabChannels, LabCommand, LabState, StepEnd, StepStatus};

@@ -58,7 +58,7 @@ pub(crate) use observation::{
 pub(crate) use operation::Operation;
 pub(crate) use progress_checker::ProgressChecker;
 #[cfg(feature = "kubernetes")]
-pub(crate) use release::{KubeContext, Release, check_charts};
+pub(crate) use release::{KubeContext, Release, charts_of, check_charts};
 pub(crate) use server_config::{ConfiguredSetup, another_key, encryption_key, store_keys};
 pub use settings::DrillSettings;
 pub(crate) use state::NamedBackup;

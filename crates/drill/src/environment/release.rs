@@ -48,21 +48,36 @@ fn with_source(mut chart: Chart, source: &ChartSpec) -> Chart {
     chart
 }
 
+/// Returns the chart of a drill, and then those of its `upgrades`.
+pub(crate) fn charts_of(setup: &Setup, upgrades: &[ChartSpec]) -> Vec<Chart> {
+    let Some(release) = &setup.cluster.release else {
+        return Vec::new();
+    };
+    let mut charts = vec![chart_of(release, &setup.directory)];
+    for upgrade in upgrades {
+        let mut chart = with_source(charts[0].clone(), upgrade);
+        // An upgrade that removes the account is for the drill to judge.
+        chart.account = None;
+        charts.push(chart);
+    }
+    charts
+}
+
 /// Checks the chart of a drill and those of its `upgrades`, with the volumes of a cluster if there is one.
 pub(crate) async fn check_charts(
     setup: &Setup,
     upgrades: &[ChartSpec],
     context: Option<&KubeContext>,
 ) -> Result<Option<Summary>, Error> {
-    let Some(release) = &setup.cluster.release else {
+    let charts = charts_of(setup, upgrades);
+    let Some((installed, upgrades)) = charts.split_first() else {
         return Ok(None);
     };
     let check = async |chart: &Chart| match context {
         Some(context) => context.check(chart).await,
         None => check_chart(chart).await,
     };
-    let mut chart = chart_of(release, &setup.directory);
-    let summary = check(&chart).await?;
+    let summary = check(installed).await?;
     if summary.pods != setup.cluster.nodes {
         let (pods, nodes) = (
             count(summary.pods as u64, "pod"),
@@ -73,10 +88,8 @@ pub(crate) async fn check_charts(
             summary.pods
         )));
     }
-    // An upgrade that removes the account is for the drill to judge.
-    chart.account = None;
     for upgrade in upgrades {
-        check(&with_source(chart.clone(), upgrade)).await?;
+        check(upgrade).await?;
     }
     Ok(Some(summary))
 }

@@ -34,7 +34,7 @@ pub(crate) struct ReleaseTable {
     config_value: Option<At<String>>,
     /// Time limit for the pods to become ready, at the start and at the end [default: 5m]
     within: Option<Time>,
-    /// What the steps may change although clients depend on it, such as `user shop: password`, `service nats` or `user *`; `stores` lets servers start empty
+    /// What the steps may change although clients depend on it, such as `user shop: password`, `service nats` or `user *`; `stores` lets servers start empty, and `overridden` lets an upgrade change what overrides remove
     #[serde(default)]
     may_change: Vec<String>,
 }

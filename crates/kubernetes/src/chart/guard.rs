@@ -20,7 +20,7 @@ use crate::json::{items, text};
 use crate::tool::{CALL_WITHIN, Tool};
 
 const JETSTREAM_OFF: &str = "This upgrade switches JetStream off. Helm drops the earlier values when it gets new ones, so pass all of your values files.";
-const PASS_OVERRIDES: &str = "Pass the overrides of the drill to Helm too, as in `-f values-drill.yaml`. `lifeboat drill init --helm-chart` finds overrides for new values.";
+const PASS_OVERRIDES: &str = "Pass the overrides of the drill to Helm too, after your values, as in `-f values-drill-next.yaml`. `lifeboat drill overrides` updates them.";
 
 /// A chart as Helm has rendered it.
 struct Rendering {

@@ -1,9 +1,11 @@
 //! Renders and checks a chart without a cluster.
 
+use lifeboat_harness::observed::new_password;
 use serde_json::Value;
 
 use super::blame::blame;
 use super::bounds::{Bounds, Inspection};
+use super::generated::{Generated, OverridesFile, derive};
 use super::logins::Logins;
 use super::objects::{Objects, Template};
 use super::overrides::Search;
@@ -13,6 +15,8 @@ use crate::error::{Error, Result};
 use crate::json::keys_of;
 
 const JETSTREAM_OFF: &str = "An installation or upgrade with these values switches JetStream off. Check that all of your values files are listed.";
+
+const UPDATE_OVERRIDES: &str = "List the generated overrides last, and run `lifeboat drill overrides` with this scenario file.";
 
 /// What a chart would install.
 #[derive(Debug, Clone)]
@@ -28,18 +32,12 @@ pub struct Summary {
     pub unused_accounts: Vec<String>,
 }
 
-/// The values with which the guards accept a chart. It has no `Debug`, because it can repeat secrets of the user's values.
-#[non_exhaustive]
-pub struct OverridesFile {
-    /// The content of the file, in YAML.
-    pub text: String,
-    /// What a drill with these values does not test.
-    pub untested: Vec<String>,
-}
-
 /// Checks a chart, and returns its server and the users for it.
 pub(crate) async fn render_chart(chart: &Chart, bounds: &Bounds) -> Result<(Server, Logins)> {
     let values = chart.read_values().await?;
+    if let Some(generated) = Generated::find(chart) {
+        Box::pin(generated.check_current()).await?;
+    }
     let inspection = bounds.inspect(chart.render(&bounds.namespace).await?);
     let Some(server) = inspection.admitted_server() else {
         return Err(Box::pin(explain_refusal(chart, bounds, values, inspection)).await);
@@ -84,13 +82,18 @@ async fn explain_refusal(
     values: Values,
     inspection: Inspection,
 ) -> Error {
+    let download = chart.download().await;
+    let chart = download.as_ref().map_or(chart, |copy| &copy.chart);
     let mut refusals = inspection.refusals.clone();
     let inspect = async |values: &Value| chart.inspect(values, bounds).await;
     let causes = blame(&mut refusals, &values.given, inspect).await;
     if inspection.lacks_jetstream() {
         return Error::refused(refusals, JETSTREAM_OFF);
+    } else if Generated::find(chart).is_some() {
+        return Error::refused(refusals, UPDATE_OVERRIDES);
     }
-    let mut search = Search::new(chart, bounds, values, inspection);
+    let seed = new_password();
+    let mut search = Search::new(chart, bounds, values, inspection, &seed);
     search.run(&causes).await;
     Error::refused(refusals, &search.advice())
 }
@@ -101,17 +104,23 @@ async fn explain_refusal(
 /// # Errors
 /// If Helm is missing or rejects the chart.
 pub async fn find_overrides(chart: &Chart) -> Result<Option<OverridesFile>> {
-    let bounds = Bounds::without_cluster();
-    let values = chart.read_values().await?;
-    let inspection = bounds.inspect(chart.render(&bounds.namespace).await?);
-    let mut search = Search::new(chart, &bounds, values, inspection);
-    if search.is_official() {
-        Box::pin(search.run(&[])).await;
+    let file = derive(chart, &new_password()).await?;
+    Ok(file.filter(|file| !file.untested.is_empty()))
+}
+
+/// Finds the overrides that the values before a generated file need now. The stand-in passwords stay the same.
+///
+/// # Errors
+/// Those of [`check_chart`], if no overrides suffice.
+pub async fn update_overrides(generated: &Generated) -> Result<OverridesFile> {
+    if let Some(file) = derive(&generated.basis, &generated.stamp.seed).await? {
+        return Ok(file);
     }
-    Ok(search.solution().map(|overrides| OverridesFile {
-        text: overrides.to_file(),
-        untested: overrides.untested(),
-    }))
+    Box::pin(check_chart(&generated.basis)).await?;
+    Err(Error::Input(format!(
+        "no overrides were found for {}; remove that file from `values`",
+        generated.path.display()
+    )))
 }
 
 /// Checks a chart as far as that needs no cluster.

@@ -6,7 +6,6 @@ use std::path::{Path, PathBuf};
 use serde_json::{Value, json};
 
 use super::bounds::{Bounds, Inspection};
-use super::copied_lists::find_outdated_list;
 use super::guard::ValuesFile;
 use super::objects::{Objects, parse_manifest, parse_yaml, without_pull_notice};
 use crate::error::{Error, Result};
@@ -17,7 +16,7 @@ use crate::tool::Tool;
 const MAX_VALUES_BYTES: u64 = 16 << 20;
 
 /// A chart with its values.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Chart {
     /// The directory at which the paths begin.
@@ -103,6 +102,32 @@ impl Chart {
         Ok(bounds.inspect(self.template(arguments, &bounds.namespace).await?))
     }
 
+    /// Downloads a chart of a repository, because a search renders it up to 300 times. Returns nothing for a local chart,
+    /// and after an error, which a rendering then reports.
+    pub(super) async fn download(&self) -> Option<Download> {
+        if self.directory.join(&self.chart).exists() {
+            return None;
+        }
+        let directory = tempfile::tempdir_in(lifeboat_harness::temp_dir()).ok()?;
+        let pull = vec![
+            "pull",
+            &self.chart,
+            "--destination",
+            directory.path().to_str()?,
+        ];
+        self.run_helm(&self.with_version(pull)).await.ok()?;
+        let archive = directory.path().read_dir().ok()?.next()?.ok()?.path();
+        let chart = Self {
+            chart: archive.to_str()?.to_owned(),
+            version: None,
+            ..self.clone()
+        };
+        Some(Download {
+            chart,
+            _directory: directory,
+        })
+    }
+
     /// Merges the files as Helm does, which does not print the result.
     pub(super) async fn read_values(&self) -> Result<Values> {
         let defaults = self
@@ -120,18 +145,18 @@ impl Chart {
             let invalid =
                 |reason| Error::Input(format!("{}: {reason}; check `values`", path.display()));
             let text = read_text(&path).map_err(invalid)?;
-            if let Some(list) = find_outdated_list(&text, &values.effective) {
-                return Err(Error::Input(format!(
-                    "{} replaces `{list}`, which has changed in your values, so the drill would not test that change; run `lifeboat drill init` with a new directory, and copy the file from there",
-                    path.display()
-                )));
-            }
             let file = parse_values(&text).map_err(invalid)?;
             merge(&mut values.given, &file);
             merge(&mut values.effective, &file);
         }
         Ok(values)
     }
+}
+
+/// A temporary copy of a chart.
+pub(super) struct Download {
+    pub(super) chart: Chart,
+    _directory: tempfile::TempDir,
 }
 
 #[derive(Clone)]
@@ -142,7 +167,7 @@ pub(super) struct Values {
     pub(super) effective: Value,
 }
 
-fn parse_values(text: &str) -> Result<Value, String> {
+pub(super) fn parse_values(text: &str) -> Result<Value, String> {
     let mut values = json!({});
     for document in parse_yaml(text)? {
         if !document.is_object() {
@@ -153,7 +178,7 @@ fn parse_values(text: &str) -> Result<Value, String> {
     Ok(values)
 }
 
-fn read_text(path: &Path) -> Result<String, String> {
+pub(super) fn read_text(path: &Path) -> Result<String, String> {
     let found = path.metadata().map_err(|error| error.to_string())?;
     if !found.is_file() || found.len() > MAX_VALUES_BYTES {
         return Err(String::from("expected a file of at most 16 MiB"));

@@ -17,6 +17,8 @@ use crate::json::{entries, items, name_of, text};
 const MAX_CHANGES: usize = 10;
 /// The entry of `may_change` that lets servers start empty.
 const STORES: &str = "stores";
+/// The entry of `may_change` that lets an upgrade change what the overrides remove.
+const OVERRIDDEN: &str = "overridden";
 
 /// Adds the kind and the name of each `ConfigMap` and `Secret` that a part of a pod refers to.
 fn add_references<'a>(part: &'a Value, found: &mut BTreeSet<(&'a str, &'a str)>) {
@@ -169,12 +171,13 @@ impl Release {
             )));
         }
         let slots = self.slots();
-        let (stores, may_change): (Vec<_>, Vec<_>) = may_change
+        let (allowed, may_change): (Vec<_>, Vec<_>) = may_change
             .iter()
             .cloned()
-            .partition(|entry| entry == STORES);
+            .partition(|entry| entry == STORES || entry == OVERRIDDEN);
+        let allows = |name: &str| allowed.iter().any(|entry| entry == name);
         if let Some(start) = self.find_empty_start(&objects).await? {
-            if stores.is_empty() {
+            if !allows(STORES) {
                 return Ok(Some(format!(
                     "{start}. That loses every stream with one replica. If it is intended, add \"{STORES}\" to `may_change` in [kubernetes]"
                 )));
@@ -201,7 +204,26 @@ impl Release {
             )));
         }
         let changes = (self.baseline()?.view).changes(&ClientView::of(&now, &objects, &pods));
-        Ok(self.describe_unintended(changes, &may_change))
+        let untested = self.describe_hidden_changes(allows(OVERRIDDEN)).await;
+        Ok(self.describe_unintended(changes, &may_change).or(untested))
+    }
+
+    async fn describe_hidden_changes(&self, is_allowed: bool) -> Option<String> {
+        let names = Vec::from_iter(self.hidden_changes.lock().await.clone());
+        if names.is_empty() {
+            return None;
+        }
+        let gap = format!(
+            "a part of the upgrade is not tested, because overrides hide changes of {}",
+            names.join(", ")
+        );
+        if is_allowed {
+            self.note(format!("as `may_change` allows, {gap}"));
+            return None;
+        }
+        Some(format!(
+            "{gap}. Test those elsewhere, and add \"{OVERRIDDEN}\" to `may_change` in [kubernetes]"
+        ))
     }
 
     /// Describes a server that has started without its data, other than through a fault of the drill.

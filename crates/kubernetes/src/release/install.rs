@@ -12,7 +12,7 @@ use tokio::task::JoinSet;
 use super::observer::Observer;
 use super::readiness::Goal;
 use super::state::Release;
-use crate::chart::{Bounds, Chart, Guard, Server, render_chart};
+use crate::chart::{Bounds, Chart, Generated, Guard, Server, render_chart};
 use crate::cluster::{Context, Namespace, new_name};
 use crate::error::{Error, Result, io_error};
 use crate::tool::Tool;
@@ -36,6 +36,16 @@ fn find_retaining_class(server: &Server, Bounds { storage, .. }: &Bounds) -> Opt
     ))
 }
 
+fn describe_overrides(chart: &Chart) -> Option<String> {
+    let untested = Generated::find(chart)?.file.untested;
+    (!untested.is_empty()).then(|| {
+        format!(
+            "because of its overrides, the drill does not test: {}",
+            untested.join("; ")
+        )
+    })
+}
+
 impl Release {
     /// Checks a chart, and creates an empty namespace for it.
     ///
@@ -51,7 +61,8 @@ impl Release {
             storage: context.storage().await?,
         };
         let (server, logins) = render_chart(chart, &bounds).await?;
-        let notes = Vec::from_iter(find_retaining_class(&server, &bounds));
+        let mut notes = Vec::from_iter(find_retaining_class(&server, &bounds));
+        notes.extend(describe_overrides(chart));
         let directory =
             PrivateDirectory::create().map_err(|error| Error::Failed(error.to_string()))?;
         let group = Arc::new(ProcessGroup::create().map_err(io_error("starting a shell"))?);
@@ -98,6 +109,7 @@ impl Release {
             readers: std::sync::OnceLock::new(),
             artifacts: options.artifacts,
             notes: notes.into(),
+            hidden_changes: tokio::sync::Mutex::default(),
             namespace,
             is_deleted,
             kubectl,

@@ -8,7 +8,7 @@ use lifeboat_wait::{Probe, pause_for, until};
 use super::pod::{Pod, Slot};
 use super::readiness::{Goal, rolls_out};
 use super::state::Release;
-use crate::chart::Chart;
+use crate::chart::{Chart, find_hidden_changes};
 use crate::error::{Error, Result};
 use crate::json::{name_of, setting, text};
 
@@ -217,6 +217,8 @@ impl Release {
     /// If the chart is refused or rejected, or the pods do not become ready.
     pub async fn upgrade(&self, chart: &Chart, within: Duration) -> Result<bool> {
         let before = BTreeSet::from_iter(self.slots().into_values().map(|slot| slot.pod.uid));
+        let hidden = Box::pin(find_hidden_changes(&self.chart, chart, self.namespace())).await?;
+        self.hidden_changes.lock().await.extend(hidden);
         self.run_helm("upgrade", chart, within).await?;
         self.wait_for(Goal::Ready, within).await?;
         Ok(self

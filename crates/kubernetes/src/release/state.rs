@@ -58,6 +58,8 @@ pub struct Release {
     pub(super) readers: OnceLock<BTreeMap<usize, Result<Option<PathBuf>, String>>>,
     pub(super) artifacts: PathBuf,
     pub(super) notes: Mutex<Vec<String>>,
+    /// What the upgrades would change in production, but overrides have removed.
+    pub(super) hidden_changes: tokio::sync::Mutex<BTreeSet<String>>,
     pub(super) directory: PrivateDirectory,
 }
 

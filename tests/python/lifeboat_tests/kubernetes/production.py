@@ -28,6 +28,27 @@ def production_values_pass_with_their_overrides(case: Case) -> None:
     drill_as_dependency(case, FIXTURES / "patchable-chart")
 
 
+def upgrade_of_what_is_overridden_does_not_pass(case: Case) -> None:
+    shutil.copytree(FIXTURES / "patchable-chart", case.directory / "nats")
+    values = (FIXTURES / "values-production.yaml").read_text()
+    case.write("values.yaml", values.replace("$include", "# $include"))
+    case.output("lifeboat drill init --helm-chart nats --values values.yaml")
+    secret = {"valueFrom": {"secretKeyRef": {"name": "logins", "key": "billing"}}}
+    user = {"user": "billing", "password": "<< $BILLING >>"}
+    change = merge(accounts={"billing": {"users": [user]}})
+    change["container"] = {"env": {"BILLING": secret}}
+    case.write("drills/values-next.yaml", change)
+    case.output("lifeboat drill overrides drills/*.toml")
+    case.drill("pass", "drills/upgrade.toml")
+
+    change["config"]["leafnodes"] = {
+        "merge": {"remotes": [{"url": "nats://a.invalid"}]}
+    }
+    case.write("drills/values-next.yaml", change)
+    run = case.drill("inconclusive", "drills/upgrade.toml")
+    assert "hide changes of setting leafnodes." in str(run["findings"]), run
+
+
 def servers_that_start_empty_do_not_pass(case: Case) -> None:
     case.rate = 30
     case.write("next.yaml", merge(jetstream={"store_dir": "/data/new"}))
@@ -79,6 +100,7 @@ def limit_below_the_data_is_named(case: Case) -> None:
 
 CASES = [
     servers_that_start_empty_do_not_pass,
+    upgrade_of_what_is_overridden_does_not_pass,
     production_values_pass_with_their_overrides,
     upgrade_without_volumes_does_not_pass,
     forgotten_values_are_named,

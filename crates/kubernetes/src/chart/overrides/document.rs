@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use crate::chart::copied_lists::record_list;
 use crate::chart::source::Values;
+use crate::chart::stamp::{Stamp, UNTESTED};
 use crate::json::{at, entry, is_set, items, keys_of};
 
 const HEADER: &str = "\
 # Values for drills only. Never deploy them. They follow your own values, and switch off
 # what could reach beyond the namespace of a drill, or what a drill can't use.
+# `lifeboat drill overrides` rewrites this file. Put your own overrides into an earlier one.
 ";
 const COPIES: &str =
     "# Helm replaces a list as a whole, so this list repeats your entries, with any secrets.";
@@ -66,10 +67,6 @@ impl Overrides {
         next
     }
 
-    pub(super) fn is_empty(&self) -> bool {
-        self.entries.is_empty()
-    }
-
     /// Whether they repeat entries of the user's lists, which can be secret.
     pub(super) fn has_copies(&self) -> bool {
         self.entries
@@ -92,18 +89,8 @@ impl Overrides {
         !items(&entry.value).is_empty() && is_set(at(&self.original, pointer))
     }
 
-    pub(in crate::chart) fn untested(&self) -> Vec<String> {
-        let mut all = Vec::new();
-        for text in self.entries.values().flat_map(|entry| &entry.untested) {
-            if !all.contains(text) {
-                all.push(text.clone());
-            }
-        }
-        all
-    }
-
-    pub(in crate::chart) fn to_file(&self) -> String {
-        format!("{HEADER}\n{}\n", self.to_yaml())
+    pub(in crate::chart) fn to_file(&self, stamp: &Stamp) -> String {
+        format!("{HEADER}{stamp}\n\n{}\n", self.to_yaml())
     }
 
     pub(super) fn to_yaml(&self) -> String {
@@ -135,13 +122,10 @@ impl Overrides {
         let mut lines: Vec<_> = entry
             .untested
             .iter()
-            .map(|text| format!("# Not tested: {text}."))
+            .map(|text| format!("{UNTESTED}{text}."))
             .collect();
         if self.is_copy(pointer, entry) {
             lines.push(COPIES.to_owned());
-        }
-        if entry.value.is_array() {
-            lines.push(record_list(&self.original, pointer));
         }
         match items(&entry.value) {
             [] => lines.push(format!("{key}: {}", entry.value)),

@@ -29,11 +29,16 @@ pub(super) struct Official<'a> {
     pub(super) inspection: &'a Inspection,
     pub(super) set: &'a Value,
     pub(super) scope: String,
+    pub(super) seed: &'a str,
     values: &'a Value,
 }
 
 impl<'a> Official<'a> {
-    pub(super) fn find(inspection: &'a Inspection, values: &'a Value) -> Option<Self> {
+    pub(super) fn find(
+        inspection: &'a Inspection,
+        values: &'a Value,
+        seed: &'a str,
+    ) -> Option<Self> {
         let set = find_official_set(&inspection.objects)?;
         let scope = Template::of(set).scope;
         Some(Self {
@@ -41,6 +46,7 @@ impl<'a> Official<'a> {
             set,
             values: at(values, &scope),
             scope,
+            seed,
         })
     }
 

@@ -20,6 +20,8 @@ pub(in crate::chart) struct Search<'a> {
     chart: &'a Chart,
     bounds: &'a Bounds,
     overrides: Overrides,
+    /// The source of the stand-in passwords.
+    seed: &'a str,
     /// The chart with the overrides so far.
     inspection: Inspection,
     /// Why the chart has rejected a known override.
@@ -34,6 +36,7 @@ impl<'a> Search<'a> {
         bounds: &'a Bounds,
         values: Values,
         inspection: Inspection,
+        seed: &'a str,
     ) -> Self {
         let complete_server = inspection
             .server
@@ -42,6 +45,7 @@ impl<'a> Search<'a> {
         Self {
             chart,
             bounds,
+            seed,
             mistakes: complete_server.map(find_orphans).unwrap_or_default(),
             overrides: Overrides::new(values),
             inspection,
@@ -67,7 +71,11 @@ impl<'a> Search<'a> {
 
     async fn apply_known_overrides(&mut self) -> Result<()> {
         for _ in 0..MAX_RENDERINGS {
-            let official = Official::find(&self.inspection, &self.overrides.values.effective);
+            let official = Official::find(
+                &self.inspection,
+                &self.overrides.values.effective,
+                self.seed,
+            );
             let Some(change) =
                 official.and_then(|official| next_override(&official, &self.mistakes))
             else {
@@ -121,9 +129,11 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Returns the overrides if some are needed, and the guards accept the chart with them.
+    /// Returns the overrides if the guards accept the chart with them.
     pub(in crate::chart) fn solution(&self) -> Option<&Overrides> {
-        (self.inspection.refusals.is_empty() && !self.overrides.is_empty())
+        self.inspection
+            .refusals
+            .is_empty()
             .then_some(&self.overrides)
     }
 

@@ -1,6 +1,8 @@
 //! Creates the objects that the pods of the official chart need, and that production gets from elsewhere.
 
+use nkeys::{KeyPair, KeyPairType};
 use serde_json::{Map, Value, json};
+use sha2::{Digest as _, Sha256};
 
 use super::document::Override;
 use super::official::{Official, removal};
@@ -27,12 +29,14 @@ const CREDENTIALS: [&str; 12] = [
     "prev_key",
 ];
 
-/// A public user key is also a valid name, password and encryption key.
-fn random_credential() -> Value {
-    nkeys::KeyPair::new_user().public_key().into()
-}
-
 impl Official<'_> {
+    /// A public user key is also a valid name, password and encryption key.
+    fn credential(&self, object: &str, key: &str) -> Value {
+        let bytes = Sha256::digest(format!("{}/{object}/{key}", self.seed));
+        let pair = KeyPair::new_from_raw(KeyPairType::User, bytes.into());
+        pair.expect("any 32 bytes are a key").public_key().into()
+    }
+
     pub(super) fn override_reference(&self, reference: &Reference) -> Option<Override> {
         let Reference { kind, name } = reference;
         let authority = self.value("/tlsCA");
@@ -75,7 +79,8 @@ impl Official<'_> {
         for (_, part) in self.inspection.objects.0.iter().flat_map(descendants) {
             let variable = &part[format!("{field}KeyRef")];
             if is_named(variable) {
-                data.insert(text(&variable["key"]).to_owned(), random_credential());
+                let key = text(&variable["key"]);
+                data.insert(key.to_owned(), self.credential(name, key));
             } else if is_named(&part[field]) {
                 for file in items(&part[field]["items"]) {
                     data.entry(text(&file["key"])).or_insert_with(|| "".into());
@@ -92,7 +97,7 @@ impl Official<'_> {
                     .flat_map(|server| &server.unset_variables);
                 let keys =
                     unset.filter_map(|variable| variable.strip_prefix(text(&source["prefix"])));
-                data.extend(keys.map(|key| (key.to_owned(), random_credential())));
+                data.extend(keys.map(|key| (key.to_owned(), self.credential(name, key))));
             }
         }
         data
