@@ -8,6 +8,7 @@
 //! and new connections get no response until the direction is open again. A rejected direction behaves like a firewall
 //! that resets connections.
 
+mod gossip;
 mod relay;
 
 use std::io;
@@ -49,6 +50,8 @@ struct Settings {
     backward: TrafficRule,
     /// How many times the bytes that were under way were lost.
     losses: u64,
+    /// Whether the target is the gateway port of a server.
+    is_gateway: bool,
 }
 
 impl Settings {
@@ -113,6 +116,7 @@ impl Proxy {
             forward: TrafficRule::HEALTHY,
             backward: TrafficRule::HEALTHY,
             losses: 0,
+            is_gateway: false,
         });
         let address = thread
             .run(async move {
@@ -137,6 +141,11 @@ impl Proxy {
     /// Changes the target. This closes open connections, unless the target stays the same.
     pub(crate) fn set_target(&self, target: ProxyTarget) {
         self.update(|settings| settings.target = target);
+    }
+
+    /// Like [`Self::set_target`], for the gateway port of a server.
+    pub(crate) fn set_gateway_target(&self, target: ProxyTarget) {
+        self.update(|settings| (settings.target, settings.is_gateway) = (target, true));
     }
 
     /// Changes the traffic rules, also for open connections.

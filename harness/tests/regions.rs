@@ -106,6 +106,28 @@ async fn regions_can_be_disconnected_and_extended() {
     assert!(unknown.to_string().contains("it has east, west"));
 }
 
+/// The other two regions know open proxies to each other, and would pass their addresses on.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
+async fn isolated_region_finds_no_way_through_a_third_one() {
+    let builder = Cluster::builder().region("east", 1).region("west", 1);
+    let cluster = start(builder.region("north", 1)).await;
+    for region in ["west", "north"] {
+        wait_connected(&cluster, ("east-1", region), true).await;
+    }
+    let east = cluster.region("east").unwrap();
+    east.network().unwrap().reject().await.unwrap();
+    wait_connected(&cluster, ("east-1", "west"), false).await;
+    // A server tries one of its addresses each second.
+    let reconnected = until(Duration::from_secs(10), || async {
+        match is_connected(&cluster, "east-1", "west").await {
+            true => Probe::Ready(()),
+            false => Probe::Pending(String::new()),
+        }
+    });
+    assert!(reconnected.await.is_err(), "east has reached west");
+}
+
 /// A mirror in another domain can have the name of its origin, and be promoted after that has been lost.
 #[tokio::test(flavor = "multi_thread")]
 async fn leaf_cluster_keeps_a_mirror_of_its_lost_hub() {

@@ -11,6 +11,7 @@ use tokio::net::TcpStream;
 use tokio::net::tcp::ReadHalf;
 use tokio::sync::{Semaphore, mpsc, watch};
 
+use super::gossip::take_without_gossip;
 use super::{ProxyTarget, Settings};
 use crate::login::{Client, LoginProblem, ProxyLogin};
 use crate::tap::Tap;
@@ -212,13 +213,18 @@ async fn copy(
     let (queue, mut queued) = mpsc::unbounded_channel::<(Instant, Bytes)>();
     let free_space = Semaphore::new(MAX_QUEUED);
     let rules = settings.clone();
+    let has_gossip = matches!(direction, Direction::Backward) && rules.borrow().is_gateway;
     let arrival = || Instant::now() + direction.rule(&rules.borrow()).delay.min(MAX_DELAY);
     let read = async {
         let queue = queue;
         let mut buffer = early;
         loop {
             let arrives = arrival();
-            let bytes = buffer.split().freeze();
+            let bytes = if has_gossip {
+                take_without_gossip(&mut buffer)
+            } else {
+                buffer.split().freeze()
+            };
             if let (Direction::Forward, Some(mut tap)) = (direction, tap()) {
                 tap.client_sent(&bytes);
             }

@@ -118,7 +118,7 @@ impl Topology {
                 continue;
             };
             if sender.region != receiver.region {
-                proxy.set_target(target(receiver.remote.gateway));
+                proxy.set_gateway_target(target(receiver.remote.gateway));
             } else if is_open(*from, *to) {
                 let cluster = receiver.addresses.and_then(|addresses| addresses.cluster);
                 proxy.set_target(target(cluster));
