@@ -74,6 +74,8 @@ pub use stream_directory::{StreamDirectory, read_stream_directory};
 pub use stream_state::{StreamState, time_text};
 pub use supplement::Supplement;
 pub use visitor::{StreamMeta, VisitResult, VisitStop};
+#[doc(hidden)]
+pub use write::empty_tar;
 pub use write::{
     Stream, copy_blocks, write_directory, write_gzipped, write_message_archive, write_tar,
 };

@@ -104,13 +104,31 @@ pub(crate) fn write_tar_with<W: Write + Send + 'static>(
     output: W,
     on_message: &mut dyn FnMut(&Message<'_>),
 ) -> Result<W> {
+    write_framed_tar(output, stream.made_at_ns, &mut |sink| {
+        write_blocks(stream, index, sink, on_message)
+    })
+}
+
+/// Returns the block archive of a stream that has never had a message or a consumer.
+#[doc(hidden)]
+pub fn empty_tar(meta: &StreamMeta) -> Result<Vec<u8>> {
+    write_framed_tar(Vec::new(), 0, &mut |sink| {
+        BlockWriter::begin(sink, meta)?.finish_blocks(0, 0)
+    })
+}
+
+fn write_framed_tar<W: Write + Send + 'static>(
+    output: W,
+    made_at_ns: i64,
+    write_files: &mut dyn FnMut(&mut FileSink<'_>) -> Result<()>,
+) -> Result<W> {
     let failed = || ArchiveError::io("writing the block archive");
     let mut tar = Builder::new(FrameWriter::start(output).map_err(failed())?);
-    let seconds = u64::try_from(stream.made_at_ns / 1_000_000_000).unwrap_or(0);
+    let seconds = u64::try_from(made_at_ns / 1_000_000_000).unwrap_or(0);
     let mut sink = |path: &str, content: &[u8]| {
         append_file(&mut tar, seconds, path, content).map_err(failed())
     };
-    write_blocks(stream, index, &mut sink, on_message)?;
+    write_files(&mut sink)?;
     let frames = tar.into_inner().map_err(failed())?;
     frames.finish().map_err(failed())
 }

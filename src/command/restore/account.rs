@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use futures_util::FutureExt as _;
 
+use super::permissions::{report_denial, report_permissions};
 use super::stream;
 use crate::cli::{Output, RestoreAccount};
 use crate::command::interrupt::supervise_restore;
@@ -39,9 +40,10 @@ pub(crate) async fn run(options: RestoreAccount) -> Outcome {
     account.stream.keep_old = source.keep_old(&options.restore);
     source.announce(options.restore.dry_run && !options.output.json)?;
     let plan = tokio::select! {
-        plan = plan_account(&connection, &source.path, &account) => plan?,
+        plan = plan_account(&connection, &source.path, &account) => plan.inspect_err(|error| report_denial(&connection, error))?,
         () = stop.clone() => return Err(BackupError::Interrupted.into()),
     };
+    report_permissions(plan.missing_permissions.as_ref());
     if options.restore.dry_run {
         return dry_run((&plan, &source), &account, &options.output).map(|exit| source.exit(exit));
     }

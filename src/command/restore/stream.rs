@@ -1,7 +1,10 @@
 //! `restore stream`: restores a backup to a server.
 
+use std::time::Instant;
+
 use futures_util::FutureExt as _;
 
+use super::permissions::{report_denial, report_permissions};
 use crate::cli::{OverrideArgs, RestoreArgs, RestoreStream};
 use crate::command::interrupt::supervise_restore;
 use crate::command::offline::read_stream_config;
@@ -13,8 +16,8 @@ use crate::exit::Exit;
 use crate::report::{plan_json, plan_text, restore_json, restore_text};
 use crate::ui::{self, TransferProgress};
 use lifeboat_engine::backup::{
-    BackupError, IfExists, Overrides, RestoreOptions, RestorePlan, parse_setting, plan_restore,
-    restore_stream,
+    BackupError, IfExists, Overrides, Progress as _, RestoreOptions, RestorePlan, RestoreSummary,
+    parse_setting, plan_restore, restore_as_planned,
 };
 use lifeboat_engine::jetstream::{Connection, RestoreTuning};
 
@@ -33,12 +36,24 @@ pub(crate) async fn run(options: RestoreStream) -> Outcome {
     };
     restore_options.keep_old = source.keep_old(&options.restore);
     source.announce(options.restore.dry_run && !options.output.json)?;
-    let directory = &source.path;
+    let began = Instant::now();
+    let progress = TransferProgress::new(can_draw && !options.restore.dry_run);
+    if !options.restore.dry_run {
+        progress.phase("reading", None);
+    }
+    let planned = tokio::select! {
+        planned = plan_restore(&connection, &source.path, &restore_options) => planned,
+        () = stop.clone() => Err(BackupError::Interrupted),
+    };
+    let (backup, plan) = planned.inspect_err(|error| {
+        progress.clear();
+        report_denial(&connection, error);
+    })?;
+    if plan.check().is_err() {
+        progress.clear();
+        report_permissions(plan.missing_permissions(&connection).as_ref());
+    }
     if options.restore.dry_run {
-        let (_, plan) = tokio::select! {
-            planned = plan_restore(&connection, directory, &restore_options) => planned?,
-            () = stop => return Err(BackupError::Interrupted.into()),
-        };
         print_result(
             options.output.json,
             || source.add_to(STREAM_PLAN.add_to(plan_json(&plan))),
@@ -46,23 +61,36 @@ pub(crate) async fn run(options: RestoreStream) -> Outcome {
         )?;
         return Ok(plan_exit(&plan));
     }
-    let progress = TransferProgress::new(can_draw);
-    let restore = restore_stream(&connection, directory, &restore_options, &progress, stop);
+    plan.check()?;
+    let restore = restore_as_planned(
+        &connection,
+        &backup,
+        plan,
+        &restore_options,
+        &progress,
+        stop,
+    );
     let summary = supervise_restore(&connection, restore_options.if_exists, restore).await;
     progress.clear();
-    let summary = summary?;
+    let mut summary = summary.inspect_err(|error| report_denial(&connection, error))?;
+    summary.elapsed = began.elapsed();
     print_result(
         options.output.json,
         || source.add_to(RESTORE_STREAM.add_to(restore_json(&summary))),
         || restore_text(&summary),
     )?;
+    Ok(report_summary(&summary))
+}
+
+/// Prints the notes of a restore and what it lacks. Returns the exit code.
+fn report_summary(summary: &RestoreSummary) -> Exit {
     if !summary.sealed {
         ui::status("warning: the backup has no manifest, so it may be incomplete");
     }
     for note in &summary.notes {
         ui::status(&format!("note: {}: {note}", summary.stream));
     }
-    Ok(report_missing(&summary.missing))
+    report_missing(&summary.missing)
 }
 
 pub(crate) fn restore_options(

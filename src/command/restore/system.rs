@@ -4,6 +4,7 @@ use futures_util::FutureExt as _;
 use glob::Pattern;
 
 use super::account::{exit_of_not_restorable, exit_of_plan, report_summary};
+use super::permissions::report_permissions;
 use super::stream::restore_options;
 use crate::cli::RestoreSystem;
 use crate::command::interrupt::supervise_restore;
@@ -14,7 +15,7 @@ use crate::exit::Exit;
 use crate::report::{system_plan_json, system_plan_text, system_restore_json, system_restore_text};
 use crate::ui::{self, AccountBars};
 use lifeboat_archive::offline::SystemFiles;
-use lifeboat_engine::backup::{BackupError, IfExists};
+use lifeboat_engine::backup::{BackupError, IfExists, MissingPermissions};
 use lifeboat_engine::system::{
     SystemConnection, SystemPlan, SystemRestoreOptions, plan_system, restore_system,
 };
@@ -42,6 +43,7 @@ pub(crate) async fn run(arguments: RestoreSystem) -> Outcome {
         record.ignore_lacks_of(|_, account| account.jwt.is_some());
     }
     report_notes(&record.notes);
+    report_permissions(missing_permissions(&plan));
     let (checked, expected) = (plan.check(options.all_or_nothing), expected_exit(&plan));
     if arguments.restore.dry_run {
         let json = || source.add_to(system_plan_json(&plan, &record, checked.as_ref().err()));
@@ -116,6 +118,12 @@ fn reword(error: BackupError) -> Failure {
         return Failure::new(Exit::Refused, format!("no stream was restored: {reasons}"));
     }
     error.into()
+}
+
+/// The users of all accounts need the same permissions.
+fn missing_permissions(plan: &SystemPlan) -> Option<&MissingPermissions> {
+    let mut accounts = plan.accounts().into_values();
+    accounts.find_map(|account| account.missing_permissions.as_ref())
 }
 
 fn expected_exit(plan: &SystemPlan) -> Exit {

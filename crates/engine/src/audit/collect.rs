@@ -13,7 +13,9 @@ use super::facts::{Facts, StreamFacts};
 use super::replica_counts::Agreement;
 use super::text::names;
 use crate::backup::{has_marker, withdrawn_subjects};
-use crate::jetstream::{Connection, ConsumerInfo, RequestError, StreamInfo, StreamListing};
+use crate::jetstream::{
+    Connection, ConsumerInfo, RequestError, StreamInfo, StreamListing, UNSTARTED_STREAM,
+};
 use lifeboat_archive::model::{NameFilter, PLACEHOLDER_PREFIX};
 
 /// The number of streams whose consumers are listed concurrently.
@@ -144,6 +146,9 @@ fn convert_listing(listing: StreamListing) -> Facts {
             "state and consumers of stream {}: {}",
             stream.name, stream.no_response_reason
         ));
+    }
+    for name in &listing.reserved {
+        facts.check_unanswered(format!("stream {name}: {UNSTARTED_STREAM}"));
     }
     facts.streams = streams;
     facts

@@ -181,8 +181,8 @@ pub enum BackupError {
     HasNewMessages(String),
     /// The stream was restored and compared, but it still has its restore marker.
     #[error(
-        "stream {stream} was restored and compared, but its restore marker could not be removed; delete {key} \
-         from the stream's metadata: {reason}"
+        "stream {stream} was restored and compared, but its last update failed ({reason}). While its metadata has {key}, \
+         it can lack its subjects and limits; to finish it, repeat the restore with --if-exists skip"
     )]
     MarkerNotRemoved {
         /// The stream.

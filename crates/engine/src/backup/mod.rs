@@ -35,6 +35,7 @@ pub use options::{AccountOptions, AccountRestoreOptions, BackupOptions, IfExists
 pub use overrides::{Overrides, parse_setting};
 #[doc(hidden)]
 pub use plan::backup_span::BackupSpan;
+pub use plan::missing_permissions::MissingPermissions;
 pub use plan::placement::PLACEMENT_PROBE_PREFIX;
 pub(crate) use plan::plan_account::plan_account_offline;
 pub use plan::plan_account::{AccountPlan, plan_account};

@@ -9,12 +9,14 @@ use lifeboat_wait::pause_for;
 use serde_json::{Map, Value, json};
 
 use super::error::{BackupError, Result};
-use crate::jetstream::{Connection, Liveness};
+use crate::jetstream::{Connection, Liveness, RequestError};
 
 /// The metadata key of the marker. Its value is a subject on which the running restore responds.
 pub(super) const KEY: &str = "lifeboat-restoring";
 /// What a stream with the marker of an ended restore can lack, and the remedy.
 pub(super) const UNFINISHED: &str = "its restore was interrupted, so it can lack messages and settings such as max_bytes; repeat that restore with --if-exists skip";
+/// The value of a marker for which nothing responds.
+const ABANDONED: &str = "_lifeboat.unfinished";
 /// Number of attempts to reach a restore, because its connection may be interrupted for a moment.
 const ATTEMPTS: u32 = 3;
 const PAUSE: Duration = Duration::from_secs(1);
@@ -41,7 +43,7 @@ impl RestoreMarker {
 
 /// Marks a stream that this process has finished once. Nothing responds for it, so the next restore can take over.
 pub(super) fn add_abandoned_marker(config: &mut Map<String, Value>) {
-    set_metadata(config, KEY, "_lifeboat.unfinished");
+    set_metadata(config, KEY, ABANDONED);
 }
 
 pub(super) fn set_metadata(config: &mut Map<String, Value>, key: &str, value: &str) {
@@ -65,18 +67,31 @@ pub(super) fn remove_marker(config: &mut Map<String, Value>) {
     }
 }
 
-/// Whether a stream has the marker of a restore that no longer responds.
-pub(super) async fn is_abandoned(connection: &Connection, config: &Value) -> bool {
-    let Some(subject) = config["metadata"].get(KEY).and_then(Value::as_str) else {
-        return false;
-    };
+/// The state of the restore that has marked a stream.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum MarkerOwner {
+    /// A paused process counts as running.
+    Running,
+    Ended,
+    /// The user may not publish to the subject on which the restore responds.
+    Unknown,
+}
+
+/// Asks the restore that has marked a stream. Returns `None` if the stream has no marker.
+pub(super) async fn find_owner(connection: &Connection, config: &Value) -> Option<MarkerOwner> {
+    let subject = config["metadata"].get(KEY)?.as_str()?;
+    if subject == ABANDONED {
+        return Some(MarkerOwner::Ended);
+    }
     for attempt in 0..ATTEMPTS {
         if attempt > 0 {
             pause_for(PAUSE).await;
         }
-        if connection.has_responder(subject).await {
-            return false;
+        match connection.check_liveness(subject).await {
+            Err(RequestError::NoResponders(_)) => {}
+            Err(RequestError::PublishDenied(_)) => return Some(MarkerOwner::Unknown),
+            Ok(()) | Err(_) => return Some(MarkerOwner::Running),
         }
     }
-    true
+    Some(MarkerOwner::Ended)
 }

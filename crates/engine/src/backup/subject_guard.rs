@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use lifeboat_wait::{Probe, until};
 use serde_json::{Map, Value, json};
+use tracing::debug;
 
 use super::delete_stream::{DELETE_TIMEOUT, delete_stream};
 use super::error::{BackupError, Result};
@@ -21,7 +22,7 @@ use lifeboat_archive::model::PLACEHOLDER_PREFIX;
 const KEY: &str = "lifeboat-replacing";
 
 /// JetStream's error number for an account whose limits have no tier for this number of replicas.
-const NO_TIER: u32 = 10120;
+pub(super) const NO_TIER: u32 = 10120;
 
 /// JetStream's error number for an account that has as many streams as it may have.
 const TOO_MANY_STREAMS: u32 = 10027;
@@ -39,6 +40,8 @@ pub(super) struct SubjectGuard<'a> {
     stream: &'a str,
     /// The configuration of the old stream, with its subjects.
     pub(super) config: Map<String, Value>,
+    /// When the old stream was created.
+    pub(super) created: Option<String>,
     has_placeholder: bool,
     has_subjects: bool,
 }
@@ -59,6 +62,7 @@ impl<'a> SubjectGuard<'a> {
             connection,
             stream,
             config,
+            created: info.created,
             has_placeholder: false,
             has_subjects: subjects.as_array().is_some_and(|all| !all.is_empty()),
         };
@@ -115,6 +119,7 @@ impl<'a> SubjectGuard<'a> {
             connection,
             stream,
             config: Map::new(),
+            created: None,
             has_placeholder: true,
             has_subjects: true,
         }
@@ -134,9 +139,27 @@ impl<'a> SubjectGuard<'a> {
         delete_stream(self.connection, &placeholder, DELETE_TIMEOUT).await
     }
 
+    /// Takes the subjects from a placeholder that can't be deleted.
+    async fn vacate_placeholder(&self) -> Result<(), RequestError> {
+        let name = placeholder_of(self.stream);
+        let mut config = self.connection.stream_info(&name).await?.config;
+        config["subjects"] = json!([format!("_lifeboat.replacing.{name}")]);
+        self.connection
+            .update_stream(&name, &config)
+            .await
+            .map(drop)
+    }
+
     /// Restores the subjects of the old stream.
     pub(super) async fn undo(&self) -> Result<()> {
-        self.release().await?;
+        if !self.has_subjects {
+            return Ok(());
+        }
+        // Only the confirmation may have failed. The update shows whether the subjects are free.
+        if let Err(error) = self.release().await {
+            let vacated = self.vacate_placeholder().await;
+            debug!(%error, ?vacated, "the placeholder may still exist");
+        }
         let config = Value::Object(self.config.clone());
         let updated = until(UPDATE_TIMEOUT, || async {
             match self.connection.update_stream(self.stream, &config).await {
@@ -147,9 +170,9 @@ impl<'a> SubjectGuard<'a> {
         updated.await.map_err(|timed_out| BackupError::NotRestorable {
             stream: self.stream.to_owned(),
             reasons: format!(
-                "the subjects of the existing stream could not be restored; set them by hand, they are in its \
-                 metadata {KEY}: {}",
-                timed_out.last_seen
+                "the existing stream has its messages, but can lack its subjects ({}); repeat this command, or give the \
+                 stream the subjects {} and remove {KEY} from its metadata",
+                timed_out.last_seen, config["subjects"]
             ),
         })
     }

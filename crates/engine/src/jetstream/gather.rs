@@ -21,6 +21,8 @@ pub(crate) struct Broadcast<'a> {
     pub(crate) subject: &'a str,
     pub(crate) body: String,
     pub(crate) within: Duration,
+    /// How long to wait for the next of the expected servers.
+    pub(crate) idle: Duration,
     /// How long to wait for servers that were not expected.
     pub(crate) linger: Duration,
 }
@@ -31,6 +33,7 @@ impl<'a> Broadcast<'a> {
             subject,
             body: body.to_string(),
             within,
+            idle: IDLE_TIMEOUT,
             linger: Duration::ZERO,
         }
     }
@@ -44,6 +47,7 @@ impl Connection {
             subject,
             body,
             within,
+            idle,
             linger,
         }: Broadcast<'_>,
         parse: impl Fn(&[u8]) -> Option<T>,
@@ -65,11 +69,7 @@ impl Connection {
                 return Err(RequestError::NoResponders(subject.to_owned()));
             }
             all.extend(parse(&message.payload));
-            let idle = if is_complete(&all) {
-                linger
-            } else {
-                IDLE_TIMEOUT
-            };
+            let idle = if is_complete(&all) { linger } else { idle };
             if idle.is_zero() {
                 return Ok(all);
             }

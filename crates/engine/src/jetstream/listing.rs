@@ -19,6 +19,11 @@ const MAX_CONCURRENT: usize = 32;
 /// election takes up to nine seconds, and can fail.
 const ELECTED_WITHIN: Duration = Duration::from_secs(15);
 
+/// Describes a name in [`StreamListing::reserved`]. No response shows which of the causes applies.
+pub(crate) const UNSTARTED_STREAM: &str = "the cluster lists the stream, but no server has started it: its files can be damaged, or \
+    a restore is running or was aborted. Deleting the stream frees its name, but also deletes its files, so first run \
+    `lifeboat triage`, and `lifeboat salvage` on any disk that has the stream";
+
 /// The streams of an account.
 #[derive(Debug, Clone, Default)]
 pub struct StreamListing {
@@ -26,7 +31,7 @@ pub struct StreamListing {
     pub infos: Vec<StreamInfo>,
     /// The streams that did not respond, sorted by name.
     pub unresponsive: Vec<UnresponsiveStream>,
-    /// Names without a stream. An unfinished or abandoned restore has reserved them.
+    /// Names without a stream. An unfinished or abandoned restore has reserved them, or their files are damaged.
     pub reserved: BTreeSet<String>,
 }
 
@@ -96,6 +101,11 @@ impl Connection {
         listing.infos.retain(|info| is_selected(info.name()));
         missing.retain(|name| is_selected(name));
         self.request_missing(missing, &offline, &mut listing).await;
+        if !listing.reserved.is_empty() {
+            // A stream can have been deleted since its name was read.
+            let names = self.stream_names().await?;
+            listing.reserved.retain(|name| names.contains(name));
+        }
         listing.infos.sort_by(|a, b| a.name().cmp(b.name()));
         listing.unresponsive.sort_by(|a, b| a.name.cmp(&b.name));
         Ok(listing)

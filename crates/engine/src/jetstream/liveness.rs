@@ -75,7 +75,12 @@ impl Connection {
 
     /// Whether a subject has a responder. Only the server's "no responders" status means that it has none.
     pub async fn has_responder(&self, subject: &str) -> bool {
+        let response = self.check_liveness(subject).await;
+        !matches!(response, Err(RequestError::NoResponders { .. }))
+    }
+
+    pub(crate) async fn check_liveness(&self, subject: &str) -> Result<()> {
         let request = self.request(subject, None, Bytes::new(), CHECK_TIMEOUT);
-        !matches!(request.await, Err(RequestError::NoResponders { .. }))
+        request.await.map(drop)
     }
 }

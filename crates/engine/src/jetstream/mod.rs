@@ -1,6 +1,7 @@
 //! Connections to servers and every request that is sent to them. No other module uses async-nats.
 
 mod account;
+mod account_loading;
 mod advisories;
 mod batches;
 mod buckets;
@@ -56,6 +57,7 @@ mod versions;
 mod violations;
 
 pub use account::{AccountLimits, AccountTotals, Usage};
+pub(crate) use account_loading::{ACCOUNT_CONNECTIONS, ACCOUNT_LOAD_TIMEOUT, AccountLoading};
 pub use advisories::{StreamAdvisory, StreamOperation};
 pub use buckets::BucketEntry;
 pub(crate) use command_line::absolute;
@@ -70,6 +72,7 @@ pub use error::{RequestError, Result};
 pub(crate) use gather::Broadcast;
 pub use inventory::StreamInventory;
 pub(crate) use jwt::Jwt;
+pub(crate) use listing::UNSTARTED_STREAM;
 pub use listing::{StreamListing, UnresponsiveStream};
 pub use liveness::Liveness;
 pub use login::{KeyFile, Login};
@@ -77,7 +80,9 @@ pub(crate) use messages::ReadAhead;
 pub use messages::read_messages;
 pub(crate) use meta_group::MetaGroup;
 pub use name_lock::NameLock;
+pub(crate) use permissions::{chunk_subjects, draw_subject};
 pub use publish::{Acknowledgement, OutgoingMessage};
+pub(crate) use pull_consumer::RESETS_CONSUMERS_SINCE;
 pub use pull_consumer::{Batch, Delivery, PullConsumer};
 pub use push_consumer::PushSubscription;
 #[doc(hidden)]

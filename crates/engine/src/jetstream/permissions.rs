@@ -1,19 +1,81 @@
-//! Finds out what a user may not publish, without any effect on the server.
+//! Finds out which requests reach the servers, without any effect on the server.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use bytes::Bytes;
 use lifeboat_wait::pause_for;
+use serde::de::IgnoredAny;
 
+use super::calls::RETRY_PAUSE;
 use super::connection::Connection;
 use super::error::{RequestError, Result};
+use super::response::decode;
 use super::violations;
 
 /// The client library delivers violations that it has received within this time.
 const VIOLATION_DELAY: Duration = Duration::from_millis(20);
+const INVALID_JSON: &str = "{";
+/// JetStream's error numbers for a probe: invalid JSON, an unexpected body, and an unknown stream or consumer.
+const PROBE_REJECTIONS: [u32; 4] = [10025, 10038, 10059, 10014];
+
+/// Returns the pattern of the subjects on which servers receive the chunks of a stream's restore.
+pub(crate) fn chunk_subjects(stream: &str) -> String {
+    format!("$JS.SNAPSHOT.RESTORE.{stream}.*")
+}
+
+/// Replaces each `*` with a random token, so that only a permission for the whole pattern allows the subject.
+pub(crate) fn draw_subject(pattern: &str) -> String {
+    pattern.replace('*', &format!("{:016x}", fastrand::u64(..)))
+}
 
 impl Connection {
+    /// Returns the pattern of the subjects on which this client receives responses.
+    pub(crate) fn inbox_pattern(&self) -> String {
+        format!("{}.>", self.settings().inbox_prefix())
+    }
+
+    /// Whether the connected server belongs to the JetStream domain that handles the API calls.
+    pub(crate) fn is_direct(&self) -> bool {
+        self.client().server_info().jetstream && self.own_domain().is_some()
+    }
+
+    /// Checks that an API call reaches the servers, and that their response returns. Waits for elections.
+    pub(crate) async fn probe_call(&self, call: &str) -> Result<()> {
+        let subject = self.api_subject(call);
+        let deadline = Instant::now() + self.retry_within();
+        loop {
+            let Err(error) = self.send_probe(&subject).await else {
+                return Ok(());
+            };
+            if error
+                .err_code()
+                .is_some_and(|code| PROBE_REJECTIONS.contains(&code))
+            {
+                return Ok(());
+            }
+            if !error.is_interrupted() || deadline <= Instant::now() {
+                return Err(error);
+            }
+            pause_for(RETRY_PAUSE).await;
+        }
+    }
+
+    /// Checks that the connected server accepts the chunks of a stream's restore. No restore has the subject of this probe, so
+    /// the server responds with "no responders". A subscriber of a wildcard suppresses that response.
+    pub(crate) async fn probe_chunks(&self, stream: &str) -> Result<()> {
+        let pattern = chunk_subjects(stream);
+        match self.send_probe(&draw_subject(&pattern)).await {
+            Ok(()) | Err(RequestError::NoResponders(_)) => Ok(()),
+            Err(RequestError::PublishDenied(_)) => Err(RequestError::PublishDenied(pattern)),
+            Err(error) => Err(error),
+        }
+    }
+
+    async fn send_probe(&self, subject: &str) -> Result<()> {
+        let request = self.request(subject, None, INVALID_JSON.into(), self.request_timeout());
+        decode::<IgnoredAny>(subject, &request.await?).map(drop)
+    }
+
     /// Returns the subjects to which the user may not publish. The probes are invalid JSON, so the server
     /// rejects them without any effect.
     ///
@@ -28,8 +90,10 @@ impl Connection {
         for batch in subjects.chunks(violations::CAPACITY) {
             let mut violations = self.violations().denied_publishes();
             for subject in batch {
-                let probe = Bytes::from_static(b"{");
-                let sent = self.client().publish(subject.to_string(), probe).await;
+                let sent = self
+                    .client()
+                    .publish(subject.to_string(), INVALID_JSON.into())
+                    .await;
                 sent.map_err(RequestError::disconnected(subject))?;
             }
             // The server reports violations before it responds to a later request.

@@ -9,6 +9,7 @@ use std::time::Duration;
 use async_nats::{Message, StatusCode};
 use bytes::Bytes;
 use futures_util::StreamExt as _;
+use semver::Version;
 use serde_json::json;
 use tokio::time::{Instant, timeout_at};
 
@@ -17,6 +18,10 @@ use super::consumer::ConsumerInfo;
 use super::error::Result;
 use super::publish::header_block;
 use lifeboat_archive::model::{ConsumerPosition, StoredMessage};
+
+/// The first version that can reset a consumer to a sequence. It is also the first version that rejects a consumer
+/// if the client requests another storage type than the existing one.
+pub(crate) const RESETS_CONSUMERS_SINCE: Version = Version::new(2, 14, 0);
 
 /// How much longer than `expires` the client waits for the end of a pull.
 const GRACE: Duration = Duration::from_secs(1);

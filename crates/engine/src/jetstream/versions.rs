@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures_util::StreamExt as _;
 use semver::Version;
 use serde::Deserialize;
-use serde_json::json;
+use serde_json::{Value, json};
 use tracing::debug;
 
 use super::connection::Connection;
@@ -27,15 +27,23 @@ const FIELD_SINCE_2_11: &str = "allow_msg_ttl";
 /// A server with JetStream.
 #[derive(Debug, Clone, Deserialize)]
 pub(crate) struct Server {
-    name: String,
+    pub(super) name: String,
     /// It changes with each start.
     id: Option<String>,
     #[serde(rename = "ver")]
     pub(crate) version: Version,
     pub(crate) cluster: Option<String>,
-    domain: Option<String>,
+    pub(super) domain: Option<String>,
     #[serde(default)]
-    jetstream: bool,
+    pub(super) jetstream: bool,
+}
+
+impl Server {
+    /// Returns the sender of a response to a request for all servers.
+    pub(super) fn of_response(payload: &[u8]) -> Option<Self> {
+        let response: Value = serde_json::from_slice(payload).ok()?;
+        Self::deserialize(response.get("server")?).ok()
+    }
 }
 
 impl StreamInfo {
@@ -115,10 +123,6 @@ impl Connection {
         struct Account {
             domain: Option<String>,
         }
-        #[derive(Deserialize)]
-        struct Response {
-            server: Server,
-        }
         let mut servers = Vec::new();
         let domain = match self.is_backup() && self.is_meta_lost() {
             true => Ok(self
@@ -142,7 +146,7 @@ impl Connection {
             let Some(Some(message)) = next.await else {
                 break;
             };
-            let Ok(Response { server }) = serde_json::from_slice(&message.payload) else {
+            let Some(server) = Server::of_response(&message.payload) else {
                 continue;
             };
             if !server.jetstream || server.domain != domain {

@@ -13,7 +13,7 @@ use super::links::{check_copies, check_imports};
 use super::logins::{Logins, Sessions};
 use super::options::SystemRestoreOptions;
 use super::planned::PlannedAccount;
-use super::readiness::wait_ready;
+use super::readiness::{load_accounts, wait_ready};
 use super::roster::{member, take_survey};
 use super::survivors::{check_groups, check_replaced, check_skipped};
 use crate::backup::{
@@ -153,6 +153,7 @@ impl SystemPlan {
             .filter(|one| !one.lacks_jwt)
             .map(|one| one.id.clone())
             .collect();
+        load_accounts(&system, &wanted).await?;
         let sessions = logins.connect(&system, &wanted).await;
         let survey = take_survey(&system).await?;
         system.roll_call.clone_from(&survey.roll_call);

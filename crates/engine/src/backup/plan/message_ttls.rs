@@ -21,7 +21,7 @@ use crate::backup::overrides::Overrides;
 const RESTORE_TIME: Duration = Duration::from_secs(3600);
 
 /// Counts the messages of a backup that meet a condition.
-async fn count_messages(
+pub(super) async fn count_messages(
     backup: &StreamBackup,
     condition: impl Fn(&Message<'_>) -> bool + Send + 'static,
 ) -> Result<u64> {

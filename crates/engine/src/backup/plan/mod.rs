@@ -2,9 +2,12 @@
 
 mod account_limits;
 pub(super) mod backup_span;
+mod deliver_subjects;
 mod free_room;
+mod message_ids;
 mod message_size;
 mod message_ttls;
+pub(super) mod missing_permissions;
 mod mqtt_state;
 pub(super) mod permissions;
 pub(super) mod placement;

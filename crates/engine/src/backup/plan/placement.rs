@@ -32,7 +32,7 @@ pub(crate) const USAGE_REPORT_DELAY: Duration = Duration::from_millis(1500);
 const PAUSE: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Placement {
+pub(crate) struct Placement {
     replicas: u64,
     storage: String,
     cluster: String,
@@ -52,7 +52,7 @@ impl Placement {
     }
 
     /// Reads which servers and storage a stream can use. A standalone server ignores clusters and tags.
-    pub(super) fn servers_of(config: &Map<String, Value>, is_standalone: bool) -> Self {
+    pub(crate) fn servers_of(config: &Map<String, Value>, is_standalone: bool) -> Self {
         let placement = config.get("placement").filter(|_| !is_standalone);
         let cluster = placement.and_then(|placement| placement["cluster"].as_str());
         let tags = placement.and_then(|placement| placement["tags"].as_array());
@@ -75,7 +75,7 @@ impl Placement {
     }
 
     /// Returns the configuration of an empty stream on these servers.
-    pub(super) fn probe(&self, replicas: u64, max_bytes: Option<u64>) -> Value {
+    pub(crate) fn probe(&self, replicas: u64, max_bytes: Option<u64>) -> Value {
         let name = format!("{PLACEMENT_PROBE_PREFIX}{:08x}", fastrand::u32(..));
         let mut config = json!({
             "name": name,

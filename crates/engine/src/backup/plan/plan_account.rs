@@ -7,6 +7,7 @@ use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, StreamExt as _};
 
 use super::backup_span::BackupSpan;
+use super::missing_permissions::MissingPermissions;
 use super::permissions::check_permissions;
 use super::plan_stream::{begin_stream_plan, describe_accounts, finish_stream_plan, plan_offline};
 use super::publishers::detect_publisher_of_account;
@@ -37,6 +38,8 @@ pub struct AccountPlan {
     pub not_restorable: BTreeMap<String, BackupError>,
     /// Limits of the account or its servers that the streams exceed together.
     pub exceeded_limits: Vec<String>,
+    /// The permissions that the user lacks for some of the streams.
+    pub missing_permissions: Option<MissingPermissions>,
     /// Streams that the account had and the backup lacks, in sentences.
     pub missing: Vec<String>,
     /// Additional information about the account, in sentences.
@@ -198,13 +201,15 @@ fn plan_account_boxed<'a>(
             .filter_map(|one| describe_accounts(&one.backup, &target));
         account.notes.extend(accounts.collect::<BTreeSet<_>>());
         let plans = streams.iter_mut().map(|stream| &mut stream.plan);
-        check_permissions(connection, plans.collect()).await?;
+        account.missing_permissions =
+            check_permissions(connection, plans.collect(), &options.stream).await?;
         let mut streams = account.exclude_impossible(streams);
         let planned = streams.iter_mut();
         let planned = planned.map(|stream| (&stream.backup, &mut stream.plan));
         let surroundings = check_surroundings(&target, planned.collect(), &account.span).await?;
         account.exceeded_limits = surroundings.exceeded_limits;
         account.notes.extend(surroundings.notes);
+        account.notes.extend(target.describe_unconfirmed_loading());
         let mut streams = account.exclude_impossible(streams);
         let plans = streams.iter_mut().map(|stream| &mut stream.plan);
         for plan in plans.filter(|plan| plan.sends_messages()) {

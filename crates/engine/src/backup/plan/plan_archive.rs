@@ -9,16 +9,12 @@ use super::upload_form::{ArchiveChoice, SizeLimit, reservation_of};
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::Result;
 use crate::backup::overrides::Overrides;
-use crate::jetstream::SERVER_PING;
+use crate::jetstream::{RESETS_CONSUMERS_SINCE, SERVER_PING};
 use lifeboat_archive::offline::{ResumedConsumer, Resumption, SourceResumption, is_mirror};
 use lifeboat_archive::{ArchiveFormat, Compression, Consumer, ConsumerState};
 
 /// The first version that writes and restores message archives, and restores memory streams.
 pub const MESSAGE_ARCHIVES_SINCE: Version = Version::new(2, 15, 0);
-
-/// The first version that can reset a consumer to a sequence. It is also the first version that rejects a consumer
-/// if the client requests another storage type than the existing one.
-const RESETS_CONSUMERS_SINCE: Version = Version::new(2, 14, 0);
 
 /// The first minor version that keeps a message below an ack floor if it reached `max_deliver`.
 const KEEPS_DEAD_LETTERS_SINCE: Version = Version::new(2, 15, 0);

@@ -56,10 +56,11 @@ fn plan_restore_boxed<'a>(
         plan.obstacles.extend(surroundings.exceeded_limits);
         plan.notes.extend(describe_accounts(&backup, &target));
         plan.notes.extend(surroundings.notes);
+        plan.notes.extend(target.describe_unconfirmed_loading());
         if plan.sends_messages() {
             plan.warn_about_publisher(published.as_deref());
-            check_permissions(connection, vec![&mut plan]).await?;
         }
+        check_permissions(connection, vec![&mut plan], options).await?;
         Ok((backup, plan))
     })
 }
@@ -137,6 +138,8 @@ pub(super) async fn finish_stream_plan(
     if plan.sends_messages() {
         plan.check_servers(target).await;
         plan.check_api_level(target, backup);
+        plan.replace_reserved_deliver_subjects(target).await;
+        plan.note_forgotten_ids(target, backup).await?;
     }
     if plan.action == Action::Replace {
         plan.check_replacement(target).await;

@@ -8,9 +8,9 @@ use super::stream_backup::StreamBackup;
 use super::target_account::TargetAccount;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::options::IfExists;
-use crate::backup::restore_marker::{has_marker, is_abandoned};
+use crate::backup::restore_marker::{MarkerOwner, find_owner, has_marker};
 use crate::backup::subject_guard::{placeholder_of, withdrawn_subjects};
-use crate::jetstream::{RequestError, StreamInfo};
+use crate::jetstream::{RequestError, StreamInfo, UNSTARTED_STREAM};
 
 /// The metadata key for the API level that the settings of a stream require (ADR-44).
 const REQUIRED_LEVEL: &str = "_nats.req.level";
@@ -64,9 +64,7 @@ impl RestorePlan {
             });
         }
         if listing.reserved.contains(&self.stream) {
-            self.obstacles.push(String::from(
-                "another restore reserved its name; if that restore was aborted, delete the stream first",
-            ));
+            self.obstacles.push(String::from(UNSTARTED_STREAM));
         }
         self.has_placeholder = target.stream(&placeholder_of(&self.stream)).is_some();
         if self.has_placeholder && target.stream(&self.stream).is_none() {
@@ -89,16 +87,26 @@ impl RestorePlan {
                  {subjects}; use --if-exists replace, or set them with `nats stream edit`"
             ));
         }
-        if is_marked {
-            if !is_abandoned(&target.connection, &info.config).await {
+        match find_owner(&target.connection, &info.config).await {
+            Some(MarkerOwner::Running) => {
                 let stream = self.stream.clone();
                 let reasons = String::from("another restore of the stream is running");
                 return Err(BackupError::NotRestorable { stream, reasons });
             }
-            if if_exists != IfExists::Replace {
+            Some(MarkerOwner::Unknown) => {
+                self.denied_subjects
+                    .insert(target.connection.inbox_pattern());
+                self.obstacles.push(String::from(
+                    "it is unknown whether an earlier restore of the stream is still running",
+                ));
+                self.action = Action::VerifyExisting;
+                return Ok(());
+            }
+            Some(MarkerOwner::Ended) if if_exists != IfExists::Replace => {
                 self.continue_restore(info);
                 return Ok(());
             }
+            Some(MarkerOwner::Ended) | None => {}
         }
         self.action = match if_exists {
             IfExists::Fail => Action::NameInUse,

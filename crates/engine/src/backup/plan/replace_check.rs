@@ -49,6 +49,7 @@ impl RestorePlan {
         }
         let way_back = Self::way_back(existing, target).await;
         self.note_what_is_undone(existing, &way_back.consumers);
+        self.denied_subjects.extend(way_back.denied_subjects);
         if !way_back.obstacles.is_empty() {
             self.obstacles.push(format!(
                 "the existing stream could not be put back if the restore fails ({}); to restore anyway, back it up \
@@ -126,6 +127,10 @@ impl RestorePlan {
     async fn add_existing_consumers(&mut self, connection: &Connection) {
         let list = match connection.list_consumers(&self.stream).await {
             Ok(list) => list,
+            Err(RequestError::PublishDenied(subject)) => {
+                self.denied_subjects.insert(subject);
+                return;
+            }
             Err(error) => {
                 return self
                     .obstacles
@@ -145,9 +150,10 @@ impl RestorePlan {
 
     /// Requests an update of a consumer that does not exist, for each distinct set of limited settings. That changes nothing,
     /// and servers check the settings first. Returns why they would reject one.
-    async fn ask_for_consumers(&self, connection: &Connection) -> Option<String> {
+    async fn ask_for_consumers(&mut self, connection: &Connection) -> Option<String> {
         let mut asked = BTreeSet::new();
-        for consumer in self.durable_consumers() {
+        let consumers: Vec<_> = self.durable_consumers().collect();
+        for consumer in consumers {
             let mut config = consumer.config.clone();
             config.retain(|field, _| LIMITED.contains(&field.as_str()));
             if !asked.insert(json!(config).to_string()) {
@@ -160,6 +166,10 @@ impl RestorePlan {
             else {
                 continue;
             };
+            if let RequestError::PublishDenied(subject) = error {
+                self.denied_subjects.insert(subject);
+                return None;
+            }
             let name = &consumer.name;
             if error
                 .err_code()

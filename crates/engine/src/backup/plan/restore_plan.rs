@@ -1,6 +1,6 @@
 //! The plan of a restore: what happens to the name of the stream, what is sent, and what prevents the restore.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 use serde_json::{Map, Value};
@@ -52,6 +52,8 @@ pub struct RestorePlan {
     pub missing: Vec<String>,
     /// What prevents the restore, in sentences.
     pub obstacles: Vec<String>,
+    /// The subjects that the restore needs, and that its user may not publish to.
+    pub(crate) denied_subjects: BTreeSet<String>,
     /// Additional information, in sentences.
     pub notes: Vec<String>,
     /// Whether it or one of its copies can skip or repeat messages.
@@ -124,6 +126,7 @@ impl RestorePlan {
             bytes: 0,
             missing: Vec::new(),
             obstacles: Vec::new(),
+            denied_subjects: BTreeSet::new(),
             notes: Vec::new(),
             has_harm: false,
             positions: BTreeMap::new(),

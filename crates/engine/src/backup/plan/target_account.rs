@@ -10,7 +10,10 @@ use tokio::sync::{Mutex, OnceCell};
 use super::placement::{Placement, check_placement};
 use crate::backup::error::{BackupError, Result};
 use crate::backup::subject_guard::placeholder_of;
-use crate::jetstream::{AccountTotals, Connection, Server, StreamInfo, StreamListing};
+use crate::jetstream::{
+    ACCOUNT_CONNECTIONS, AccountLoading, AccountTotals, Connection, SERVER_PING, Server,
+    StreamInfo, StreamListing,
+};
 use lifeboat_archive::model::{Origin, SubjectPattern};
 
 /// The state of an account before a restore.
@@ -20,6 +23,7 @@ pub struct TargetAccount {
     pub(crate) streams: StreamListing,
     pub(crate) totals: AccountTotals,
     pub(super) origin: Origin,
+    loading: AccountLoading,
     subjects: SubjectIndex,
     /// The placements that were checked, with the reason if the cluster rejects them.
     placements: Mutex<BTreeMap<Placement, Option<String>>>,
@@ -35,6 +39,10 @@ impl TargetAccount {
     /// # Errors
     /// [`BackupError::Request`] when the server does not respond.
     pub async fn fetch(connection: &Connection) -> Result<Self> {
+        let loading = connection.load_account().await;
+        let loading = loading.map_err(BackupError::request(
+            "waiting until all servers have loaded the account",
+        ))?;
         let failed = || BackupError::request("reading the streams and limits of the account");
         let totals = connection.wait_account_totals().await.map_err(failed())?;
         let streams = connection.list_streams(|_| true).await.map_err(failed())?;
@@ -44,9 +52,20 @@ impl TargetAccount {
             connection: connection.clone(),
             streams,
             totals,
+            loading,
             placements: Mutex::default(),
             confirmed_room: Mutex::default(),
             servers: OnceCell::new(),
+        })
+    }
+
+    /// Warns if the restore can be the first use of the account, and could not wait for the servers to load it.
+    pub(super) fn describe_unconfirmed_loading(&self) -> Option<String> {
+        (self.loading == AccountLoading::Unconfirmed && self.totals.usage.streams == 0).then(|| {
+            format!(
+                "a server that is still loading a new account can delete the files of its first stream; to let restores wait \
+                 for that, allow this user to publish to {SERVER_PING} and {ACCOUNT_CONNECTIONS}"
+            )
         })
     }
 

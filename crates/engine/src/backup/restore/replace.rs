@@ -4,10 +4,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use serde_json::Value;
 use time::OffsetDateTime;
 use time::macros::format_description;
 
+use super::proof::ChunkProbe;
 use super::upload_source::UploadSource;
 use crate::backup::compare::compare_replicas::Comparison;
 use crate::backup::delete_stream::{DELETE_TIMEOUT, delete_stream};
@@ -22,6 +22,19 @@ use lifeboat_archive::offline::{AccountFiles, Staging, mark_replaced, set_saved_
 /// Number of attempts to restore the backup if another client keeps creating the stream.
 const MAX_ATTEMPTS: u32 = 5;
 
+/// The stream that has the name after a failed replacement.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Occupant {
+    /// The old stream, which could not be deleted.
+    Old,
+    /// The stream of an unfinished restore. Clients can't publish to it.
+    Partial,
+    /// A stream that clients can use.
+    Active,
+    /// There is no stream, or no response.
+    Unknown,
+}
+
 impl RestoreJob<'_> {
     /// Replaces a stream. Afterwards either the backup or the old stream is in service. If neither worked, the
     /// error contains the command that restores the old stream. Returns the directory where the old stream is
@@ -31,8 +44,15 @@ impl RestoreJob<'_> {
         // This may take long, so it happens while clients can still publish.
         let mut source = self.run(UploadSource::prepare(self)).await?;
         self.take_turn().await?;
+        let chunk_probe = self.prove_way_back().await?;
+        if self.plan.has_placeholder {
+            // It can have other subjects than the stream.
+            SubjectGuard::adopt(self.connection, stream)
+                .release()
+                .await?;
+        }
         let guard = SubjectGuard::begin(self.connection, stream).await?;
-        let directory = match self.run(self.save_old(&guard)).await {
+        let directory = match self.run(self.save_old(&guard, chunk_probe)).await {
             Ok(directory) => directory,
             Err(error) => {
                 guard.undo().await?;
@@ -68,7 +88,7 @@ impl RestoreJob<'_> {
     }
 
     /// Backs up the old stream. Returns the directory.
-    async fn save_old(&self, guard: &SubjectGuard<'_>) -> Result<PathBuf> {
+    async fn save_old(&self, guard: &SubjectGuard<'_>, chunk_probe: ChunkProbe) -> Result<PathBuf> {
         let stream = &self.plan.stream;
         let directory = match &self.options.keep_old {
             Some(directory) => directory.clone(),
@@ -82,7 +102,25 @@ impl RestoreJob<'_> {
         let options = BackupOptions::default();
         let progress = Arc::new(());
         let saved = back_up_stream(self.connection, stream, &directory, options, progress);
-        let mut missing = saved.await?.missing;
+        let missing = saved.await?.missing;
+        set_saved_config(&directory, &guard.config)?;
+        // The mark is set before the stream is deleted. Audits ignore such backups, whatever happens next.
+        mark_replaced(&directory, true)?;
+        if let Err(error) = self.check_deletion(missing, chunk_probe).await {
+            fs::remove_dir_all(&directory).map_err(BackupError::io("removing", &directory))?;
+            return Err(error);
+        }
+        Ok(directory)
+    }
+
+    /// Checks that the old stream may be deleted, given what its backup lacks.
+    async fn check_deletion(
+        &self,
+        mut missing: Vec<String>,
+        chunk_probe: ChunkProbe,
+    ) -> Result<()> {
+        // The backup can have taken hours.
+        self.probe_requests(chunk_probe).await?;
         // Such a stream is saved as it is, and a replacement is one way to finish its restore.
         missing.retain(|part| !part.ends_with(UNFINISHED));
         let obstacle = match missing.is_empty() {
@@ -92,17 +130,13 @@ impl RestoreJob<'_> {
                 missing.join("; ")
             )),
         };
-        if let Some(obstacle) = obstacle {
-            fs::remove_dir_all(&directory).map_err(BackupError::io("removing", &directory))?;
-            return Err(BackupError::NotRestorable {
-                stream: stream.clone(),
+        match obstacle {
+            Some(obstacle) => Err(BackupError::NotRestorable {
+                stream: self.plan.stream.clone(),
                 reasons: format!("the existing stream is not replaced, because {obstacle}"),
-            });
+            }),
+            None => Ok(()),
         }
-        set_saved_config(&directory, &guard.config)?;
-        // The mark is set before the stream is deleted. Audits ignore such backups, whatever happens next.
-        mark_replaced(&directory, true)?;
-        Ok(directory)
     }
 
     /// Restores the old stream after a failure. Returns the failure and what happened to the old stream.
@@ -112,53 +146,23 @@ impl RestoreJob<'_> {
         failure: BackupError,
         guard: &SubjectGuard<'_>,
     ) -> BackupError {
-        let existing = self.connection.stream_info(&self.plan.stream).await.ok();
-        let config = existing.map_or(Value::Null, |info| info.config);
-        let is_marked = has_marker(&config);
-        let has_subjects = withdrawn_subjects(&config).is_none();
-        let is_backup_in_service = matches!(failure, BackupError::MarkerNotRemoved { .. })
-            || (failure.is_comparison_incomplete()
-                && config.is_object()
-                && !is_marked
-                && has_subjects);
-        let outcome = if is_backup_in_service {
-            format!("the old stream is saved in {}", directory.display())
-        } else {
-            self.progress
-                .note(&format!("{failure}; restoring the old stream"));
-            let restored = async {
-                if is_marked {
-                    // Clients could not publish to this stream.
-                    delete_stream(self.connection, &self.plan.stream, DELETE_TIMEOUT).await?;
-                }
-                let differences = if is_marked || has_subjects {
-                    self.put_back(&directory, guard).await?
-                } else {
-                    // The old stream still exists, because it could not be deleted.
-                    guard.undo().await?;
-                    Vec::new()
-                };
-                mark_replaced(&directory, false)?;
-                Ok::<_, BackupError>(differences)
-            };
-            match restored.await {
-                Ok(differences) if differences.is_empty() => {
-                    String::from("the old stream is back in service")
-                }
-                Ok(differences) => format!(
-                    "the old stream is back in service with all its messages, but {}; it is saved as it was in {}",
-                    differences.join(", and "),
-                    directory.display()
-                ),
-                // The stream is there, and its next step is in the error.
-                Err(error) if error.is_comparison_incomplete() => format!(
-                    "the old stream was sent back ({error}); it is saved in {}",
-                    directory.display()
-                ),
-                Err(error) => format!(
-                    "the old stream could not be restored either ({error}); restore it with {}",
-                    self.connection.restore_command(&directory)
-                ),
+        let occupant = self.find_occupant(&failure, guard).await;
+        let is_compared = matches!(failure, BackupError::MarkerNotRemoved { .. });
+        let outcome = match occupant {
+            Occupant::Active if is_compared || failure.is_comparison_incomplete() => {
+                format!("the old stream is saved in {}", directory.display())
+            }
+            // The lost update can still take effect, and clients would then publish to the new stream.
+            _ if is_compared => format!(
+                "to get the old stream back instead, restore it with {}",
+                self.connection.restore_command(&directory)
+            ),
+            Occupant::Old | Occupant::Partial | Occupant::Active | Occupant::Unknown => {
+                self.progress
+                    .note(&format!("{failure}; restoring the old stream"));
+                let returned = self.return_to_old(occupant, &directory, guard).await;
+                let occupant = self.find_occupant(&failure, guard).await;
+                self.describe_return(returned, occupant, &directory)
             }
         };
         // The placeholder must not keep the subjects, whichever stream exists now.
@@ -169,6 +173,70 @@ impl RestoreJob<'_> {
         BackupError::ReplaceFailed {
             failure: Box::new(failure),
             outcome,
+        }
+    }
+
+    async fn find_occupant(&self, failure: &BackupError, guard: &SubjectGuard<'_>) -> Occupant {
+        let Ok(info) = self.connection.stream_info(&self.plan.stream).await else {
+            return Occupant::Unknown;
+        };
+        // A mirror has no subjects to withdraw, and a restored stream can have the creation time of the old one.
+        let is_undeleted = matches!(failure, BackupError::StreamStillExists { .. })
+            && info.created == guard.created;
+        if has_marker(&info.config) {
+            Occupant::Partial
+        } else if is_undeleted || withdrawn_subjects(&info.config).is_some() {
+            Occupant::Old
+        } else {
+            Occupant::Active
+        }
+    }
+
+    /// Puts the old stream back into service. Returns how it differs from what it was, in sentences.
+    async fn return_to_old(
+        &self,
+        occupant: Occupant,
+        directory: &Path,
+        guard: &SubjectGuard<'_>,
+    ) -> Result<Vec<String>> {
+        if occupant == Occupant::Partial {
+            delete_stream(self.connection, &self.plan.stream, DELETE_TIMEOUT).await?;
+        }
+        let differences = if occupant == Occupant::Old {
+            guard.undo().await?;
+            Vec::new()
+        } else {
+            self.put_back(directory, guard).await?
+        };
+        mark_replaced(directory, false)?;
+        Ok(differences)
+    }
+
+    fn describe_return(
+        &self,
+        returned: Result<Vec<String>>,
+        occupant: Occupant,
+        directory: &Path,
+    ) -> String {
+        match returned {
+            Ok(differences) if differences.is_empty() => {
+                String::from("the old stream is back in service")
+            }
+            Ok(differences) => format!(
+                "the old stream is back in service with all its messages, but {}; it is saved as it was in {}",
+                differences.join(", and "),
+                directory.display()
+            ),
+            Err(error) if error.is_comparison_incomplete() && occupant == Occupant::Active => {
+                format!(
+                    "the old stream was sent back ({error}); it is saved in {}",
+                    directory.display()
+                )
+            }
+            Err(error) => format!(
+                "the old stream could not be restored either ({error}); restore it with {}",
+                self.connection.restore_command(directory)
+            ),
         }
     }
 }

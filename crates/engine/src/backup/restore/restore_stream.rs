@@ -19,7 +19,7 @@ use crate::backup::plan::restore_plan::{Action, RestorePlan};
 use crate::backup::plan::stream_backup::StreamBackup;
 use crate::backup::reservations::Reservations;
 use crate::backup::restore_job::{JobTurn, RestoreJob, run_until};
-use crate::backup::restore_marker::{has_marker, is_abandoned};
+use crate::backup::restore_marker::{MarkerOwner, find_owner};
 use crate::backup::subject_guard::SubjectGuard;
 use crate::backup::summary::RestoreSummary;
 use crate::jetstream::Connection;
@@ -198,8 +198,7 @@ async fn delete_leftover(connection: &Connection, stream: &str) -> Result<()> {
         info => info.map_err(failed)?,
     };
     let is_leftover = info.state.messages == 0
-        && has_marker(&info.config)
-        && is_abandoned(connection, &info.config).await;
+        && find_owner(connection, &info.config).await == Some(MarkerOwner::Ended);
     if !is_leftover {
         let stream = stream.to_owned();
         return Err(BackupError::StreamExists(stream));

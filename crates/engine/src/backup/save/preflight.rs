@@ -10,7 +10,7 @@ use tokio::time::timeout;
 
 use super::receive::ReceivedArchive;
 use crate::backup::error::{BackupError, Result};
-use crate::backup::restore_marker::{has_marker, is_abandoned};
+use crate::backup::restore_marker::{MarkerOwner, find_owner};
 use crate::jetstream::{Connection, ConsumerInfo, ConsumerList, StreamInfo};
 use lifeboat_archive::model::{Origin, did_you_mean, parse_time_ns};
 use lifeboat_archive::offline::{SaveReason, SavedConsumer};
@@ -83,7 +83,9 @@ impl SourceState {
         })?;
         let info = require_leader(info)?;
         // It has a temporary configuration, and may lack messages and consumers.
-        if has_marker(&info.config) && !is_abandoned(connection, &info.config).await {
+        if let Some(MarkerOwner::Running | MarkerOwner::Unknown) =
+            find_owner(connection, &info.config).await
+        {
             return Err(BackupError::ConcurrentRestore(stream.to_owned()));
         }
         connection.watch_link(&info).await;
