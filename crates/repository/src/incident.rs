@@ -93,7 +93,7 @@ impl Incident {
         match (self.lost_messages, self.doubtful_messages) {
             (0, 0) => None,
             (0, jobs) => Some(format!(
-                "{}, unless a consumer that was created again since had received them",
+                "{}, unless a consumer that was reset or created again since had received them",
                 count(jobs, "message")
             )),
             (lost, _) => Some(format!(

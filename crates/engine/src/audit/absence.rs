@@ -75,6 +75,9 @@ pub struct Absence {
     /// The sequence up to which a consumer had acknowledged before it lost its position.
     #[serde(skip)]
     pub(crate) ack_floor: Option<u64>,
+    /// Whether workers can have finished the absent jobs, so that only the user can decide for a restore.
+    #[serde(skip)]
+    pub(crate) may_be_finished: bool,
     /// Whether it relies on what the servers list now. An incident does not.
     #[serde(skip)]
     pub(super) is_observed: bool,
@@ -108,6 +111,7 @@ impl Absence {
             detail,
             evidence: None,
             ack_floor: None,
+            may_be_finished: false,
             is_observed: false,
             shown_until: None,
             messages: None,

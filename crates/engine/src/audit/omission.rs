@@ -101,6 +101,9 @@ fn describe_doubt(doubt: Doubt) -> &'static str {
         Doubt::ReplacedConsumers | Doubt::ReplacedInterest | Doubt::RecreatedQueue => {
             "whether former consumers have finished the jobs that are gone"
         }
+        Doubt::ResetConsumer => {
+            "whether a consumer was reset after it had finished the jobs that are gone"
+        }
         Doubt::EditedLimits => "whether an edit of the limits or a purge has removed messages",
         Doubt::UnseenDeletion => {
             "whether clients have deleted the keys that are gone, or a purge has"

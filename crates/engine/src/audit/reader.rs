@@ -3,7 +3,9 @@
 use super::facts::StreamFacts;
 use crate::continuity::{Inquiry, full_copies, sight_stream, workers_of};
 use crate::copies::StreamKey;
-use crate::jetstream::{Connection, ConsumerList, DATES_RESTORES_SINCE, StreamInfo};
+use crate::jetstream::{
+    Connection, ConsumerList, DATES_RESTORES_SINCE, RESETS_CONSUMERS_SINCE, StreamInfo,
+};
 use crate::survey::Survey;
 use lifeboat_archive::model::continuity::{CopyPosition, Sighting};
 
@@ -30,11 +32,9 @@ impl SystemView<'_> {
     fn sight(self, info: &StreamInfo, copies: &[StreamKey]) -> Sighting {
         let mut sighting = sight_stream(info, self.max_payload);
         sighting.read_at_ns = Some(self.survey.time_ns);
-        if let Some(seen) = self
-            .survey
-            .streams
-            .get(&StreamKey::new(self.id, info.name()))
-        {
+        let key = StreamKey::new(self.id, info.name());
+        sighting.allows_resets = self.survey.has_replica_on(&key, &RESETS_CONSUMERS_SINCE);
+        if let Some(seen) = self.survey.streams.get(&key) {
             sighting.counts.subjects = Some(seen.subjects);
             sighting.end.time_ns = seen.last_time_ns();
         }

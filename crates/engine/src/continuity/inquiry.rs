@@ -191,6 +191,7 @@ impl<'a> Inquiry<'a> {
             .max(stream.counts.subjects);
         stream.counts = current.counts;
         stream.rules = current.rules;
+        stream.allows_resets = current.allows_resets;
         stream.limits_digest = current.limits_digest;
         // Messages expire by the clock of their server.
         stream.read_at_ns = time_of(&response["ts"]).or(current.read_at_ns);

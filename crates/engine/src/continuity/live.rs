@@ -5,7 +5,8 @@ use time::OffsetDateTime;
 
 use crate::copies::StreamKey;
 use crate::jetstream::{
-    ConsumerInfo, ConsumerList, StreamInfo, StreamState, reader_of, receives_all,
+    ConsumerInfo, ConsumerList, RESETS_CONSUMERS_SINCE, StreamInfo, StreamState, reader_of,
+    receives_all,
 };
 use lifeboat_archive::model::continuity::{Counts, CurrentPosition, Mark, Rules, Sighting, Worker};
 use lifeboat_archive::model::{Retention, filter_subjects, parse_time_ns, starts_at_end};
@@ -60,6 +61,7 @@ pub(crate) fn sight_stream(info: &StreamInfo, max_payload: u64) -> Sighting {
             ..counts_of(&state)
         },
         marks: Vec::from_iter(first_time_ns.map(|time_ns| Mark::new(state.first_seq, time_ns))),
+        allows_resets: info.reported_version() >= Some(RESETS_CONSUMERS_SINCE),
         ..Sighting::default()
     }
 }

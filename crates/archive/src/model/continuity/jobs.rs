@@ -14,9 +14,24 @@ fn count_undelivered(removed: &Sequences, position: u64, deliveries: u64) -> u64
     if excess > deliveries / 4 { excess } else { 0 }
 }
 
+/// The removed jobs that the deliveries of one consumer do not cover.
+#[derive(Clone, Copy, Default)]
+struct Shortfall {
+    jobs: u64,
+    earlier_deliveries: u64,
+    new_deliveries: u64,
+}
+
 impl Span<'_> {
     pub(super) fn account_for_jobs(&self, removed: &Sequences, ledger: &mut Ledger) {
-        ledger.lost = self.count_missed_by_one_worker(removed);
+        let shortfall = self.find_largest_shortfall(removed);
+        let may_be_reset = self.may_be_reset(shortfall);
+        // An ordinary purge leaves no earlier job.
+        let is_undecided = may_be_reset && self.survivors() > 0;
+        ledger.lost = if is_undecided { 0 } else { shortfall.jobs };
+        if may_be_reset && shortfall.new_deliveries > 0 {
+            ledger.evidence = Evidence::Deliveries;
+        }
         if let Some(position) = self
             .later
             .answers
@@ -28,7 +43,10 @@ impl Span<'_> {
             ledger.evidence = Evidence::Copy(position.copy.clone());
         }
         let mut rest = removed.len() - ledger.lost;
-        if let Some(doubt) = self.find_replacement().filter(|_| ledger.lost == 0) {
+        if is_undecided && ledger.lost == 0 {
+            ledger.add_doubt(Doubt::ResetConsumer, shortfall.jobs);
+            rest -= shortfall.jobs;
+        } else if let Some(doubt) = self.find_replacement().filter(|_| ledger.lost == 0) {
             let missed = self.count_missed_by_all(removed, doubt);
             ledger.add_doubt(doubt, missed);
             rest -= missed;
@@ -49,13 +67,26 @@ impl Span<'_> {
     }
 
     /// A job stays until a consumer without a filter has received it.
-    fn count_missed_by_one_worker(&self, removed: &Sequences) -> u64 {
-        let missed = self.earlier.workers.iter().flatten().filter_map(|before| {
+    fn find_largest_shortfall(&self, removed: &Sequences) -> Shortfall {
+        let shortfalls = self.earlier.workers.iter().flatten().filter_map(|before| {
             let now = self.follow(before).filter(|now| now.receives_all)?;
-            let deliveries = now.deliveries?.checked_sub(before.deliveries?)?;
-            Some(count_undelivered(removed, before.sequence, deliveries))
+            let earlier_deliveries = before.deliveries?;
+            let new_deliveries = now.deliveries?.checked_sub(earlier_deliveries)?;
+            Some(Shortfall {
+                jobs: count_undelivered(removed, before.sequence, new_deliveries),
+                earlier_deliveries,
+                new_deliveries,
+            })
         });
-        missed.max().unwrap_or(0)
+        shortfalls
+            .max_by_key(|shortfall| shortfall.jobs)
+            .unwrap_or_default()
+    }
+
+    /// A reset sets the count to zero and leaves no other trace. Only a count that is unchanged above zero speaks against it.
+    fn may_be_reset(&self, shortfall: Shortfall) -> bool {
+        let has_kept_count = shortfall.earlier_deliveries > 0 && shortfall.new_deliveries == 0;
+        shortfall.jobs > 0 && self.later.allows_resets && !has_kept_count
     }
 
     fn find_replacement(&self) -> Option<Doubt> {

@@ -120,6 +120,8 @@ pub struct Sighting {
     pub has_had_markers: bool,
     pub may_have_ttls: bool,
     pub workers: Option<Vec<Worker>>,
+    /// Whether its server lets clients reset a consumer, which then counts its deliveries from zero.
+    pub allows_resets: bool,
     pub answers: Answers,
 }
 

@@ -31,6 +31,8 @@ pub enum Doubt {
     ReplacedInterest,
     /// The same in a queue that was restored or created again.
     RecreatedQueue,
+    /// The oldest jobs are gone without deliveries, as after a partial purge, or after work and the reset of a consumer.
+    ResetConsumer,
     EditedLimits,
     /// A key is gone, and so is a later message that can have deleted it.
     UnseenDeletion,
@@ -56,6 +58,7 @@ impl Doubt {
             Self::ReplacedConsumers
             | Self::ReplacedInterest
             | Self::RecreatedQueue
+            | Self::ResetConsumer
             | Self::EditedLimits
             | Self::UnseenDeletion
             | Self::ExpirySkew => false,
@@ -75,6 +78,8 @@ impl Doubt {
 pub enum Evidence {
     #[default]
     Counts,
+    /// A consumer that has worked counts too few deliveries. A reset would have lowered its count.
+    Deliveries,
     /// No newer message of their keys has replaced them.
     Keys { example: u64 },
     /// This copy of a queue has not received them.

@@ -2,6 +2,7 @@
 
 use super::Pair;
 use crate::audit::absence::{Absence, AbsenceKind};
+use crate::audit::dismissal::dismissal_of;
 use crate::audit::finding::Severity;
 use crate::continuity::Verdict;
 use lifeboat_archive::model::continuity::{
@@ -23,9 +24,12 @@ impl Pair<'_> {
         let Relation::Parted(parting) = verdict.relation else {
             return removals;
         };
-        let counted = removals
-            .clone()
-            .filter(|_| verdict.ledger.evidence == Evidence::Counts);
+        let counted = removals.clone().filter(|_| {
+            matches!(
+                verdict.ledger.evidence,
+                Evidence::Counts | Evidence::Deliveries
+            )
+        });
         counted
             .or_else(|| self.describe_parting(parting, stream))
             .or(removals)
@@ -82,11 +86,11 @@ impl Pair<'_> {
         let is_most = ledger.lost >= self.backup.messages.div_ceil(2);
         let unreplaced = "which no newer one has replaced, as after a rollback or a purge";
         let (what, is_critical) = match &ledger.evidence {
-            Evidence::Counts if self.is_newest() => (
+            Evidence::Counts | Evidence::Deliveries if self.is_newest() => (
                 format!("it has lost {lost} that its limits do not remove"),
                 is_most,
             ),
-            Evidence::Counts => (
+            Evidence::Counts | Evidence::Deliveries => (
                 format!("before its newest backup, it lost {lost} that its limits do not remove"),
                 is_most,
             ),
@@ -102,11 +106,36 @@ impl Pair<'_> {
                 false,
             ),
         };
-        Some(self.messages_gone(&what, severity_of(is_critical)))
+        let severity = severity_of(is_critical);
+        Some(if ledger.evidence == Evidence::Deliveries {
+            self.gone_unless_reset(&what, severity)
+        } else {
+            self.messages_gone(&what, severity)
+        })
     }
 
-    /// These doubts are warnings, because the deletion of the consumer or the queue is a fact.
+    /// Advises no restore, which would make the workers repeat any finished jobs.
+    fn gone_unless_reset(self, loss: &str, severity: Severity) -> Absence {
+        let what = format!("{loss}, unless its consumer has finished them and was then reset");
+        let detail = format!(
+            "{what}; compare the work that was done with its backup of {} at {}, and pass {} if no job is lost",
+            self.backup.taken_at_text(),
+            self.backup.path.display(),
+            dismissal_of(&self.reader.label(self.name), self.backup)
+        );
+        Absence {
+            detail,
+            may_be_finished: true,
+            ..self.messages_gone(&what, severity)
+        }
+    }
+
+    /// These doubts are warnings, because a deletion, a reset or a purge has certainly happened.
     fn describe_unreceived_jobs(self, ledger: &Ledger) -> Option<Absence> {
+        if let jobs @ 1.. = ledger.count(Doubt::ResetConsumer) {
+            let loss = format!("it has lost {}", count(jobs, "message"));
+            return Some(self.gone_unless_reset(&loss, Severity::Warning));
+        }
         let what = if let jobs @ 1.. = ledger.count(Doubt::ReplacedInterest) {
             format!(
                 "it has lost {}, unless a consumer that was deleted since has received them",

@@ -10,7 +10,7 @@ use lifeboat_archive::model::continuity::{Doubt, Ledger, Probe, Sighting};
 pub struct Loss {
     /// The least number of messages.
     pub messages: u64,
-    /// The jobs that are gone, unless a consumer has received them that was deleted and created again since.
+    /// The jobs that are gone, unless a consumer has received them that was reset or created again since.
     pub doubtful_messages: u64,
     /// The messages that ordinary work or a loss has removed, such as after an edit of the limits. They are no incident.
     pub undecided_messages: u64,
@@ -25,8 +25,9 @@ impl Loss {
         self.messages = ledger.lost;
         // A consumer that is gone is a loss already.
         if self.consumers.is_empty() {
-            self.doubtful_messages =
-                ledger.count(Doubt::ReplacedInterest) + ledger.count(Doubt::RecreatedQueue);
+            self.doubtful_messages = ledger.count(Doubt::ReplacedInterest)
+                + ledger.count(Doubt::RecreatedQueue)
+                + ledger.count(Doubt::ResetConsumer);
         }
         let unusual = ledger
             .undecided
