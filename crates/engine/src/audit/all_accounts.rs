@@ -136,7 +136,7 @@ fn audit_system_boxed<'a>(
         if let Some(backups) = backups {
             let is_selected = |id: &str, name: &str| filter.streams_of(id, name).is_some();
             backups.note_unsaved_accounts(&survey, is_selected, facts);
-            if survey.streams.is_empty() && backups.is_empty() && backups.systems.is_empty() {
+            if survey.streams.is_empty() && backups.is_empty() && !backups.shows_unused_system() {
                 facts.check_unanswered(NO_BACKUP);
             }
         }

@@ -10,8 +10,8 @@ use time::format_description::well_known::Rfc3339;
 use super::confirmation::Confirmation;
 use super::finding::Kind;
 use crate::backup::Baseline;
-use lifeboat_archive::model::Identity;
 use lifeboat_archive::model::continuity::{Sighting, find_other_history};
+use lifeboat_archive::model::{Identity, Origin};
 
 /// The backups that were found.
 #[derive(Debug, Clone, Default)]
@@ -90,10 +90,20 @@ pub struct AccountBackups {
     pub contents: BTreeMap<String, BackupContent>,
     /// Descriptions of the other accounts whose backups were ignored.
     pub other_accounts: BTreeSet<String>,
+    /// The last backups of the streams that the account can have lost when its cluster got a new name.
+    pub(super) of_earlier_cluster: BTreeMap<String, Backup>,
     /// The number of archives that were not read in time.
     pub(crate) unread: usize,
     /// The streams whose backups are all dismissed.
     pub(super) dismissed: Vec<String>,
+}
+
+/// A sealed backup whose archive was not read yet.
+pub(super) struct Candidate {
+    pub(super) stream: String,
+    pub(super) backup: Backup,
+    pub(super) origin: Origin,
+    pub(super) outline: Baseline,
 }
 
 /// A sealed backup.

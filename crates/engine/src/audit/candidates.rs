@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Instant;
 
-use super::backups::{AccountBackups, Backup, BackupContent, RejectedBackup};
+use super::backups::{AccountBackups, Backup, BackupContent, Candidate, RejectedBackup};
 use super::finding::Kind;
 use super::pair::MAX_EARLIER_READS;
+use super::predecessors::find_uncontinued;
 use crate::backup::Baseline;
 use lifeboat_archive::model::continuity::{Sighting, find_other_history};
 use lifeboat_archive::model::{Identity, NameFilter, Origin};
@@ -14,14 +15,6 @@ use lifeboat_archive::offline::{BackupFiles, assess};
 use lifeboat_archive::{Level, ReadCallback};
 
 pub(super) const SALVAGE: &str = "`lifeboat salvage` saves its intact messages";
-
-/// A sealed backup whose archive was not read yet.
-pub(super) struct Candidate {
-    pub(super) stream: String,
-    pub(super) backup: Backup,
-    pub(super) origin: Origin,
-    pub(super) outline: Baseline,
-}
 
 /// The result of a search.
 #[derive(Default)]
@@ -111,6 +104,10 @@ impl Candidates {
                 .is_none_or(|stream| names.matches(stream))
         });
         found.backups.rejected = self.rejected;
+        found.of_earlier_cluster = find_uncontinued(&self.sealed, account);
+        found
+            .of_earlier_cluster
+            .retain(|stream, _| names.matches(stream));
         for one in self
             .sealed
             .into_iter()

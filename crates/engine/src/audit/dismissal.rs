@@ -66,6 +66,8 @@ impl AccountBackups {
 
     /// Forgets the backups that patterns with a time dismiss.
     pub(super) fn dismiss(&mut self, account: Option<&str>, patterns: &[Pattern]) {
+        self.of_earlier_cluster
+            .retain(|name, _| !is_dismissed(account, name, patterns));
         for pattern in patterns {
             let Some((streams, until_ns)) = split_time(pattern) else {
                 continue;
@@ -74,6 +76,8 @@ impl AccountBackups {
                 backup.taken_at.unix_timestamp_nanos() > until_ns.into()
                     || !is_dismissed(account, name, std::slice::from_ref(&streams))
             };
+            self.of_earlier_cluster
+                .retain(|name, backup| is_kept(name, backup));
             let newest = &mut self.backups.newest;
             let dismissed = newest.extract_if(.., |name, backup| !is_kept(name, backup));
             self.dismissed.extend(dismissed.map(|(name, _)| name));

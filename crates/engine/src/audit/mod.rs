@@ -25,6 +25,7 @@ mod finding;
 mod obstacles;
 mod omission;
 mod pair;
+mod predecessors;
 mod reader;
 mod replica_counts;
 mod replica_histories;

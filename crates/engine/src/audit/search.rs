@@ -10,8 +10,8 @@ use std::time::Instant;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-use super::backups::{AccountBackups, Backup, Backups, RejectedBackup};
-use super::candidates::{Candidate, Candidates, Reading, SALVAGE, read_earlier_gaps};
+use super::backups::{AccountBackups, Backup, Backups, Candidate, RejectedBackup};
+use super::candidates::{Candidates, Reading, SALVAGE, read_earlier_gaps};
 use super::finding::Kind;
 use crate::backup::Baseline;
 use lifeboat_archive::model::{NameFilter, Origin, parse_time_ns};

@@ -112,6 +112,9 @@ impl SavedAccount {
                 "the backups of {other}, because this is another account"
             ));
         }
+        if let Some(question) = self.ask_about_earlier_cluster(reader, names) {
+            facts.check_unanswered(question);
+        }
         for stream in &self.found.dismissed {
             facts.skip_check(format!(
                 "what {} has lost, because all of its backups are dismissed",
@@ -151,6 +154,24 @@ impl SavedAccount {
         };
         let unique = BTreeMap::from_iter(absences.into_iter().rev().map(|one| (key(&one), one)));
         unique.into_values().collect()
+    }
+
+    fn ask_about_earlier_cluster(&self, reader: Reader<'_>, names: &NameFilter) -> Option<String> {
+        let backups = self.found.of_earlier_cluster.iter();
+        let backups: Vec<_> = backups
+            .filter(|(stream, _)| names.matches(stream))
+            .collect();
+        let (_, example) = backups.first()?;
+        let streams: Vec<_> = backups
+            .iter()
+            .map(|(stream, _)| reader.label(stream))
+            .collect();
+        Some(format!(
+            "whether the cluster was renamed and has lost the messages of {}: only backups of another cluster have them, such as \
+             {}. Keep those backups. If you have restored them, take a new backup; if they do not belong here, move them elsewhere",
+            streams.join(", "),
+            example.path.display()
+        ))
     }
 
     /// Finds the streams that are gone, and whose only backups are unusable.
@@ -340,6 +361,12 @@ impl SystemBackups {
             }
         }
         times
+    }
+
+    /// Whether the backups show that the system has had no streams. That is unknown if those of other clusters were ignored.
+    pub(super) fn shows_unused_system(&self) -> bool {
+        let mut accounts = self.accounts.values();
+        !self.systems.is_empty() && accounts.all(|saved| saved.found.other_accounts.is_empty())
     }
 
     /// Whether no stream of this system has a backup.
