@@ -428,6 +428,39 @@ cases! {
     expiry_of_a_last_message_fails_no_restore,
 }
 
+cases! {
+    permissions:
+    printed_permissions_suffice,
+    #[ignore = "slow"]
+    printed_permissions_suffice_on_three_nodes,
+    named_subject_of_chunks_is_the_one_to_allow,
+    #[ignore = "slow"]
+    stream_is_kept_if_chunks_reach_no_server,
+    #[ignore = "slow"]
+    subscriber_of_all_requests_prevents_no_replacement,
+    killed_restore_is_finished_with_the_printed_permissions,
+}
+
+cases! {
+    patches:
+    restore_names_the_streams_that_forget_message_ids,
+    rejected_deliver_subject_costs_no_stream,
+    stream_that_no_server_has_started_is_not_given_up,
+    #[ignore = "slow"]
+    three_nodes_load_a_new_account_before_its_restore,
+}
+
+cases! {
+    lookalikes:
+    reset_of_a_worker_leads_to_no_restore,
+    #[ignore = "slow"]
+    partial_purge_is_certain_on_servers_without_resets,
+    #[ignore = "slow"]
+    renamed_three_nodes_pass_no_audit_until_restored,
+    #[ignore = "slow"]
+    single_server_beside_three_nodes_is_no_earlier_cluster,
+}
+
 #[test]
 #[ignore = "slow"]
 fn ordinary_week_on_three_nodes_raises_no_alarm() {

@@ -31,6 +31,17 @@ fn a_cluster_without_a_stream_left_for_a_probe_keeps_its_streams() {
     run_python("generated.full_accounts --seed 3 --only 76");
 }
 
+#[test]
+fn a_replacement_keeps_the_stream_if_uploads_are_denied_or_rejected() {
+    run_python("generated.faulty_requests --only (denied|rejected).*RESTORE.ORDERS.*before");
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_replacement_leaves_a_stream_whichever_kind_of_request_keeps_failing() {
+    run_python("generated.faulty_requests");
+}
+
 mod needs_go {
     use super::run_python;
 

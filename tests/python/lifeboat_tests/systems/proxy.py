@@ -30,12 +30,20 @@ async def pass_all(_request: Request) -> None:
     return None
 
 
+def rejection(request: Request, error: Json) -> bytes:
+    """Returns the frame with which the server delivers an error to the sender."""
+    response = json.dumps({"error": error})
+    return f"PUB {request.reply} {len(response)}\r\n{response}\r\n".encode()
+
+
 class Proxy:
     """Serves the context `proxy`, which has the login of an account."""
 
     def __init__(self, servers: Servers) -> None:
         self.servers = servers
         self.rule: Rule = pass_all
+        # Fields that replace those of the server's greeting, such as its version.
+        self.greeting: Json = {}
 
     async def start(self, account: str) -> None:
         listener = await asyncio.start_server(self.relay, "127.0.0.1", 0)
@@ -53,6 +61,8 @@ class Proxy:
 
         async def forward_responses() -> None:
             with contextlib.closing(to_client), contextlib.suppress(OSError):
+                info = json.loads((await from_server.readline()).removeprefix(b"INFO"))
+                to_client.write(f"INFO {json.dumps(info | self.greeting)}\r\n".encode())
                 while data := await from_server.read(65536):
                     to_client.write(data)
 
@@ -71,10 +81,12 @@ class Proxy:
             return line
         body = await reader.readexactly(int(words.pop()) + 2)
         header_bytes = int(words.pop()) if verb == "HPUB" else 0
-        if len(words) < 2 or not words[0].startswith("$JS."):
-            return line + body
-        request = Request(words[0], words[1], body[header_bytes:-2])
-        if not (error := await self.rule(request)):
-            return line + body
-        response = json.dumps({"error": error})
-        return f"PUB {request.reply} {len(response)}\r\n{response}\r\n".encode()
+        reply = words[1] if len(words) > 1 else ""
+        request = Request(words[0], reply, body[header_bytes:-2])
+        return await self.pass_on(request, line + body)
+
+    async def pass_on(self, request: Request, frame: bytes) -> bytes:
+        if not request.reply or not request.subject.startswith("$JS."):
+            return frame
+        error = await self.rule(request)
+        return rejection(request, error) if error else frame
