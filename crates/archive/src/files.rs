@@ -13,6 +13,9 @@ use crate::BackupLayout;
 /// A directory that every new ext4 file system contains.
 pub(crate) const LOST_AND_FOUND: &str = "lost+found";
 
+/// The configuration that a server has written in its store, and has not yet renamed to `meta.inf`.
+pub(crate) const STAGED_CONFIG: &str = "meta.inf.new";
+
 /// What file systems, storage appliances and desktops add to the directories of users.
 const SYSTEM_ENTRIES: [&str; 27] = [
     LOST_AND_FOUND,
@@ -126,12 +129,16 @@ pub(crate) fn list(directory: &Path) -> io::Result<Vec<DirEntry>> {
 /// Whether a directory has any file of a stream's backup, or is a stream's directory from a store.
 pub(crate) fn has_stream(directory: &Path) -> bool {
     let layout = BackupLayout::at(directory);
-    let files = [
-        layout.metadata(),
-        layout.manifest(),
-        directory.join("meta.inf"),
-    ];
-    files.iter().any(|file| file.is_file()) || !layout.formats().is_empty()
+    let files = [layout.metadata(), layout.manifest()];
+    files.iter().any(|file| file.is_file())
+        || has_stored_config(directory)
+        || !layout.formats().is_empty()
+}
+
+/// Whether a directory has the configuration of a stream or a consumer, as in a server's store.
+#[doc(hidden)]
+pub fn has_stored_config(directory: &Path) -> bool {
+    directory.join("meta.inf").is_file() || directory.join(STAGED_CONFIG).is_file()
 }
 
 /// Returns the account, if a directory is at `<account>/streams/<stream>`, and its own name.

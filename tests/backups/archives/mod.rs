@@ -4,5 +4,6 @@ mod directories;
 mod matrix;
 mod offline;
 mod other_tools;
+mod staged;
 mod streams;
 mod verified;

@@ -8,6 +8,7 @@ use super::super::error::{ArchiveError, Result};
 use super::files::FileName;
 use super::hash::HashKey;
 use super::record::HASH_BYTES;
+use super::staged::has_encrypted_config;
 use crate::files;
 
 const MAX_KEY_BYTES: u64 = 128;
@@ -52,7 +53,7 @@ impl Decryptor {
                     .ok()?;
                 Some(FileName::Block(number))
             });
-        let meta = root.join("meta.key").is_file().then_some(FileName::Meta);
+        let meta = has_encrypted_config(root).then_some(FileName::Meta);
         let encrypted: Vec<_> = meta
             .into_iter()
             .chain(blocks)
@@ -77,7 +78,10 @@ impl Decryptor {
             repairs,
             sums: None,
         };
-        if encrypted.iter().any(|name| decryptor.seed(name).is_some()) {
+        if encrypted
+            .iter()
+            .any(|name| !decryptor.seeds(name).is_empty())
+        {
             return Ok(Some(decryptor));
         }
         Err(format!(
@@ -103,10 +107,20 @@ impl Decryptor {
         (self.root.join(path), context)
     }
 
-    fn seed(&self, name: &FileName) -> Option<Seed> {
+    /// Returns the seeds that may have encrypted a file. After a crash, some files can need the staged key, and others the old
+    /// one. Only blocks can't show which key is right, and their keys are never staged.
+    fn seeds(&self, name: &FileName) -> Vec<Seed> {
         let (path, context) = self.key_file(name);
-        let sealed = files::read_up_to(&path, MAX_KEY_BYTES).ok()?;
-        let open = |sealed: &[u8]| self.keys.open_seed(&self.account, &context, sealed);
+        let staged = (!matches!(name, FileName::Block(_))).then(|| path.with_extension("key.new"));
+        let paths = std::iter::once(path).chain(staged);
+        paths
+            .filter_map(|path| self.read_seed(&path, &context))
+            .collect()
+    }
+
+    fn read_seed(&self, path: &Path, context: &str) -> Option<Seed> {
+        let sealed = files::read_up_to(path, MAX_KEY_BYTES).ok()?;
+        let open = |sealed: &[u8]| self.keys.open_seed(&self.account, context, sealed);
         let bits = if self.repairs { sealed.len() * 8 } else { 0 };
         open(&sealed).or_else(|| {
             (0..bits).find_map(|bit| {
@@ -128,18 +142,28 @@ impl Decryptor {
                 true
             }
             FileName::Errors | FileName::Key | FileName::Fragment | FileName::Other => true,
-            // A server that gets a key encrypts the existing files one by one.
-            _ if content.is_empty() || !self.key_file(name).0.exists() => true,
+            _ if content.is_empty() => true,
             FileName::Meta
             | FileName::Block(_)
             | FileName::Index
             | FileName::ConsumerMeta(_)
-            | FileName::ConsumerState(_) => self.decrypt_content(name, content).is_some(),
+            | FileName::ConsumerState(_) => {
+                let seeds = self.seeds(name);
+                let is_decrypted = seeds
+                    .iter()
+                    .any(|seed| self.decrypt_content(seed, name, content).is_some());
+                // A server that gets a key encrypts the existing files one by one.
+                is_decrypted || !self.key_file(name).0.exists()
+            }
         }
     }
 
-    fn decrypt_content(&mut self, name: &FileName, content: &mut Vec<u8>) -> Option<()> {
-        let seed = self.seed(name)?;
+    fn decrypt_content(
+        &mut self,
+        seed: &Seed,
+        name: &FileName,
+        content: &mut Vec<u8>,
+    ) -> Option<()> {
         let mut key = HashKey::of_stream(&self.stream);
         if let FileName::Block(_) = name {
             return seed.decrypt_block(content);

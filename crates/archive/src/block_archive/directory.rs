@@ -12,6 +12,7 @@ use super::super::resync::{SkippingReader, is_medium_error};
 use super::MAX_FILE_BYTES;
 use super::decrypt::Decryptor;
 use super::files::{BlockFiles, FileName, too_large};
+use super::staged::apply_committed;
 use crate::files;
 
 pub(crate) struct DirectoryFiles {
@@ -48,6 +49,7 @@ impl DirectoryFiles {
             .defects
             .extend(find_key_without_block(&files).filter(|_| resyncs));
         files.retain(|(name, _)| *name != FileName::Key);
+        apply_committed(root, keys.stream.as_deref(), &mut files);
         files.sort_by_cached_key(|(name, path)| (order(name), path.clone()));
         directory.files = files.into();
         Ok(directory)

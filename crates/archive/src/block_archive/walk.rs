@@ -15,6 +15,7 @@ use super::super::defect::{Defect, DefectKind, Level};
 use super::super::resync::{Resync, Stamp};
 use super::super::stream_index::Index;
 use super::super::visitor::{Item, LostPart, StreamMeta, VisitResult, VisitStop, Visitor};
+use super::MAX_METADATA_BYTES;
 use super::compressed;
 use super::files::{BlockFiles, FileName};
 use super::hash::HashKey;
@@ -371,9 +372,6 @@ impl Walk<'_> {
         Ok(())
     }
 }
-
-/// Maximum size of a `meta.inf`. Parsed, it can need 40 times the memory.
-const MAX_METADATA_BYTES: usize = 4 << 20;
 
 /// Parses a `meta.inf`: a configuration, to which servers add the creation time, and the name of a consumer.
 fn parse_metadata(content: &[u8]) -> serde_json::Result<(Map<String, Value>, Option<String>)> {

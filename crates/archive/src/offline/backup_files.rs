@@ -88,7 +88,7 @@ impl BackupFiles {
                 return Ok(backup);
             }
             check_unpacked(path)?;
-        } else if !path.join("meta.inf").is_file() {
+        } else if !files::has_stored_config(path) {
             backup.open_directory(&BackupLayout::at(path))?;
             return Ok(backup);
         }

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use serde_json::{Map, Value};
 
 use super::error::{OfflineError, Result};
+use crate::block_archive::config_path;
 use crate::files;
 use crate::model::SubjectPattern;
 use crate::{METADATA_FILE, StreamMeta};
@@ -66,7 +67,7 @@ pub(super) fn check_store(data: &Path, account: &str, new_account: bool) -> Resu
 fn check_parents(data: &Path, resolved: &Path) -> Result<()> {
     for path in resolved.ancestors() {
         let inner = path.join("jetstream");
-        if path.join("meta.inf").is_file()
+        if files::has_stored_config(path)
             || path.join(METADATA_FILE).is_file()
             || (resolved.starts_with(&inner)
                 && resolved != inner
@@ -99,7 +100,7 @@ fn check_account(data: &Path, store: &Path, account: &str, new_account: bool) ->
 pub(super) fn check_subjects(streams: &Path, meta: &StreamMeta) -> Result<()> {
     let new_subjects = subjects(&meta.config);
     for directory in subdirectories(streams) {
-        let text = fs::read(directory.join("meta.inf")).unwrap_or_default();
+        let text = fs::read(config_path(&directory)).unwrap_or_default();
         // A configuration that can't be read is encrypted, or the server can't read it either.
         let Ok(config) = serde_json::from_slice::<Map<String, Value>>(&text) else {
             continue;

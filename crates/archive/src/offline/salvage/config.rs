@@ -14,6 +14,7 @@ use super::report::SalvagedStream;
 use super::source::name_of;
 use super::survey::Survey;
 use crate::StreamMeta;
+use crate::block_archive::config_path;
 use crate::model::{count, parse_time_ns, stream_differences};
 
 /// Where the configuration comes from.
@@ -46,7 +47,7 @@ fn written_ns(survey: &Survey) -> Option<u128> {
     if let Some(manifest) = &source.backup.manifest {
         return parse_time_ns(&manifest.taken_at)?.try_into().ok();
     }
-    let modified = source.path.join("meta.inf").metadata().ok()?.modified();
+    let modified = config_path(&source.path).metadata().ok()?.modified();
     Some(modified.ok()?.duration_since(UNIX_EPOCH).ok()?.as_nanos())
 }
 

@@ -14,6 +14,7 @@ use super::super::manifest::ManifestFile;
 use super::super::packed::check_unpacked;
 use super::options::SalvageOptions;
 use super::source::{Source, with_name};
+use crate::block_archive::has_encrypted_config;
 use crate::files::LOST_AND_FOUND;
 use crate::resync::is_medium_error;
 use crate::{Archive, BackupLayout, DefectKind, RECEIVED_FILE, START_FILE, files, is_valid_name};
@@ -58,7 +59,7 @@ impl<'a> Search<'a> {
         let blocks = path.ancestors().take(2).find(|one| one.ends_with("msgs"));
         match blocks
             .and_then(Path::parent)
-            .filter(|stream| stream.join("meta.inf").is_file())
+            .filter(|stream| files::has_stored_config(stream))
         {
             Some(stream) => self.skip(
                 path,
@@ -67,7 +68,8 @@ impl<'a> Search<'a> {
             None => self.search(path, 0)?,
         }
         let own = &self.found[start..];
-        let is_opened = |one: &Source| one.archive.is_some() && one.path.join("meta.key").is_file();
+        let is_opened =
+            |source: &Source| source.archive.is_some() && has_encrypted_config(&source.path);
         let has_right_key = own.iter().any(is_opened);
         self.has_right_key |= has_right_key;
         // Beside a stream that the key opens, one that it does not open is damaged.
