@@ -3,6 +3,7 @@
 mod background;
 mod batches;
 mod context;
+mod credentials;
 mod faults;
 mod incidents;
 mod lookalikes;

@@ -143,11 +143,33 @@ pub(crate) fn describe(error: &dyn std::error::Error) -> String {
             Some(_) | None => word,
         });
     let text = words.collect::<Vec<_>>().join(" ");
+    if let Some(advice) = credentials_advice(&text) {
+        return format!(
+            "no credentials in the environment, and none from the instance's metadata service; {advice} ({text})"
+        );
+    }
     match text.contains("UnknownIssuer") || text.contains("No CA certificates") {
         true => {
             text + "; set SSL_CERT_FILE or AWS_CA_BUNDLE to a file with the certificate of the store's CA"
         }
         false => text,
+    }
+}
+
+/// Says how to pass credentials, if the text is that of a failed request to a metadata service. Clients ask that service when
+/// they have no other credentials. Only the URL distinguishes these errors from those of the store.
+pub(crate) fn credentials_advice(error: &str) -> Option<&'static str> {
+    if error.contains("/latest/api/token") || error.contains("/latest/meta-data/iam/") {
+        Some(
+            "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Lifeboat does not read AWS_PROFILE, but \
+             `aws configure export-credentials --format env` prints the variables of a profile",
+        )
+    } else if error.contains("/computeMetadata/v1/") {
+        Some("set GOOGLE_APPLICATION_CREDENTIALS")
+    } else if error.contains("/metadata/identity/oauth2/") {
+        Some("set AZURE_STORAGE_ACCOUNT_KEY")
+    } else {
+        None
     }
 }
 

@@ -10,14 +10,13 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
 use lifeboat_wait::pause_for;
-use object_store::client::{HttpError, HttpErrorKind};
 use object_store::path::Path as Key;
 use object_store::{Error, MultipartUpload, ObjectMeta, ObjectStore, ObjectStoreExt as _, PutMode};
 use tokio::io::AsyncReadExt as _;
 use tracing::debug;
 
 use crate::clients::Clients;
-use crate::error::{RepositoryError, Result, describe};
+use crate::error::{RepositoryError, Result, credentials_advice, describe};
 
 /// The bytes of a request that reads. Several are in memory at once.
 const READ_BYTES: u64 = 2 << 20;
@@ -73,9 +72,7 @@ impl Store {
                 .head(&Key::from(name))
                 .await
                 .err()?;
-            let mut causes = std::iter::successors(error.source(), |&cause| cause.source());
-            let http = causes.find_map(|cause| cause.downcast_ref::<HttpError>())?;
-            (http.kind() == HttpErrorKind::Connect).then(|| self.begin("reading", name)(error))
+            is_unreachable(&error).then(|| self.begin("reading", name)(error))
         };
         tokio::select! {
             read = self.read(name) => read,
@@ -281,6 +278,16 @@ impl Store {
             });
         deleted.try_collect().await
     }
+}
+
+/// Whether a request got no connection, be it refused or timed out, or no response from the metadata service.
+///
+/// In a container on EC2, that service can accept the connection while its response is dropped.
+fn is_unreachable(error: &Error) -> bool {
+    let needs_credentials = credentials_advice(&error.to_string()).is_some();
+    std::iter::successors(error.source(), |&cause| cause.source())
+        .filter_map(|cause| cause.downcast_ref::<reqwest::Error>())
+        .any(|cause| cause.is_connect() || (needs_credentials && cause.is_timeout()))
 }
 
 /// Divides an object of this size into requests.
