@@ -20,6 +20,10 @@ impl ConnectOptions {
     pub(super) fn of(settings: &ConnectSettings, context: Option<&str>) -> Self {
         let context = context.and_then(|name| Some((name, read_context(name).ok()?)));
         let mut own = Self::without_context(settings);
+        // The `nats` CLI prefers the user of a context to --creds, and no option shows another password.
+        let context = context.filter(|(_, context)| {
+            password_of(context).is_none_or(|saved| Some(saved) == password_of(settings))
+        });
         let Some((name, context)) = context else {
             own.options.insert(0, ("--no-context", None));
             return own;
@@ -113,6 +117,13 @@ impl ConnectOptions {
             None => format!("{line}`"),
         }
     }
+}
+
+fn password_of(settings: &ConnectSettings) -> Option<String> {
+    let Login::Password { password, .. } = settings.effective_login() else {
+        return None;
+    };
+    Some(password)
 }
 
 /// Returns an option with its value, which must not look like another option.

@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::options::TriageOptions;
 use super::situation::Situation;
+use super::variables::{has_user, unset_prefix};
 use crate::audit::SavedSystem;
 use crate::copies::StreamKey;
 use crate::jetstream::{Connection, absolute, option_words, quote};
@@ -19,6 +20,9 @@ pub(super) const SOME_CONTEXT: &str = "ACCOUNT_CONTEXT";
 
 /// Stands for the file with the key of an encrypted repository.
 pub(super) const SOME_KEY: &str = "KEY_FILE";
+
+/// Passes the password of `--sys-user` on to `nats`. The shell reports a variable that is not set.
+const SYSTEM_PASSWORD: &str = r#"NATS_PASSWORD="${LIFEBOAT_SYS_PASSWORD:?}" "#;
 
 pub(super) fn line(start: &[&str], rest: &[String]) -> String {
     let words = start.iter().copied().chain(rest.iter().map(String::as_str));
@@ -94,20 +98,41 @@ impl<'a> Commands<'a> {
         line(&["lifeboat", "audit", "--all-accounts"], &words)
     }
 
+    /// The system account has no prefix for a domain, so the options name servers of that domain.
     pub(super) fn system_request(self, subject: &str, body: &Value) -> String {
-        line(
-            &["nats", "request", subject, &body.to_string()],
-            &self.system.option_words(),
-        )
+        let login = self.system.option_words();
+        let password = if has_user(&login) {
+            SYSTEM_PASSWORD
+        } else {
+            ""
+        };
+        let request = line(&["nats", "request", subject, &body.to_string()], &login);
+        [&unset_prefix(&login), password, &request].concat()
+    }
+
+    /// Returns the subject of an account's API call. `nats request` ignores `--js-domain`, and the domain of its context.
+    pub(super) fn account_subject(self, call: &str) -> String {
+        match self.situation.call().domain.as_str() {
+            "" => format!("$JS.API.{call}"),
+            domain => format!("$JS.{domain}.API.{call}"),
+        }
     }
 
     /// These commands do not check whose login they get, so only one that the server has confirmed is named.
     pub(super) fn in_account(self, id: &str, start: &[&str]) -> String {
-        let login = self.situation.logins.get(id).map(Connection::option_words);
-        line(
-            start,
-            &login.unwrap_or_else(|| option_words("--context", SOME_CONTEXT)),
-        )
+        let login = self.situation.logins.get(id);
+        let login = login.map_or_else(|| self.unknown_login(), Connection::option_words);
+        unset_prefix(&login) + &line(start, &login)
+    }
+
+    /// The context that the user fills in can connect to a server of another domain.
+    fn unknown_login(self) -> Vec<String> {
+        let mut words = option_words("--context", SOME_CONTEXT);
+        let domain = &self.situation.call().domain;
+        if !domain.is_empty() {
+            words.extend(option_words("--js-domain", domain));
+        }
+        words
     }
 
     /// Returns the option for the key of a repository, if that is encrypted.

@@ -121,6 +121,7 @@ impl Stream<'_> {
             .or_else(|| self.judge_room(seen))
             .or_else(|| self.judge_surplus())
             .or_else(|| self.judge_history(seen))
+            .or_else(|| self.judge_unstarted_replica(seen))
             .or_else(|| self.judge_progress(seen))
             .or_else(|| self.find_doubt(seen))
             .unwrap_or_else(|| {

@@ -26,21 +26,7 @@ impl Stream<'_> {
         } = self;
         let lost = situation.nodes_in(NodeState::Lost);
         if let Some(errors) = situation.health.streams.get(key) {
-            let detail = format!(
-                "{} can't start it ({}); its files can be damaged, or need another key",
-                list(errors.keys()),
-                list(errors.values().take(1))
-            );
-            // A cluster keeps the name of the stream, so only its deletion would make room for a salvage.
-            return match situation.call().members.is_empty() {
-                true => self.if_lasting(Finding::salvage(Basis::Fact, errors.keys(), detail)),
-                false => Finding::new(
-                    Unknown,
-                    format!(
-                        "{detail}. Read the log; if the disk is damaged, stop the server, salvage the disk, and pass --lost"
-                    ),
-                ),
-            };
+            return self.judge_unstarted_stream(errors);
         } else if !undecided.is_empty() {
             return Finding::new(
                 Unknown,
@@ -147,7 +133,12 @@ impl Stream<'_> {
         } else if Self::has_more_than(seen, backup) {
             choice(Need::Republication, backup, replaced)
         } else {
-            self.restore(backup, &format!("{summary}, and has {now} now ({dismiss})"))
+            let mut finding =
+                self.restore(backup, &format!("{summary}, and has {now} now ({dismiss})"));
+            if loss.may_be_finished && finding.need == Need::Restore(Basis::Fact) {
+                finding.need = Need::Restore(Basis::Suspicion);
+            }
+            finding
         };
         Some(finding.dismissed_by(self.pattern_for(Some(loss))))
     }

@@ -36,6 +36,8 @@ mod steps;
 mod stores;
 mod stream;
 mod surplus;
+mod unstarted;
+mod variables;
 mod wording;
 
 pub use options::TriageOptions;

@@ -21,8 +21,10 @@ impl Draft<'_> {
 
     fn move_consumer(&mut self, key: &StreamKey, consumer: &ConsumerInfo, next: u64) {
         let label = format!("{}/{}", self.situation.label(key), consumer.name);
-        let subject =
-            |call: &str| format!("$JS.API.CONSUMER.{call}.{}.{}", key.name, consumer.name);
+        let commands = self.commands;
+        let subject = |call: &str| {
+            commands.account_subject(&format!("CONSUMER.{call}.{}.{}", key.name, consumer.name))
+        };
         let starts_at_first = consumer
             .config
             .get("deliver_policy")
@@ -52,6 +54,8 @@ impl Draft<'_> {
 
     fn request(&mut self, key: &StreamKey, text: String, subject: &str, body: &Value) {
         let mut step = Step::new(Action::MoveConsumer, text);
+        // `nats request` exits with 0 after an error, and after a timeout.
+        step.add_sentence("Continue only after a response without \"error\".");
         step.streams.push(self.situation.label(key));
         let words = ["nats", "request", subject, &body.to_string()];
         self.steps.push(self.in_account(step, &key.account, &words));

@@ -121,9 +121,12 @@ pub(super) fn rescue(commands: Commands<'_>) -> Step {
         .meta_quorum()
         .map_or(1, |group| group.responding.min(group.needed));
     let text = "Lower the quorum of the meta group for five minutes. If a lost server still runs anywhere, this splits the cluster.";
+    let request =
+        commands.system_request("$JS.API.META.RESCUE", &json!({ "quorum_needed": quorum }));
+    // Each server responds, and an empty one refuses. By default, `nats` prints only the first response.
     Step::new(Action::RescueMetaGroup, text)
-        .repeated("until a server accepts it")
-        .by(commands.system_request("$JS.API.META.RESCUE", &json!({ "quorum_needed": quorum })))
+        .repeated("until any response has \"new_quorum\"")
+        .by(format!("{request} --replies 0"))
 }
 
 pub(super) fn remove(commands: Commands<'_>, node: &str) -> Step {
