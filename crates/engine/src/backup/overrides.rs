@@ -108,52 +108,84 @@ pub(super) fn eviction_obstacles(
     config: &Map<String, Value>,
     stored: StoredAmount,
 ) -> Vec<String> {
-    let mut obstacles = Vec::new();
-    let evicts = config.get("discard").is_none_or(|discard| discard != "new");
-    if let Some(age) = limit_of(config, "max_age")
-        && age < stored.age_ns
-        && config.get("max_age") != original.get("max_age")
-    {
-        let age = humantime::format_duration(Duration::from_nanos(age));
-        obstacles.push(format!(
-            "max_age {age} is less than the age of the backup's messages, so they would expire immediately; change \
-             it after the restore"
+    // Servers ignore some limits in the update of a sealed stream.
+    let remedy = match config.get("sealed") == Some(&Value::Bool(true)) {
+        true => "use --set sealed=false instead, and change it after the restore",
+        false => "change it after the restore",
+    };
+    let limits = describe_evicting_limits(original, config, stored).into_iter();
+    let mut obstacles: Vec<_> = limits.map(|harm| format!("{harm}; {remedy}")).collect();
+    obstacles.extend(retention_obstacle(original, config));
+    if limit_of(config, "first_seq") > limit_of(original, "first_seq") {
+        obstacles.push(String::from(
+            "the server would remove the messages before a higher first_seq; purge the stream up to that sequence after the restore",
         ));
     }
+    obstacles
+}
+
+/// A raised `max_age` is no harm, because it keeps all messages that the backup's own would keep.
+fn describe_evicting_limits(
+    original: &Map<String, Value>,
+    config: &Map<String, Value>,
+    stored: StoredAmount,
+) -> Vec<String> {
+    let lowered_below = |field, amount: u64| {
+        let before = limit_of(original, field).unwrap_or(u64::MAX);
+        limit_of(config, field).filter(|limit| *limit < before.min(amount))
+    };
+    let mut harms = Vec::new();
+    if let Some(age) = lowered_below("max_age", stored.age_ns) {
+        let age = humantime::format_duration(Duration::from_nanos(age));
+        harms.push(format!(
+            "max_age {age} is less than the age of the backup's messages, so they would expire immediately"
+        ));
+    }
+    let evicts = config.get("discard").is_none_or(|discard| discard != "new");
     for (field, stored, unit) in [
         ("max_msgs", stored.messages, "messages"),
         ("max_bytes", stored.bytes, "bytes"),
     ] {
+        // A stream with `discard: new` can have more than its own limit.
         if let Some(limit) = limit_of(config, field)
             && limit < stored
             && evicts
             && config.get(field) != original.get(field)
         {
-            obstacles.push(format!(
-                "{field} {limit} is less than the {stored} {unit} of the backup, so the server would evict messages; \
-                 change it after the restore"
+            harms.push(format!(
+                "{field} {limit} is less than the {stored} {unit} of the backup, so the server would evict messages"
             ));
         }
     }
-    for field in ["retention", "first_seq"] {
-        let (before, after) = (original.get(field), config.get(field));
-        if before != after && after.is_some() {
-            obstacles.push(format!(
-                "the server would remove messages if {field} changes; change it after the restore, or create a new \
-                 stream"
-            ));
-        }
-    }
-    let field = "max_msgs_per_subject";
-    if let Some(limit) = limit_of(config, field)
-        && limit_of(original, field).is_none_or(|original| limit < original)
-    {
-        obstacles.push(format!(
-            "{field} {limit} is less than in the backup, so the server could evict messages; change it after the \
-             restore"
+    if let Some(limit) = lowered_below("max_msgs_per_subject", stored.messages) {
+        harms.push(format!(
+            "max_msgs_per_subject {limit} is less than in the backup, so the server could evict messages"
         ));
     }
-    obstacles
+    harms
+}
+
+/// Limits retention removes nothing. Servers reject an update from or to `workqueue`.
+fn retention_obstacle(
+    original: &Map<String, Value>,
+    config: &Map<String, Value>,
+) -> Option<String> {
+    let [before, after] =
+        [original, config].map(|config| config.get("retention").and_then(Value::as_str));
+    let remedy = match (before, after?) {
+        _ if before == after => return None,
+        (_, "limits") => return None,
+        (_, "workqueue") => {
+            "restore it with its own retention, and create a work queue that sources it"
+        }
+        (Some("workqueue"), _) => {
+            "use --set retention=limits instead, and change it after the restore"
+        }
+        _ => "change it after the restore",
+    };
+    Some(format!(
+        "the server would remove messages if retention changes; {remedy}"
+    ))
 }
 
 #[cfg(test)]
