@@ -156,7 +156,7 @@ pub(crate) fn recreation_warning(own: Option<&str>, upstream: Option<&str>) -> S
     let of_upstream = match upstream {
         Some("interest") => {
             ". Its upstream is an interest stream, which drops the jobs that wait for a deleted copy; keep them with a durable \
-             consumer there, until the new copy has connected"
+             consumer there, until the new copy has them"
         }
         None | Some(_) => "",
     };

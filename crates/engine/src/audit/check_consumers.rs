@@ -28,7 +28,7 @@ pub(super) fn check(stream: &StreamFacts, findings: &mut Vec<Finding>) {
                 "create another consumer before you delete it, because the stream drops the jobs that none waits for",
             ),
             Some(_) | None => format!(
-                "delete the consumer and create it again with opt_start_seq {}",
+                "delete the consumer and create it again at the first message that was published since the stream went back, or if there is none, with opt_start_seq {}",
                 last.min(consumer.ack_floor.stream) + 1
             ),
         };

@@ -93,7 +93,7 @@ impl RestorePlan {
         let has_none =
             upstream.state.messages == 0 || consumers.is_some_and(|all| is_idle(&self.stream, all));
         let remedy = format!(
-            "create a durable consumer of {name} that no client uses, without inactive_threshold, and delete it when the restored stream has connected"
+            "create a durable consumer of {name} that no client uses, without inactive_threshold, and delete it only when the restored stream has copied the jobs"
         );
         match (self.action == Action::Replace, is_led && has_none) {
             (true, false) if !is_led => self.obstacles.push(format!(

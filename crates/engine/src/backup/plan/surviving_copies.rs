@@ -111,8 +111,8 @@ pub(super) fn describe_other_domains<'a>(
     can_repeat.then(|| {
         format!(
             "streams outside of domain {domain} are not checked: one that sources a restored stream copies its messages a \
-             second time. Before the restore, set opt_start_seq of that source to the first sequence that it lacks. If it \
-             is too late for that, back up that stream, delete it and create it again"
+             second time. Before the restore, set opt_start_seq of that source to the first sequence that it lacks, \
+             but at most one after the last sequence of the backup. If it is too late for that, back up that stream, delete it and create it again"
         )
     })
 }
@@ -185,8 +185,8 @@ impl Survivor<'_> {
             return (last, self.fork(&copied).await);
         };
         let harm = format!(
-            "its mirror {copy} is at sequence {last}, but the restored stream ends at {end}, so {harm}; back up \
-             the mirror, which may have the only copy of the later messages, then {RECREATE_MIRROR}"
+            "its mirror {copy} is at sequence {last}, but the restored stream ends at {end}, so {harm}; before \
+             the restore, back up the mirror, which may have the only copy of the later messages, and afterwards {RECREATE_MIRROR}"
         );
         (last, Some(harm))
     }

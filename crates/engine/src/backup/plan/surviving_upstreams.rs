@@ -33,7 +33,7 @@ pub(super) const RECREATE_MIRROR: &str = "delete the mirror and create it again"
 /// Returns the remedy for a source that is ahead. Servers keep one position for each filter of a source.
 pub(crate) fn restart_source(upstream_last: u64) -> String {
     format!(
-        "give that source another filter_subject (or other subject_transforms, if it has those) and opt_start_seq {}; for a queue as upstream, remove the source in one update and add it in the next. Or back up the stream, delete it and create it again",
+        "give that source another filter_subject (or other subject_transforms, if it has those) and opt_start_seq {}; for a queue as upstream, remove the source in one update and add it in the next. If the upstream has got messages since it went back, start at the first of those. Or back up the stream, delete it and create it again",
         upstream_last.saturating_add(1)
     )
 }
